@@ -1,4 +1,4 @@
-/** How long other calls take at a node whose full cache gets ever new values. */
+/** Measures the latency of other calls at a node whose full cache keeps receiving new values. */
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'
 import { Report } from './report.ts'
@@ -8,19 +8,22 @@ import type { CacheNode } from './roles/cache-node.ts'
 import type { EchoProber } from './roles/echo-prober.ts'
 import { quantile } from './statistics.ts'
 
-/** As many of each as `cache_capacity_mb` (512) has no room for. */
+/** For each value size, `count` is enough values to exceed `cache_capacity_mb` (512). */
 const VALUES = {
   '1kb': { valueBytes: 1_000, count: 420_000 },
   '100kb': { valueBytes: 100_000, count: 5_000 },
 } as const
-/** Shares of what the node could take. */
+/** The send rates, as fractions of the highest rate that the node can sustain. */
 const PACES = { tenth: 1 / 10, half: 1 / 2 } as const
-/** Where the values go: into the cache, or to a function that keeps nothing. */
+/** The destination of the values: the cache, or a function that discards them. */
 const LOADS = ['cache', 'function'] as const
 const IN_FLIGHT = 64
-/** A run has as many calls as a percentile needs. */
+/** The minimum length of a run, so that it contains enough calls to compute a percentile. */
 const SECONDS_MIN = 2
-/** The event loops wait for no other thread of theirs, which would need a processor too. */
+/**
+ * Keeps the event loop from waiting for garbage collection threads, which would need a processor of
+ * their own.
+ */
 const NODE_OPTIONS = ['--no-parallel-scavenge']
 
 export async function benchCacheCalls({
@@ -44,7 +47,7 @@ export async function benchCacheCalls({
       report.note('No processor could be reserved: the times include waiting for one.')
     const fill = { valueBytes, inFlight: IN_FLIGHT }
     await filler.ask('fill', { ...fill, count })
-    // Only now each value makes others leave.
+    // The cache is full now, so from here on each new value causes evictions.
     const peak = await filler.ask('fill', { ...fill, count: count / 4 })
     report.note(`${name}: ${shown(peak)} values/s at most`)
 

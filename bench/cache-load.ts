@@ -1,6 +1,6 @@
 /**
- * The load of caches over a connection: nine reads to one write, of 100 bytes each, over 10,000
- * keys that are all there.
+ * The workload for a cache behind a connection: nine reads for every write, with values of 100
+ * bytes, over 10,000 keys that are all present.
  */
 import type { LoadOperations } from './load.ts'
 import { promiseLoad } from './load.ts'
@@ -8,7 +8,9 @@ import { PAYLOAD } from './payload.ts'
 
 const KEYS = Array.from({ length: 10_000 }, (_, n) => `bench:${n}`)
 const OPERATIONS_TO_A_WRITE = 10
-/** Filling the cache goes in groups: clients limit what may wait for answers. */
+/**
+ * The cache is filled in groups of this size, because clients limit the number of pending requests.
+ */
 const GROUP = 1_000
 
 export interface RemoteCache {

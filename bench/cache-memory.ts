@@ -1,4 +1,7 @@
-/** How far a process grows whose cache is filled tenfold, as a share of `cache_capacity_mb`. */
+/**
+ * Measures how much a process grows, relative to `cache_capacity_mb`, when ten times that amount is
+ * written to its cache.
+ */
 import type { BenchOptions } from './options.ts'
 import { Report } from './report.ts'
 import { startRole } from './role.ts'

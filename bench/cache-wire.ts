@@ -1,4 +1,7 @@
-/** A cache over one connection, beside Redis: 64 requests in flight, and one after another. */
+/**
+ * Compares the cache with Redis over one connection, both with 64 requests in flight and with
+ * sequential requests.
+ */
 import type { LoadOperations } from './load.ts'
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'
@@ -9,8 +12,8 @@ import type { CacheNode } from './roles/cache-node.ts'
 
 const IN_FLIGHT = 64
 /**
- * Before the first run that counts, seconds of the same load. What runs once for 64 requests is
- * optimized late.
+ * How long the load runs before the first measured run. Code that runs only once per 64 requests
+ * takes a long time to be optimized.
  */
 const WARM_UP_SECONDS = 4
 

@@ -1,5 +1,5 @@
 /**
- * Our cache in process beside lru-cache: how fast it is when it is full, and how much it finds on
+ * Compares our in-process cache with lru-cache: the speed of a full cache, and the hit ratio on
  * traces of reads.
  */
 import { LRUCache } from 'lru-cache'

@@ -1,6 +1,6 @@
 /**
- * Three members that agree on values, all on this machine, and a client of their leader: ours, and
- * etcd.
+ * A consensus group of three members on this machine, with a client of its leader. It is
+ * implemented for MPREG and for etcd.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -15,16 +15,16 @@ import type { CoordinationClient, CoordinationLoad } from './roles/coordination-
 import type { CoordinationMember, CoordinationMemberInput } from './roles/coordination-member.ts'
 
 export interface CoordinationSystem {
-  /** Of the members. */
+  /** The process ids of the members. */
   readonly pids: readonly number[]
-  /** Requests a second, each answered. */
+  /** Runs the load and returns the number of completed requests per second. */
   rate(load: CoordinationLoad): Promise<number>
   stop(): Promise<void>
 }
 
 const MEMBERS = 3
 
-/** @param checkout the folder whose sources run */
+/** @param checkout The folder of the checkout whose sources are run. */
 export async function startOurs(checkout: string): Promise<CoordinationSystem> {
   const { folder, remove } = makeFolder()
   const urls = (await freePorts(MEMBERS)).map((port) => `ws://127.0.0.1:${port}`)
@@ -57,8 +57,8 @@ export async function startOurs(checkout: string): Promise<CoordinationSystem> {
 }
 
 /**
- * Undefined when etcd, Go or its client library is not installed (Debian: `etcd-server`,
- * `golang-go`, `golang-etcd-server-dev`).
+ * Returns undefined if etcd, Go or the Go client library of etcd is not installed (Debian:
+ * `etcd-server`, `golang-go`, `golang-etcd-server-dev`).
  */
 export async function startEtcd(): Promise<CoordinationSystem | undefined> {
   const { folder, remove } = makeFolder()

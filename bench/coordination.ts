@@ -1,7 +1,7 @@
 /**
- * Shared settings beside etcd: three members on this machine, each with all on disk before it
- * answers, and a client of the leader. Two cores are shared by servers and client, so the processor
- * time of the servers is as telling as the rates.
+ * Compares shared settings with etcd. Three members run on this machine, each of which writes to
+ * disk before it replies, and one client talks to the leader. The servers and the client share two
+ * cores, so the processor time of the servers matters as much as the request rates.
  */
 import path from 'node:path'
 import { root } from '../scripts/bootstrap.mjs'
@@ -22,7 +22,7 @@ const WARM_UP_SECONDS = 2
 
 interface Measured {
   readonly rate: number
-  /** Microseconds of all members for a request. */
+  /** The processor time per request in microseconds, summed over all members. */
   readonly cost: number
 }
 

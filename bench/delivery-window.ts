@@ -1,7 +1,7 @@
 /**
- * The load of one publisher with its subscribers, for brokers with and without acknowledgements: a
- * publication is in flight until its last subscriber has it, and only then does the next one
- * follow. The clock stops with the last delivery.
+ * The workload of one publisher and its subscribers, for brokers with or without acknowledgements.
+ * A publication counts as in flight until its last subscriber has received it, and only then is the
+ * next one sent. The measurement ends with the last delivery.
  */
 import type { FanOutInput } from './fan-out.ts'
 
@@ -9,9 +9,12 @@ export class DeliveryWindow {
   readonly #subscribers: number
   readonly #payload: string
   readonly #publish: () => void
-  /** Messages that each subscriber has got in this run. */
+  /** The number of messages that each subscriber has received in this run. */
   readonly #received: Uint32Array
-  /** Subscribers that have a publication in flight, by its number modulo the size of the window. */
+  /**
+   * For each publication in flight, the number of subscribers that have received it. The index is
+   * the publication's number modulo the window size.
+   */
   #reached = new Uint32Array(0)
   #published = 0
   #completed = 0
@@ -25,7 +28,7 @@ export class DeliveryWindow {
     this.#received = new Uint32Array(subscribers)
   }
 
-  /** Deliveries a second, over all subscribers. */
+  /** Runs the load and returns the deliveries per second, summed over all subscribers. */
   async deliveries({ inFlight, seconds }: FanOutInput): Promise<number> {
     const { promise, resolve } = Promise.withResolvers<void>()
     const beganMs = performance.now()
@@ -41,7 +44,8 @@ export class DeliveryWindow {
   }
 
   /**
-   * Call it for each message that reaches a subscriber, with the value that its program would use.
+   * Call this for each message that reaches a subscriber, with the payload as an application would
+   * use it.
    */
   delivered(subscriber: number, payload: unknown): void {
     if (payload !== this.#payload) throw new Error(`a subscriber got ${String(payload)}`)

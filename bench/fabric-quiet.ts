@@ -1,8 +1,8 @@
 /**
- * What a quiet node in a fabric of fifty costs: processor time and memory of a process with one
- * node of the installed package. With another checkout, there is a fabric of each at the same time,
- * and their nodes are compared in pairs. In one fabric, the older nodes would gain from what the
- * newer ones do not send.
+ * Measures the cost of an idle node in a fabric of fifty nodes: the processor time and memory of a
+ * process that runs one node of the installed package. If another checkout is given, each checkout
+ * runs its own fabric at the same time, and their nodes are compared in pairs. In a shared fabric,
+ * the older nodes would benefit from the messages that the newer ones no longer send.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -21,8 +21,8 @@ import { summarize } from './statistics.ts'
 const NODES = 50
 const PAIRS = 3
 /**
- * The compiler has its work with a new node at first, and V8 tidies its heap twice more, 100 s and
- * 200 s after the last time it was short of room.
+ * How long to wait before measuring. A new node keeps the JIT compiler busy at first, and V8 runs
+ * two more garbage collections, 100 s and 200 s after it last ran short of heap space.
  */
 const SETTLE_SECONDS = 240
 const REST_SECONDS = 60
@@ -41,7 +41,7 @@ export async function benchQuiet(report: Report, beside: string | undefined): Pr
     const environment = { NODE_COMPILE_CACHE: path.join(folder, 'compiled') }
     const start = (input: InstalledNodeInput) =>
       startRole<InstalledNodes>(role('installed-node'), input, [], environment)
-    // It fills the compile cache, which Node.js writes at the end of a process.
+    // This first start fills the compile cache, which Node.js writes when a process exits.
     for (const module of modules) await (await start({ module, peers: [] })).stop()
     for (const module of modules)
       others.push(await start({ module, peers: [], more: NODES - 1 - PAIRS }))

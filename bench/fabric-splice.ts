@@ -1,6 +1,7 @@
 /**
- * What a hop does to a call of 100 KB that is none of its business: new headers put into the text
- * it came in, against parsing and printing it anew. Both end with the bytes a socket takes.
+ * Measures the cost of forwarding a 100 KB call at an intermediate hop. Splicing new headers into
+ * the received text is compared with parsing and serializing the frame again. Both variants end
+ * with the bytes that are written to a socket.
  */
 import {
   encodeFabricMessage,
@@ -18,7 +19,10 @@ const ROUNDS = 200
 const WARM_UP_ROUNDS = 100
 const HOP = 'ws://10.1.0.5:7401'
 
-/** Adds to the report what a middle hop costs, and its ratio to parse and print. */
+/**
+ * Adds the cost of an intermediate hop to the report, with its ratio to the cost of parsing and
+ * serializing.
+ */
 export function measureSplice(report: Report, runs: number): void {
   const text = callFrame()
   timeOf(() => spliced(text), WARM_UP_ROUNDS)
@@ -40,7 +44,7 @@ export function measureSplice(report: Report, runs: number): void {
   )
 }
 
-/** Microseconds a call of `work` takes. */
+/** Returns the mean duration of a call of `work`, in microseconds. */
 function timeOf(work: () => number, rounds: number): number {
   const started = performance.now()
   let bytes = 0
@@ -67,8 +71,8 @@ function passedOn(headers: FabricHeaders): FabricHeaders {
 }
 
 /**
- * A call as it comes in at a middle hop: 100 KB of records with texts, numbers and nested values,
- * as a table would be sent.
+ * Builds a call as it arrives at an intermediate hop. The payload resembles a table: 100 KB of
+ * records with strings, numbers and nested values.
  */
 function callFrame(): string {
   const rows: unknown[] = []
@@ -117,6 +121,6 @@ function callFrame(): string {
     },
     timestamp: 1_790_000_010.5,
   }
-  // As it would come off a socket: one flat string.
+  // The round trip through a buffer produces one flat string, like one read from a socket.
   return Buffer.from(encodeFabricMessage(message)).toString()
 }

@@ -1,6 +1,6 @@
 /**
- * Calls over no, one and three hops; what a quiet node costs; how fast nodes in one process find
- * each other; what a hop does to 100 KB.
+ * Measures calls over zero, one and three hops, the cost of an idle node, how fast the nodes in one
+ * process discover each other, and the cost of forwarding 100 KB.
  */
 import { benchQuiet } from './fabric-quiet.ts'
 import { measureSplice } from './fabric-splice.ts'
@@ -38,8 +38,8 @@ export async function benchFabric({
 }
 
 /**
- * A chain a-b-c-d: each may dial its neighbours only. Functions: `local` on a, `one` on b, `three`
- * on d.
+ * Measures calls along a chain a-b-c-d, in which each node may dial only its neighbours. The
+ * function `local` runs on a, `one` on b, and `three` on d.
  */
 async function benchHops(report: Report, runs: number, seconds: number): Promise<void> {
   const nodes: Role<FabricNodes>[] = []
@@ -98,7 +98,10 @@ async function benchHops(report: Report, runs: number, seconds: number): Promise
   for (const node of nodes.reverse()) await node.stop()
 }
 
-/** A request of NATS also passes one process between its client and its service. */
+/**
+ * Compares a call over one hop with a NATS request, which also passes through one process between
+ * the client and the service.
+ */
 async function besideNats(
   report: Report,
   client: Role<LoadOperations>,
@@ -119,8 +122,8 @@ async function besideNats(
 }
 
 /**
- * Nodes with default settings in one process, started one after another: how long after the last
- * start each lists all others.
+ * Starts nodes with default settings in one process, one after another, and measures the time from
+ * the last start until every node lists all others.
  */
 async function benchDiscovery(report: Report): Promise<void> {
   for (const size of DISCOVERY_SIZES) {

@@ -1,7 +1,7 @@
 /**
- * The load of one publisher with its subscribers: so many publications await their acknowledgement
- * at any time. The clock stops when the last delivery is in, so that nobody gains by piling up
- * work.
+ * The workload of one publisher and its subscribers, in which a fixed number of publications await
+ * their acknowledgement at any time. The measurement ends with the last delivery, so that no
+ * contender gains by building up a backlog.
  */
 export interface FanOutInput {
   readonly seconds: number
@@ -10,17 +10,17 @@ export interface FanOutInput {
 
 export interface FanOutOperations {
   readonly [operation: string]: (input: never) => Promise<number>
-  /** Deliveries a second, over all subscribers. */
+  /** Runs the load and returns the deliveries per second, summed over all subscribers. */
   readonly deliveries: (input: FanOutInput) => Promise<number>
 }
 
 export interface FanOut {
-  /** To be called for each message that reaches a subscriber. */
+  /** Must be called for each message that reaches a subscriber. */
   readonly delivered: () => void
   readonly operations: FanOutOperations
 }
 
-/** @param publish publishes once and calls back when that is acknowledged */
+/** @param publish Publishes one message and calls the callback when it is acknowledged. */
 export function fanOut(subscribers: number, publish: (acknowledged: () => void) => void): FanOut {
   let count = 0
   let expected = Number.POSITIVE_INFINITY

@@ -1,11 +1,11 @@
 /**
- * Memory of idle connections: 5,000 clients connect and then say nothing; the growth of the
- * server's resident set, by connection.
+ * Measures the memory of idle connections. 5,000 clients connect and then send nothing, and the
+ * result is the growth of the server's resident set per connection.
  *
- * The first reading is of a server that has never seen a client, so the code that a first handshake
- * loads and compiles counts as well. The kernel's socket buffers are not in the set. It is read
- * twice at the end: as it is when the last client is in, with the litter of the handshakes still in
- * the heap, and after a garbage collection.
+ * The baseline is taken from a server that has never had a client, so the code that the first
+ * handshake loads and compiles counts as well. The kernel's socket buffers are not part of the
+ * resident set. The final size is read twice: right after the last client has connected, with the
+ * garbage of the handshakes still in the heap, and after a garbage collection.
  */
 import type { BenchOptions } from './options.ts'
 import { Report } from './report.ts'
@@ -53,7 +53,7 @@ export async function benchIdle({ runs }: BenchOptions): Promise<void> {
   report.print()
 }
 
-/** KB a connection. */
+/** The growth of the resident set, in KB per connection. */
 interface Growth {
   readonly atOnce: number
   readonly settled: number

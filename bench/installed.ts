@@ -1,4 +1,4 @@
-/** The package of a checkout, installed as a user would. */
+/** Installs the package of a checkout in the way that a user would. */
 import { execFile } from 'node:child_process'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import path from 'node:path'
@@ -8,7 +8,7 @@ const run = promisify(execFile)
 
 /**
  * Packs a checkout and installs the result into an empty folder.
- * @returns the folder of the package there
+ * @returns The folder of the installed package.
  */
 export async function installPackage(checkout: string, folder: string): Promise<string> {
   await mkdir(folder, { recursive: true })
@@ -23,7 +23,10 @@ export async function installPackage(checkout: string, folder: string): Promise<
   return path.join(folder, 'node_modules', 'mpreg')
 }
 
-/** From /proc, or from `ps` where there is none. */
+/**
+ * Returns the resident set size in MB. It is read from /proc, or from `ps` on systems without
+ * /proc.
+ */
 export async function residentMb(pid: number): Promise<number> {
   try {
     const status = await readFile(`/proc/${pid}/status`, 'utf8')

@@ -1,6 +1,6 @@
 /**
- * The ledger: going on with a long chain beside a short one, and checking signed blocks beside
- * their signatures alone.
+ * Benchmarks the ledger. Appending to a long chain is compared with appending to a short one, and
+ * verifying signed blocks is compared with verifying only their signatures.
  */
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'

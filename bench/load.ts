@@ -1,7 +1,7 @@
 /**
- * The load of a client: so many requests in flight, or one after another. Shared by all contenders;
- * what differs is only how a request is made, which each role supplies in the style of its library,
- * promises or callbacks.
+ * The workload of a client: a fixed number of requests in flight, or sequential requests. All
+ * contenders share it. They differ only in how a request is made, which each role supplies in the
+ * style of its library (promises or callbacks).
  */
 import { quantile } from './statistics.ts'
 
@@ -16,13 +16,13 @@ export interface LatencyInput {
 
 export interface LoadOperations {
   readonly [operation: string]: (input: never) => Promise<number>
-  /** Completed requests a second. */
+  /** Returns the number of completed requests per second. */
   readonly throughput: (input: ThroughputInput) => Promise<number>
-  /** Median duration of a request, microseconds. */
+  /** Returns the median duration of a request, in microseconds. */
   readonly latency: (input: LatencyInput) => Promise<number>
 }
 
-/** For a library whose calls return promises. */
+/** Creates the load for a library whose calls return promises. */
 export function promiseLoad(call: () => Promise<unknown>): LoadOperations {
   return {
     async throughput({ seconds, inFlight }) {
@@ -50,7 +50,8 @@ export function promiseLoad(call: () => Promise<unknown>): LoadOperations {
 }
 
 /**
- * For a bare socket: `send` sends one request, and `onReply` is told whom to call for each reply.
+ * Creates the load for a raw socket. `send` sends one request, and `onReply` registers the callback
+ * to run for each reply.
  */
 export function callbackLoad(
   send: () => void,
@@ -89,12 +90,15 @@ export function callbackLoad(
   }
 }
 
-/** Looking at the clock costs as much as some requests do, so it is done once in so many. */
+/**
+ * Reading the clock costs as much as some requests do, so it is read only once per this many
+ * requests.
+ */
 const COUNT_BETWEEN_LOOKS = 16
 
 /**
- * Counts completions until the time is over; the rate is over the time really taken up to the last
- * look.
+ * Counts completed requests until the time is up. The rate is based on the actual time elapsed at
+ * the last clock reading.
  */
 class Window {
   readonly #startedMs = performance.now()
@@ -106,7 +110,7 @@ class Window {
     this.#endMs = this.#startedMs + seconds * 1000
   }
 
-  /** One more; false once the time is over. */
+  /** Counts one completed request. Returns false once the time is up. */
   count(): boolean {
     if (this.#rate !== undefined) return false
     this.#count++
@@ -117,7 +121,9 @@ class Window {
     return false
   }
 
-  /** Completions a second; known when {@link count} has said false. */
+  /**
+   * Completed requests per second. The value is available once {@link count} has returned false.
+   */
   get rate(): number {
     return this.#rate ?? Number.NaN
   }

@@ -1,18 +1,18 @@
-/** Asking a process how much memory it holds. */
+/** Operations that report how much memory a process holds. */
 import { setTimeout as sleep } from 'node:timers/promises'
 
 export const memoryOperations = {
   /**
-   * Resident set size in bytes; with `collect` after garbage collection (needs `--expose-gc`), once
-   * freed pages have gone back.
+   * Returns the resident set size in bytes. With `collect`, it first runs garbage collection (which
+   * needs `--expose-gc`) and waits for the freed pages to return to the operating system.
    */
   async residentBytes({ collect }: { readonly collect: boolean }): Promise<number> {
     if (collect) await settle()
     return process.memoryUsage.rss()
   },
   /**
-   * What is left after garbage collection (needs `--expose-gc`): the heap, and buffers outside of
-   * it.
+   * Returns the bytes that remain after garbage collection (which needs `--expose-gc`): the heap
+   * plus the buffers outside it.
    */
   async reachableBytes(): Promise<number> {
     await settle()
@@ -21,7 +21,7 @@ export const memoryOperations = {
   },
 }
 
-/** Collects what the last turns of the event loop have let go of. */
+/** Collects the garbage that the most recent turns of the event loop have released. */
 export async function settle(): Promise<void> {
   for (let i = 0; i < 4; i++) {
     globalThis.gc?.()

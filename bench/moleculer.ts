@@ -1,13 +1,13 @@
 /**
- * Moleculer with its own TCP transporter, the fastest of its transporters that needs no broker;
- * everything else at its default.
+ * Sets up Moleculer with its TCP transporter, the fastest one that needs no broker. All other
+ * options keep their defaults.
  */
 import { ServiceBroker } from 'moleculer'
 
 export interface MoleculerInput {
   readonly nodeId: string
   readonly port: number
-  /** `host:port/node id` of both nodes. */
+  /** The addresses of both nodes, each as `host:port/node id`. */
   readonly urls: readonly string[]
 }
 

@@ -1,9 +1,9 @@
 /**
- * What it costs to be watched: calls to a node that is monitored and scraped beside one that is
- * not, and how fast it tells under load.
+ * Measures the cost of monitoring. Calls to a node that is monitored and scraped are compared with
+ * calls to one that is not, and the latency of the health endpoint is measured under load.
  *
- * Beside the calls a second stands the processor time a call costs the node. On a machine that
- * others use too it is the steadier of the two.
+ * In addition to calls per second, the report shows the node's processor time per call. On a shared
+ * machine, processor time is the more stable of the two.
  */
 import type { LoadOperations } from './load.ts'
 import type { BenchOptions } from './options.ts'
@@ -16,9 +16,9 @@ import type { PathTimes, Scraper, ScraperInput } from './roles/scraper.ts'
 import { summarize } from './statistics.ts'
 
 const IN_FLIGHT = 64
-/** Of a turn of warming up. */
+/** The length of one warm-up round. */
 const WARM_UP_SECONDS = 0.75
-/** Questions a second for the health of a node under load, and for how long. */
+/** How often the health of a node under load is requested, and for how long. */
 const HEALTH_EVERY_MS = 20
 const HEALTH_SECONDS = 5
 const HEALTH_RUNS_MAX = 6
@@ -39,7 +39,7 @@ export async function benchMonitoring({ runs, seconds }: BenchOptions): Promise<
       return {
         async warmUp() {
           await warmUp(watched)
-          // A node that is watched has been asked thousands of times.
+          // Warm up the endpoint too, because a monitored node has been scraped thousands of times.
           await scraper.ask('time', {
             path: '/metrics/prometheus',
             seconds: WARM_UP_SECONDS,
@@ -47,7 +47,7 @@ export async function benchMonitoring({ runs, seconds }: BenchOptions): Promise<
           })
         },
         async measure() {
-          // One for each second of being watched.
+          // Scrape once for each second of measurement.
           const before = Math.floor(watchedSeconds)
           watchedSeconds += seconds
           const scrapes = Math.floor(watchedSeconds) - before
@@ -87,7 +87,10 @@ export async function benchMonitoring({ runs, seconds }: BenchOptions): Promise<
     return client.ask('throughput', { ...load, seconds: WARM_UP_SECONDS })
   }
 
-  /** Calls a second; the microseconds each took of the node's processor time go to `costsUs`. */
+  /**
+   * Returns the calls per second, and appends the node's processor time per call, in microseconds,
+   * to `costsUs`.
+   */
   async function measured({ client, node }: Served, costsUs: number[]): Promise<number> {
     const beforeMs = await node.ask('cpuMs', undefined)
     const rate = await client.ask('throughput', load)

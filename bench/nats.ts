@@ -1,5 +1,6 @@
 /**
- * A NATS broker for the run, when the program is installed (Debian: `apt-get install nats-server`).
+ * A NATS broker for one benchmark run. It requires `nats-server` to be installed (Debian: `apt-get
+ * install nats-server`).
  */
 import { spawn } from 'node:child_process'
 import { connect } from 'node:net'
@@ -12,8 +13,8 @@ export interface NatsBroker {
 }
 
 /**
- * @param args further options of the program.
- * @returns undefined when there is no `nats-server` on the search path
+ * @param args Additional command-line options for `nats-server`.
+ * @returns The broker, or undefined if `nats-server` is not on the search path.
  */
 export async function startNatsBroker(
   args: readonly string[] = [],

@@ -1,11 +1,11 @@
-/** How thoroughly to measure; every benchmark takes these. */
+/** The options that every benchmark accepts. They control how thoroughly it measures. */
 export interface BenchOptions {
-  /** Runs of each contender. */
+  /** The number of runs of each contender. */
   readonly runs: number
-  /** Length of a run. */
+  /** The length of one run, in seconds. */
   readonly seconds: number
-  /** Folder of another checkout, for the benchmark that compares two. */
+  /** The folder of another checkout, for benchmarks that compare two checkouts. */
   readonly beside?: string | undefined
-  /** Part of the names of what is measured; default: everything is. */
+  /** Runs only the measurements whose name contains this text. By default, all of them run. */
   readonly only?: string | undefined
 }

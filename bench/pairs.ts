@@ -1,35 +1,35 @@
 /**
- * Interleaved measurement of two contenders: A B B A A B …, one after the other on the otherwise
- * idle machine.
+ * Measures two contenders in interleaved order (A B B A A B …), one at a time, on an otherwise idle
+ * machine.
  *
- * Absolute numbers drift with the machine; what two neighbouring runs say of each other does not.
- * So a comparison is the median of the ratios of the pairs, and its spread tells how far to trust
- * it.
+ * Absolute numbers drift with the state of the machine, but the ratio of two adjacent runs does
+ * not. A comparison is therefore the median of the per-pair ratios, and their spread shows how far
+ * it can be trusted.
  */
 import { type Summary, summarize } from './statistics.ts'
 
 export interface PairOutcome {
   readonly ours: Summary
   readonly theirs: Summary
-  /** Of ours to theirs, pair by pair. */
+  /** The ratio of ours to theirs, computed for each pair. */
   readonly ratio: Summary
 }
 
-/** A contender that runs. */
+/** A running contender. */
 export interface Contender {
   warmUp(): Promise<unknown>
   measure(): Promise<number>
   stop(): Promise<void>
 }
 
-/** Pairs until both contenders are started anew. */
+/** The number of pairs after which both contenders are restarted. */
 const PAIRS_OF_A_START = 2
 /**
- * Runs of each contender in such a pair, in turns: a machine that others use too changes its pace
- * several times a second.
+ * The number of alternating runs of each contender within one pair. A shared machine changes its
+ * speed several times a second.
  */
 const SLICES = 4
-/** Turns of warming up. */
+/** The number of warm-up rounds. */
 const WARM_UP_TURNS = 4
 
 export async function measurePairs(
@@ -41,11 +41,13 @@ export async function measurePairs(
 }
 
 /**
- * The same for contenders that differ by a few percent: each of a pair runs {@link SLICES} times,
- * and they are started anew every few pairs. One process of a program is a few percent faster than
- * the next, for as long as it runs, since what its compiler chose first stays. One that is started
- * and warmed up before another is slower by as much (measured with two of a kind), so they take
- * turns in that too.
+ * Like `measurePairs`, but for contenders that differ by only a few percent. Within a pair, each
+ * contender runs {@link SLICES} times, and both are restarted every few pairs.
+ *
+ * Two processes of the same program can differ in speed by a few percent for their whole lifetime,
+ * because the first decisions of the JIT compiler persist. A process that is started and warmed up
+ * before the other is slower by a similar amount (measured with two identical contenders), so the
+ * start order alternates as well.
  */
 export async function measureFreshPairs(
   runs: number,
@@ -71,7 +73,7 @@ export async function measureFreshPairs(
   return outcomeOf(samples)
 }
 
-/** What was measured, the n-th of ours beside the n-th of theirs. */
+/** The measured values. The n-th value of `ours` is paired with the n-th value of `theirs`. */
 interface PairSamples {
   readonly ours: readonly number[]
   readonly theirs: readonly number[]
@@ -95,7 +97,7 @@ function mean(values: readonly number[]): number {
   return values.reduce((sum, value) => sum + value, 0) / values.length
 }
 
-/** Of pairs that were measured one by one. */
+/** Summarizes pairs that were measured individually. */
 export function outcomeOf({ ours, theirs }: PairSamples): PairOutcome {
   return {
     ours: summarize(ours),

@@ -1,9 +1,9 @@
 /**
- * Two processes beside one: the calls of one connection to a function that takes 1 ms of processor
- * time.
+ * Compares two processes with one, using calls over a single connection to a function that takes 1
+ * ms of processor time.
  *
- * The client shares the cores. So the ratio can reach 2 only if a call costs little besides its
- * function; that overhead is measured too.
+ * The client shares the cores with the server, so the ratio can reach 2 only if a call adds little
+ * overhead to its function. That overhead is measured too.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -19,12 +19,18 @@ import type { SpinClient, SpinLoad } from './roles/spin-client.ts'
 import { summarize } from './statistics.ts'
 
 const FUNCTION_US = 1_000
-/** The compiler needs many calls. The second kind is just long enough to move between processes. */
+/**
+ * The JIT compiler needs many calls. The calls of the second load take just long enough to be
+ * distributed between processes.
+ */
 const WARM_UP: readonly SpinLoad[] = [
   { calls: 30_000, us: 0 },
   { calls: 20_000, us: 300 },
 ]
-/** At the end of a run, one process waits for the other. */
+/**
+ * The minimum number of calls in a run. Runs must be long, because at the end of each one process
+ * waits for the other.
+ */
 const CALLS_MIN = 3_000
 
 const PROGRAM = fileURLToPath(new URL('./roles/spinning-program.ts', import.meta.url))
@@ -33,7 +39,7 @@ const MPREG = fileURLToPath(new URL('../bin/mpreg', import.meta.url))
 export async function benchProcesses({ runs, seconds }: BenchOptions): Promise<void> {
   const report = new Report('processes')
   const ports = createPortAllocator()
-  // The second one is followed by the ports of its processes.
+  // The ports after `sharedPort` are reserved for the individual processes behind it.
   const [alonePort = 0, sharedPort = 0] = await ports.allocateMany(4, 'testing')
   const one = await startContender([PROGRAM], alonePort, 1)
   const two = await startContender([MPREG, 'run', PROGRAM, '--processes', '2'], sharedPort, 2)
@@ -70,8 +76,8 @@ async function startContender(args: readonly string[], port: number, count: numb
     url: `ws://127.0.0.1:${port}`,
   })
   /**
-   * For each run: processor time of a call beyond its function, in all processes and their
-   * supervisor.
+   * The overhead per call in each run: the processor time of all processes and their supervisor,
+   * minus the time of the function itself.
    */
   const overheadUs: number[] = []
   const clientUs: number[] = []

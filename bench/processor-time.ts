@@ -1,6 +1,9 @@
 import { readdirSync, readFileSync } from 'node:fs'
 
-/** Microseconds that the living threads of a process have run, as Linux counts them. */
+/**
+ * Returns the processor time of a process in microseconds, as Linux reports it for the threads that
+ * are still alive.
+ */
 export function processorUs(pid: number): number {
   const tasks = `/proc/${pid}/task`
   return readdirSync(tasks).reduce(

@@ -1,6 +1,6 @@
 /**
- * One publisher and its subscribers, each on a connection of its own and subscribed to the same
- * wildcard pattern, beside a raw broadcaster and NATS.
+ * Compares pub/sub with a raw broadcaster and with NATS. There is one publisher, and each
+ * subscriber has its own connection and subscribes to the same wildcard pattern.
  */
 import type { FanOutOperations } from './fan-out.ts'
 import { startNatsBroker } from './nats.ts'
@@ -84,7 +84,8 @@ async function besideNats(report: Report, ws: string, options: BenchOptions): Pr
 }
 
 /**
- * One subscriber at a neighbour of the publisher's node, beside one at a node without neighbours.
+ * Compares a subscriber connected to a neighbour of the publisher's node with a subscriber on a
+ * standalone node.
  */
 async function overALink(report: Report, options: BenchOptions): Promise<void> {
   const name = 'link_vs_local'
@@ -137,7 +138,10 @@ interface Frames {
   readonly answer: string
 }
 
-/** Publications to one subscriber through the recorder: the frames the bare contender carries. */
+/**
+ * Sends publications to one subscriber through the recording proxy, and returns the frames for the
+ * raw contender to replay.
+ */
 async function recordFrames(nodeUrl: string): Promise<Frames> {
   const proxy = await startRecordingProxy(nodeUrl)
   const input: SubscribersInput = { url: proxy.url, payload: PAYLOAD, subscribers: 1 }

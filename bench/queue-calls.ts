@@ -1,6 +1,6 @@
 /**
- * How long other calls take at a node whose queue is at work: beside a durable queue, and beside
- * one in memory that has as much to do, which is half of what the durable one could.
+ * Measures the latency of other calls at a node with a busy queue. A durable queue is compared with
+ * an in-memory queue under the same load, which is half of the durable queue's maximum throughput.
  */
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'
@@ -12,7 +12,7 @@ import { quantile } from './statistics.ts'
 
 const LOAD = { inFlight: 64, bytes: 100 }
 const WARM_UP_SECONDS = 1.5
-/** A run has as many calls as a percentile needs. */
+/** The minimum length of a run, so that it contains enough calls to compute a percentile. */
 const SECONDS_MIN = 2
 
 interface Probed {

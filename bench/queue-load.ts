@@ -1,54 +1,54 @@
 /**
- * The load of queues: a producer that has so many messages on their way to the queue, and a
- * consumer that handles as many at the same time. Shared by all contenders; what differs is how a
- * message is sent and taken, which each role supplies in the style of its library.
+ * The workload for queues: a producer with a fixed number of messages in flight, and a consumer
+ * that handles the same number concurrently. All contenders share it. They differ only in how a
+ * message is sent and received, which each role supplies in the style of its library.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 
 export interface SendInput {
   readonly seconds: number
-  /** Messages whose acceptance the producer waits for at the same time. */
+  /** The number of sends that the producer awaits concurrently. */
   readonly inFlight: number
-  /** Of a message, as JSON. */
+  /** The size of one message, encoded as JSON. */
   readonly bytes: number
-  /** Default: as fast as it goes. */
+  /** Limits the send rate. By default, the producer sends as fast as it can. */
   readonly perSecond?: number
-  /** Each message has a `messageId` of its own. Only our producer sends it. */
+  /** Gives each message a unique `messageId`. Only the MPREG producer sends the id. */
   readonly withIds?: boolean
 }
 
 export interface ConsumeInput {
-  /** Messages handled at the same time. */
+  /** The number of messages handled concurrently. */
   readonly inFlight: number
 }
 
 export interface Producer {
   readonly [operation: string]: (input: never) => unknown
-  /** How many messages were accepted. */
+  /** Runs the load and returns the number of accepted messages. */
   readonly send: (input: SendInput) => Promise<number>
 }
 
 export interface Consumers {
   readonly [operation: string]: (input: never) => unknown
   readonly begin: (input: ConsumeInput) => Promise<void>
-  /** Resolves when so many messages have been handled and acknowledged since the beginning. */
+  /** Resolves when `count` messages have been handled and acknowledged since `begin`. */
   readonly finish: (input: { readonly count: number }) => Promise<void>
 }
 
-/** How much of its acknowledgements a library reports. */
+/** The progress of a consumer, as far as its library reports acknowledgements. */
 export interface Handling {
-  /** Messages that were handled since the consumer was made. */
+  /** The number of messages handled since the consumer was created. */
   readonly handled: number
-  /** Handled or being handled, and not acknowledged yet. */
+  /** The number of messages that are handled or being handled, but not yet acknowledged. */
   readonly open: number
 }
 
-/** Each number in flight has a queue of its own, and consumers that stay. */
+/** Each `inFlight` value has its own queue, whose consumers keep running between runs. */
 export function queueFor(inFlight: number): string {
   return `bench-${inFlight}`
 }
 
-/** Settings of every node of ours. */
+/** The settings of every MPREG node in these benchmarks. */
 export const NODE_SETTINGS = {
   host: '127.0.0.1',
   port: 0,

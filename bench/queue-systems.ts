@@ -1,4 +1,4 @@
-/** Queues under load, each with a producer and a consumer in processes of their own. */
+/** A queue under load, with a producer and a consumer that each run in their own process. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,8 +12,8 @@ import type { QueueClientInput } from './roles/queue-producer.ts'
 
 export interface QueueSystem {
   /**
-   * Messages a second that were sent, received and acknowledged, from the first call to the last
-   * acknowledgement.
+   * Returns the number of messages per second that were sent, received and acknowledged, timed from
+   * the first call to the last acknowledgement.
    */
   through(input: SendInput): Promise<number>
   readonly clients: readonly [producer: Role<Producer>, consumer: Role<Consumers>]
@@ -29,7 +29,7 @@ export function role(name: string): URL {
   return new URL(`./roles/${name}.ts`, import.meta.url)
 }
 
-/** A folder for the time of a run. */
+/** Creates a temporary folder for one run. */
 export function makeFolder(): { readonly folder: string; remove(): void } {
   const folder = mkdtempSync(join(tmpdir(), 'mpreg-bench-'))
   return { folder, remove: () => rmSync(folder, { recursive: true, force: true }) }
@@ -40,7 +40,7 @@ async function startClients(
   input: unknown,
   stopServer: () => Promise<void>,
 ): Promise<QueueSystem> {
-  // The consumer first: it makes the queues, where that is left to the clients.
+  // Start the consumer first, because it creates the queues in systems that leave this to clients.
   const consumer = await startRole<Consumers>(role(names[1]), input)
   const producer = await startRole<Producer>(role(names[0]), input)
   return {
@@ -61,8 +61,8 @@ async function startClients(
 }
 
 /**
- * @param persistenceConfig null: messages are kept in memory.
- * @param checkout the folder whose sources run
+ * @param persistenceConfig Pass null to keep messages in memory.
+ * @param checkout The folder of the checkout whose sources are run.
  */
 export async function startQueueNode(
   persistenceConfig: QueueNodeInput['persistenceConfig'],
@@ -100,7 +100,7 @@ export async function startSqliteNode(
   }
 }
 
-/** Undefined when Redis is not installed. */
+/** Returns undefined if Redis is not installed. */
 export async function startBullMq(
   appendFsync: 'everysec' | 'always',
 ): Promise<QueueSystem | undefined> {
@@ -111,7 +111,7 @@ export async function startBullMq(
   )
 }
 
-/** Undefined when NATS is not installed. */
+/** Returns undefined if NATS is not installed. */
 export async function startJetStream(): Promise<QueueSystem | undefined> {
   const { folder, remove } = makeFolder()
   const broker = await startNatsBroker(['--jetstream', '--store_dir', folder])

@@ -1,6 +1,6 @@
 /**
- * What 1,000,000 waiting messages cost: start, memory and sending, beside the same node with an
- * empty queue.
+ * Measures how a backlog of 1,000,000 messages affects start-up time, memory and send rate,
+ * compared with the same node with an empty queue.
  */
 import { root } from '../scripts/bootstrap.mjs'
 import type { BenchOptions } from './options.ts'

@@ -1,7 +1,7 @@
 /**
- * Messages a second through a queue: sent, received and acknowledged. Ours in memory, in SQLite and
- * in PostgreSQL, beside BullMQ on Redis, JetStream, pg-boss on the same PostgreSQL, and bare
- * SQLite.
+ * Measures the messages per second that are sent, received and acknowledged through a queue. Our
+ * queues (in memory, in SQLite and in PostgreSQL) are compared with BullMQ on Redis, JetStream,
+ * pg-boss on the same PostgreSQL server, and plain SQLite.
  */
 import path from 'node:path'
 import { root } from '../scripts/bootstrap.mjs'
@@ -31,13 +31,15 @@ const WARM_UP_SECONDS = 1
 
 type Through = (input: SendInput) => Promise<number>
 
-/** Two that are measured in turns. */
+/** Two contenders that are measured alternately. */
 interface Match {
   readonly ours: string
   readonly theirs: string
-  /** By size and messages in flight, such as `100b_64`. */
+  /**
+   * The target ratios, keyed by message size and number of messages in flight, such as `100b_64`.
+   */
   readonly targets: Readonly<Record<string, string>>
-  /** Undefined: what it needs is not there. */
+  /** Starts both contenders. Returns undefined if required software is not installed. */
   start(
     report: Report,
   ): Promise<
@@ -156,8 +158,8 @@ function matches(beside: string | undefined): Match[] {
         }
       },
     },
-    // What the prototype of these queues reached, with more threads waking each other for one
-    // message.
+    // These targets are the results of the prototype of these queues, in which each message
+    // involved more threads waking each other.
     ...(
       [
         ['NORMAL', { '100b_1': '>= 0.016', '100b_64': '>= 0.17' }],

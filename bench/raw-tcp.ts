@@ -1,4 +1,4 @@
-/** Length-prefixed messages over a bare socket, as little code as does it right. */
+/** A minimal but correct implementation of length-prefixed messages over a raw socket. */
 import type { Socket } from 'node:net'
 
 export function frameOf(text: string): Buffer {
@@ -8,7 +8,7 @@ export function frameOf(text: string): Buffer {
   return frame
 }
 
-/** Calls `receive` once for each complete message, whatever pieces the stream arrives in. */
+/** Calls `receive` once for each complete message, however the stream is split into chunks. */
 export function onFrames(socket: Socket, receive: (message: Buffer) => void): void {
   let rest: Buffer | undefined
   socket.on('data', (piece: Buffer) => {

@@ -1,14 +1,14 @@
 /**
- * Records the frames that our client and our node really exchange, so that the bare contenders can
- * carry the same bytes: a WebSocket proxy in front of the node that keeps every message that passes
- * through.
+ * A WebSocket proxy in front of the node that records every message passing through it. It captures
+ * the frames that our client and our node actually exchange, so that the raw contenders can send
+ * the same bytes.
  */
 import type { AddressInfo } from 'node:net'
 import { type RawData, WebSocket, WebSocketServer } from 'ws'
 
 export interface RecordingProxy {
   readonly url: string
-  /** Texts in the order they passed, from any client. */
+  /** The frames from all clients, in the order in which they passed through. */
   readonly fromClients: readonly string[]
   readonly fromServer: readonly string[]
   close(): Promise<void>

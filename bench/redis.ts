@@ -1,6 +1,6 @@
 /**
- * A Redis server for the run, when the program is installed (Debian: `apt-get install
- * redis-server`).
+ * A Redis server for one benchmark run. It requires `redis-server` to be installed (Debian:
+ * `apt-get install redis-server`).
  */
 import { spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -14,8 +14,8 @@ export interface RedisServer {
 }
 
 /**
- * @param appendFsync when its append-only file reaches the disk; `never`: it has none.
- * @returns undefined when there is no `redis-server` on the search path
+ * @param appendFsync How often the append-only file is synced to disk. `never` disables the file.
+ * @returns The server, or undefined if `redis-server` is not on the search path.
  */
 export async function startRedis(
   appendFsync: 'everysec' | 'always' | 'never',

@@ -1,5 +1,6 @@
 /**
- * What a benchmark prints: a table for people and, as the last line, one JSON object for programs.
+ * The output of a benchmark: a human-readable table, followed by one machine-readable JSON object
+ * on the last line.
  */
 import type { PairOutcome } from './pairs.ts'
 import type { Summary } from './statistics.ts'
@@ -30,8 +31,8 @@ export class Report {
   }
 
   /**
-   * Both contenders of a comparison and their ratio.
-   * @param target what is hoped for, as text: `>= 0.9`
+   * Adds both contenders of a comparison and their ratio to the report.
+   * @param target The target for the ratio, as text, such as `>= 0.9`.
    */
   pair(
     ratioName: string,
@@ -96,7 +97,7 @@ function printTable(head: readonly string[], rows: readonly (readonly string[])[
     Math.max(...lines.map((cells) => (cells[column] as string).length)),
   )
   for (const [number, cells] of lines.entries()) {
-    // Names and units read from the left, numbers from the right.
+    // Names and units are left-aligned, and numbers are right-aligned.
     const shownCells = cells.map((cell, column) =>
       /[a-z]/i.test(rows[0]?.[column] ?? '')
         ? cell.padEnd(widths[column] as number)
@@ -112,7 +113,7 @@ function shown(value: number): string {
   return Math.abs(value) >= 1000 ? Math.round(value).toLocaleString('en') : String(rounded(value))
 }
 
-/** Four significant digits, or all of a larger integer part. */
+/** Rounds to four significant digits, or to an integer if the integer part is longer than that. */
 function rounded(value: number): number {
   return Math.abs(value) >= 1000 ? Math.round(value) : Number(value.toPrecision(4))
 }

@@ -1,14 +1,15 @@
 /**
- * Processes of a benchmark. Every contender's server and client is a process of its own ("role",
- * one file in roles/), so that no two share a heap, a compiler's view of the types or an event
- * loop. The bench asks for one thing at a time; whoever is not asked sleeps.
+ * The processes of a benchmark. Each contender's server and client runs in its own process, called
+ * a "role" (one file in roles/), so that no two of them share a heap, the JIT compiler's type
+ * feedback or an event loop. The benchmark requests one operation at a time, and all other roles
+ * stay idle.
  *
- * This is both ends of the conversation: {@link startRole} for the bench, {@link serveRole} for the
- * role.
+ * This file implements both ends of the protocol: {@link startRole} for the benchmark and
+ * {@link serveRole} for the role.
  */
 import { type ChildProcess, fork, spawnSync } from 'node:child_process'
 
-/** What a role can be asked for; each takes and returns plain data. */
+/** The operations that a role offers. Each one takes and returns plain data. */
 export type Operations = Readonly<Record<string, (input: never) => unknown>>
 
 export interface Role<O extends Operations> {
@@ -28,9 +29,9 @@ interface Question {
 type Answer = { readonly result: unknown } | { readonly failure: string }
 
 /**
- * Starts a role and waits until it serves.
- * @param input given to the role's {@link roleInput}
- * @param environment variables on top of those of this process
+ * Starts a role and waits until it is ready for requests.
+ * @param input The value that {@link roleInput} returns in the role.
+ * @param environment Environment variables in addition to those of this process.
  */
 export async function startRole<O extends Operations>(
   file: URL,
@@ -62,20 +63,22 @@ export async function startRole<O extends Operations>(
 }
 
 /**
- * Keeps the event loop of a role on one processor, where the system knows `taskset` and has that
- * many; a system without goes on as it was. Its other threads stay free. Who shares a processor
- * with whom is otherwise up to the scheduler, and for a server and its client worth more than the
- * few percent some benchmarks look for.
+ * Pins the event loop of a role to one processor. Its other threads remain unpinned. This has no
+ * effect if the system lacks `taskset` or that processor.
+ *
+ * Without pinning, the scheduler decides which processes share a processor. For a server and its
+ * client, that choice matters more than the few percent that some benchmarks try to detect.
  */
 export function pin({ pid }: { readonly pid: number }, processor: number): void {
   spawnSync('taskset', ['--cpu-list', '--pid', String(processor), String(pid)], { stdio: 'ignore' })
 }
 
 /**
- * Gives the event loop of a role a processor whenever it has work, before all ordinary processes.
- * What is measured then does not depend on the scheduler, nor much on what else the machine does.
- * Its other threads come next, so that the loop waits for none of them.
- * @returns false where the system has no `chrt`, or does not allow it
+ * Gives the event loop of a role real-time priority, so that it runs ahead of all ordinary
+ * processes whenever it has work. Measurements then do not depend on the scheduler, and depend
+ * little on other load on the machine. The role's other threads get the next lower priority, so
+ * that the event loop never waits for them.
+ * @returns False if the system has no `chrt` or does not permit the change.
  */
 export function reserve({ pid }: { readonly pid: number }): boolean {
   const others = ['--all-tasks', '--fifo', '--pid', '1', String(pid)]
@@ -99,14 +102,14 @@ function answerOf(child: ChildProcess, name: string): Promise<unknown> {
   })
 }
 
-/** What the bench gave this role when it started it. */
+/** Returns the input that the benchmark passed to this role when it started it. */
 export function roleInput<T>(): T {
   return JSON.parse(process.argv[2] ?? 'null') as T
 }
 
 /**
- * Tells the bench that the role is ready, answers its questions one after another, and ends the
- * process when the bench goes.
+ * Tells the benchmark that the role is ready, handles its requests one at a time, and exits the
+ * process when the benchmark disconnects.
  */
 export function serveRole(operations: Operations): void {
   process.on('message', async ({ operation, input }: Question) => {

@@ -1,6 +1,6 @@
 /**
- * Path-vector routing: selecting, taking in announcements with and without signatures, and the
- * memory of a table.
+ * Benchmarks path-vector routing: route selection, applying announcements with and without
+ * signatures, and the memory of a routing table.
  */
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'

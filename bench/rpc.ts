@@ -1,4 +1,7 @@
-/** Calls of one function with 100 bytes: 64 in flight, and one after another. */
+/**
+ * Benchmarks calls of one function with a payload of 100 bytes, both with 64 calls in flight and
+ * sequentially.
+ */
 import { freePorts } from '../src/testing/free-ports.ts'
 import type { LoadOperations } from './load.ts'
 import type { MoleculerInput } from './moleculer.ts'
@@ -15,10 +18,10 @@ import type { RawClientInput } from './roles/raw-ws-client.ts'
 import type { RawServerInput, RawWsServer } from './roles/raw-ws-server.ts'
 
 const IN_FLIGHT = 64
-/** Before the first run that counts, seconds of the same load. */
+/** How long the load runs before the first measured run. */
 const WARM_UP_SECONDS = 2
 
-/** A client with a server behind it. */
+/** A client together with its server. */
 interface Contender {
   readonly name: string
   readonly client: Role<LoadOperations>
@@ -73,7 +76,10 @@ function role(name: string): URL {
   return new URL(`./roles/${name}.ts`, import.meta.url)
 }
 
-/** One real call through the recorder: the frames the bare contenders carry. */
+/**
+ * Sends a real call through the recording proxy, and returns the frames for the raw contenders to
+ * replay.
+ */
 async function recordFrames(
   nodeUrl: string,
 ): Promise<{ readonly request: string; readonly answer: string }> {
@@ -119,7 +125,7 @@ async function startMoleculer(): Promise<Contender> {
   return { name: 'moleculer', client, stop: () => stopBoth(client, server) }
 }
 
-/** Request and reply through a broker; undefined: none is installed. */
+/** Starts request/reply through a NATS broker. Returns undefined if no broker is installed. */
 export async function startNats(): Promise<Contender | undefined> {
   const broker = await startNatsBroker()
   if (broker === undefined) return undefined
@@ -136,7 +142,7 @@ export async function startNats(): Promise<Contender | undefined> {
   }
 }
 
-/** The client first, so that it never sees its server go. */
+/** Stops the client first, so that it never sees its server disconnect. */
 async function stopBoth(
   client: Role<LoadOperations>,
   server: { stop(): Promise<void> },

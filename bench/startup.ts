@@ -1,7 +1,8 @@
 /**
- * Start of a node from an installed package: `npm pack`, `npm install` of the result into an empty
- * folder, then `mpreg server start` as a user would type it, until it prints its URL. Beside it, a
- * Node.js process that prints one line: what no program of this runtime can go below.
+ * Measures the start-up of a node from an installed package. The benchmark runs `npm pack`,
+ * installs the result into an empty folder with `npm install`, and then times `mpreg server start`,
+ * as a user would type it, until it prints its URL. The baseline is a Node.js process that prints
+ * one line, which is the lower bound for any Node.js program.
  */
 import { spawn } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -15,14 +16,14 @@ import { Report } from './report.ts'
 import { summarize } from './statistics.ts'
 
 const root = path.resolve(import.meta.dirname, '..')
-/** A server that has said nothing after this long is not starting. */
+/** A server that has not printed the expected line after this time has failed to start. */
 const START_TIMEOUT_MS = 20_000
 
-/** What the node prints at two moments of its start. */
+/** The output that marks two stages of the node's start-up. */
 const MOMENTS = {
-  /** The log line of its listener: it accepts connections. */
+  /** The listener's log line, which shows that the node accepts connections. */
   startup: { sign: /\bwss?:\/\/\S+:\d+/, target: '<= 2.5' },
-  /** The line for scripts: its monitoring and all systems run. */
+  /** The line printed for scripts, which shows that monitoring and all systems are running. */
   complete: { sign: /^MPREG_URL=/m, target: '' },
 } as const
 
@@ -39,7 +40,7 @@ export async function benchStartup({ runs }: BenchOptions): Promise<void> {
   report.print()
 }
 
-/** @param installed the folder of the package. */
+/** @param installed The folder of the installed package. */
 async function measure(report: Report, installed: string, runs: number): Promise<void> {
   const command = path.join(installed, '..', '.bin', 'mpreg')
   const [port] = await freePorts(1)
@@ -69,7 +70,9 @@ interface Started {
   readonly rssMb: number
 }
 
-/** Runs a command until its output holds `sign`, reads its memory, and ends it. */
+/**
+ * Runs a command until its output matches `sign`, reads its memory usage, and then terminates it.
+ */
 async function start(command: string, args: readonly string[], sign: RegExp): Promise<Started> {
   const began = performance.now()
   const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'pipe'] })

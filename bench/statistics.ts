@@ -1,18 +1,16 @@
 /**
- * Summaries of a few dozen measurements. Medians, because a run that a neighbour disturbed must not
- * move the result.
+ * Summarizes a few dozen measurements. Medians are used so that a run disturbed by another process
+ * does not change the result.
  */
 
 export interface Summary {
   readonly median: number
   readonly min: number
   readonly max: number
-  /** Interquartile range: the middle half of the measurements lies between these. */
+  /** The bounds of the interquartile range, which contains the middle half of the measurements. */
   readonly lower: number
   readonly upper: number
-  /**
-   * Where the median of everything that could be measured lies, with a confidence of at least 95 %.
-   */
+  /** A confidence interval of at least 95 % for the true median. */
   readonly medianInterval: readonly [lower: number, upper: number]
   readonly count: number
 }
@@ -31,8 +29,9 @@ export function summarize(values: readonly number[]): Summary {
 }
 
 /**
- * The order statistics that a fair coin leaves out with at most 2.5 % on either side: nothing is
- * assumed of the distribution. Of fewer than six values it is their whole span.
+ * Returns a distribution-free confidence interval for the median. It picks the order statistics for
+ * which the binomial distribution (p = 0.5) leaves at most 2.5 % in each tail. With fewer than six
+ * values, the interval is their full range.
  */
 function medianInterval(sorted: readonly number[]): readonly [lower: number, upper: number] {
   const count = sorted.length
@@ -46,7 +45,7 @@ function medianInterval(sorted: readonly number[]): readonly [lower: number, upp
   return [sorted[rank] ?? Number.NaN, sorted[count - 1 - rank] ?? Number.NaN]
 }
 
-/** Linear interpolation between the two nearest ranks; NaN of nothing. */
+/** Interpolates linearly between the two nearest ranks. Returns NaN for an empty input. */
 export function quantile(sorted: ArrayLike<number>, fraction: number): number {
   const at = (sorted.length - 1) * fraction
   const below = sorted[Math.floor(at)] ?? Number.NaN

@@ -1,14 +1,15 @@
 /**
- * Subscriptions and topics as a large installation has them, the same on every machine.
+ * Generates subscriptions and topics that resemble those of a large installation. They are the same
+ * on every machine.
  *
- * A topic is `region.site.kind.device.event`: 8 regions, 40 sites, 12 kinds, 500 devices, 20
- * events. Some names are commoner than others: an index is the square of a uniform number, so the
- * first quarter of the names makes up half of the traffic.
+ * A topic is `region.site.kind.device.event`, with 8 regions, 40 sites, 12 kinds, 500 devices and
+ * 20 events. Some names are more common than others. Each index is the square of a uniform random
+ * number, so the first quarter of the names accounts for half of the traffic.
  *
- * A pattern starts as such a topic and is made more general, always with a wildcard: of 100
- * patterns, 70 get `*` for one to three of their five segments, 18 end in `#` after two or three
- * segments, 12 get `#` for the segments in front of the last two. That makes about 28 matches a
- * topic for 10,000 patterns. Patterns may repeat, as subscribers' interests do.
+ * A pattern starts as such a topic and always gets at least one wildcard. Of 100 patterns, 70 have
+ * `*` in place of one to three of their five segments, 18 end in `#` after two or three segments,
+ * and 12 have `#` in place of all but the last two segments. With 10,000 patterns, this gives about
+ * 28 matches per topic. Patterns may repeat, as the interests of real subscribers do.
  */
 import { createSeededRandom } from '../src/base/index.ts'
 
@@ -51,8 +52,8 @@ export function createTopicLoad(seed: string): TopicLoad {
 }
 
 /**
- * One run of characters, as a parser hands it over; a string just put together may still be a tree
- * of its parts.
+ * Returns the text as a flat string, like one that comes from a parser. A freshly concatenated
+ * string may still be stored as a tree of its parts.
  */
 function flat(text: string): string {
   return Buffer.from(text).toString('latin1')

@@ -1,5 +1,6 @@
 /**
- * Topic matching: our trie and qlobber, 10,000 wildcard subscriptions, topics never seen before.
+ * Compares topic matching in our trie and in qlobber, with 10,000 wildcard subscriptions and topics
+ * that have not been seen before.
  */
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'

@@ -1,6 +1,6 @@
 /**
- * What tracing costs: calls of a local function, and over one hop, with 1 % and with all of them
- * traced, beside a node that does not trace.
+ * Measures the cost of tracing for local calls and for calls over one hop. Tracing 1 % of the calls
+ * and tracing all of them are each compared with a node that does not trace.
  */
 import type { SettingsInput } from '../src/node/index.ts'
 import type { LoadOperations, ThroughputInput } from './load.ts'
@@ -16,7 +16,7 @@ import type { SettingsNode, SettingsNodeInput } from './roles/settings-node.ts'
 const IN_FLIGHT = 64
 const WARM_UP_SECONDS = 0.5
 
-/** A client with its nodes behind it. */
+/** A client together with its nodes. */
 interface Setting {
   readonly client: Role<LoadOperations>
   readonly entry: Role<SettingsNode>
@@ -37,7 +37,8 @@ export async function benchTracing({ runs, seconds }: BenchOptions): Promise<voi
     ['hop1', startHop],
   ] as const) {
     for (const [name, settings, target] of [
-      // What two nodes without tracing differ by is what the others may differ by, too.
+      // This control case compares two nodes without tracing. It shows how much noise to expect in
+      // the other cases.
       ['off', {}, '~ 1'],
       ['at_1_percent', traced(0.01), '>= 0.95'],
       ['at_100_percent', traced(1), ''],
@@ -104,7 +105,7 @@ async function startHop(settings: SettingsInput): Promise<Setting> {
     [],
   )
   const client = await startClient(entry)
-  // The node between does the most.
+  // The forwarding node does the most work, so it gets its own processor.
   pin(entry, 0)
   pin(client, 1)
   pin(far, 1)

@@ -1,10 +1,10 @@
 /**
- * What a change costs every call, publication and queue message: the processor time of this
- * checkout beside that of another one, `--beside DIR`.
+ * Measures what a change costs per call, publication and queue message. The processor time of this
+ * checkout is compared with that of another one, given by `--beside DIR`.
  *
- * Time of nodes and clients together, since work may move from one to the other. Nothing is asked
- * of the other checkout but its roles `node-server`, `node-client`, `node-subscribers`,
- * `fabric-node` and `fabric-client`, and its sources.
+ * The time of nodes and clients is added up, because a change may move work from one to the other.
+ * The other checkout only needs its sources and the roles `node-server`, `node-client`,
+ * `node-subscribers`, `fabric-node` and `fabric-client`.
  */
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -67,7 +67,7 @@ async function startCalls(checkout: string, seconds: number): Promise<Contender>
   )
 }
 
-/** The client's node has a neighbour that has the function. */
+/** Measures calls to a function that runs on a neighbour of the client's node. */
 async function startHop(checkout: string, seconds: number): Promise<Contender> {
   const startNode = (peers: readonly string[], functions: readonly string[]) =>
     startRole<FabricNodes>(role(checkout, 'fabric-node'), {
@@ -101,7 +101,7 @@ async function startPublications(checkout: string, seconds: number): Promise<Con
   )
 }
 
-/** A queue in memory: each message is sent, received and acknowledged. */
+/** Measures an in-memory queue, in which each message is sent, received and acknowledged. */
 async function startQueue(checkout: string, seconds: number): Promise<Contender> {
   const { clients, node, through } = await startQueueNode(null, checkout)
   return contender([node, ...clients], seconds, (length) =>
@@ -109,7 +109,7 @@ async function startQueue(checkout: string, seconds: number): Promise<Contender>
   )
 }
 
-/** The same in SQLite at `NORMAL`. */
+/** Like `startQueue`, but the queue is stored in SQLite with `synchronous` set to `NORMAL`. */
 async function startDurableQueue(
   checkout: string,
   seconds: number,
@@ -129,8 +129,9 @@ function startDurableQueueWithIds(checkout: string, seconds: number): Promise<Co
 type Process = Pick<Role<Operations>, 'pid' | 'stop'>
 
 /**
- * @param processes the node that is asked, then the others.
- * @param perform works for so many seconds; how many operations a second there were
+ * @param processes The node that receives the requests, followed by the other processes.
+ * @param perform Runs the load for the given number of seconds, and returns the operations per
+ *   second.
  */
 function contender(
   processes: readonly Process[],

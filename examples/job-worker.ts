@@ -1,10 +1,10 @@
 /**
- * A worker whose jobs have results, report their progress, and can be cancelled. Node, worker and
- * sender share this process; they could be three.
+ * A worker whose jobs return results, report their progress, and can be cancelled. The node, the
+ * worker and the sender all run in this process, but they could be three separate processes.
  *
  *     node examples/job-worker.ts
  *
- * In a project with the package, import from 'mpreg' and 'mpreg/client'.
+ * In your own project, import from 'mpreg' and 'mpreg/client'.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, JobCancelledError } from '../src/client-node.ts'
@@ -24,7 +24,7 @@ const consumer = worker.consume(
   async (message) => {
     const { pages, title } = message.payload
     for (let page = 1; page <= pages; page++) {
-      // Stands for the work. The signal ends it when the job is cancelled.
+      // The sleep simulates real work. The signal aborts it when the job is cancelled.
       await sleep(20, undefined, { signal: message.signal })
       message.reportProgress(`page ${page} of ${pages}`)
     }
@@ -48,7 +48,8 @@ try {
   console.log('the long report is', (await long.status()).state)
 }
 
-// Waits for running handlers: without the signal, that would take hours.
+// `stop()` waits for running handlers. If the handler ignored the signal, the long report would
+// keep it waiting for hours.
 await consumer.stop()
 await Promise.all([sender.close(), worker.close()])
 await node.stop()

@@ -1,10 +1,10 @@
 /**
- * A system of your own: counters that nodes share. Each node announces and stores what it has
- * counted. The value of a counter is the sum of all nodes.
+ * An example of a custom system: counters that are shared between nodes. Each node announces and
+ * stores its own counts. The value of a counter is the sum over all nodes.
  *
  *     node examples/shared-counter.ts     two nodes count visits together
  *
- * In a project with the package, import from 'mpreg'.
+ * In your own project, import from 'mpreg'.
  */
 import { setTimeout } from 'node:timers/promises'
 import {
@@ -19,7 +19,7 @@ import {
 } from '../src/index.ts'
 
 export interface Counters {
-  /** Returns the value on all nodes together. */
+  /** Adds to a counter and returns its total across all nodes. */
   add(name: string, by?: number): number
   value(name: string): number
 }
@@ -33,8 +33,8 @@ const ANNOUNCED_EVERY_MS = 100
 const action = actionsOn<Counters>('counter')
 
 /**
- * What a node knows of the system before it runs: commands, metrics, the dashboard and the
- * documentation are derived from this.
+ * The static description of the system, which a node can read before the system runs. Commands,
+ * metrics, the dashboard and the documentation are derived from it.
  */
 export const sharedCounter: SystemDefinition<Counters, CounterSnapshot> = {
   name: 'counter',
@@ -68,7 +68,7 @@ export const sharedCounter: SystemDefinition<Counters, CounterSnapshot> = {
   explains: [
     { kind: 'counter', subject: 'counter', summary: 'Which nodes have counted, and how much.' },
   ],
-  // `mpreg act counter reset visits`, and a button of the dashboard.
+  // This action is available as `mpreg act counter reset visits` and as a button in the dashboard.
   actions: [
     action({
       name: 'reset',
@@ -87,24 +87,30 @@ export const sharedCounter: SystemDefinition<Counters, CounterSnapshot> = {
   create: (host) => new CounterSystem(host),
 }
 
-/** The system in a running node. Its methods stand in the order in which the node calls them. */
+/**
+ * The instance of the system in a running node. Its methods are listed in the order in which the
+ * node calls them.
+ */
 class CounterSystem implements System<Counters, CounterSnapshot> {
   readonly #host: SystemHost
   readonly #log: SystemHost['env']['log']
-  /** What this node has counted, by counter. */
+  /** This node's own counts, by counter name. */
   readonly #counts = new Map<string, number>()
-  /** Counters that are announced and stored at the next interval. */
+  /** The counters that have changed and will be announced and stored at the next interval. */
   readonly #changed = new Set<string>()
-  /** Undefined until the node has joined. */
+  /** The system's access to the fabric. It is set when the node joins. */
   #fabric: FabricHost | undefined
   #cancelInterval = () => {}
 
-  /** For programs in the process of the node: `node.system(sharedCounter)`. */
+  /**
+   * The API for application code in the node's own process, which gets it from
+   * `node.system(sharedCounter)`.
+   */
   readonly api: Counters = {
     add: (name, by) => this.#add(name, by),
     value: (name) => this.#value(name),
   }
-  /** For callers at any node. */
+  /** RPC functions, which can be called through any node. */
   readonly functions = [
     {
       name: 'counter_add',
@@ -112,12 +118,15 @@ class CounterSystem implements System<Counters, CounterSnapshot> {
       options: { params: { name: 'str', by: { type: 'int', default: 1 } }, returns: 'int' },
     },
   ] as const
-  /** For clients that send frames of their own. */
+  /** Handlers for custom frames that clients send, keyed by the frame's role. */
   readonly roles: NonNullable<System['roles']> = {
     'counter-add': ({ name, u }, client) =>
       client.answer(JSON.stringify({ role: 'counter', u, value: this.#add(String(name)) })),
   }
-  /** Announced in the catalog: each counter is a service that has its count as metadata. */
+  /**
+   * The entries that this node announces in the catalog. Each counter is announced as a service,
+   * with its count in the metadata.
+   */
   readonly offers = { services: () => [...this.#counts.keys()].map((name) => this.#offerOf(name)) }
 
   constructor(host: SystemHost) {
@@ -167,12 +176,12 @@ class CounterSystem implements System<Counters, CounterSnapshot> {
     return { counts: Object.fromEntries(this.#counts) }
   }
 
-  /** The table of the dashboard's page. */
+  /** Returns the rows of the table on the system's dashboard page. */
   rows() {
     return [...this.#counts].map(([name, count]) => ({ name, count }))
   }
 
-  /** For rules of the doctor. */
+  /** Returns the data that the doctor's diagnostic rules can inspect. */
   facts() {
     return { counters: this.rows() }
   }
@@ -189,8 +198,8 @@ class CounterSystem implements System<Counters, CounterSnapshot> {
   }
 
   /**
-   * From the catalog, which has what other nodes have announced. The own count is newer here than
-   * there.
+   * Returns each node's count. The counts of other nodes come from the catalog. This node's count
+   * comes from memory, which is more recent than its catalog entry.
    */
   #countsByNode(name: string): Map<string, number> {
     const counts = new Map<string, number>()

@@ -1,10 +1,10 @@
 /**
- * Three nodes that survive a kill. Each is a process with the same function, and together they keep
- * a shared setting.
+ * A cluster of three nodes that keeps working when one is killed. Each node is a process that
+ * offers the same function, and together they replicate a shared setting.
  *
  *     node examples/three-nodes.ts [PORT PORT PORT]
  *
- * In a project with the package, import from 'mpreg'.
+ * In your own project, import from 'mpreg'.
  */
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -15,7 +15,7 @@ import { connectCluster } from '../src/client-node.ts'
 import { createNode, settingsFromEnvironment } from '../src/index.ts'
 
 interface Functions {
-  /** Returns the name of the node that ran it. */
+  /** Returns the name of the node that ran the call. */
   whoami(): string
 }
 
@@ -26,7 +26,7 @@ const urls = ports.map((port) => `ws://127.0.0.1:${port}`)
 if (process.send === undefined) await demonstrate()
 else await runNode()
 
-/** The program of each of the three processes. */
+/** The main function of each of the three child processes. */
 async function runNode(): Promise<void> {
   const node = await createNode({
     ...settingsFromEnvironment(),
@@ -67,7 +67,8 @@ async function demonstrate(): Promise<void> {
   await Promise.all(NAMES.map(start))
   const client = await connectCluster<Functions>({ seeds: urls })
 
-  // `idempotent` lets the client repeat a call at another node if its node dies under it.
+  // `idempotent` allows the client to retry a call on another node if the first node dies during
+  // the call.
   const whoami = () => client.callWith({ idempotent: true }, 'whoami')
   await client.coordination.set('shop/limit', 100)
   const victim = await whoami()
@@ -82,7 +83,8 @@ async function demonstrate(): Promise<void> {
   await client.coordination.set('shop/limit', 200)
   console.log('two nodes are a majority, and set shop/limit to 200')
 
-  // With one more node gone, the restarted one is needed for a majority.
+  // Restart the first victim and kill a second node, so that a majority requires the restarted
+  // node.
   await start(victim)
   const second = NAMES.find((name) => name !== victim) as string
   await kill(nodes.get(second))

@@ -1,14 +1,14 @@
 /**
- * Resolves the imports of a worker before Vitest does, in single runs: the hook that was registered
- * last runs first. Vitest's hook reports each import to its main process, which only the watch mode
- * needs.
+ * Resolves a test worker's imports before Vitest does, in single runs. This works because the hook
+ * that was registered last runs first. Vitest's own hook reports every import to its main process,
+ * which is only needed in watch mode.
  */
 import { registerHooks } from 'node:module'
 import { resolve } from './load-sources.mjs'
 
 /**
- * Vitest gives test files, and this one, a new URL at each import. The compile cache would not know
- * them, and this file would run again.
+ * Vitest gives test files, and this file, a new URL on every import. Unless the suffix is removed,
+ * those URLs miss the compile cache and this file runs again.
  */
 const RENAMED = /^(file:.*(?:\.test\.ts|\/before-vitest-hooks\.mjs))%3Fvitest=\d+$/
 

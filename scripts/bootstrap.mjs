@@ -1,10 +1,10 @@
 /**
- * Installs the dependencies when they are not what the lockfile says, so that a fresh clone needs
- * no separate set-up step.
+ * Installs the dependencies when they do not match the lockfile, so that a fresh clone needs no
+ * separate setup step.
  *
- * This file and run.mjs are the only code that must run on whatever Node.js happens to be on the
- * PATH (18 or newer), before anything is installed. Everything else runs on the pinned Node.js that
- * the installation brings along.
+ * This file and run.mjs are the only code that must run on whatever Node.js is on the PATH (18 or
+ * newer), before anything is installed. Everything else runs on the pinned Node.js that is
+ * installed with the dependencies.
  */
 import { spawn, spawnSync } from 'node:child_process'
 import { existsSync, linkSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -14,7 +14,10 @@ import { fileURLToPath } from 'node:url'
 
 export const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..')
 
-/** The Node.js that runs this project: a devDependency, so that the lockfile pins it. */
+/**
+ * The path of the Node.js binary that runs this project. It is a devDependency, so the lockfile
+ * pins its version.
+ */
 export const pinnedNode = path.join(
   root,
   'node_modules',
@@ -24,18 +27,20 @@ export const pinnedNode = path.join(
 )
 
 /**
- * The schema library as one file. It stands in the package's own folder, so that another version
- * does not find it.
+ * The path of the single-file bundle of TypeBox, the schema library. It is kept in the library's
+ * own folder, so that a stale bundle is not picked up after a version change.
  */
 export const typeboxFile = path.join(root, 'node_modules', 'typebox', 'one-file.mjs')
 
-/** Where Node.js keeps what it compiled of the sources. */
+/** The folder in which Node.js caches the compiled sources. */
 export const compileCache = path.join(root, 'node_modules', '.cache', 'compile')
 
-/** Outside node_modules, because `npm ci` begins by deleting that. */
+/**
+ * The install lock is kept outside node_modules, because `npm ci` starts by deleting that folder.
+ */
 const lockFile = path.join(root, '.install.lock')
 
-/** How long another process's work may take before we stop waiting for it. */
+/** How long to wait for another process to release a lock before giving up. */
 const LOCK_PATIENCE_MS = 10 * 60_000
 const PROGRESS_INTERVAL_MS = 3000
 
@@ -57,14 +62,14 @@ export async function ensureInstalled({ runtimeOnly = false, onChild = () => {} 
     })
   }
   if (!existsSync(path.join(root, 'dist'))) importSources()
-  // Where it can not be made, the library is loaded module by module.
+  // A failure is ignored: without the bundle, the library is loaded module by module.
   if (!existsSync(typeboxFile))
     spawnSync(pinnedNode, [path.join(root, 'scripts', 'bundle-typebox.ts')], { stdio: 'ignore' })
 }
 
 /**
- * Lets programs in a checkout import 'mpreg' without a build: in the place of each compiled entry
- * of the package stands a module that passes on the source.
+ * Lets code in a checkout import 'mpreg' without a build. Each compiled entry point of the package
+ * is replaced by a stub module that re-exports the source file.
  */
 export function importSources() {
   const dist = path.join(root, 'dist')
@@ -83,9 +88,10 @@ export function importSources() {
 }
 
 /**
- * npm records what it installed in node_modules/.package-lock.json, as its last act. Every required
- * package must be there in the locked version. Optional ones may be absent: they are binaries for
- * other platforms.
+ * Returns whether the installed packages match the lockfile. As its last step, npm records what it
+ * installed in node_modules/.package-lock.json. Every required package must be listed there with
+ * the locked version. Optional packages may be missing, because they are binaries for other
+ * platforms.
  */
 function isCurrent(runtimeOnly) {
   if (!existsSync(pinnedNode)) return false
@@ -129,7 +135,7 @@ function readPackages(file) {
 }
 
 async function install(runtimeOnly, onChild) {
-  // stderr: the standard output of `mpreg … --json` belongs to its reader.
+  // Write to stderr, because the stdout of `mpreg … --json` must contain nothing but the JSON.
   const what = runtimeOnly ? 'Node.js and the packages that a node needs' : 'the development tools'
   console.error(`mpreg: installing ${what} (first run, or the lockfile changed) …`)
   // `npm ci` begins by deleting node_modules, which would break a tour that is still running.
@@ -169,8 +175,8 @@ async function install(runtimeOnly, onChild) {
 }
 
 /**
- * The npm that started us, where there is one; else the one on the PATH. Other package managers
- * would ignore our lockfile.
+ * Returns the command for the npm that started this process, if any, and otherwise for the npm on
+ * the PATH. Other package managers are not used, because they would ignore the lockfile.
  */
 function npmCommand() {
   const execPath = process.env.npm_execpath
@@ -179,8 +185,8 @@ function npmCommand() {
 }
 
 /**
- * A user's npm settings arrive here as variables, and some would leave out just the packages that
- * are needed.
+ * Returns the environment for `npm ci`. The user's npm settings reach this process as environment
+ * variables, and those that could skip required packages are removed.
  */
 function installEnv() {
   const unwanted =
@@ -190,8 +196,9 @@ function installEnv() {
 }
 
 /**
- * Runs `work` while no other process does what the same file stands for. The file names its owner,
- * so that a killed one does not block the next.
+ * Runs `work` while holding the lock file `file`, which excludes other processes that use the same
+ * file. The file contains its owner's process id, so a lock left by a killed process does not block
+ * the next one.
  *
  * @template T
  * @param {string} file
@@ -207,7 +214,10 @@ export async function withLock(file, work) {
   }
 }
 
-/** Linking makes name and content appear at once. */
+/**
+ * Acquires the lock by creating a hard link, so that the lock file appears atomically with its
+ * content.
+ */
 async function takeLock(file) {
   const claim = `${file}.${process.pid}`
   writeFileSync(claim, String(process.pid))

@@ -1,14 +1,15 @@
 /**
- * Builds the dashboard into dist/ui, from where each node serves it at /ui/. `npm run build` does
- * it for the package, and a node in a checkout when somebody opens its page. One process builds at
- * a time, and the page that others are serving stays whole meanwhile.
+ * Builds the dashboard into dist/ui, from where every node serves it at /ui/. `npm run build` runs
+ * this script for the package, and a node in a checkout runs it when a user opens the dashboard.
+ * Only one process builds at a time, and the files that other processes are serving stay intact
+ * during the build.
  */
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
 import path from 'node:path'
 import { importSources, root, withLock } from './bootstrap.mjs'
 
 const dist = path.join(root, 'dist')
-// Whoever finds that folder takes its modules for granted.
+// Other code assumes that dist/ contains the package's entry modules if the folder exists.
 if (!existsSync(dist)) importSources()
 mkdirSync(dist, { recursive: true })
 

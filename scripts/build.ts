@@ -1,6 +1,6 @@
 /**
- * `npm run build`: compiles src/ into dist/ for publishing, and the dashboard into dist/ui. A
- * checkout never needs it; there the sources run as they are.
+ * `npm run build` compiles src/ into dist/ for publishing, and builds the dashboard into dist/ui. A
+ * checkout never needs a build, because it runs the sources directly.
  */
 import { spawnSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
@@ -10,7 +10,8 @@ import { documentSettings } from './document-settings.ts'
 import { joinModules } from './join-modules.ts'
 
 const dist = path.join(root, 'dist')
-// A file that was renamed or removed since the last build must not be published again.
+// Start with an empty folder, so that files renamed or removed since the last build are not
+// published again.
 rmSync(dist, { recursive: true, force: true })
 const tsc = path.join(root, 'node_modules', 'typescript', 'bin', 'tsc')
 const run = (...args: string[]) =>

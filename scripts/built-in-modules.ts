@@ -1,12 +1,16 @@
 /**
- * Turns the imports of built-in modules in a joined file into calls of `process.getBuiltinModule`.
+ * Rewrites the imports of built-in modules in a bundled file as calls to
+ * `process.getBuiltinModule`.
  *
- * For an import, Node.js reads every member of the module. That loads what it would otherwise load
- * on first use, such as file streams, Web Crypto and standard input, and takes a fifteenth of the
- * start of a node.
+ * When a built-in module is imported, Node.js reads all of its members. This loads parts that would
+ * otherwise be loaded on first use, such as file streams, Web Crypto and standard input, and
+ * accounts for a fifteenth of a node's startup time.
  */
 
-/** As the bundler prints them, at the top of a file. Other forms stay imports. */
+/**
+ * Matches imports in the form that the bundler prints at the top of a file. Imports in other forms
+ * are left unchanged.
+ */
 const IMPORT = /^import (?:([\w$]+),? )?(?:(\{[^}]*\}) )?from ("node:[^"]+");$/gm
 
 export function withoutBuiltInImports(code: string): string {

@@ -1,10 +1,11 @@
 /**
- * Joins the sources, and the packages they use, into few files for the processes that tests start.
- * To load a thousand modules costs each of them more than what a node does at its start.
+ * Bundles the sources and the packages they use into a few files, for the processes that tests
+ * spawn. Loading a thousand separate modules would cost each process more time than starting the
+ * node itself.
  *
- * `npm test` makes the bundle, and vitest.config.ts names its folder to the processes
- * (`load-sources.mjs`). The folder has the name of its content, so that no test runs code that has
- * changed since.
+ * `npm test` creates the bundle, and vitest.config.ts passes its folder to the processes (see
+ * `load-sources.mjs`). The folder is named after a hash of the sources, so a test never runs
+ * outdated code.
  */
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -28,12 +29,15 @@ import { NODE_MODULES } from './load-groups.ts'
 
 const CACHE = path.join(root, 'node_modules', '.cache')
 const PREFIX = 'sources-'
-/** A run of the tests may still use a bundle that was made before the last change. */
+/**
+ * How long old bundles are kept. A test run in progress may still be using a bundle from before the
+ * last change.
+ */
 const KEPT_MS = 24 * 60 * 60_000
 
 /**
- * What is loaded together: the modules of these files, and all that they import. Other modules get
- * files of their own.
+ * The entry files of each group of modules that are loaded together. A group consists of these
+ * files and everything they import. All other modules get their own output files.
  */
 const LOADED_TOGETHER: Readonly<Record<string, readonly string[]>> = {
   thread: ['src/storage/sqlite/worker.ts'],
@@ -45,7 +49,10 @@ const LOADED_TOGETHER: Readonly<Record<string, readonly string[]>> = {
   http: ['node_modules/fastify/fastify.js'],
 }
 
-/** Limit for filling the compile cache. Without it, the first processes only start slower. */
+/**
+ * The timeout for warming the compile cache. If warming does not finish, the only effect is that
+ * the first processes start more slowly.
+ */
 const COMPILE_MS = 60_000
 
 const FIRST_START = `
@@ -61,14 +68,18 @@ await node.stop()
 `
 
 /**
- * Loaded from their own folders: they start threads, are shared with programs, or are seldom used.
+ * Packages that are left out of the bundle and loaded from their own folders, because they start
+ * threads, are shared with applications, or are rarely used.
  */
 const APART = [
   /^@(?:nestjs|opentelemetry)\//,
   /^(?:nodemailer|pg|piscina|rolldown|vite|vitest)(?:\/|$)/,
 ]
 
-/** Where the bundle of the present sources is, if it was made. */
+/**
+ * Returns the folder for the bundle of the current sources. The folder exists only if that bundle
+ * has been built.
+ */
 export function sourcesFolder(): string {
   const hash = createHash('sha256').update(root)
   const files = [
@@ -92,7 +103,7 @@ export async function bundleSources(): Promise<void> {
   const unfinished = `${folder}.${process.pid}`
   try {
     await writeBundle(unfinished)
-    // Another run may have been faster.
+    // A concurrent run may have finished the same bundle first.
     if (existsSync(folder)) return
     renameSync(unfinished, folder)
     compile(folder)
@@ -112,7 +123,7 @@ async function writeBundle(folder: string): Promise<void> {
       sourceFiles().map((file) => [file.slice(0, -'.ts'.length), path.join(root, file)]),
     ),
     platform: 'node',
-    // Each module can be loaded by itself, with all it exports.
+    // Every module must remain importable on its own, with all of its exports.
     treeshake: false,
     preserveEntrySignatures: 'allow-extension',
     external: APART,
@@ -136,7 +147,7 @@ async function writeBundle(folder: string): Promise<void> {
     format: 'esm',
     comments: false,
     keepNames: true,
-    // A module runs when it is imported, and not when the file is loaded that holds it.
+    // Run each module when it is imported, not when the file that contains it is loaded.
     strictExecutionOrder: true,
     entryFileNames: '[name].js',
     chunkFileNames: 'parts/[name]-[hash].js',
@@ -177,8 +188,9 @@ function loadedTogether(
 }
 
 /**
- * Each module gets its own file. V8 searches a file's exports one by one whenever it compiles a
- * function, and a whole node has three thousand.
+ * Returns the project module (the folder under src/) that a file belongs to. Each project module
+ * gets its own output file, because V8 searches a file's exports linearly whenever it compiles a
+ * function, and a whole node has three thousand exports.
  */
 function moduleOf(id: string): string {
   const [top, ...folders] = path.relative(root, path.dirname(id)).split(path.sep)
@@ -186,8 +198,8 @@ function moduleOf(id: string): string {
 }
 
 /**
- * Fills the compile cache with the files of a node, so that the first processes of the tests do not
- * all compile them.
+ * Starts a node once to warm the compile cache, so that the first test processes do not all compile
+ * the same files.
  */
 function compile(folder: string): void {
   const program = path.join(folder, 'first-start.js')

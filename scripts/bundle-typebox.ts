@@ -1,8 +1,9 @@
 /**
- * Makes one file of the schema library, for a checkout: `node scripts/bundle-typebox.ts`.
+ * Bundles TypeBox, the schema library, into a single file for use in a checkout. Run it with `node
+ * scripts/bundle-typebox.ts`.
  *
- * As published it is 709 modules, which cost a starting node 230 ms and 31 MB to load one by one;
- * bundled and shaken it is 31 ms and 6 MB.
+ * The published library has 709 modules, which take 230 ms and 31 MB to load when a node starts.
+ * Bundled and tree-shaken, it takes 31 ms and 6 MB.
  */
 import { renameSync } from 'node:fs'
 import path from 'node:path'
@@ -27,7 +28,8 @@ async function bundleTypebox(file: string): Promise<void> {
     ],
     resolve: { modules: [path.join(root, 'node_modules')] },
   })
-  // Programs that start meanwhile see all of it or nothing.
+  // Write to a temporary file and rename it, so that a process that starts in the meantime never
+  // sees a partial bundle.
   const unfinished = `${file}.${process.pid}`
   await bundle.write({ file: unfinished, format: 'esm' })
   renameSync(unfinished, file)

@@ -1,21 +1,27 @@
 /**
- * Fills the compile cache of Node.js with the sources and the tests, before the workers start. A
- * process writes that cache only when it ends. Without this step, each worker would compile the
- * type stripper, and then strip the same two thousand files.
+ * Warms the Node.js compile cache with the sources and the tests before the test workers start. A
+ * process only writes that cache when it exits, so without this step every worker would compile the
+ * type stripper and then strip the same two thousand files.
  */
 import { globSync } from 'node:fs'
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { root } from './bootstrap.mjs'
 
-/** Sources with a mistake may hang. The tests will report it. */
+/**
+ * The timeout for this script, which may hang if the sources have a bug. The tests will report the
+ * bug.
+ */
 const LIMIT_MS = 60_000
 
 setTimeout(() => process.exit(1), LIMIT_MS).unref()
 await compileAll()
 await runNodes()
 
-/** Links each module behind one that throws, so that none of them runs. */
+/**
+ * Compiles every module without running it. The modules are imported after one that throws, so they
+ * are linked but never evaluated.
+ */
 async function compileAll(): Promise<void> {
   const files = globSync('{src,test}/**/*.ts', {
     cwd: root,
@@ -28,7 +34,10 @@ async function compileAll(): Promise<void> {
   })
 }
 
-/** The cache also holds the functions that have run: here, those that most tests need. */
+/**
+ * Runs two nodes briefly. The cache also stores the functions that have been executed, so this adds
+ * the ones that most tests need.
+ */
 async function runNodes(): Promise<void> {
   const { connect, createNode } = await import('../src/index.ts')
   const settings = { port: 0, monitoringPort: 0, logLevel: 'ERROR' } as const

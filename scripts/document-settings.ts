@@ -1,6 +1,6 @@
 /**
- * Writes the help of each setting into the compiled types, so that editors show it where a program
- * gives settings.
+ * Adds the help text of each setting to the compiled type declarations, so that editors show it
+ * wherever an application specifies settings.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'

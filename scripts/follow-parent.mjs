@@ -1,15 +1,15 @@
 /**
- * Preloaded (`--import`) into what run.mjs starts: ends this process when run.mjs has gone without
- * a word, as after a SIGKILL.
+ * This file is preloaded (`--import`) into the processes that run.mjs starts. It ends the process
+ * if run.mjs dies without forwarding a signal, for example after a SIGKILL.
  */
 import { isMainThread } from 'node:worker_threads'
 
-/** How often a vanished parent is looked for. */
+/** How often to check whether the parent process has exited. */
 const PARENT_POLL_MS = 500
-/** What a program gets to end in good order. */
+/** How long the process has to shut down gracefully before it is killed. */
 const ORPHAN_GRACE_MS = 10_000
 
-// Worker threads inherit the preload, yet they end with their process anyway.
+// Worker threads inherit the preload but do not need it, because they end with their process.
 if (isMainThread) {
   const parent = process.ppid
   const timer = setInterval(() => {

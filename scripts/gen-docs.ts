@@ -1,11 +1,11 @@
 /**
- * Writes the generated part of the documentation: docs/settings.md and docs/metrics.md as a whole,
- * the tables of logs in docs/monitoring.md, the actions in docs/cli.md, the table of modules in
+ * Writes the generated parts of the documentation: all of docs/settings.md and docs/metrics.md, the
+ * log tables in docs/monitoring.md, the actions in docs/cli.md, the module table in
  * docs/architecture.md, and the tools in docs/testing.md.
  *
- *     node scripts/gen-docs.ts           write
+ *     node scripts/gen-docs.ts           writes the files
  *     node scripts/gen-docs.ts --check
- *         write nothing; exit 1 and name the files when they are stale
+ *         writes nothing; lists stale files and exits with 1 if there are any
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -114,7 +114,7 @@ function toolTable(): string {
   return ['| tool | what it does |', '| --- | --- |', ...rows].join('\n')
 }
 
-/** Replaces what stands between the markers of `name`. */
+/** Replaces the text between the markers of the generated section `name`. */
 function fill(page: string, name: string, content: string): string {
   const start = `<!-- generated: ${name} -->\n`
   const from = page.indexOf(start)

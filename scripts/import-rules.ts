@@ -1,8 +1,8 @@
 /**
- * Checks the import rules of .dependency-cruiser.cjs: `node scripts/import-rules.ts`.
+ * Checks the import rules in .dependency-cruiser.cjs. Run it with `node scripts/import-rules.ts`.
  *
- * It calls dependency-cruiser as a library, because the command line can not tell "nothing is
- * wrong" from "nothing was read".
+ * The script calls dependency-cruiser as a library, because its command line does not distinguish
+ * "no violations" from "no files were read".
  */
 import { existsSync, readdirSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -18,8 +18,8 @@ import {
 } from 'dependency-cruiser'
 import { root } from './bootstrap.mjs'
 
-// dependency-cruiser walks the sources with swc's visitor, which stops at `using` declarations:
-// "Unknown statement type".
+// dependency-cruiser walks the sources with swc's visitor, which fails on `using` declarations with
+// "Unknown statement type". This patch adds support for them.
 const visitStatement = Visitor.prototype.visitStatement
 Visitor.prototype.visitStatement = function (statement: Statement | UsingDeclaration): Statement {
   if (statement.type !== 'UsingDeclaration') return visitStatement.call(this, statement)
@@ -27,18 +27,18 @@ Visitor.prototype.visitStatement = function (statement: Statement | UsingDeclara
   return statement as unknown as Statement
 }
 
-/** As swc parses it; its published types lack it too. */
+/** A `using` declaration as swc parses it. It is missing from swc's published types too. */
 interface UsingDeclaration {
   readonly type: 'UsingDeclaration'
   readonly decls: VariableDeclarator[]
 }
 
 export interface ImportReport {
-  /** Modules of this project that were read. */
+  /** The number of this project's modules that were read. */
   readonly modules: number
   /**
-   * TypeScript files below src/. `modules` can not be much smaller, or the sources were not
-   * understood.
+   * The number of TypeScript files under src/. If `modules` is much smaller than this, the sources
+   * were not parsed correctly.
    */
   readonly sources: number
   /** One sentence for each import that breaks a rule. */
@@ -46,8 +46,10 @@ export interface ImportReport {
 }
 
 /**
- * @param base the folder that holds src/ and the other places; the rules are always those of this
- *   repository
+ * Checks the imports of a project against the import rules.
+ *
+ * @param base The folder that contains src/ and the other source folders. The rules always come
+ *   from this repository.
  */
 export async function checkImports(base: string): Promise<ImportReport> {
   const { forbidden, options } = createRequire(import.meta.url)(
@@ -66,8 +68,8 @@ export async function checkImports(base: string): Promise<ImportReport> {
       throw new Error(`dependency-cruiser answered with text: ${output}`)
     return output
   }
-  // dependency-cruiser searches the whole graph again for each import. It gets the rule on cycles
-  // only when there is one to name.
+  // To find cycles, dependency-cruiser searches the whole graph again for every import. The cycle
+  // rule is therefore applied only after `hasCycle` has found a cycle to report.
   let output = await apply(forbidden.filter(({ name }: IForbiddenRuleType) => name !== 'no-cycles'))
   if (hasCycle(output)) output = await apply(forbidden)
   return {

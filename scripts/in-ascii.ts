@@ -1,7 +1,8 @@
 /**
- * Code without comments, in ASCII. Node.js keeps a text with a single other character in two bytes
- * each, which doubles the memory of a module. All of them are in literals. Printing a file turns
- * escapes back into characters, so this comes last.
+ * Escapes all non-ASCII characters in code that has no comments, where such characters occur only
+ * in literals. Node.js stores a text with even one of them at two bytes per character, which
+ * doubles the memory that a module uses. This must be the last step, because printing a file turns
+ * the escapes back into characters.
  */
 export function inAscii(code: string): string {
   return code.replace(

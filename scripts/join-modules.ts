@@ -1,9 +1,9 @@
 /**
- * Joins the modules of dist/ into few files. A node needs six hundred of them, and each costs it 25
- * KB and a part of its start, whatever is in it.
+ * Bundles the modules in dist/ into a few files. A node needs six hundred modules, and each one
+ * costs 25 KB of memory and some startup time, regardless of its content.
  *
- * What the package exports, its command, and the files that threads and processes start with stay
- * where they are, and so do all declarations.
+ * The package's exported entry points, its command, the entry files of threads and processes, and
+ * all type declarations keep their paths.
  */
 import { cpSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
@@ -13,25 +13,26 @@ import { withoutBuiltInImports } from './built-in-modules.ts'
 import { inAscii } from './in-ascii.ts'
 import { loadGroups } from './load-groups.ts'
 
-/** Stands for the place a module had before it was joined with others. */
+/** The prefix of a placeholder for the path that a module had before it was bundled. */
 const PLACE = 'place-of:'
 const PLACES = new RegExp(`(["'\`])${PLACE}([^"'\`]+)\\1`, 'g')
 /**
- * How a module names the file of a thread or process: `.ts` in a checkout, `.js` in the package.
+ * Matches the expression with which a module refers to the entry file of a thread or process: `.ts`
+ * in a checkout and `.js` in the package.
  */
 const STARTED_FILES = /\.endsWith\('\.ts'\) \? '[^']+' : '\.\/([^']+)\.js'/g
 
 /**
- * Ends the program on a Node.js that is too old. It exports nothing, and must run before all
- * others.
+ * The module that ends the process if Node.js is too old. It exports nothing and must run before
+ * all other modules.
  */
 const FIRST = 'platform/node-version.js'
 const FOR_BROWSERS = 'client/index'
 
 /**
- * Libraries of which the package includes the parts that it uses, with the file of their licence. A
- * starting node would load them as 730 modules. Those that read from the network stay dependencies,
- * so that users can update them.
+ * The libraries whose used parts are bundled into the package, each with the name of its licence
+ * file. Unbundled, they would add 730 modules to a node's startup. Libraries that read from the
+ * network remain dependencies, so that users can update them.
  */
 const INCLUDED: Readonly<Record<string, string>> = {
   '@noble/hashes': 'LICENSE',
@@ -42,15 +43,16 @@ const INCLUDED: Readonly<Record<string, string>> = {
 
 export async function joinModules(dist: string): Promise<void> {
   const modules = globSync('**/*.js', { cwd: dist, exclude: ['ui/**'] })
-  // In dist/, which every build begins by removing: what a failed one left behind must not be
-  // published.
+  // The temporary folder is inside dist/, which every build removes first, so the leftovers of a
+  // failed build are never published.
   const joined = path.join(dist, '.joined')
   const entries = entriesOf(dist, modules)
   const beginWithCheck = exportedEntries().filter((name) => name !== FOR_BROWSERS)
   const bundle = await rolldown({
     input: Object.fromEntries(entries.map((name) => [name, path.join(dist, `${name}.js`)])),
     platform: 'node',
-    // Groups require it. No entry gains an export by it, since what entries share is in groups.
+    // Grouping requires this option. It adds no exports to any entry point, because the code that
+    // entry points share is in the groups.
     preserveEntrySignatures: 'allow-extension',
     external: isLeftOut,
     plugins: [keepPlaces(dist)],
@@ -118,7 +120,10 @@ function entriesOf(dist: string, modules: readonly string[]): string[] {
   return [...entries]
 }
 
-/** Some modules find files of the package from their own place. */
+/**
+ * Returns a plugin that preserves each module's original `import.meta.url`. Some modules locate
+ * files in the package relative to their own path.
+ */
 function keepPlaces(dist: string): Plugin {
   return {
     name: 'keep-places',

@@ -1,10 +1,10 @@
 /**
- * Decides which modules share a file of the package.
+ * Decides which modules are bundled into the same file of the package.
  *
- * Left alone, the bundler makes a file for each combination of importers. A starting node then
- * loads two hundred files, and each costs a third of a millisecond. Here, modules share a file if
- * the same kinds of programs load them. A module is loaded by at least the programs that load its
- * importers, so these files never import each other in a cycle.
+ * By default, the bundler creates one file for each combination of importers. A node then loads two
+ * hundred files at startup, at a third of a millisecond each. Here, modules share a file if the
+ * same kinds of programs load them. Every program that loads a module also loads its imports, so
+ * the resulting files never import each other in a cycle.
  */
 import path from 'node:path'
 import type { OutputChunk } from 'rolldown'
@@ -12,8 +12,8 @@ import type { OutputChunk } from 'rolldown'
 const NODE = 'node/lifecycle/create-node'
 
 /**
- * What a node with default settings loads before it listens. A module that is missing here still
- * works, from files of its own.
+ * The modules that a node with default settings loads before it starts listening. A module that is
+ * missing from this list still works, but is loaded from separate files.
  */
 export const NODE_MODULES: readonly string[] = [
   NODE,
@@ -28,7 +28,7 @@ export const NODE_MODULES: readonly string[] = [
   'systems/queue/running-queues',
 ]
 
-/** Kinds of programs besides the entries of the package. */
+/** The kinds of programs to group modules for, in addition to the package's entry points. */
 const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   node: NODE_MODULES,
   monitoring: [...NODE_MODULES, 'node/monitoring/node-monitoring'],
@@ -37,14 +37,16 @@ const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
 }
 
 /**
- * The other commands, in classes by the code that they need: a small one must not load what a large
- * one shares with a node.
+ * Size classes for the remaining CLI commands, by the amount of code that they need. The classes
+ * keep a small command from loading the code that a large command shares with a node.
  */
 const COMMAND_BYTES_MAX = [250_000, 650_000, Number.POSITIVE_INFINITY]
 
 /**
- * @param chunks of the bundler when it is left alone: they show what each program really needs
- * @returns the name of its group for each module that has one
+ * Assigns modules to groups, each of which becomes one file.
+ *
+ * @param chunks The bundler's output without grouping, which shows what each program really needs.
+ * @returns The group name for each module that belongs to a group.
  */
 export function loadGroups(dist: string, chunks: readonly OutputChunk[]): Map<string, string> {
   const byFile = new Map(chunks.map((chunk) => [chunk.fileName, chunk]))

@@ -1,10 +1,10 @@
 /**
- * Preloaded in a checkout, where the sources run as they are: has them load the schema library as
- * one file, and takes their imports of each other at their word. To look each of them up on disk
- * costs a starting node 100 ms.
+ * This file is preloaded in a checkout, where the sources run directly. It makes them load the
+ * schema library as a single file, and resolves imports between source files without checking the
+ * disk. Looking up each import on disk would add 100 ms to a node's startup.
  *
- * Processes that tests start load them from the bundle of bundle-sources.ts, where there is one of
- * the present sources.
+ * Processes that tests spawn load the sources from the bundle built by bundle-sources.ts, if there
+ * is an up-to-date one.
  */
 import { existsSync } from 'node:fs'
 import nodeModule from 'node:module'
@@ -12,12 +12,15 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 
 const root = new URL('..', import.meta.url).href
 const sources = `${root}src/`
-/** The `typeboxFile` of bootstrap.mjs, which is not imported because this runs in every process. */
+/**
+ * The same path as `typeboxFile` in bootstrap.mjs. It is repeated instead of imported because this
+ * file runs in every process.
+ */
 const typebox = new URL('../node_modules/typebox/one-file.mjs', import.meta.url).href
 const hasTypebox = existsSync(fileURLToPath(typebox))
 const bundle = bundleOfThisProcess()
 
-// A test starts an older Node.js, which has no such hooks.
+// The call is optional because one test starts an older Node.js that has no `registerHooks`.
 nodeModule.registerHooks?.({ resolve })
 
 /** @type {import('node:module').ResolveHookSync} */
@@ -43,8 +46,9 @@ function found(url) {
 }
 
 /**
- * Tests themselves run the sources, so that their stack traces name them. So do programs on the
- * command line and processes with a preload of their own: these look at modules, or change them.
+ * Returns the URL of the bundle, or undefined if this process should run the sources. The tests
+ * themselves run the sources, so that their stack traces show source files. So do inline scripts
+ * (`--eval`) and processes with their own preload, because they inspect or patch modules.
  */
 function bundleOfThisProcess() {
   const folder = process.env.SOURCES_BUNDLE

@@ -1,25 +1,31 @@
 /**
- * The modules of src/, lowest first, by their folders. The import rules, the table in
- * docs/architecture.md and the tests of the linter's rules are derived from this list; biome.json
- * repeats the marked ones, which test/tooling checks.
+ * The modules of src/, named by their folders and listed from the lowest layer up. The import
+ * rules, the table in docs/architecture.md and the tests of the lint rules are derived from this
+ * list. biome.json repeats the modules that have flags, and test/tooling checks that the two agree.
  */
 export interface Layer {
-  /** Modules on one line do not import one another. */
+  /** The modules of this layer. They must not import one another. */
   readonly modules: readonly string[]
-  /** What is in them, as docs/architecture.md says it. */
+  /** The description of these modules in docs/architecture.md. */
   readonly holds: string
-  /** Modules they import. Default: all open ones on earlier lines. */
+  /**
+   * The modules that this layer may import. Defaults to all modules of earlier layers that are not
+   * reserved.
+   */
   readonly sees?: readonly string[]
-  /** Reserved modules they import besides those. */
+  /** Reserved modules that this layer may import in addition to the default ones. */
   readonly alsoSees?: readonly string[]
-  /** Only modules that name a reserved module may import it. */
+  /** A reserved module may only be imported by modules that list it in `sees` or `alsoSees`. */
   readonly isReserved?: true
   /**
-   * Time, chance, timers, files and sockets reach it through `Env` alone, so that it runs unchanged
-   * in the simulator.
+   * A pure module uses time, randomness, timers, files and sockets only through `Env`, so that it
+   * runs unchanged in the simulator.
    */
   readonly isPure?: true
-  /** It handles messages: no function is written in an assignment to a property there. */
+  /**
+   * Marks modules that handle messages. In these modules, a function literal must not be assigned
+   * directly to a property.
+   */
   readonly isHotPath?: true
 }
 
@@ -204,7 +210,7 @@ export const layers: readonly Layer[] = [
   },
 ]
 
-/** Module -> the modules it may import. */
+/** Maps each module to the modules that it may import. */
 export const sees: Readonly<Record<string, readonly string[]>> = Object.fromEntries(
   layers.flatMap((line, index) => {
     const open = layers
@@ -220,7 +226,7 @@ export const pureModules: readonly string[] = layers
   .filter(({ isPure }) => isPure === true)
   .flatMap(({ modules }) => modules)
 
-/** Of the systems only queues see every message. */
+/** The modules on the hot path. Among the systems, only the queue system handles every message. */
 export const hotPathModules: readonly string[] = [
   ...layers.filter(({ isHotPath }) => isHotPath === true).flatMap(({ modules }) => modules),
   'systems/queue',

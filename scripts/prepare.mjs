@@ -1,10 +1,11 @@
 /**
- * npm runs this after an installation in a checkout and after packing it: programs there import the
- * sources. It also runs it before it packs the checkout, be it for `npm pack` or for another
- * project that installs it from git or from a folder: those get compiled files.
+ * npm runs this script after installing in a checkout and after packing it. In both cases the
+ * script makes code in the checkout import the sources. npm also runs it before packing the
+ * checkout, either for `npm pack` or for another project that installs it from git or from a
+ * folder. In that case the script builds the compiled files.
  *
- * npm warns whoever installs a tarball that names a `prepare` script. So that line is taken out of
- * package.json while npm packs, and `postpack` puts it back.
+ * npm shows a warning to users who install a tarball that has a `prepare` script. That line is
+ * therefore removed from package.json while npm packs, and `postpack` restores it.
  */
 import { appendFileSync, readFileSync, realpathSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
@@ -19,8 +20,8 @@ const {
   npm_command: command,
   npm_config_local_prefix: project = '.',
   npm_lifecycle_event: event,
-  // For a git URL, npm first installs in a clone of its own, with this variable set, and then packs
-  // the clone.
+  // For a git URL, npm first runs an install in its own clone with this variable set, and then
+  // packs the clone.
   _PACOTE_NO_PREPARE_: gitUrls,
 } = process.env
 const isOwnProject = realpathSync(project) === realpathSync(root)
@@ -42,8 +43,8 @@ function editManifest(edit) {
 }
 
 /**
- * npm hides what the scripts of a dependency print, so for those the line goes to the terminal
- * itself.
+ * Tells the user that the package is being built. npm hides the output of a dependency's scripts,
+ * so when this package is a dependency, the message is written directly to the terminal.
  */
 function announceBuild() {
   const line = 'mpreg: building the package from its sources, which takes about a minute …'
@@ -52,7 +53,7 @@ function announceBuild() {
     return
   }
   try {
-    // Without the flag to create it: where there is no such device, no file takes its place.
+    // The `r+` flag prevents a regular file from being created if the device does not exist.
     appendFileSync(process.platform === 'win32' ? '\\\\.\\CONOUT$' : '/dev/tty', `\r${line}\n`, {
       flag: 'r+',
     })

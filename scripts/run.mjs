@@ -13,10 +13,11 @@ import path from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { ensureInstalled, pinnedNode, root } from './bootstrap.mjs'
 
-/** How often a vanished parent is looked for. */
+/** How often to check whether the parent process has exited. */
 const PARENT_POLL_MS = 250
 /**
- * What a child gets to end in good order before it is killed, once nobody is left to wait for it.
+ * How long the child has to shut down gracefully after the parent of this process has exited. After
+ * that, the child is killed.
  */
 const ORPHAN_GRACE_MS = 10_000
 
@@ -45,8 +46,8 @@ export async function run(args, { env = {}, outlivesParent = false, runtimeOnly 
     if (child) child.kill(signal)
   }
   const onSignal = (signal) => {
-    // Ctrl-C in a terminal reaches the whole process group. Passing it on would make it two, and
-    // the second of two means "at once".
+    // Ctrl-C in a terminal reaches the whole process group. Forwarding it would deliver it twice,
+    // and a second signal means "stop immediately".
     if ((signal === 'SIGINT' || signal === 'SIGQUIT') && process.stdin.isTTY && child) return
     pass(signal)
   }
@@ -99,12 +100,12 @@ export async function run(args, { env = {}, outlivesParent = false, runtimeOnly 
 }
 
 /**
- * Calls `then` once, when the process that started us has gone.
+ * Calls `then` once, when the process that started this one has exited.
  *
- * npm starts a script through a shell. A SIGTERM to npm ends that shell and never reaches us: our
- * parent changes. A SIGKILL to npm leaves the shell, which waits for us, so under npm the parent of
- * our parent counts as well (only Linux can be asked cheaply; elsewhere the shell usually replaces
- * itself by us).
+ * npm starts a script through a shell. A SIGTERM to npm ends that shell and never reaches this
+ * process, which only sees its parent change. A SIGKILL to npm leaves the shell running and waiting
+ * for this process, so under npm the grandparent is watched as well. Only Linux offers a cheap way
+ * to look up the grandparent; on other systems the shell usually replaces itself with this process.
  */
 function whenOrphaned(then) {
   const parent = process.ppid
@@ -121,8 +122,8 @@ function whenOrphaned(then) {
 
 function parentOf(pid) {
   try {
-    // The command name stands in parentheses and may hold anything, so count the fields from its
-    // end: state, parent.
+    // The command name is in parentheses and may contain any character, so count the fields that
+    // follow it: first the state, then the parent's id.
     return Number(
       readFileSync(`/proc/${pid}/stat`, 'utf8')
         .replace(/^.*\) /s, '')

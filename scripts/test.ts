@@ -21,9 +21,9 @@ import type { Totals } from './totals-reporter.ts'
 
 interface Check {
   readonly title: string
-  /** A script for this Node.js, and its arguments. */
+  /** The script to run on the current Node.js, followed by its arguments. */
   readonly script: readonly string[]
-  /** Left to `npm test`. */
+  /** If true, the check runs only in `npm test` and not in `npm run check`. */
   readonly late?: boolean
 }
 
@@ -50,12 +50,15 @@ const CONFIG = 'vitest.config.ts'
 const colour = process.stdout.isTTY === true && !process.env.NO_COLOR
 
 /**
- * Each checker of the compiler works out the shared types again, so it gets only the cores that the
- * tests leave.
+ * The number of parallel type checkers. Each checker recomputes the shared types, so the compiler
+ * only gets the cores that the tests do not use.
  */
 const checkers = Math.min(4, Math.max(1, availableParallelism() - 2))
 
-/** What the compiler knows of files that have not changed since stays in `cache`. */
+/**
+ * Returns the command for an incremental type check. The results for unchanged files are kept in
+ * the cache file named `cache`.
+ */
 const types = (cache: string): string[] => [
   ...['node_modules/typescript/bin/tsc', '--noEmit', '--pretty', String(colour)],
   ...['--checkers', String(checkers)],
@@ -63,8 +66,8 @@ const types = (cache: string): string[] => [
 ]
 
 /**
- * The compiler is a Go program that keeps nearly all it allocates, so it collects garbage only near
- * a limit.
+ * The compiler is a Go program that retains nearly everything it allocates, so it is configured to
+ * collect garbage only near a memory limit.
  */
 const RARE_COLLECTIONS = { GOGC: 'off', GOMEMLIMIT: `${1 + 2 * checkers}GiB` }
 
@@ -125,8 +128,8 @@ function runSuite(suite: Suite | undefined, selection: readonly string[]): Promi
 }
 
 /**
- * Both steps only save time. If one fails, as on a syntax error, each process compiles the sources
- * itself.
+ * Warms the compile cache and bundles the sources. Both steps are only optimisations. If one fails,
+ * for example on a syntax error, each process compiles the sources itself.
  */
 async function prepareSources(): Promise<void> {
   const variables = { NODE_COMPILE_CACHE: compileCache }
@@ -141,7 +144,10 @@ interface RunningCheck {
   readonly outcome: Promise<Outcome>
 }
 
-/** As many at a time as there are cores, and behind the tests. */
+/**
+ * Starts the checks at a lower priority than the tests, running at most one check per core at a
+ * time.
+ */
 function startChecks(todo: readonly Check[]): RunningCheck[] {
   const waiting: (() => void)[] = []
   let free = availableParallelism()
@@ -162,8 +168,9 @@ function startChecks(todo: readonly Check[]): RunningCheck[] {
 }
 
 /**
- * In their order.
- * @returns the titles of those that failed
+ * Waits for the checks and prints their results in order.
+ *
+ * @returns The titles of the checks that failed.
  */
 async function reportChecks(checks: readonly RunningCheck[]): Promise<string[]> {
   const failed: string[] = []
@@ -178,9 +185,10 @@ async function reportChecks(checks: readonly RunningCheck[]): Promise<string[]> 
 }
 
 /**
- * Tests with sockets and processes wait much, so they get more workers than there are cores. Tests
- * in virtual time only compute: each further worker would load and optimise the same code again.
- * They run beside the others, and fill the time in which those wait.
+ * Runs two groups of tests in parallel. Tests with sockets and processes spend much of their time
+ * waiting, so they get more workers than there are cores. Tests in virtual time are CPU-bound and
+ * get fewer, because each extra worker would load and optimise the same code again. They use the
+ * CPU while the first group is waiting.
  */
 async function runDefaultTests(): Promise<Totals> {
   const workers = Math.max(1, Math.min(availableParallelism(), 4) - 1)
@@ -201,7 +209,10 @@ async function runDefaultTests(): Promise<Totals> {
   }
 }
 
-/** A failure that left no totals behind, such as a broken configuration, still counts as one. */
+/**
+ * Runs vitest and returns its totals. A run that fails without writing totals, for example because
+ * of a broken configuration, counts as one failure.
+ */
 async function runVitest(
   config: string,
   selection: readonly string[],
@@ -229,8 +240,8 @@ async function runVitest(
 }
 
 /**
- * Each child leads its own process group, because some tools are launchers that would leave the
- * real program behind.
+ * Runs a script in a child process. Each child gets its own process group, because some tools are
+ * launchers, and killing only the launcher would leave the real program running.
  */
 function runNode(
   args: readonly string[],
@@ -271,8 +282,8 @@ function runNode(
 }
 
 /**
- * Linux may share the cores equally among sessions (autogroup, sched(7)). Each child has one, so
- * that gets the priority too.
+ * Lowers the priority of a child process. Linux may divide CPU time equally among sessions (see
+ * autogroup in sched(7)). Each child has its own session, so the session's priority is lowered too.
  */
 function lowerPriority(pid: number): void {
   const priority = constants.priority.PRIORITY_BELOW_NORMAL
@@ -280,7 +291,7 @@ function lowerPriority(pid: number): void {
   try {
     writeFileSync(`/proc/${pid}/autogroup`, String(priority))
   } catch {
-    // This system has no such groups, or refuses: the run only takes longer.
+    // This system has no autogroups or denies the write. The run just takes longer.
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * A vitest reporter that writes the totals of a run, as JSON, to the file named by
- * MPREG_TEST_TOTALS. vitest's printed summary is for people, and free to change.
+ * A vitest reporter that writes the totals of a run as JSON to the file named by MPREG_TEST_TOTALS.
+ * vitest's printed summary is meant for people, and its format may change.
  */
 import { writeFileSync } from 'node:fs'
 import type { Reporter, TestModule } from 'vitest/node'
@@ -21,7 +21,8 @@ export default class TotalsReporter implements Reporter {
         if (state === 'failed') totals.failed++
         if (state === 'skipped') totals.skipped++
       }
-      // A file that does not load, or a hook that throws, has no failing test to show for it.
+      // Count module and suite errors too, because a file that fails to load or a hook that throws
+      // does not produce a failed test.
       totals.failed += module.errors().length
       for (const suite of module.children.allSuites()) totals.failed += suite.errors().length
     }

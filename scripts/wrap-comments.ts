@@ -1,19 +1,20 @@
 /** Finds and wraps the comments of one source file that are wider than the formatted code. */
 import { type Comment, parseSync } from 'oxc-parser'
 
-/** The same as `formatter.lineWidth` in biome.json. */
+/** Must match `formatter.lineWidth` in biome.json. */
 const WIDTH = 100
-/** Tools read these comments, and expect each on a single line. */
+/** Matches directives for tools, which must each stay on a single line. */
 const DIRECTIVE = /biome-ignore|@ts-expect-error|<reference /
 const TAG = /\s+(?=@(?:param|returns|throws|internal|deprecated|default|example|see|template)\b)/g
-/** A line that begins like this starts a new paragraph: a tag, or an item of a list. */
+/** Matches the start of a line that begins a new paragraph: a JSDoc tag or a list item. */
 const PARAGRAPH_START = /^(?:@|[-*] |\d+\. )/
 /**
- * A line break never falls inside `{@link name}`, or before a word that would start a paragraph.
+ * Matches one unbreakable unit of text. A line is never broken inside `{@link name}`, or before a
+ * word that would then look like the start of a paragraph.
  */
 const WORD = /(?:\{@link [^}]*\}|\S)+(?: +(?:@\S+|[-*]|\d+\.)(?= ))*/g
 
-/** Returns the numbers of the lines on which a comment passes the width. */
+/** Returns the numbers of the lines on which a comment exceeds the maximum width. */
 export function wideCommentLines(file: string, text: string): number[] {
   const lines = text.split('\n')
   if (lines.every((line) => line.length <= WIDTH)) return []
@@ -59,7 +60,9 @@ function commentBlocks(file: string, text: string): Comment[] {
   return blocks
 }
 
-/** Returns undefined if code precedes the offset on its line. */
+/**
+ * Returns the indentation before the offset, or undefined if code precedes the offset on its line.
+ */
 function indentBefore(text: string, offset: number): string | undefined {
   const before = text.slice(text.lastIndexOf('\n', offset) + 1, offset)
   return before.trim() === '' ? before : undefined
@@ -127,7 +130,10 @@ function fill(paragraph: string, width: number): string[] {
   return lines
 }
 
-/** A URL or a path cannot be wrapped. */
+/**
+ * Returns whether a comment line is a single word, such as a URL or a path, which cannot be
+ * wrapped.
+ */
 function isOneWord(line: string): boolean {
   return /^\s*(?:\/\/|\*)\s+\S+$/.test(line)
 }

@@ -1,4 +1,4 @@
-/** The dashboard, built into dist/ui, from where each node serves it at /ui/. */
+/** Builds the dashboard into dist/ui, from where every node serves it at /ui/. */
 import path from 'node:path'
 import { defineConfig } from 'vite'
 
@@ -9,14 +9,15 @@ export default defineConfig({
     outDir: path.join(import.meta.dirname, '..', 'dist', 'ui'),
     emptyOutDir: true,
     target: 'es2023',
-    // The content policy allows files of the node only: nothing is inlined.
+    // Inline nothing, because the content security policy only allows files served by the node.
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
   },
   worker: { format: 'es' },
-  // A program may serve the page below a path of its own. The node then changes index.html only.
+  // An application may serve the dashboard under its own path prefix. URLs outside index.html are
+  // relative, so the node only has to rewrite that file.
   experimental: { renderBuiltUrl: (_file, { hostType }) => ({ relative: hostType !== 'html' }) },
-  // While the page is worked on, a running node answers it.
+  // During development, API requests are proxied to a running node.
   server: {
     proxy: {
       '/mgmt': {

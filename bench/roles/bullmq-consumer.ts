@@ -1,6 +1,6 @@
 /**
- * Takes messages from BullMQ: a worker with the concurrency of the load. It fetches the next job
- * with each completion.
+ * Consumes messages from BullMQ with one worker whose concurrency matches the load. The worker
+ * fetches the next job with each completion.
  */
 import { Worker } from 'bullmq'
 import { consumers } from '../queue-load.ts'

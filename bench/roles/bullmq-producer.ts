@@ -1,4 +1,4 @@
-/** Sends to BullMQ: a call of `add` for each message. */
+/** Sends messages to BullMQ, with one call of `add` per message. */
 import { Queue } from 'bullmq'
 import { producer } from '../queue-load.ts'
 import { roleInput, serveRole } from '../role.ts'

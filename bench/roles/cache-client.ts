@@ -1,4 +1,4 @@
-/** Our client, reading and writing the cache of a node. */
+/** An MPREG client that reads and writes the cache of a node. */
 import { connect } from '../../src/client-node.ts'
 import { cacheLoad } from '../cache-load.ts'
 import { roleInput, serveRole } from '../role.ts'

@@ -1,6 +1,6 @@
 /**
- * Our client, sending ever new values to a node: into its cache, or to a function that keeps
- * nothing.
+ * An MPREG client that keeps sending new values to a node, either into its cache or to a function
+ * that discards them.
  */
 import { setInterval } from 'node:timers/promises'
 import { connect } from '../../src/client-node.ts'
@@ -14,7 +14,9 @@ export interface CacheLoad {
 }
 
 const EVERY_MS = 1
-/** Timers are late by this much in any process. */
+/**
+ * The longest timer delay that the sender catches up on. Timers can be this late in any process.
+ */
 const CAUGHT_UP_MS = 3
 
 const client = await connect(roleInput<{ readonly url: string }>().url)
@@ -30,8 +32,8 @@ function call(valueBytes: number): Promise<unknown> {
 
 const operations = {
   /**
-   * As fast as the node takes them, so many at a time.
-   * @returns values a second
+   * Stores values as fast as the node accepts them, `inFlight` at a time.
+   * @returns Values per second.
    */
   async fill({
     count,
@@ -51,9 +53,9 @@ const operations = {
     return (count / (performance.now() - startedMs)) * 1000
   },
   /**
-   * At a steady pace. What this process missed while it had to wait itself is left out: all at once
-   * it would be another load.
-   * @returns values a second
+   * Sends values at a steady rate. Values that became due while this process was stalled are
+   * skipped, because sending them in a burst would be a different workload.
+   * @returns Values per second.
    */
   async send({ isKept, perSecond, seconds, valueBytes }: CacheLoad): Promise<number> {
     const startedMs = performance.now()
@@ -68,7 +70,7 @@ const operations = {
       lastMs = nowMs
       for (; due >= 1; due--) latest = isKept ? put(valueBytes) : call(valueBytes)
     }
-    // Answers come in order.
+    // Replies arrive in order, so it is enough to await the last one.
     await latest
     return ((number - first) / (performance.now() - startedMs)) * 1000
   },

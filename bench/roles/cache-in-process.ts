@@ -1,6 +1,6 @@
 /**
- * One cache in a process of its own: ours with its default policy, or lru-cache. It is full all the
- * time.
+ * Runs one cache in its own process: either ours with its default policy, or lru-cache. The cache
+ * is always full.
  */
 import { LRUCache } from 'lru-cache'
 import { createSeededRandom, realClock } from '../../src/base/index.ts'
@@ -18,7 +18,7 @@ interface Cache {
   set(key: string, value: string): unknown
 }
 
-/** Between two looks at the clock. */
+/** The number of operations between two clock readings. */
 const BATCH = 10_000
 
 const { contender, entries } = roleInput<CacheInProcessInput>()
@@ -34,7 +34,7 @@ function emptyCache(): Cache {
   return { get: (key) => ours.get(key), set: (key, text) => ours.put(key, text) }
 }
 
-/** Operations a second. */
+/** Runs `work` repeatedly and returns the operations per second. */
 function measured(seconds: number, work: (number: number) => void): number {
   const startedMs = performance.now()
   let done = 0
@@ -44,7 +44,10 @@ function measured(seconds: number, work: (number: number) => void): number {
 }
 
 const operations = {
-  /** Of entries that are there and were read before, some far more often than others. */
+  /**
+   * Measures reads of entries that are present and have been read before. Some keys are read far
+   * more often than others.
+   */
   get({ seconds }: { readonly seconds: number }): number {
     cache = emptyCache()
     for (let number = 0; number < entries; number++) cache.set(keys[number] as string, value)
@@ -56,7 +59,7 @@ const operations = {
     if (found === 0) throw new Error('nothing was found')
     return speed
   },
-  /** Of entries that are not there: another one leaves for each. */
+  /** Measures writes of entries that are not present, so that each write evicts another entry. */
   put: ({ seconds }: { readonly seconds: number }): number =>
     measured(seconds, (number) => cache.set(keys[number % keys.length] as string, value)),
 }

@@ -1,4 +1,7 @@
-/** What a node keeps of its cache in memory, in a process of its own, and how much that grows. */
+/**
+ * Runs the in-memory store of a node's cache in its own process, and measures how much the process
+ * grows.
+ */
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import { MemoryCopies } from '../../src/systems/cache/copies/memory-copies.ts'
 import { NO_METADATA } from '../../src/systems/cache/levels.ts'
@@ -10,15 +13,15 @@ export interface CacheFilling {
   readonly valueBytes: number
 }
 
-/** Between two looks at the process. */
+/** The number of values stored between two readings of the process size. */
 const BATCH = 5_000
-/** Of a node, as in real life. */
+/** The id of the writing node, in a realistic form. */
 const WRITER = 'ws://127.0.0.1:7100'
 
 const operations = {
   /**
-   * Stores ten times as many values as there is room for.
-   * @returns the largest growth of the process, as a share of the limit
+   * Stores ten times as many values as the cache can hold.
+   * @returns The peak growth of the process, as a fraction of the limit.
    */
   fill({ limitMb, valueBytes }: CacheFilling): number {
     const { clock, ...env } = createRealEnv({ log: silentLog })

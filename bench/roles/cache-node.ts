@@ -1,4 +1,4 @@
-/** Our node with a cache in memory. */
+/** An MPREG node with an in-memory cache. */
 import { createNode } from '../../src/node/index.ts'
 import { serveRole } from '../role.ts'
 
@@ -10,7 +10,7 @@ const node = await createNode({
   logLevel: 'ERROR',
 })
 node.register('bench.echo', (text: string) => text)
-/** Takes as much as the cache does, and keeps nothing. */
+/** This function receives the same amount of data as the cache, but stores nothing. */
 node.register('bench.length', (text: string) => text.length)
 await node.start()
 const operations = { url: () => node.url }

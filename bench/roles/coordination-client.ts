@@ -1,4 +1,4 @@
-/** Our client, reading and writing shared settings. */
+/** An MPREG client that reads and writes shared settings. */
 import { promiseLoad } from '../load.ts'
 import { roleInput, serveRole } from '../role.ts'
 
@@ -7,7 +7,7 @@ export interface CoordinationLoad {
   readonly inFlight: number
   readonly seconds: number
   readonly keys: number
-  /** Of a value. */
+  /** The size of one value. */
   readonly bytes: number
 }
 

@@ -1,11 +1,14 @@
-/** A node of ours with a member of a coordination group, of this checkout or another one. */
+/**
+ * An MPREG node that is a member of a coordination group. It runs from this checkout or from
+ * another one.
+ */
 import { roleInput, serveRole } from '../role.ts'
 
 export interface CoordinationMemberInput {
-  /** The folder whose sources run. */
+  /** The folder of the checkout whose sources are run. */
   readonly checkout: string
   readonly url: string
-  /** Of all members. */
+  /** The URLs of all members. */
   readonly urls: readonly string[]
   readonly directory: string
 }

@@ -1,6 +1,6 @@
 /**
- * Times calls of an echo without waiting for answers, so that a stall of the node is seen by all
- * calls that it holds up.
+ * Times echo calls at a fixed rate without waiting for replies, so that a stall of the node shows
+ * up in every call that it delays.
  */
 import { setInterval } from 'node:timers/promises'
 import { connect } from '../../src/client-node.ts'
@@ -10,7 +10,7 @@ const EVERY_MS = 2
 
 const client = await connect(roleInput<{ readonly url: string }>().url)
 const operations = {
-  /** @returns milliseconds, the shortest first */
+  /** @returns The durations of the calls in milliseconds, in ascending order. */
   async time({ seconds }: { readonly seconds: number }): Promise<readonly number[]> {
     const times: number[] = []
     const calls: Promise<void>[] = []

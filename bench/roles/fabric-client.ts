@@ -1,4 +1,7 @@
-/** Our client on one node of a fabric, calling a function that may be elsewhere. */
+/**
+ * An MPREG client connected to one node of a fabric. It calls a function that may run on another
+ * node.
+ */
 import { connect } from '../../src/client-node.ts'
 import { promiseLoad } from '../load.ts'
 import { roleInput, serveRole } from '../role.ts'
@@ -13,7 +16,7 @@ const { fun, payload, url } = roleInput<CallClientInput>()
 const client = await connect(url)
 const PATIENCE_MS = 30_000
 const started = performance.now()
-// The function's announcement may still be on its way to the node.
+// Retry, because the announcement of the function may not have reached the node yet.
 for (;;) {
   try {
     await client.call(fun, payload)

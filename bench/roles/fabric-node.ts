@@ -1,6 +1,6 @@
 /**
- * Nodes of a fabric in this process: one by default, several for the benchmarks of discovery and of
- * a quiet fabric.
+ * Runs nodes of a fabric in this process. There is one by default, and several for the benchmarks
+ * of discovery and of an idle fabric.
  */
 
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
@@ -12,11 +12,11 @@ export interface FabricNodeInput {
   readonly gossipInterval: number
   readonly peers: readonly string[]
   /**
-   * Nodes the first one may dial; undefined: any. A chain of nodes is made by forbidding the
-   * shortcuts.
+   * The nodes that the first node may dial. By default, it may dial any node. Forbidding the
+   * shortcuts is how the benchmark builds a chain of nodes.
    */
   readonly mayDial?: readonly string[]
-  /** Functions the first node offers. */
+  /** The functions that the first node offers. */
   readonly functions: readonly string[]
 }
 
@@ -48,12 +48,12 @@ await node.start()
 
 const operations = {
   url: () => node.url,
-  /** Starts more nodes that know the first one. */
+  /** Starts more nodes, each with the first node as its seed. */
   async more({ count }: { readonly count: number }): Promise<null> {
     for (let i = 0; i < count; i++) await (await startNode([node.url])).start()
     return null
   },
-  /** Seconds until every node here lists all others. */
+  /** Returns the seconds until every node in this process lists all others. */
   async discovered({ limitSeconds }: { readonly limitSeconds: number }): Promise<number> {
     const started = performance.now()
     while (!nodes.every((one) => one.debugView(() => false)?.peers.length === nodes.length - 1)) {

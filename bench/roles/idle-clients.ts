@@ -1,11 +1,11 @@
-/** Thousands of WebSocket connections that say nothing after the handshake. */
+/** Opens thousands of WebSocket connections that send nothing after the handshake. */
 import { once } from 'node:events'
 import { WebSocket } from 'ws'
 import { roleInput, serveRole } from '../role.ts'
 
 const { url } = roleInput<{ readonly url: string }>()
 const sockets: WebSocket[] = []
-/** Handshakes under way at once: fewer than a listener's backlog. */
+/** The number of concurrent handshakes. It is smaller than the accept backlog of a listener. */
 const AT_ONCE = 50
 
 const operations = {
@@ -14,7 +14,7 @@ const operations = {
       await Promise.all(Array.from({ length: Math.min(AT_ONCE, count - i) }, open))
     }
   },
-  /** Connections still open. */
+  /** Returns the number of connections that are still open. */
   alive: (): number => sockets.filter((socket) => socket.readyState === WebSocket.OPEN).length,
 }
 export type IdleClients = typeof operations

@@ -1,11 +1,11 @@
-/** Nodes of an installed package, as a program that imports it would start them. */
+/** Starts nodes from an installed package, in the way that an application importing it would. */
 import { roleInput, serveRole } from '../role.ts'
 
 export interface InstalledNodeInput {
   /** URL of the package's main module. */
   readonly module: string
   readonly peers: readonly string[]
-  /** Further nodes, which know the first one; default: none. */
+  /** The number of additional nodes, each with the first node as its seed. The default is 0. */
   readonly more?: number
 }
 

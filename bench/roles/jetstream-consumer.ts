@@ -1,6 +1,6 @@
 /**
- * Takes messages from JetStream: a work queue in files, and a durable consumer that acknowledges
- * each message. `consume` has its defaults, and so asks for 100 messages ahead.
+ * Consumes messages from JetStream, using a file-backed work queue and a durable consumer that
+ * acknowledges each message. `consume` runs with its defaults, so it prefetches 100 messages.
  */
 import {
   AckPolicy,

@@ -1,4 +1,7 @@
-/** Sends to JetStream: a call of `publish` for each message, which the stream answers. */
+/**
+ * Sends messages to JetStream, with one call of `publish` per message. The stream acknowledges each
+ * one.
+ */
 import { jetstream } from '@nats-io/jetstream'
 import { connect } from '@nats-io/transport-node'
 import { producer } from '../queue-load.ts'

@@ -1,5 +1,6 @@
 /**
- * Chains of any length: going on with them, and checking signed ones beside their signatures alone.
+ * Builds chains of any length. It measures appending to them, and verifying signed blocks compared
+ * with verifying only their signatures.
  */
 import { createPublicKey, verify } from 'node:crypto'
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
@@ -33,11 +34,14 @@ interface SignedChain {
 }
 
 const operations = {
-  /** Makes the long chain. */
+  /** Builds the long chain. */
   prepareLong({ blocks }: { readonly blocks: number }): void {
     long = grown(newChain(), blocks)
   },
-  /** Blocks a second of processor time, which hardly depends on what else the machine does. */
+  /**
+   * Returns the blocks appended per second of processor time, which hardly depends on other load on
+   * the machine.
+   */
   appendToLong({ blocks }: { readonly blocks: number }): number {
     return rateOf(blocks, () => {
       long = grown(long as Chain, blocks)
@@ -48,7 +52,10 @@ const operations = {
     return rateOf(blocks, () => grown(short, blocks))
   },
 
-  /** Steps a second of an organisation that has its votes on a chain of that length. */
+  /**
+   * Returns the governance steps per second for an organisation that records its votes on the long
+   * or the short chain.
+   */
   async govern({
     isLong,
     steps,
@@ -86,7 +93,7 @@ const operations = {
     }
     signed = { rows, signatures }
   },
-  /** Blocks a second, and how often it said how far it is. */
+  /** Returns the blocks verified per second, and the number of progress reports. */
   async verifyBlocks(): Promise<{ readonly rate: number; readonly reports: number }> {
     const { rows } = signed as SignedChain
     const chain = {
@@ -104,7 +111,7 @@ const operations = {
     await verifyChain(stored, { now: Date.now() / 1000, onProgress: () => reports++ })
     return { rate: (rows.length * 1000) / (performance.now() - startedMs), reports }
   },
-  /** Signatures a second, one after the other and with nothing around them. */
+  /** Returns the signatures verified per second, sequentially and without any other work. */
   verifySignatures(): number {
     const { signatures } = signed as SignedChain
     const key = createPublicKey({

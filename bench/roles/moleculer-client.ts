@@ -1,4 +1,4 @@
-/** A Moleculer node that calls the service of the other one. */
+/** A Moleculer node that calls the service of the other Moleculer node. */
 import { promiseLoad } from '../load.ts'
 import { createBroker, type MoleculerInput } from '../moleculer.ts'
 import { roleInput, serveRole } from '../role.ts'

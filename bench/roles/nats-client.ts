@@ -1,4 +1,6 @@
-/** The calling side of NATS: request/reply with the library's default, one shared inbox. */
+/**
+ * The client side of NATS. It uses request/reply with the library's default of one shared inbox.
+ */
 import { connect } from '@nats-io/transport-node'
 import { promiseLoad } from '../load.ts'
 import { roleInput, serveRole } from '../role.ts'

@@ -1,5 +1,5 @@
 /**
- * The service side of NATS: answers each request with what it carries. The broker itself,
+ * The service side of NATS. It replies to each request with the request's own payload. The broker,
  * nats-server, is a third process.
  */
 import { connect } from '@nats-io/transport-node'

@@ -1,6 +1,6 @@
 /**
- * The same as node-window.ts with NATS. Subscribers use callbacks, which cost its client less than
- * its iterators.
+ * The NATS equivalent of node-window.ts. Subscribers use callbacks, which are cheaper in the NATS
+ * client than iterators.
  */
 import { connect } from '@nats-io/transport-node'
 import { DeliveryWindow } from '../delivery-window.ts'

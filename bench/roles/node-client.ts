@@ -1,4 +1,4 @@
-/** Our client, as an application uses it. */
+/** An MPREG client, used in the way that an application would use it. */
 import { connect } from '../../src/client-node.ts'
 import { promiseLoad } from '../load.ts'
 import { roleInput, serveRole } from '../role.ts'

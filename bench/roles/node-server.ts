@@ -1,6 +1,6 @@
 /**
- * Our node, as `createNode` makes it: one WebSocket and one TCP listener, one function; monitored
- * where the bench asks for it.
+ * An MPREG node from `createNode`, with one WebSocket listener, one TCP listener and one function.
+ * Monitoring is enabled if the benchmark asks for it.
  */
 import { createNode } from '../../src/node/index.ts'
 import { memoryOperations } from '../memory.ts'
@@ -23,7 +23,7 @@ await node.start()
 const operations = {
   endpoints: () => ({ ws: endpoint('ws:'), tcp: endpoint('tcp:') }),
   monitoringUrl: () => node.monitoringUrl,
-  /** Processor time of this process so far. */
+  /** Returns the processor time that this process has used so far. */
   cpuMs() {
     const { system, user } = process.cpuUsage()
     return (system + user) / 1000

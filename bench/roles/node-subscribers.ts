@@ -1,4 +1,4 @@
-/** One publisher and its subscribers, each our client on a connection of its own. */
+/** One publisher and its subscribers. Each is an MPREG client with its own connection. */
 import { connect } from '../../src/client-node.ts'
 import { fanOut } from '../fan-out.ts'
 import { roleInput, serveRole } from '../role.ts'

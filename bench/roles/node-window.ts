@@ -1,6 +1,6 @@
 /**
- * One publisher and its subscribers, each our client on a connection of its own, paced by the
- * deliveries.
+ * One publisher and its subscribers, each an MPREG client with its own connection. The deliveries
+ * set the pace of publishing.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from '../../src/client-node.ts'
@@ -10,7 +10,7 @@ import { roleInput, serveRole } from '../role.ts'
 import type { SubscribersInput } from './node-subscribers.ts'
 
 export interface WindowInput extends SubscribersInput {
-  /** The node of the subscribers; default: that of the publisher. */
+  /** The node to which the subscribers connect. By default, it is the publisher's node. */
   readonly subscriberUrl?: string
 }
 
@@ -26,7 +26,10 @@ for (let i = 0; i < subscribers; i++) {
 }
 serveRole({ deliveries: (input) => load.deliveries(input) } satisfies FanOutOperations)
 
-/** Two nodes may not have found each other yet, and a lost message would stall the window. */
+/**
+ * Waits until a probe message reaches the subscribers' node. The two nodes may not have found each
+ * other yet, and a lost message would stall the window.
+ */
 async function untilLinked(): Promise<void> {
   const probe = await connect(subscriberUrl)
   await probe.subscribe('bench.probe', () => {})

@@ -1,4 +1,4 @@
-/** A collector that takes whatever it is sent and looks at none of it. */
+/** An OTLP collector that accepts every request and discards its body. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'

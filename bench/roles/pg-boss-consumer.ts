@@ -1,6 +1,7 @@
 /**
- * Takes messages from pg-boss: `fetch` for as many as are handled at a time, and one `complete` for
- * them. Its `work` does the same, but waits half a second where it finds fewer than it asked for.
+ * Consumes messages from pg-boss. It calls `fetch` for as many messages as are handled
+ * concurrently, and then `complete` once for all of them. The `work` method of pg-boss does the
+ * same, but waits half a second whenever it finds fewer messages than it asked for.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { PgBoss } from 'pg-boss'
@@ -16,7 +17,7 @@ boss.on('error', (error) => console.error('pg-boss:', error))
 await boss.start()
 for (const inFlight of IN_FLIGHT) await boss.createQueue(queueFor(inFlight))
 
-/** Of the queue whose turn it is, so that idle ones cost nothing. */
+/** The queue being measured. Only this queue is polled, so that idle queues cost nothing. */
 let current = ''
 
 const { begin, finish } = consumers((queue, batchSize) => {

@@ -1,4 +1,4 @@
-/** Sends to pg-boss: a call of `send` for each message. */
+/** Sends messages to pg-boss, with one call of `send` per message. */
 import { PgBoss } from 'pg-boss'
 import { producer } from '../queue-load.ts'
 import { roleInput, serveRole } from '../role.ts'

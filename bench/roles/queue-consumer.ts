@@ -1,4 +1,4 @@
-/** Takes messages from queues of our node with `client.consume`. */
+/** Consumes messages from the queues of an MPREG node with `client.consume`. */
 import { consumers } from '../queue-load.ts'
 import { roleInput, serveRole } from '../role.ts'
 import type { QueueClientInput } from './queue-producer.ts'

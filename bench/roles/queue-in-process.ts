@@ -1,6 +1,7 @@
 /**
- * Queues without a network: our node's, called from its own process, or bare SQLite doing the same
- * insertions and deletions in transactions of 64. Both have a process for themselves.
+ * Measures queues without a network: either the queue of an MPREG node, called from the node's own
+ * process, or plain SQLite doing the same inserts and deletes in transactions of 64. Each has the
+ * process to itself while it runs.
  */
 import { DatabaseSync } from 'node:sqlite'
 import { createNode } from '../../src/node/index.ts'
@@ -35,7 +36,7 @@ const select = db.prepare(`SELECT id, body FROM message ORDER BY id LIMIT ${BARE
 const remove = db.prepare('DELETE FROM message WHERE id = ?')
 
 const operations = {
-  /** Messages a second that were sent, received and acknowledged. */
+  /** Returns the number of messages per second that were sent, received and acknowledged. */
   async queue({ bytes, inFlight, seconds }: SendInput): Promise<number> {
     const message = messageOf(bytes)
     const startedMs = performance.now()
@@ -53,7 +54,7 @@ const operations = {
     return (done / (performance.now() - startedMs)) * 1000
   },
 
-  /** The same of bare SQLite. */
+  /** Returns the messages per second for plain SQLite. */
   bare({ bytes, seconds }: SendInput): number {
     const body = JSON.stringify(messageOf(bytes))
     const startedMs = performance.now()

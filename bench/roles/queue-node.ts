@@ -1,6 +1,6 @@
 /**
- * Our node with queues, of this checkout or another one: kept in memory, in a file, or in
- * PostgreSQL.
+ * An MPREG node with queues that are stored in memory, in a file or in PostgreSQL. It runs from
+ * this checkout or from another one.
  */
 
 import { memoryOperations } from '../memory.ts'
@@ -8,9 +8,9 @@ import { type ConsumeInput, NODE_SETTINGS, queueFor } from '../queue-load.ts'
 import { roleInput, serveRole } from '../role.ts'
 
 export interface QueueNodeInput {
-  /** The folder whose sources run. */
+  /** The folder of the checkout whose sources are run. */
   readonly checkout: string
-  /** Null: in memory. */
+  /** The storage settings, or null to keep the queues in memory. */
   readonly persistenceConfig: Readonly<Record<string, unknown>> | null
   readonly inFlight: readonly number[]
 }
@@ -36,15 +36,15 @@ for (const each of inFlight) {
   else await durable.create(queueFor(each), config)
 }
 
-/** So many messages are sent together. */
+/** The number of messages that `fill` sends concurrently. */
 const LANES = 1_000
 
 const operations = {
   url: () => node.endpoints.find((url) => url.startsWith('ws:')) as string,
-  /** From `createNode` until it serves. */
+  /** Returns the time from the call of `createNode` until the node was serving. */
   startMs: () => startMs,
   purge: ({ inFlight: each }: ConsumeInput) => queues.get(queueFor(each))?.purge(),
-  /** Sends messages to the queue from within. */
+  /** Sends messages to the queue from inside the node's process. */
   async fill({
     count,
     inFlight: each,

@@ -1,12 +1,12 @@
 /**
- * Sends to queues of our node: a call of `client.send` for each message, or of `queue_send` where
- * another checkout has no `send`.
+ * Sends messages to the queues of an MPREG node, with one call of `client.send` per message. If the
+ * client of another checkout has no `send`, it calls `queue_send` instead.
  */
 import { producer } from '../queue-load.ts'
 import { roleInput, serveRole } from '../role.ts'
 
 export interface QueueClientInput {
-  /** The folder whose sources run. */
+  /** The folder of the checkout whose sources are run. */
   readonly checkout: string
   readonly url: string
 }

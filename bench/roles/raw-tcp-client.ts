@@ -1,6 +1,6 @@
 /**
- * A bare TCP client with a four-byte length before each message: sends the request frame we would
- * send, one write each.
+ * A raw TCP client that prefixes each message with a four-byte length. It sends the request frame
+ * that our client would send, with one write per message.
  */
 import { once } from 'node:events'
 import { connect } from 'node:net'

@@ -1,6 +1,6 @@
 /**
- * A bare TCP server with a four-byte length before each message: answers each with a prepared frame
- * of the size of ours, one write each.
+ * A raw TCP server that prefixes each message with a four-byte length. It answers each message with
+ * a prepared frame of the same size as ours, with one write per reply.
  */
 import { type AddressInfo, createServer } from 'node:net'
 import { frameOf, onFrames } from '../raw-tcp.ts'

@@ -1,6 +1,6 @@
 /**
- * The bare `ws` library as a client: sends the request frame we would send, one `send` a message,
- * and looks at no answer.
+ * A client that uses only the `ws` library. It sends the request frame that our client would send,
+ * with one `send` per message, and does not parse the replies.
  */
 import { once } from 'node:events'
 import { WebSocket } from 'ws'

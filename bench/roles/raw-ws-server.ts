@@ -1,9 +1,9 @@
 /**
- * The bare `ws` library as a server, options at their defaults except that compression is off: the
- * floor of what any WebSocket server in Node.js costs. It looks at nothing and answers each message
- * with a prepared frame of the size of ours, one `send` a message.
+ * A server that uses only the `ws` library, with default options except that compression is off. It
+ * shows the minimum cost of any WebSocket server in Node.js. It parses nothing, and answers each
+ * message with a prepared frame of the same size as ours, with one `send` per message.
  *
- * As a broadcaster it sends the prepared notification to every other connection, then the
+ * As a broadcaster, it sends the prepared notification to every other connection, and then the
  * acknowledgement.
  */
 import type { AddressInfo } from 'node:net'
@@ -14,7 +14,7 @@ import { roleInput, serveRole } from '../role.ts'
 export interface RawServerInput {
   /** The answer to each message. */
   readonly answer: string
-  /** What all others get for each message, before the answer. */
+  /** The frame that all other connections receive for each message, before the answer is sent. */
   readonly notification?: string
 }
 

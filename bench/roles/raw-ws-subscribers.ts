@@ -1,4 +1,7 @@
-/** One publisher and its subscribers over the bare `ws` library; nobody looks at what arrives. */
+/**
+ * One publisher and its subscribers that use only the `ws` library. They do not parse the messages
+ * that arrive.
+ */
 import { once } from 'node:events'
 import { WebSocket } from 'ws'
 import { fanOut } from '../fan-out.ts'

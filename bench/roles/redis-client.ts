@@ -1,4 +1,4 @@
-/** The client of Redis with its automatic pipelining. */
+/** The Redis client, with its automatic pipelining. */
 import { createClient } from 'redis'
 import { cacheLoad } from '../cache-load.ts'
 import { roleInput, serveRole } from '../role.ts'

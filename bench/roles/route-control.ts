@@ -1,10 +1,10 @@
 /**
- * The route control of one node: 10,000 destination clusters, each offered by four neighbours;
- * signed and unsigned messages.
+ * Measures the route control of one node, with signed and unsigned messages. There are 10,000
+ * destination clusters, each advertised by four neighbours.
  */
 import { createPrivateKey, createPublicKey, sign, verify } from 'node:crypto'
 import { createRealEnv, macroTurn, silentLog } from '../../src/base/index.ts'
-// The benchmark measures the parts of the room, not only its face.
+// This benchmark measures the internals of the module, not only its public interface.
 import { RouteControl } from '../../src/fabric/routing/path-vector/route-control.ts'
 import { announcementSigningText, type RouteAnnouncement } from '../../src/wire/index.ts'
 import { settle } from '../memory.ts'
@@ -12,7 +12,7 @@ import { serveRole } from '../role.ts'
 
 const NEIGHBORS = ['oslo', 'voss', 'lyon', 'rome']
 const DESTINATIONS = 10_000
-/** Messages between two looks at the clock. */
+/** The number of messages between two clock readings. */
 const BATCH = 4_000
 const SIGNED = 2_000
 
@@ -24,7 +24,7 @@ const privateKey = createPrivateKey({
 const publicKey = createPublicKey(privateKey)
 
 const operations = {
-  /** Selections a second over all destinations in an order that is none. */
+  /** Returns the route selections per second, over all destinations in a scattered order. */
   select({ seconds }: { readonly seconds: number }): number {
     const { table } = filled(DESTINATIONS)
     let elapsedMs = 0
@@ -44,8 +44,8 @@ const operations = {
   },
 
   /**
-   * Announcements a second, each newer than what the table holds; what they cause to be told is
-   * part of it.
+   * Returns the announcements applied per second. Each one is newer than the route in the table.
+   * The time includes the outgoing announcements that they trigger.
    */
   async applyUnsigned({ seconds }: { readonly seconds: number }): Promise<number> {
     const control = filled(DESTINATIONS)
@@ -64,7 +64,7 @@ const operations = {
     return (done * 1000) / elapsedMs
   },
 
-  /** The same with a signature on each, the key at hand. */
+  /** Like `applyUnsigned`, but each announcement is signed. The public key is already loaded. */
   applySigned(): number {
     const control = createControl((message) =>
       verify(
@@ -82,7 +82,10 @@ const operations = {
     return (SIGNED * 1000) / (performance.now() - began)
   },
 
-  /** Nothing but the verification of as many signatures over the same bytes. */
+  /**
+   * The baseline for `applySigned`: it only verifies the same number of signatures over the same
+   * bytes.
+   */
   bareVerify(): number {
     const messages = Array.from({ length: SIGNED }, (_, i) => signed(announcement(i)))
     const inputs = messages.map(
@@ -99,8 +102,8 @@ const operations = {
   },
 
   /**
-   * Heap held for 1,000 clusters with four routes each, MB: messages as they come from the wire, so
-   * that no text is shared.
+   * Returns the heap used by 1,000 clusters with four routes each, in MB. The messages are parsed
+   * from JSON as if they came from the network, so that they share no strings.
    */
   async megabytesHeld(): Promise<number> {
     fill(createControl(), 1_000)
@@ -143,7 +146,10 @@ function receiveAll(control: RouteControl, messages: readonly RouteAnnouncement[
   }
 }
 
-/** The i-th of the four for each destination in turn, newer than all before. */
+/**
+ * Builds the i-th announcement, which is newer than all previous ones. The sequence covers the four
+ * neighbours of one destination, and then moves on to the next destination.
+ */
 function announcement(i: number): RouteAnnouncement {
   const advertiser = NEIGHBORS[i % NEIGHBORS.length] as string
   const destination = names[Math.floor(i / NEIGHBORS.length) % DESTINATIONS] as string

@@ -1,10 +1,13 @@
-/** Who watches a node: reads its metrics at a steady pace, and times its answers. */
+/**
+ * Acts as the monitoring system of a node. It reads the node's metrics at a steady rate and times
+ * the responses.
+ */
 
 import { roleInput, serveRole } from '../role.ts'
 import { quantile } from '../statistics.ts'
 
 export interface ScraperInput {
-  /** Of the monitoring service. */
+  /** The URL of the node's monitoring service. */
   readonly url: string
 }
 
@@ -17,7 +20,9 @@ export interface PathTimes {
 const { url } = roleInput<ScraperInput>()
 
 const operations = {
-  /** Reads everything a Prometheus server would, so many times, after a while. */
+  /**
+   * Waits for `afterMs`, and then reads everything that a Prometheus server would, `scrapes` times.
+   */
   async scrape({
     afterMs,
     scrapes,
@@ -29,9 +34,7 @@ const operations = {
     for (let i = 0; i < scrapes; i++) await scrape()
     return null
   },
-  /**
-   * Asks for a path at a steady pace, one question after another, and says how long answers took.
-   */
+  /** Requests a path sequentially at a steady rate, and returns the response times. */
   async time({
     everyMs,
     path,

@@ -1,4 +1,7 @@
-/** A node with the settings a benchmark gives it, and functions that return what they are given. */
+/**
+ * A node with the settings that a benchmark provides, and with functions that return their
+ * argument.
+ */
 import { createNode, type SettingsInput } from '../../src/node/index.ts'
 import { roleInput, serveRole } from '../role.ts'
 
@@ -19,7 +22,7 @@ await node.start()
 
 const operations = {
   url: () => node.url,
-  /** Processor time of the thread that serves, so far. */
+  /** Returns the processor time that the serving thread has used so far. */
   cpuMs() {
     const { system, user } = process.threadCpuUsage()
     return (system + user) / 1000

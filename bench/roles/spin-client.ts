@@ -1,4 +1,4 @@
-/** Our client on one connection, calling spinning-program.ts. */
+/** An MPREG client that calls spinning-program.ts over one connection. */
 import { connect } from '../../src/client-node.ts'
 import { roleInput, serveRole } from '../role.ts'
 
@@ -6,7 +6,7 @@ export type SpinClient = typeof operations
 
 export interface SpinLoad {
   readonly calls: number
-  /** Processor time of each. */
+  /** The processor time of each call, in microseconds. */
   readonly us: number
 }
 
@@ -16,7 +16,8 @@ const client = await connect(roleInput<{ readonly url: string }>().url)
 
 const operations = {
   /**
-   * Calls a second, until the last answer: answers come in batches, so a fixed time would cut one.
+   * Returns the calls per second, timed until the last reply. Replies arrive in batches, so a fixed
+   * duration would end in the middle of a batch.
    */
   async throughput({ calls, us }: SpinLoad): Promise<number> {
     const startedMs = performance.now()

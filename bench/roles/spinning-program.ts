@@ -1,10 +1,13 @@
 /**
- * A program with one function that takes as much processor time as it is asked to. It runs alone,
- * or under `mpreg run`.
+ * An application with one function that uses as much processor time as the caller requests. It runs
+ * standalone or under `mpreg run`.
  */
 import { createNode } from '../../src/node/index.ts'
 
-/** Between two looks at the clock, which each cost a system call: about 2 µs. */
+/**
+ * The number of loop steps (about 2 µs) between two clock readings, each of which costs a system
+ * call.
+ */
 const STEPS = 2_000
 
 function usedUs(): number {

@@ -1,4 +1,4 @@
-/** One topic matcher with 10,000 wildcard subscriptions, ours or qlobber's. */
+/** Runs one topic matcher, either ours or qlobber's, with 10,000 wildcard subscriptions. */
 import qlobber from 'qlobber'
 import { TopicTrie } from '../../src/base/index.ts'
 import { settle } from '../memory.ts'
@@ -10,7 +10,7 @@ export interface MatcherInput {
   readonly subscriptions: number
 }
 
-/** What stands for a subscriber. */
+/** A placeholder for a subscriber. */
 interface Subscriber {
   readonly id: number
 }
@@ -22,15 +22,18 @@ interface Matcher {
 
 const { contender, subscriptions } = roleInput<MatcherInput>()
 
-/** Topics are made before the clock runs, so many at a time. */
+/** Topics are generated outside the timed section, in batches of this size. */
 const BATCH = 2000
 
 const operations = {
-  /** Heap bytes a subscription takes in the matcher, the subscriber itself not counted. */
+  /**
+   * Returns the heap bytes that one subscription uses in the matcher, excluding the subscriber
+   * itself.
+   */
   async bytesPerSubscription(): Promise<number> {
     const subscribers = Array.from({ length: subscriptions }, (_, id): Subscriber => ({ id }))
-    // Compiled code and lazily made tables are there after a first filling; only the second one is
-    // measured.
+    // The first fill creates the compiled code and the lazily built tables, so only the second fill
+    // is measured.
     fill(createMatcher(), subscribers)
     const before = await bytesHeld()
     const matcher = createMatcher()
@@ -41,13 +44,16 @@ const operations = {
     return (after - before) / subscriptions
   },
 
-  /** How many match each of a few topics, for comparing the contenders with each other. */
+  /**
+   * Returns the number of matching subscribers for each of a few topics, to check that the
+   * contenders agree.
+   */
   counts({ topics }: { readonly topics: number }): number[] {
     const load = createTopicLoad('sample')
     return Array.from({ length: topics }, () => new Set(shared().match(load.topic())).size)
   },
 
-  /** Matched topics a second; `seed` makes them new ones. */
+  /** Returns the topics matched per second. A different `seed` generates different topics. */
   throughput({ seconds, seed }: { readonly seconds: number; readonly seed: string }): number {
     const matcher = shared()
     const load = createTopicLoad(seed)

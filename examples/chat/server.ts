@@ -1,11 +1,10 @@
 /**
- * A chat that shows who is in the room. The page and its live updates share one port, and the
- * server has no code for messages or members.
+ * A chat that shows who is in the room. The web page and its live updates share one port, and the
+ * server needs no code of its own to handle messages or members.
  *
  *     node examples/chat/server.ts [PORT]     then open the printed address in two tabs
  *
- * In a project with the package, import from 'mpreg', and bundle page.js with the bundler that you
- * have.
+ * In your own project, import from 'mpreg' and bundle page.js with your usual bundler.
  */
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -28,8 +27,8 @@ const server = createServer((request, response) => {
   else response.writeHead(200, { 'content-type': `${file.type}; charset=utf-8` }).end(file.body)
 })
 
-// Every visitor can read the token of the pages, so it may only use the rooms. The right to
-// subscribe includes their presence.
+// Every visitor can read the browser's token, so the token only grants access to the chat topics.
+// Permission to subscribe to a topic includes access to its presence.
 const node = await createNode({
   port: 0,
   monitoringEnabled: false,

@@ -1,4 +1,4 @@
-/** Stands for the database of a real shop: one SQLite file that all processes open. */
+/** A stand-in for the database of a real shop: a single SQLite file that all processes open. */
 import { DatabaseSync } from 'node:sqlite'
 import type { Order, Quote } from './shop-api.ts'
 
@@ -48,8 +48,8 @@ export function restock(): void {
 }
 
 /**
- * After a crash, a queue can deliver a message again. The repeat is counted, and makes no second
- * invoice.
+ * Stores the invoice for an order. A queue can redeliver a message after a crash, so a duplicate is
+ * only counted and does not create a second invoice.
  */
 export function addInvoice({ cents, id }: Order, attempt: number): void {
   db.prepare(`

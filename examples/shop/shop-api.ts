@@ -1,6 +1,6 @@
 /**
- * What the processes of the shop offer each other. The compiler checks each call, event and message
- * against it.
+ * The API that the shop's processes offer each other. The compiler checks every call, event and
+ * message against these types.
  */
 
 export interface Quote {
@@ -12,7 +12,7 @@ export interface Order {
   readonly id: string
   readonly item: string
   readonly count: number
-  /** For all pieces together. */
+  /** The total price of the order. */
   readonly cents: number
 }
 

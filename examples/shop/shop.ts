@@ -1,8 +1,9 @@
 /**
- * A shop of three processes: calls between them, jobs with retries, cached prices, a nightly job, a
- * leader, and a live page. start.sh runs one.
+ * A shop that runs as three processes. It shows calls between processes, jobs with retries, cached
+ * prices, a nightly job, leader election, and a web page with live updates. start.sh runs one of
+ * the processes.
  *
- * In a project with the package, import from 'mpreg' and 'mpreg/fastify'.
+ * In your own project, import from 'mpreg' and 'mpreg/fastify'.
  */
 import { randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
@@ -18,28 +19,29 @@ const node = await createNode<Shop>({
   ...settingsFromEnvironment(),
   enableDefaultQueue: true,
   enableDefaultCache: true,
-  // Every visitor can read this token. It may follow the orders, and nothing else.
+  // Every visitor can read this token, so it only allows subscribing to order events.
   authTokens: { pages: 'public' },
   tokenRights: { pages: { subscribe: ['orders.*'] } },
 })
 const { name } = node.settings
 
-// A call finds its function in whichever process has the role.
+// Each process registers the functions for its roles. A call is routed to whichever process has the
+// function.
 const cache = { ttlSeconds: 60, tags: (item: string) => [`price-${item}`] }
 if (SHOP_ROLES.includes('prices')) node.register('prices.quote', database.quote, { cache })
 if (SHOP_ROLES.includes('stock')) node.register('stock.reserve', database.reserve)
 
-// The plugin starts the node. Pages connect at /mpreg.
+// The plugin starts the node. Browsers connect at /mpreg.
 const app = fastify()
 await app.register(fastifyMpreg, { node, dashboard: '/admin' })
 
-// Each process has a queue of this name on its own disk, so orders go on while another one
-// restarts.
+// Each process keeps its own queue of this name on its own disk, so it can keep processing orders
+// while another process restarts.
 node.queues.create('invoices', { maxRetries: 2, retryBackoffSeconds: 1 })
 node.consume(
   'invoices',
   ({ attempt, payload: order }) => {
-    // A failure on purpose, to show a retry.
+    // Fail on purpose to demonstrate a retry.
     if (order.item === 'pear' && attempt === 1) throw new Error('the printer is busy')
     database.addInvoice(order, attempt)
     node.publish('orders.invoiced', { ...order, by: name })
@@ -47,13 +49,13 @@ node.consume(
   { concurrency: 8 },
 )
 
-// All processes have the schedule. As members of one coordination group, they send each message
-// once.
+// Every process defines the schedule. Because they belong to one coordination group, each scheduled
+// message is sent only once.
 node.queues.create('nightly')
 await node.queues.schedule('nightly', 'close', { cron: SHOP_NIGHTLY, timeZone: 'Europe/Berlin' })
 node.consume('nightly', ({ headers }) => database.closeDay(String(headers.due_at)))
 
-// One process at a time runs this. If it stops, another one takes over.
+// Only one process at a time runs this callback. If that process stops, another one takes over.
 const restocker = node.anywhere.coordination.lead('restock', async ({ signal }) => {
   database.restock()
   for await (const _ of setInterval(60_000, null, { signal })) database.restock()
@@ -65,7 +67,7 @@ type ByItem = { Params: { item: string }; Body: { cents: number } }
 app.get('/', (_request, reply) => reply.type('text/html').send(page))
 app.get('/live.js', (_request, reply) => reply.type('text/javascript').send(script))
 app.get<ByItem>('/prices/:item', ({ params }) => node.call('prices.quote', params.item))
-// A real shop admits only its staff here.
+// A real shop would restrict this route to its staff.
 app.put<ByItem>('/prices/:item', async ({ body, params }) => {
   database.setPrice(params.item, body.cents)
   await node.cache.invalidate(`tag=price-${params.item}`)

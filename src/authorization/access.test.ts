@@ -19,7 +19,7 @@ const nobody: Caller = {
   isAdmin: false,
 }
 
-/** An access gate behind a policy with these rules. */
+/** Creates an access gate whose policy has the given rules. */
 function gate(options: Partial<AccessOptions> = {}, ...rules: Partial<NamespaceRule>[]) {
   const { clock } = createVirtualEnv({ seed: 1, startWall: 1_700_000_000 })
   const denied: AccessAuditEntry[] = []

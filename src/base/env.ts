@@ -1,17 +1,18 @@
 /**
- * Env: how clock, timers, randomness and the log reach code that must not use the platform's own.
+ * `Env` provides the clock, timers, randomness and the log to code that must not use those of the
+ * platform directly.
  *
- * Everything under base/, fabric/, rpc/, pubsub/ and telemetry/ receives an `Env` and uses nothing
- * else for the clock, timers or randomness. Production passes {@link createRealEnv}; a test or
- * simulation passes a virtual one, and the same code then runs in virtual time with every decision
- * fixed by a seed.
+ * Everything under base/, fabric/, rpc/, pubsub/ and telemetry/ receives an `Env` and uses no other
+ * clock, timers or randomness. Production code passes {@link createRealEnv}. A test or simulation
+ * passes a virtual one, and the same code then runs in virtual time, with every decision determined
+ * by a seed.
  */
 
 /**
  * Wall time is for time stamps on the wire; monotonic time is for durations. They are never mixed.
  */
 export interface Clock {
-  /** Unix time in seconds, as a float: the unit of every timestamp on the wire. */
+  /** Returns Unix time in seconds, as a float. Every timestamp on the wire uses this unit. */
   wall(): number
   /** Milliseconds since an arbitrary start; never goes backwards. */
   monotonic(): number
@@ -24,30 +25,35 @@ export interface Timers {
   /** Runs `fn` once, `ms` milliseconds from now. */
   after(ms: number, fn: () => void): Cancel
   /**
-   * Runs `fn` every `ms` milliseconds until cancelled; a callback that throws does not end the
-   * series. In production, a run may come up to a second late if `ms` is half a second or longer:
-   * such callbacks share their wake-ups.
+   * Runs `fn` every `ms` milliseconds until cancelled, even if it throws. In production, callbacks
+   * with a period of half a second or longer share their wake-ups, so a run may be up to a second
+   * late.
    */
   every(ms: number, fn: () => void): Cancel
-  /** How late the latest shared wake-up came, ms. Absent: no wake-ups are shared. */
+  /**
+   * How late the most recent shared wake-up was, in ms. Absent if the implementation does not share
+   * wake-ups.
+   */
   readonly wakeUpLateMs?: number
   /**
-   * Without this, a process at rest is woken at the time of a timer that was cancelled. It costs as
-   * much as a timer. Absent: nothing is woken.
+   * Prevents an idle process from being woken at the time of a timer that has been cancelled. A
+   * call costs as much as setting a timer. Absent if the implementation has no such wake-ups.
    */
   forgetCancelled?(): void
 }
 
 export interface Random {
-  /** Uniform in [0, 1). */
+  /** Returns a uniformly distributed number in [0, 1). */
   next(): number
-  /** Uniform integer in [0, n). */
+  /** Returns a uniformly distributed integer in [0, n). */
   int(n: number): number
-  /** One element, uniformly; `undefined` only for an empty list. */
+  /** Returns one element, chosen uniformly. Returns `undefined` only for an empty list. */
   pick<T>(list: readonly T[]): T | undefined
-  /** `k` distinct elements in random order (all of them when the list is shorter). */
+  /**
+   * Returns `k` distinct elements in random order, or all elements if the list has fewer than `k`.
+   */
   sample<T>(list: readonly T[], k: number): T[]
-  /** `n` random bytes; unpredictable in production, seeded in simulation. */
+  /** Returns `n` random bytes. They are unpredictable in production and seeded in simulations. */
   bytes(n: number): Uint8Array
   /**
    * A ULID for the current time: 26 characters of Crockford base32, strictly increasing within one
@@ -74,8 +80,8 @@ export interface LogScope {
   error(message: string, cause?: unknown): void
   critical(message: string, cause?: unknown): void
   /**
-   * The log of another component, by its operator scope (`fabric.gossip`,
-   * `core.transport.circuit_breaker`).
+   * Returns the log of another component. `name` is the scope by which operators select that log,
+   * such as `fabric.gossip` or `core.transport.circuit_breaker`.
    */
   scope(name: string): LogScope
 }

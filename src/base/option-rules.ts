@@ -1,12 +1,13 @@
 /**
- * Checks of the options a program passes. A variable that is not set or a misspelt name is
- * corrected in a minute if it is rejected at once. Taken for a default, it shows in production.
+ * Validates the options that an application passes. An unset variable or a misspelt option name
+ * takes a minute to fix if it is rejected immediately. If a default were silently used instead, the
+ * mistake would only show in production.
  */
 import { maskCredentials } from './text/mask-credentials.ts'
 
 export interface OptionRule {
   readonly holds: (value: unknown) => boolean
-  /** Completes "must be". */
+  /** A description of the valid values, which follows "must be" in the error message. */
   readonly wanted: string
 }
 
@@ -17,9 +18,9 @@ const NAMES_MAX = 20
 const SECRET_OPTION = /token|apiKey|password|secret|^tls$|^headers$/i
 
 /**
- * The first option that is unknown or not what it may be, as a sentence; undefined if all are fine.
- * Options that are `undefined` do not count.
- * @param where completes "of": what the options are for
+ * Returns an error message for the first option that is unknown or has an invalid value, or
+ * undefined if all options are valid. Options set to `undefined` are ignored.
+ * @param where What the options are for. The message uses it in phrases such as "the options of …".
  */
 export function optionProblem(
   where: string,
@@ -56,7 +57,7 @@ function shown(value: unknown, isSecret: boolean): string {
 
 const isText = (value: unknown): value is string => typeof value === 'string' && value !== ''
 
-/** Infinity is a valid time: no limit. */
+/** Infinity is accepted and means that there is no limit. */
 const milliseconds: OptionRule = {
   holds: (value) => typeof value === 'number' && value >= 0,
   wanted: 'a number of milliseconds, 0 or more',
@@ -66,7 +67,7 @@ const positiveMilliseconds: OptionRule = {
   wanted: 'a number of milliseconds above 0',
 }
 const seconds: OptionRule = { holds: milliseconds.holds, wanted: 'a number of seconds, 0 or more' }
-/** For what is sent: JSON has no infinity. */
+/** The rule for durations that are sent on the wire, where JSON cannot represent Infinity. */
 const finiteSeconds: OptionRule = {
   holds: (value) => Number.isFinite(value) && (value as number) >= 0,
   wanted: seconds.wanted,

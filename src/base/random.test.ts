@@ -54,7 +54,7 @@ describe('random', () => {
         counts[random.int(10)]++
         sum += random.next()
       }
-      // Five standard deviations: one false alarm in millions.
+      // A tolerance of five standard deviations fails by chance about once in millions of runs.
       for (const count of counts) expect(Math.abs(count - 10_000)).toBeLessThan(5 * Math.sqrt(9000))
       expect(Math.abs(sum / 100_000 - 0.5)).toBeLessThan(5 * Math.sqrt(1 / 12 / 100_000))
       const bytes = random.bytes(80_000)

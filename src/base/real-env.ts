@@ -1,10 +1,10 @@
 /**
- * An {@link Env} of the real system: its clock, timers and entropy. The only file of this room that
- * uses them.
+ * An {@link Env} backed by the real system's clock, timers and entropy. No other file in this
+ * module uses them.
  *
- * Uses only what Node.js and browsers share (`Date`, `performance`, `setTimeout`,
- * `crypto.getRandomValues`). Pending timers keep a Node.js process alive, as is the platform's
- * default: the owner of a timer cancels it when it closes.
+ * It uses only APIs that Node.js and browsers share (`Date`, `performance`, `setTimeout`,
+ * `crypto.getRandomValues`). Pending timers keep a Node.js process alive, as they do by default, so
+ * the owner of a timer must cancel it when closing.
  */
 
 import { createSharedTicks, LONG_TICK_MS, TICK_MS } from './env/shared-ticks.ts'
@@ -15,17 +15,17 @@ export interface RealEnvOptions {
   /** Where log lines go; errors thrown by periodic callbacks are reported here. */
   readonly log: LogScope
   /**
-   * Binds a periodic callback to the present async context, as `AsyncLocalStorage.bind` does. The
-   * timer that such callbacks share has the context of whoever set it last: in the span of a
-   * request, all later periodic work would join its trace. Default: not bound, for pages have no
-   * such context.
+   * Binds a periodic callback to the current async context, as `AsyncLocalStorage.bind` does.
+   * Periodic callbacks share one timer, which has the context of the code that last set it. If that
+   * code ran in the span of a request, all later periodic work would otherwise join that request's
+   * trace. By default callbacks are not bound, because browsers have no async context.
    */
   readonly bind?: (run: () => void) => () => void
 }
 
 /**
- * An Env over the system. `wall()` follows every change of the system's clock; `monotonic()` never
- * does.
+ * Creates an Env backed by the real system. `wall()` follows every change to the system clock, and
+ * `monotonic()` is never affected by one.
  */
 export function createRealEnv(options: RealEnvOptions): Env {
   const random = createSystemRandom()
@@ -70,9 +70,9 @@ function uncaughtErrorsOf(process: NodeProcess | undefined): UncaughtErrors | un
 }
 
 /**
- * Resolves after every promise continuation that is ready now, and those they make ready, have run.
- * The virtual clock awaits one between two events: awaiting a mere promise tick would let
- * continuations lag behind virtual time.
+ * Resolves after all promise continuations that are ready now have run, including those that they
+ * make ready. The virtual clock awaits this between two timers. If it awaited only one microtask,
+ * continuations would lag behind virtual time.
  */
 export function macroTurn(): Promise<void> {
   return new Promise((resolve) => {
@@ -94,7 +94,7 @@ export function createSystemRandom(): Random {
       used = 0
     }
     const word = block[used] as number
-    // A word that was handed out may become part of a secret: do not keep it.
+    // Erase the word from the buffer, because it may become part of a secret.
     block[used++] = 0
     return word
   }
@@ -106,7 +106,10 @@ export const realClock: Clock = {
   monotonic: () => performance.now(),
 }
 
-/** setTimeout takes a 32-bit delay and fires at once beyond it. */
+/**
+ * The longest delay that setTimeout accepts. The delay is a 32-bit integer, and a longer one makes
+ * the timer fire immediately.
+ */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1
 
 function createTimers({ bind = (run) => run, log }: RealEnvOptions, random: Random): Timers {
@@ -154,7 +157,7 @@ function createTimers({ bind = (run) => run, log }: RealEnvOptions, random: Rand
     get wakeUpLateMs() {
       return wakeUpLateMs
     },
-    // Node.js looks for its next timer only when one has ended.
+    // Node.js recalculates its next wake-up only after a timer has fired, so fire an empty one.
     forgetCancelled: () => void setTimeout(() => {}, 1),
   }
 }

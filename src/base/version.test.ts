@@ -122,8 +122,8 @@ describe('version constraint', () => {
           expect(error).toBeInstanceOf(VersionConflictError)
           return
         }
-        // A repeated bound replaces the earlier: `>2,>=2` is `>=2`. Only the last of each kind
-        // counts.
+        // A repeated bound replaces the earlier one, so `>2,>=2` means `>=2`. Only the last bound
+        // of each kind counts.
         const last = (kind: string) => parts.filter((part) => part.startsWith(kind)).slice(-1)
         const range = [...last('>'), ...last('<')].join(' ') || '*'
         expect(satisfies(candidate, constraint)).toBe(

@@ -1,6 +1,6 @@
 /**
- * `mpreg act`: whatever can be done to nodes, queues and other things, as the node that is asked
- * lists it.
+ * `mpreg act` runs an action on a node, a queue or another resource. The list of available actions
+ * comes from the node that the command queries.
  */
 import { randomUUID } from 'node:crypto'
 import type { Command } from 'commander'
@@ -31,7 +31,7 @@ interface ActFlags extends MonitoringFlags {
 
 const FORBIDDEN = 403
 
-/** As `GET /mgmt/v1/actions` lists it. */
+/** An action, as listed by `GET /mgmt/v1/actions`. */
 export type Offered = unknown
 
 export function declareActCommand(act: Command): void {
@@ -69,7 +69,10 @@ export function declareActCommand(act: Command): void {
     )
 }
 
-/** @throws CommandFailure where nothing can be done, with the reason */
+/**
+ * Returns the actions that the node offers to the caller.
+ * @throws {CommandFailure} If the caller may not run any action. The message gives the reason.
+ */
 export async function offeredBy(client: MonitorClient): Promise<readonly Offered[]> {
   const all = listAt(await bodyOf(client, '/mgmt/v1/actions'), 'actions')
   if (all.length === 0) await requireOperator(client)
@@ -83,9 +86,9 @@ interface Unoffered {
 }
 
 /**
- * Lets the node refuse what it does not offer, since it keeps a record of that. Returns where there
- * is no such action.
- * @throws CommandFailure
+ * Sends a dry run of an action that the node does not offer, so that the node refuses it and
+ * records the attempt in its audit log. Returns normally if the action does not exist.
+ * @throws {CommandFailure} If the caller is not authorized.
  */
 export async function refusedByNode(
   client: MonitorClient,
@@ -97,7 +100,10 @@ export async function refusedByNode(
   if (answer.status === FORBIDDEN || answer.status === 401) throw answerFailure(answer)
 }
 
-/** @throws CommandFailure with the reason */
+/**
+ * Checks that the caller has the `operate` permission.
+ * @throws {CommandFailure} If the caller may not make changes. The message gives the reason.
+ */
 async function requireOperator(client: MonitorClient): Promise<void> {
   const who = await requireChanges(client)
   if (listAt(who, 'permissions').includes('operate')) return
@@ -124,7 +130,10 @@ function isAction(one: Offered, subject: string | undefined, name: string): bool
   return textAt(one, 'subject') === subject && textAt(one, 'name') === name
 }
 
-/** @throws UsageError naming those that there are */
+/**
+ * Finds an action by its subject and name.
+ * @throws {UsageError} If either is unknown. The message lists the valid names.
+ */
 function find(all: readonly Offered[], subject: string | undefined, name: string): Offered {
   const ofKind = all.filter((one) => textAt(one, 'subject') === subject)
   if (ofKind.length === 0) throw unknown('kind', subject ?? '', all, 'subject')
@@ -161,26 +170,29 @@ async function perform(
   if (undo !== undefined) remark('↩️', `To take it back: ${undo}`)
 }
 
-/** What an action would do. */
+/** The result of a dry run: what an action would do, and the request that runs it. */
 export interface PlannedOrder {
   readonly path: string
   readonly body: object
-  /** One sentence without its full stop. */
+  /** A one-sentence description of the effect, without the final full stop. */
   readonly summary: string
-  /** The name of what is lost for good; undefined: nothing is. */
+  /**
+   * The name of the resource that the action destroys permanently, or undefined if it destroys
+   * nothing.
+   */
   readonly confirm: string | undefined
 }
 
 interface OrderOptions {
-  /** Each as `NAME=VALUE`. */
+  /** The inputs of the action, each in the form `NAME=VALUE`. */
   readonly input: readonly string[]
   readonly reason?: string | undefined
   readonly force?: boolean | undefined
 }
 
 /**
- * Asks the node what would be done.
- * @throws AnswerFailure with the reason why it can not be
+ * Asks the node for a dry run of the action.
+ * @throws {AnswerFailure} If the action cannot be run. The message gives the reason.
  */
 export async function plannedOrder(
   client: MonitorClient,
@@ -197,8 +209,9 @@ export async function plannedOrder(
 }
 
 /**
- * @param key done before with the same key, it is not done again.
- * @throws AnswerFailure
+ * Runs a planned action.
+ * @param key The idempotency key. An action that already ran with the same key is not run again.
+ * @throws {AnswerFailure} If the node answers with an error.
  */
 export async function carryOut(
   client: MonitorClient,
@@ -210,7 +223,10 @@ export async function carryOut(
   return done
 }
 
-/** @throws UsageError for what the action does not take */
+/**
+ * Parses `NAME=VALUE` pairs into the input object of an action.
+ * @throws {UsageError} If the action does not accept an input, or a required input is missing.
+ */
 function inputOf(offered: Offered, pairs: readonly string[]): Readonly<Record<string, unknown>> {
   const members = membersOf(offered)
   const input: Record<string, unknown> = {}
@@ -240,7 +256,10 @@ export function membersOf(offered: Offered): Readonly<Record<string, unknown>> {
   return objectAt(offered, 'input', 'properties')
 }
 
-/** Text stays text, whatever it looks like. The node checks anything else. */
+/**
+ * Parses an input value. If the schema expects a string, the text is kept even if it looks like
+ * JSON. Other values are parsed as JSON where possible, and the node validates them.
+ */
 function readAs(schema: unknown, text: string): unknown {
   if (textAt(schema, 'type') === 'string') return text
   try {

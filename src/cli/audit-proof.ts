@@ -1,6 +1,6 @@
 /**
- * Proofs for one record of the audit: it was there when the ledger sealed its hour. The other
- * records need not be shown.
+ * A proof that one audit record existed when the ledger sealed the records of its hour. It can be
+ * verified without disclosing the other records.
  */
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -30,17 +30,17 @@ import {
 import { CommandFailure } from './output/outcome.ts'
 
 export interface AuditProof {
-  /** The line of the record, as it was written. */
+  /** The record's line in the audit log, exactly as it was written. */
   readonly record: string
   readonly proof: MerkleProof
-  /** Of the ledger: it sealed the record. */
+  /** The ledger block that sealed the record. */
   readonly block: unknown
 }
 
 export interface CheckedProof {
   readonly record: ChainedRecord
   readonly block: Block
-  /** Signs the seal. */
+  /** The signed transaction that contains the seal. */
   readonly transaction: Transaction
 }
 
@@ -52,8 +52,9 @@ interface Sealing {
 const LEDGER = 'ledger.sqlite'
 
 /**
- * @param directory with the records; the ledger is beside it.
- * @throws CommandFailure when there is no such record, or no proof
+ * Builds the proof for the audit record with the given id or number.
+ * @param directory The directory of the audit log. The ledger file is in its parent directory.
+ * @throws {CommandFailure} If the record does not exist or cannot be proven.
  */
 export async function proofFor(directory: string, wanted: string): Promise<AuditProof> {
   const all = await readRecords(directory)
@@ -81,8 +82,9 @@ export async function proofFor(directory: string, wanted: string): Promise<Audit
 }
 
 /**
- * @param given the proof, as somebody has sent it.
- * @throws CommandFailure naming what does not hold
+ * Verifies an audit proof.
+ * @param given The proof as it was received, not yet validated.
+ * @throws {CommandFailure} If the proof is invalid. The message says which check failed.
  */
 export function checkedProof(given: unknown): CheckedProof {
   const { block: sealing, proof, record: line } = (given ?? {}) as Partial<AuditProof>
@@ -109,7 +111,10 @@ function decoded(given: unknown): Block {
   }
 }
 
-/** @throws CommandFailure when the ledger can not be read */
+/**
+ * Finds the ledger block that sealed record number `no`.
+ * @throws {CommandFailure} If the ledger cannot be read.
+ */
 async function sealingBlock(path: string, no: number): Promise<Sealing | undefined> {
   if (!existsSync(path)) return undefined
   try {
@@ -141,15 +146,15 @@ async function sealingBlockIn(path: string, no: number): Promise<Sealing | undef
 }
 
 /**
- * What a node has sealed: others can put on record what looks like it, but not in the name of the
- * node that makes the block.
+ * Returns the seal in a block, provided that the node that made the block also sent it. Other
+ * senders can record data that looks like a seal, but not under that node's name.
  */
 function sealOfNode({ miner, transactions: [transaction] }: Block): RecordSeal | undefined {
   if (transaction?.sender !== miner) return undefined
   try {
     return recordSealIn(dataOf(transaction))
   } catch {
-    // What is recorded need not be JSON.
+    // The data of a transaction is not necessarily JSON.
     return undefined
   }
 }

@@ -1,6 +1,6 @@
 /**
- * `mpreg audit`: who changed what in a cluster, and whether the records of it are those that were
- * written.
+ * `mpreg audit` shows who changed what in a cluster, and verifies that the audit log has not been
+ * tampered with.
  */
 import { existsSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
@@ -118,8 +118,8 @@ export function declareAuditCommands(audit: Command): void {
 }
 
 /**
- * A line for each change of the last seconds, and then for each new one.
- * @param signal ends it
+ * Yields one line for each change in the past `last` seconds, and then one for each new change.
+ * @param signal Aborts the polling.
  */
 export async function* changeLines(
   client: MonitorClient,
@@ -132,7 +132,10 @@ export async function* changeLines(
   }
 }
 
-/** The records of the last seconds, then each new one, without end. */
+/**
+ * Yields the audit records of the past `lastSeconds` seconds, and then polls for new records
+ * indefinitely.
+ */
 async function* changes(
   client: MonitorClient,
   lastSeconds: number,
@@ -141,7 +144,7 @@ async function* changes(
   const known = new Set<string>()
   let from: number | undefined
   for (;;) {
-    // The clock of the node decides, not that of this machine.
+    // The time range is based on the node's clock, not on this machine's.
     const range = from === undefined ? `last=${lastSeconds}` : `from=${from}`
     const body = await bodyOf(client, `/mgmt/v1/audit?${range}&limit=1000`)
     from ??= (numberAt(body, 'observed_at') ?? 0) - lastSeconds
@@ -151,7 +154,7 @@ async function* changes(
       if (!known.has(id)) yield record
       known.add(id)
     }
-    // Other nodes answer a little later than they record.
+    // Records from other nodes can arrive late, so consecutive polls overlap.
     from = Math.max(from, (numberAt(records.at(-1), 'at') ?? 0) - LATE_SECONDS)
     await sleep(EVERY_MS, undefined, signal && { signal })
   }
@@ -181,7 +184,10 @@ async function verify(given: string | undefined): Promise<void> {
     )
 }
 
-/** Their parts are loaded only here: the ledger brings much with it. */
+/**
+ * Declares `audit prove` and `audit check`. They import their implementation only when they run,
+ * because the ledger has many dependencies.
+ */
 function declareProofCommands(audit: Command): void {
   audit
     .command('prove')
@@ -243,7 +249,10 @@ function cellsOf(record: unknown): string[] {
   ]
 }
 
-/** Lines of a cell. The first one does it only if nothing was changed since. */
+/**
+ * Returns the lines of the table cell that says how to undo a change. `mpreg audit revert`, which
+ * is listed first, works only if nothing has changed since.
+ */
 function wayBackOf(record: unknown): readonly string[] {
   const by = textAt(record, 'taken_back', 'actor')
   if (by !== undefined) return [`taken back by ${by}`]
@@ -252,7 +261,10 @@ function wayBackOf(record: unknown): readonly string[] {
   return isAction ? [`mpreg audit revert ${textAt(record, 'id')}`, `or ${undo}`] : [undo]
 }
 
-/** @throws UsageError when there are none */
+/**
+ * Returns the audit log directories in the default state locations.
+ * @throws {UsageError} If there are none.
+ */
 function usualPlaces(): string[] {
   const found = usualDatabases()
     .map((database) => join(dirname(database), FOLDER))
@@ -264,7 +276,11 @@ function usualPlaces(): string[] {
   return [...new Set(found)]
 }
 
-/** @throws UsageError when there are none */
+/**
+ * Returns the audit log directory, given either a node's state directory or the audit log directory
+ * itself.
+ * @throws {UsageError} If there is no such directory.
+ */
 function recordsIn(directory: string): string {
   const found = [join(directory, FOLDER), directory].find(
     (path) => basename(path) === FOLDER && existsSync(path),

@@ -1,4 +1,4 @@
-/** `mpreg cache`: read and change what a fabric has cached, through one of its nodes. */
+/** `mpreg cache` reads and changes the cache of a fabric through one of its nodes. */
 import { type Command, Option } from 'commander'
 import {
   type CacheAnswer,
@@ -21,7 +21,7 @@ interface PutFlags extends CacheFlags {
   readonly tag?: readonly string[]
 }
 
-/** What `cache stats` shows without `--all`. */
+/** The fields that `cache stats` shows without `--all`. */
 const STATS_FIELDS = [
   'l1_statistics.entry_count',
   'l1_statistics.memory_bytes',
@@ -153,7 +153,10 @@ function topTable(text: string): TableContent {
   return { head: ['Key', 'Reads', 'Bytes', 'Age', 'Expires in'], rows }
 }
 
-/** What the cache refuses is no surprise, and a wrong key is one of the command line. */
+/**
+ * Runs `use` with a cache client. An operation that the cache refuses is reported as an ordinary
+ * command failure, and an invalid key as a usage error.
+ */
 async function withCache(
   flags: ConnectionFlags,
   use: (cache: ClientCache) => Promise<void>,

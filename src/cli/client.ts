@@ -1,4 +1,4 @@
-/** `mpreg client`: call functions, publish and subscribe through a node. */
+/** `mpreg client` calls functions, publishes and subscribes through a node. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import {
   type CallOptions,
@@ -27,13 +27,16 @@ import { printPeers } from './output/peer-table.ts'
 import { notice, remark } from './output/remark.ts'
 import { rpcFailureLines } from './output/rpc-failure.ts'
 
-/** Longer than the node's own deadline of 30 s, so that its answer comes first. */
+/**
+ * The default timeout. It is longer than the node's own 30 s deadline, so that the node's answer
+ * arrives first.
+ */
 const TIMEOUT_SECONDS = 35
 const seconds = numberParser(
   'a number of 0 or more',
   (number) => Number.isFinite(number) && number >= 0,
 )
-/** Messages kept while standard output is slow. */
+/** The maximum number of messages to buffer while standard output is slow. */
 const WAITING_MAX = 10_000
 
 export interface ConnectionFlags {
@@ -148,7 +151,10 @@ export function declareClientCommands(client: Command): void {
     )
 }
 
-/** Parts and result go to standard output; how far the function is goes beside it. */
+/**
+ * Calls a streaming function. Partial results and the final result go to standard output, and
+ * progress goes to standard error.
+ */
 async function follow(
   client: Client,
   options: CallOptions,
@@ -163,7 +169,10 @@ async function follow(
   if (result !== null && result !== undefined) print(jsonLine(result))
 }
 
-/** @throws UsageError */
+/**
+ * Parses the `--wait-for` options.
+ * @throws {UsageError} If a value is not a JSON object, or a name is given twice.
+ */
 function waitsIn(words: readonly string[] | undefined): WaitFor | undefined {
   if (words === undefined) return undefined
   const waits = Object.entries(pairs(words) ?? {}).map(
@@ -177,7 +186,7 @@ function waitsIn(words: readonly string[] | undefined): WaitFor | undefined {
   return Object.fromEntries(waits) as WaitFor
 }
 
-/** A command that calls a function. */
+/** Adds the arguments and options that all commands that call a function share. */
 export function callable(command: Command): Command {
   return connecting(command)
     .argument('<fun>', 'name of the function')
@@ -210,12 +219,16 @@ export function timeoutOption(): Option {
 }
 
 /**
- * For commands that wait: they go on when the node restarts or, with several URLs, when another one
- * takes over.
+ * The `withClient` options for long-running commands. Such a command continues after the node
+ * restarts or, if several URLs were given, fails over to another node.
  */
 export const LASTING = { isLasting: true } as const
 
-/** @throws UsageError without a usable URL; CommandFailure for an error the node answered with */
+/**
+ * Connects to a node, runs `use` with the client, and closes the connection.
+ * @throws {UsageError} If no usable URL was given.
+ * @throws {CommandFailure} If the node answers with an error.
+ */
 export async function withClient(
   {
     apiKey,
@@ -241,8 +254,8 @@ export async function withClient(
     )
   const connecting =
     isLasting && urls.length > 1
-      ? // Commands that wait use only what both kinds of client have.
-        // If no node answers, the attempts one by one say why.
+      ? // Long-running commands use only methods that both client types have.
+        // If no node answers, trying each URL in turn reports the reason.
         connectCluster({ seeds: urls, preferredUrls: urls, ...shared }).then(
           (cluster) => cluster as unknown as Client,
           connectToFirst,
@@ -267,7 +280,10 @@ export async function withClient(
   }
 }
 
-/** Who waits for a node that is away should know it. */
+/**
+ * Returns a state listener that tells the user when the connection to the node is lost and when it
+ * is restored.
+ */
 function sayWhenAway(url: string): (state: ClientState) => void {
   let isAway = false
   return (state) => {
@@ -290,8 +306,9 @@ export function callOptions(flags: CallFlags): CallOptions {
 }
 
 /**
- * An argument as the JSON value that is sent; numbers keep their text.
- * @throws UsageError for JSON with a duplicate key
+ * Converts a command-line argument to the JSON value to send. Numbers are sent exactly as they were
+ * typed.
+ * @throws {UsageError} If the argument is JSON with a duplicate key.
  */
 export function value(word: string): RawJson {
   const { complaint, text } = argumentOf(word)
@@ -300,8 +317,8 @@ export function value(word: string): RawJson {
 }
 
 /**
- * `name=value` arguments as an object.
- * @throws UsageError for a duplicate name
+ * Converts `name=value` arguments to an object.
+ * @throws {UsageError} If a name is given twice.
  */
 export function pairs(words: readonly string[] | undefined): Record<string, RawJson> | undefined {
   if (words === undefined) return undefined
@@ -315,7 +332,7 @@ export function pairs(words: readonly string[] | undefined): Record<string, RawJ
   return Object.fromEntries(entries)
 }
 
-/** A message with its field names on the wire, as in all other output. */
+/** Converts a message to the field names of the wire format, which all other output also uses. */
 function wireForm({ messageId, ...message }: Message): Record<string, unknown> {
   const { headers, payload, publisher, timestamp, topic } = message
   return { topic, payload, timestamp, message_id: messageId, publisher, headers }

@@ -1,7 +1,7 @@
 /**
- * The commands and groups of commands directly under `mpreg`. A file of its own declares each of
- * them. It is loaded only when the command line names the command, so one command does not load the
- * others.
+ * The commands and command groups directly under `mpreg`. Each is declared in a separate file,
+ * which is loaded only when the command line names the command, so running one command does not
+ * load the others.
  */
 import type { Command } from 'commander'
 import { debugTools } from '../debug/tools.ts'
@@ -12,8 +12,8 @@ export interface TopCommand {
   readonly name: string
   readonly summary: string
   /**
-   * One of each sub-command, shown by its `--help`; '' is the command itself. A test runs them in
-   * this order, each may use what earlier ones have created.
+   * One example per subcommand, shown in its `--help`. The key '' stands for the command itself. A
+   * test runs the examples in this order, so each may use what earlier ones created.
    */
   readonly examples?: Readonly<Record<string, string>>
   /** Adds options and sub-commands to `command`. */
@@ -23,18 +23,20 @@ export interface TopCommand {
 export interface DeclareContext {
   readonly program: Command
   readonly version: string
-  /** The arguments of the command line. */
+  /** The command-line arguments. */
   readonly words: readonly string[]
-  /** The program with all commands declared. */
+  /** Returns the program with all commands declared. */
   readonly whole: () => Promise<Command>
-  /** The program with this command of its own declared, besides the one that runs. */
+  /**
+   * Returns the program with the named top-level command declared in addition to the running one.
+   */
   readonly withCommand: (name: string) => Promise<Command>
 }
 
 const registry = () => import('./federation/registry-commands.ts')
 const federation = () => import('./federation/config.ts')
 
-/** What `mpreg demo` shows of each system. */
+/** The demo of each system, as run by `mpreg demo`. */
 const systemDemos: SystemDemos = {
   rpc: async () => (await import('./demos/rpc.ts')).showRpc,
   commands: async () => (await import('./demos/commands.ts')).showCommands,
@@ -48,7 +50,10 @@ const systemDemos: SystemDemos = {
   monitoring: async () => (await import('./demos/monitoring.ts')).showMonitoring,
 }
 
-/** What the tour of `npm start` shows of systems, in this order. */
+/**
+ * Returns the chapters about systems for the `npm start` tour, in the order in which they are
+ * shown.
+ */
 export async function tourChapters(): Promise<readonly TourChapter[]> {
   return [(await import('./demos/cache.ts')).cacheChapter]
 }
@@ -76,7 +81,7 @@ export const topCommands: readonly TopCommand[] = [
     summary: 'Call functions, publish and subscribe.',
     async declare(command, { words }) {
       ;(await import('./client.ts')).declareClientCommands(command)
-      // Scripts call often, so a call does not load the other commands.
+      // Scripts run `client call` often, so it skips loading the other subcommands.
       if (words.includes('call')) return
       ;(await import('./discovery/client-discovery.ts')).addClientDiscoveryCommands(command)
       ;(await import('./discovery/client-dns.ts')).addDnsCommands(command)

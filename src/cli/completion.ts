@@ -1,6 +1,6 @@
 /**
- * `mpreg completion`: prints scripts that complete commands, options and their choices in a shell.
- * They are generated from the declared commands, so they are always up to date.
+ * `mpreg completion` prints shell scripts that complete commands, options and option values. The
+ * scripts are generated from the declared commands, so they are always up to date.
  */
 import { type Command, Option } from 'commander'
 import { UsageError } from './output/outcome.ts'
@@ -23,9 +23,12 @@ export function declareCompletion(command: Command, declareAll: () => Promise<Co
   })
 }
 
-/** What may follow after the words of a command. */
+/** The subcommands and options that can follow a command. */
 interface CompletionNode {
-  /** Names from the program's own on, joined by blanks; the program itself is the empty text. */
+  /**
+   * The command names after the program name, joined by spaces. The path of the program itself is
+   * the empty string.
+   */
   readonly path: string
   readonly commands: readonly { readonly name: string; readonly summary: string }[]
   readonly options: readonly CompletionOption[]
@@ -67,17 +70,17 @@ function oneLine(text: string): string {
   return (text.split('\n', 1)[0] ?? '').trim()
 }
 
-/** In single quotes nothing is special to a POSIX shell. */
+/** Quotes text for a POSIX shell, which treats no character as special inside single quotes. */
 function quoted(text: string): string {
   return `'${text.replaceAll("'", "'\\''")}'`
 }
 
-/** Where a script is: a blank before each word of the command. */
+/** Formats a command path the way the scripts track it in `$at`, with a space before each word. */
 function place(path: string): string {
   return path === '' ? '' : ` ${path}`
 }
 
-/** `command:option` of every option that takes a value. */
+/** Lists every option that takes a value, under the key `command:option`. */
 function valued(nodes: readonly CompletionNode[]): { key: string; choices: readonly string[] }[] {
   return nodes.flatMap(({ options, path }) =>
     options
@@ -89,9 +92,10 @@ function valued(nodes: readonly CompletionNode[]): { key: string; choices: reado
 }
 
 /**
- * Shared by bash and zsh, within a loop over the words typed so far: follows them to a command.
- * Only commands without sub-commands take values, so a value is never mistaken for one. (In zsh,
- * `path` is the search path.)
+ * Returns the body of the bash and zsh loop that walks through the words typed so far to find the
+ * current command. Only commands without subcommands take values, so a value is never mistaken for
+ * a subcommand. The shell variable is not named `path` because zsh uses that name for the search
+ * path.
  */
 function step(nodes: readonly CompletionNode[]): string {
   const places = nodes.filter(({ path }) => path !== '').map(({ path }) => quoted(place(path)))
@@ -208,7 +212,10 @@ ${lines.join('\n')}
 `
 }
 
-/** Only these two are special in fish's single quotes. */
+/**
+ * Quotes text for fish, where only the backslash and the single quote are special inside single
+ * quotes.
+ */
 function fishQuoted(text: string): string {
   return `'${text.replaceAll('\\', '\\\\').replaceAll("'", "\\'")}'`
 }

@@ -1,29 +1,32 @@
-/** `mpreg raft backup` and `restore`: the shared settings of a group as a file, and back. */
+/**
+ * `mpreg raft backup` saves the shared settings of a Raft group to a file, and `mpreg raft restore`
+ * loads them again.
+ */
 import { renameSync, writeFileSync } from 'node:fs'
 import type { Client } from '../client-node.ts'
 import { parseJsonText, readTextFileSync } from '../files/index.ts'
 import { CommandFailure } from './output/outcome.ts'
 
-/** Key, and value as JSON text; null: deleted. */
+/** A key and its value as JSON text. A null value means that the key is deleted. */
 type Written = readonly [key: string, value: string | null]
 
 interface Backup {
   readonly format: 'mpreg-coordination-1'
-  /** All revisions and tokens that were given until then are at most this. */
+  /** An upper bound on all revisions and tokens that had been issued at the time of the backup. */
   readonly revision: number
   readonly values: readonly (readonly [key: string, value: string])[]
 }
 
 interface Page {
   readonly values: readonly (readonly [string, string])[]
-  /** Where the next page begins; null: this was the last one. */
+  /** The cursor of the next page, or null on the last page. */
   readonly next: string | null
   readonly revision: number
-  /** Of the last page: what has changed since the first one. */
+  /** On the last page, the changes that were made since the first page was read. */
   readonly changes: readonly Written[]
 }
 
-/** Of one write. */
+/** The maximum total length of the values in one restore request. */
 const CHARACTERS = 512 * 1024
 const KEYS = 1_000
 
@@ -46,7 +49,7 @@ export async function readBackup(client: Client): Promise<Backup> {
   return { format: 'mpreg-coordination-1', revision, values: [...values] }
 }
 
-/** A file is there as a whole or not at all. */
+/** Writes the backup atomically, so that a partial file never appears under its final name. */
 export function saveBackup(backup: Backup, file: string): void {
   const part = `${file}.part`
   try {
@@ -88,7 +91,10 @@ function isValue(given: unknown): boolean {
   )
 }
 
-/** @returns how many keys were deleted that the backup does not have */
+/**
+ * Writes the settings of a backup to the group.
+ * @returns The number of keys that were deleted because they are not in the backup.
+ */
 export async function restoreBackup(
   client: Client,
   backup: Backup,
@@ -108,7 +114,10 @@ export async function restoreBackup(
   return deleted.length
 }
 
-/** At least one, which also raises the revisions above those of an empty backup. */
+/**
+ * Splits the writes into batches. There is always at least one batch, so that restoring an empty
+ * backup still raises the group's revision above the backup's.
+ */
 function partsOf(all: readonly Written[]): Written[][] {
   let part: Written[] = []
   const parts = [part]

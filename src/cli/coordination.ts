@@ -1,6 +1,6 @@
 /**
- * `mpreg lock`, `lead`, `kv` and `raft`: what nodes agree on, from the command line and for
- * scripts.
+ * `mpreg lock`, `lead`, `kv` and `raft` give users and scripts access to locks, leader election,
+ * shared settings and the Raft group behind them.
  */
 import { hostname, userInfo } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -49,7 +49,10 @@ const EXPECTED = [
 const ANSWERED =
   /\b(?:CoordinationDenied|CoordinationInput|HistoryGone|NoMajority|OutcomeUnknown)Error: .*/
 
-/** What the group can not do is an expected failure, with a sentence of its own. */
+/**
+ * Like `withClient`, but reports known coordination errors as expected failures, each with its own
+ * message.
+ */
 function withGroup(
   flags: ConnectionFlags,
   use: (client: Client) => Promise<void>,
@@ -57,7 +60,8 @@ function withGroup(
 ): Promise<void> {
   const run = (client: Client) =>
     use(client).catch((error: unknown) => {
-      // As the node has printed it, where a function was called by its name.
+      // When a function is called directly by name, the error arrives as text that the node
+      // formatted.
       const [answered] = ANSWERED.exec((error as Error).message) ?? []
       if (answered !== undefined) throw new CommandFailure(answered, { cause: error })
       if (!EXPECTED.some((known) => error instanceof known)) throw error
@@ -67,14 +71,18 @@ function withGroup(
   return withClient(flags, run, options)
 }
 
-/** The shared settings of a client, whose numbers are printed as they were written. */
+/** Returns a view of the shared settings that preserves numbers exactly as they were written. */
 function exactValues(client: Client): Coordination {
   return createClientCoordination(createRealEnv({ log: silentLog }), async (options, fun) =>
     exactJson((await client.callRaw(options, fun)).text),
   )
 }
 
-/** Ends a wait in good order: a place that is left behind holds up others until its lease ends. */
+/**
+ * Calls `stop` on a termination signal, so that a wait can be cancelled cleanly. An abandoned place
+ * in a lock's wait queue would block other waiters until its lease expires.
+ * @returns A function that removes the signal handlers.
+ */
 function onInterrupt(stop: () => void): () => void {
   for (const name of ENDING_SIGNALS) process.on(name, stop)
   return () => {
@@ -140,7 +148,8 @@ export function declareLeadCommand(lead: Command): void {
           { leaseSeconds: flags.lease, info: infoOf(words) },
         )
         let isAborted = false
-        // While the command runs, it gets the signal, and its end is the end of this one.
+        // If the child command is running, it receives the signal, and this process ends when the
+        // child does.
         const listening = onInterrupt(() => {
           isEnding = true
           if (isRunning) return
@@ -372,7 +381,7 @@ function written(name: string, revision: number | undefined, done: string): void
   printResult('✅', `${done} ${name}, revision ${revision}.`)
 }
 
-/** Who runs this command, for the record of who changed what. */
+/** Identifies the user who runs this command, for the audit log. */
 function person(): string {
   try {
     return `${userInfo().username} on ${hostname()}`

@@ -1,6 +1,7 @@
 /**
- * An example of every command, by its words: `queue send`. MPREG_URL names a node with queues and a
- * cache, MPREG_MONITORING_URL its monitoring service.
+ * An example of every command, keyed by the command's words, such as `queue send`. The examples
+ * assume that MPREG_URL points to a node with queues and a cache, and MPREG_MONITORING_URL to its
+ * monitoring service.
  */
 import { topCommands } from './commands.ts'
 

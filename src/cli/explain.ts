@@ -1,6 +1,7 @@
 /**
- * `mpreg explain`: why a node decides as it does about functions, routes, peers, topics, and what
- * its systems explain. Systems of a user's own are listed by the node, at `GET /systems`.
+ * `mpreg explain` shows the reasons for a node's decisions about functions, routes, peers and
+ * topics, and about anything else that its systems can explain. The node lists user-defined systems
+ * at `GET /systems`.
  */
 import type { Command } from 'commander'
 import { isObject, memberAt } from '../base/index.ts'
@@ -106,7 +107,10 @@ export function declareExplainCommands(
     })
 }
 
-/** @throws UsageError for a kind that no system of the node explains */
+/**
+ * Checks that one of the node's systems can explain `kind`.
+ * @throws {UsageError} If none of them can.
+ */
 async function checkKind(kind: string, flags: ExplainFlags): Promise<void> {
   const ownKinds = ['function', ...kinds.map(([name]) => name)]
   const unknown = (known: readonly string[]): UsageError => {
@@ -122,7 +126,7 @@ async function checkKind(kind: string, flags: ExplainFlags): Promise<void> {
     )
     if (!ofSystems.includes(kind)) throw unknown([...new Set([...ownKinds, ...ofSystems])])
   } catch (error) {
-    // Without an answer, a typing error is the likelier reason.
+    // If the request failed and `kind` resembles a built-in kind, a typo is the more likely cause.
     if (
       (error instanceof CommandFailure || error instanceof UsageError) &&
       nearestName(kind, ownKinds) !== undefined
@@ -165,8 +169,10 @@ type Question = Readonly<Record<string, string | undefined>>
 type Completing = (commands: readonly string[]) => Promise<NextCommand>
 
 /**
- * What the node explains, and how the command fails after printing it.
- * @param completing of the commands that it advises
+ * Requests an explanation from the node. Returns the text to print and, if the request failed, the
+ * error to throw after printing it.
+ * @param completing Adds the user's options to the follow-up commands that the explanation
+ *   suggests.
  */
 export async function explained(
   client: MonitorClient,
@@ -187,7 +193,7 @@ export async function explained(
   return failure === undefined ? { text: bodyText(answer.text, format) } : { text: '', failure }
 }
 
-/** Checks only the fields that the text uses. */
+/** Validates only the fields that the text output uses. */
 function isExplanation(value: unknown): value is Explanation {
   const hasEvidence = (one: unknown) =>
     typeof memberAt(one, 'what') === 'string' &&
@@ -202,8 +208,8 @@ function isExplanation(value: unknown): value is Explanation {
 }
 
 /**
- * The verdict, its evidence, and commands that show more. `now` is the time of the node, in Unix
- * seconds.
+ * Formats the verdict, its evidence, and follow-up commands. `now` is the node's current time in
+ * Unix seconds.
  */
 function explanationText(
   { candidates, evidence, kind, name, next: given, reason, since, verdict }: Explanation,
@@ -212,7 +218,7 @@ function explanationText(
 ): string[] {
   const next = given.filter(isPastable).map(completed)
   const ago = kind === 'peer' && since !== null ? `, ${age(since, now)}` : ''
-  // Evidence is the short form of the candidates.
+  // The evidence summarizes the candidates, so print only one of the two.
   const grounds =
     evidence === undefined
       ? candidates.flatMap((candidate) => ['', ...candidateText(candidate)])
@@ -225,7 +231,10 @@ function explanationText(
   ]
 }
 
-/** Current states are headed by the part of the node that reports them, events by their age. */
+/**
+ * Formats the evidence. A current state is labelled with the component that reports it, and an
+ * event with its age.
+ */
 function evidenceLines(evidence: readonly Evidence[], now: number): string[] {
   const heads = evidence.map(({ at, what }) => (at === null ? what : age(at, now)))
   const width = Math.max(...heads.map((head) => head.length))
@@ -258,7 +267,10 @@ function candidateText({
   ]
 }
 
-/** Empty values and structures are for programs: `--format json` has them. */
+/**
+ * Returns whether a fact is simple enough for text output. Empty values and nested objects appear
+ * only with `--format json`.
+ */
 function isShort(value: unknown): boolean {
   if (Array.isArray(value)) return value.length > 0 && value.every((item) => !isObject(item))
   return value !== null && !isObject(value)

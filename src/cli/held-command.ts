@@ -1,6 +1,6 @@
 /**
- * The command that `mpreg lock` and `mpreg lead` run. What it has started ends with it, before
- * somebody else can have the lock.
+ * Runs the child command of `mpreg lock` and `mpreg lead`. When the command is stopped, the
+ * processes that it started are stopped too, before another client can acquire the lock.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { constants as system } from 'node:os'
@@ -10,29 +10,39 @@ import { CommandFailure } from './output/outcome.ts'
 import { notice } from './output/remark.ts'
 import { ENDING_SIGNALS } from './terminal/interrupt.ts'
 
-/** Of EX_TEMPFAIL in sysexits.h: another attempt may succeed. */
+/**
+ * The exit code for a lost lock. It is EX_TEMPFAIL from sysexits.h, which means that a retry may
+ * succeed.
+ */
 export const EXIT_LOST = 75
 /**
- * Stopping is asked for first; what ignores that is ended before somebody else can have the lock.
+ * The delay between SIGTERM and SIGKILL after the lock is lost, as a fraction of the lease. A
+ * process that ignores SIGTERM is thus killed before another client can acquire the lock.
  */
 const KILL_AFTER_SHARE = 0.1
-/** For what a stopped command leaves behind, while the lock is held. */
+/**
+ * How long the remaining processes of a stopped command get to exit after SIGTERM. The lock is not
+ * released during this time.
+ */
 const LEFTOVERS_MS = 10_000
-/** After SIGKILL. Whatever is still listed then has ended, and waits for its parent to notice. */
+/**
+ * How long to wait after SIGKILL. Any process that is still listed then is a zombie that its parent
+ * has not reaped yet.
+ */
 const KILLED_MS = 1_000
 const LOOK_MS = 20
 
 /**
  * Runs a command while the lock is held.
- * @returns its exit code; EXIT_LOST if the lock was lost
+ * @returns The command's exit code, or `EXIT_LOST` if the lock was lost.
  */
 export async function runHeld(
   words: readonly string[],
   { signal, token }: HeldLease,
   leaseSeconds: number,
 ): Promise<number> {
-  // At a terminal the command stays in the group of this process, or it could not ask for a
-  // password there.
+  // On a terminal the command stays in this process group; otherwise it could not prompt for a
+  // password.
   const table = process.stdin.isTTY ? (await import('../debug/index.ts')).processTable : undefined
   const forward = (name: NodeJS.Signals): void => command.send(name)
   const kill = (): void => command.send('SIGKILL')
@@ -42,10 +52,10 @@ export async function runHeld(
     command.send('SIGTERM')
     killing = setTimeout(kill, leaseSeconds * 1000 * KILL_AFTER_SHARE)
   }
-  // Before the command begins: a signal may come at once.
+  // Install the handlers before starting the command, because a signal may arrive immediately.
   for (const name of ENDING_SIGNALS) process.on(name, forward)
   const command = new HeldCommand(words, { MPREG_LOCK_TOKEN: `${token}` }, table)
-  // Nobody would renew the lock.
+  // Kill the command if this process exits, because the lock would no longer be renewed.
   process.on('exit', kill)
   signal.addEventListener('abort', stop)
   if (signal.aborted) stop()
@@ -63,7 +73,7 @@ export async function runHeld(
 
 function startProblem({ code, message }: NodeJS.ErrnoException, program: string): string {
   if (code === 'EACCES') return `it is not executable. Try chmod +x ${program}`
-  // Also if the first line of a script names a program that is not there.
+  // ENOENT also occurs if a script's shebang line names an interpreter that does not exist.
   if (code === 'ENOENT') return 'there is no such program, or not the one that its first line names'
   return message
 }
@@ -71,16 +81,25 @@ function startProblem({ code, message }: NodeJS.ErrnoException, program: string)
 type ProcessTable = () => readonly { readonly pid: number; readonly ppid: number }[]
 
 /**
- * A command and the processes that it has started: those of its process group or, without one,
- * those that descend from it.
+ * A child command and the processes that it has started. These are the members of its process group
+ * or, if it has no group of its own, its descendants.
  */
 class HeldCommand {
-  /** Its exit code, or 128 and the number of the signal that ended it, as in a shell. */
+  /**
+   * Resolves with the command's exit code. If a signal ended the command, the code is 128 plus the
+   * signal number, as in a shell.
+   */
   readonly ended: Promise<number>
   readonly #child: ChildProcess
-  /** Undefined: the command has a process group. */
+  /**
+   * Lists processes, to find the command's descendants. It is undefined if the command has its own
+   * process group.
+   */
   readonly #table: ProcessTable | undefined
-  /** As `process.kill` takes them: a negative number is a group. */
+  /**
+   * The processes to signal, in the form that `process.kill` accepts: a negative number is a
+   * process group.
+   */
   readonly #targets = new Set<number>()
   readonly #sent = new Set<NodeJS.Signals>()
 
@@ -113,15 +132,17 @@ class HeldCommand {
 
   send(signal: NodeJS.Signals): void {
     this.#sent.add(signal)
-    // Those that were found before count even if their parent has ended since. Parents come before
-    // their children.
+    // Descendants found earlier remain targets even if their parent has exited since. Sorting by
+    // pid normally visits parents before their children.
     const rows = this.#table?.() ?? []
     for (const { pid, ppid } of [...rows].sort((a, b) => a.pid - b.pid))
       if (this.#targets.has(ppid)) this.#targets.add(pid)
     for (const target of this.#targets) deliver(target, signal)
   }
 
-  /** Waits for what the command has left behind, and ends it after a while. */
+  /**
+   * Sends SIGTERM to the command's remaining processes, and SIGKILL if they do not exit in time.
+   */
   async endLeftovers(): Promise<void> {
     await this.#endBy('SIGTERM', LEFTOVERS_MS)
     await this.#endBy('SIGKILL', KILLED_MS)
@@ -130,7 +151,8 @@ class HeldCommand {
   async #endBy(signal: NodeJS.Signals, ms: number): Promise<void> {
     const isAlive = (): boolean => [...this.#targets].some((target) => deliver(target, 0))
     if (!isAlive()) return
-    // Many programs end at once on a second signal of the same kind.
+    // Do not repeat a signal: many programs exit immediately when they receive the same signal
+    // twice.
     if (!this.#sent.has(signal)) this.send(signal)
     const endMs = performance.now() + ms
     while (isAlive() && performance.now() < endMs) {
@@ -140,7 +162,10 @@ class HeldCommand {
   }
 }
 
-/** @returns false if there is no such process any more */
+/**
+ * Sends a signal to a process or process group.
+ * @returns False if the target no longer exists.
+ */
 function deliver(target: number, signal: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(target, signal)

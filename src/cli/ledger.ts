@@ -1,6 +1,6 @@
 /**
- * `mpreg ledger`: read a chain of records, and prove that nobody has changed it. It comes from a
- * file, or from a node that keeps one.
+ * `mpreg ledger` reads a chain of records and verifies that it has not been tampered with. The
+ * chain comes from a file or from a node that keeps one.
  */
 import { type Command, InvalidArgumentError } from 'commander'
 import { counted } from '../base/index.ts'
@@ -37,7 +37,7 @@ interface VerifyFlags extends PlaceFlags {
 }
 
 const SHOWN = 20
-/** Of 32 bytes. */
+/** The length of a 32-byte hash or key in hex digits. */
 const HEX_DIGITS = 64
 const KEYS_SHOWN_MAX = 20
 
@@ -127,7 +127,7 @@ function printVerified(chain: VerifiedChain): void {
     )
 }
 
-/** Of a hash or a key, however they were written down. */
+/** Validates a hash or key in hex, and normalizes its case and surrounding whitespace. */
 function hexDigits(word: string, least = HEX_DIGITS): string {
   const digits = word.trim().toLowerCase()
   if (/^[0-9a-f]*$/.test(digits) && digits.length >= least && digits.length <= HEX_DIGITS)
@@ -148,7 +148,10 @@ function placed(command: Command): Command {
     .option('--chain <id>', 'which chain, if there are several')
 }
 
-/** @throws CommandFailure for what is wrong with the ledger */
+/**
+ * Opens the ledger in a file or on a node, and passes it to `use`.
+ * @throws {CommandFailure} If the ledger is unreadable or invalid.
+ */
 async function withChains(
   file: string | undefined,
   flags: ConnectionFlags,

@@ -1,7 +1,7 @@
 /**
- * The `mpreg` command. Declares the command tree and turns outcomes into exit codes. Each group of
- * commands has a file of its own, which is loaded only when the command line names the group: a
- * client command does not load the server.
+ * The entry point of the `mpreg` command. It declares the command tree and maps outcomes to exit
+ * codes. Each command group has its own file, which is loaded only when the command line names the
+ * group, so a client command does not load the server.
  */
 import { readFileSync } from 'node:fs'
 import { Command, CommanderError } from 'commander'
@@ -56,15 +56,15 @@ for (const group of program.commands) inherit(group)
 
 abortOnInterrupt()
 process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
-  // A node keeps running without its output. Its command has a listener of its own, which reports
-  // the error.
+  // A node keeps running if its output fails. The server command installs its own listener, which
+  // reports the error.
   if (process.stdout.listenerCount('error') > 1) return
-  // EPIPE: the reader, such as `head`, has read enough. Any other error, such as a full disk, is
-  // reported.
+  // EPIPE only means that the reader, such as `head`, has read enough. Any other error, such as a
+  // full disk, is reported.
   if (code !== 'EPIPE') notice(`Error: Standard output cannot be written: ${message}`)
   process.exit(EXIT_FAILURE)
 })
-// If nobody reads standard error, only its lines are lost.
+// Ignore write errors on standard error, since only the messages are lost.
 process.stderr.on('error', () => {})
 
 try {
@@ -93,7 +93,10 @@ async function declare(wanted: (name: string) => boolean): Promise<Command> {
   return program
 }
 
-/** Commander does not pass these settings on to sub-commands. */
+/**
+ * Applies the shared settings to a command and its subcommands, because Commander does not
+ * propagate them.
+ */
 function inherit(command: Command): void {
   command
     .exitOverride()
@@ -105,7 +108,7 @@ function inherit(command: Command): void {
   for (const child of command.commands) inherit(child)
 }
 
-/** Of a command; of a group, that of its first command. */
+/** Returns the example for a command. A group uses the example of its first subcommand. */
 function exampleOf(path: string): string | undefined {
   return examples.get(path) ?? [...examples].find(([name]) => name.startsWith(`${path} `))?.[1]
 }
@@ -114,8 +117,8 @@ async function exitCodeOf(error: unknown): Promise<number> {
   if (error instanceof CommanderError) {
     if (error.code === 'commander.version' || error.code === 'commander.helpDisplayed')
       return EXIT_OK
-    // For a group without a command, commander has printed the help. Other errors get the usage of
-    // the named command.
+    // For a group without a subcommand, Commander has already printed the help. For other errors,
+    // print the usage of the command that was named.
     if (error.code !== 'commander.help')
       usage([...linesOf(error), ...(await elsewhere(error)), ...(await adviceOn(error))])
     return EXIT_USAGE
@@ -136,7 +139,7 @@ function usage(lines: readonly string[]): void {
   )
 }
 
-/** The names of the command and its parents, starting with the program. */
+/** Returns the names of a command and its parents, starting with the program name. */
 function pathOf(command: Command): string[] {
   const path: string[] = []
   for (let at: Command | null = command; at !== null; at = at.parent) path.unshift(at.name())
@@ -144,8 +147,8 @@ function pathOf(command: Command): string[] {
 }
 
 /**
- * The error, and the nearest name on a line of its own. Any other line break is part of a given
- * argument.
+ * Splits a Commander error into the message and its "Did you mean" suggestion. Any other line break
+ * comes from a user's argument and does not start a new line.
  */
 function linesOf({ message }: CommanderError): string[] {
   const text = capitalised(message.replace(/^error: /, ''))
@@ -154,8 +157,8 @@ function linesOf({ message }: CommanderError): string[] {
 }
 
 /**
- * A command that stands one level lower than it was looked for: `mpreg client call`, for `mpreg
- * call`.
+ * For an unknown command, suggests subcommands of the same name, such as `mpreg client call` for
+ * `mpreg call`.
  */
 async function elsewhere({ code, message }: CommanderError): Promise<readonly string[]> {
   const [, word] = /unknown command '(.*)'$/.exec(message) ?? []
@@ -167,7 +170,10 @@ async function elsewhere({ code, message }: CommanderError): Promise<readonly st
     : [`(Did you mean ${found.map((child) => pathOf(child).join(' ')).join(' or ')}?)`]
 }
 
-/** A setting that was given to `mpreg server start` as an option that it does not have. */
+/**
+ * Returns advice if the user passed a setting to `mpreg server start` as an option that does not
+ * exist.
+ */
 async function adviceOn({ code, message }: CommanderError): Promise<readonly string[]> {
   const [, option] = /unknown option '(--.*?)'/s.exec(message) ?? []
   if (code !== 'commander.unknownOption' || option === undefined) return []
@@ -181,7 +187,7 @@ function capitalised(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1)
 }
 
-/** The command that the command line names. */
+/** Returns the deepest command that the command line names. */
 function addressed(root: Command, words: readonly string[]): Command {
   let command = root
   for (const word of words) {

@@ -1,4 +1,7 @@
-/** `mpreg run`, and `--processes` of `mpreg server start`: a process a core, under a supervisor. */
+/**
+ * `mpreg run` and `mpreg server start --processes` run several processes, typically one per core,
+ * under a supervisor.
+ */
 import { existsSync, realpathSync, statSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { isAbsolute, resolve } from 'node:path'
@@ -23,7 +26,8 @@ export function declareRunCommand(run: Command): void {
     .action((file: string, args: string[], { processes }: { readonly processes: number }) => {
       if (statSync(file, { throwIfNoEntry: false })?.isFile() !== true)
         throw new UsageError(`Program '${file}' does not exist.`)
-      // Links are followed at each start, so that a reload finds a new release behind one.
+      // Symbolic links are left unresolved until each start, so that a reload picks up a new
+      // release behind a link.
       const cwd = linkedDirectory()
       const linked = resolve(cwd, file)
       // `..` leads elsewhere from a link than from its target.

@@ -1,4 +1,4 @@
-/** `mpreg queue submit`, `job` and `cancel`. */
+/** The job commands: `mpreg queue submit`, `job` and `cancel`. */
 import type { Command } from 'commander'
 import { memberAt } from '../base/index.ts'
 import { type Client, JobError } from '../client-node.ts'
@@ -63,8 +63,8 @@ export function declareJobs(queue: Command): void {
 }
 
 /**
- * Rows for `mpreg queue info`.
- * @param info the answer of `queue_info`
+ * Returns the table rows of blocked jobs for `mpreg queue info`.
+ * @param info The result of `queue_info`.
  */
 export function blockedJobs(info: unknown): object[] {
   return listAt(memberAt(info, 'jobs'), 'waits').map((job) => ({
@@ -99,7 +99,8 @@ async function submit(
 async function showJob(client: Client, name: string, id: string, waits = false): Promise<void> {
   const failure = waits ? await failureOf(client, name, id) : undefined
   const list = await ask(client, 'queue_job_status', { queue_name: name, job_ids: [id] })
-  // The text of its only element: parsing would round large numbers in the result.
+  // Strip the brackets from the one-element array as text, because parsing it would round large
+  // numbers in the result.
   const report = print(list.trim().slice(1, -1))
   if (textAt(report, 'state') === 'unknown')
     throw new CommandFailure(`Queue ${name} knows no job ${id}: ${textAt(report, 'error')}.`)
@@ -107,8 +108,8 @@ async function showJob(client: Client, name: string, id: string, waits = false):
 }
 
 /**
- * Waits for the end of a job.
- * @returns undefined: it has completed
+ * Waits for a job to finish.
+ * @returns The error message, or undefined if the job completed successfully.
  */
 async function failureOf(client: Client, name: string, id: string): Promise<string | undefined> {
   try {
@@ -120,12 +121,12 @@ async function failureOf(client: Client, name: string, id: string): Promise<stri
   }
 }
 
-/** The answer as the JSON text that arrived. */
+/** Calls a function and returns its result as raw JSON text. */
 async function ask(client: Client, fun: string, kwargs: Record<string, unknown>): Promise<string> {
   return (await client.callRaw({ kwargs, timeoutMs: ANSWER_MS }, fun)).text
 }
 
-/** @returns the value of the text */
+/** Prints JSON text and returns its parsed value. */
 function print(text: string): unknown {
   process.stdout.write(`${indentJson(text)}\n`)
   return JSON.parse(text)

@@ -1,4 +1,4 @@
-/** `mpreg queue`: use the queues of a fabric through the queue functions of its nodes. */
+/** `mpreg queue` operates on the queues of a fabric by calling the queue functions of its nodes. */
 import { randomUUID } from 'node:crypto'
 import { type Command, Option } from 'commander'
 import { backOff, createRealEnv, isTransientError, memberAt, silentLog } from '../base/index.ts'
@@ -59,7 +59,7 @@ interface ScheduleFlags extends ClusterFlags {
   readonly option?: readonly string[]
 }
 
-/** What `queue info` shows without `--all`. */
+/** The fields that `queue info` shows without `--all`. */
 const INFO_FIELDS = [
   'name',
   'paused',
@@ -74,7 +74,7 @@ const INFO_FIELDS = [
   'statistics.messages_acknowledged',
   'statistics.messages_failed',
 ]
-/** Time for the answer in addition to the wait, ms. */
+/** The time allowed for a reply, on top of any long-poll wait. */
 const ANSWER_MS = 15_000
 const WAIT_SECONDS_MAX = 20
 const waitSeconds = numberParser(
@@ -82,7 +82,7 @@ const waitSeconds = numberParser(
   (number) => number >= 0 && number <= WAIT_SECONDS_MAX,
 )
 const share = numberParser('a number above 0 and up to 1', (number) => number > 0 && number <= 1)
-/** A queue may have a million messages to remove. */
+/** The timeout for changes to a whole queue, which may have to remove a million messages. */
 const CHANGE_MS = 120_000
 
 export function declareQueueCommands(queue: Command): void {
@@ -147,7 +147,7 @@ function declareQueues(queue: Command): void {
         queue_name: name,
         config: pairs(flags.option) ?? null,
         ...clusterOf(flags),
-        // Nodes of older releases do not know it.
+        // Omitted unless given, because nodes of older releases do not know this argument.
         force: flags.force,
       }
       return request(flags, 'queue_create', kwargs, (answer) => textAt(answer, 'error_message'))
@@ -246,7 +246,10 @@ function declareReceive(queue: Command): void {
     })
 }
 
-/** A command that lists messages of a queue, which the answer of the node has without a name. */
+/**
+ * Declares a command that lists messages of a queue. The node returns a bare array, which is
+ * printed under the key `member`.
+ */
 function declareMessageList(
   queue: Command,
   name: string,
@@ -269,7 +272,7 @@ function declareMessageList(
     )
 }
 
-/** Commands that change a queue as a whole, however long that takes. */
+/** Declares the commands that change a whole queue. They can take a long time. */
 function declareChanges(queue: Command): void {
   const change = (name: string, fun: string, flags: ClusterFlags): Promise<void> =>
     request(flags, fun, { queue_name: name, ...clusterOf(flags) }, undefined, CHANGE_MS)
@@ -363,10 +366,13 @@ function clusterOf({ targetCluster }: ClusterFlags) {
   return { target_cluster: targetCluster ?? null }
 }
 
-/** Nodes of older releases report neither. */
+/**
+ * Prints the lists in a `queue_info` result as tables, such as schedules and progress. Nodes of
+ * older releases do not report them.
+ */
 function printLists(info: unknown): void {
   const schedules = listAt(info, 'schedules').map((schedule) => {
-    // The next time as the clocks of its time zone show it, which stands beside it.
+    // Show the next due time in the schedule's own time zone, which is printed next to it.
     const due_at = zonedTime(memberAt(schedule, 'due_at'), textAt(schedule, 'time_zone'))
     return { ...objectAt(schedule), due_at }
   })
@@ -403,7 +409,8 @@ async function send(
       clusters: clusters ?? null,
       quorum: quorum ?? null,
       weights: pairs(weight) ?? null,
-      // The node's answer, with that of each cluster, has to come before this program gives up.
+      // The node's reply, which includes the result for each cluster, must arrive before this
+      // command times out.
       timeout_seconds: Math.max(0.1, timeout > 2 ? timeout - 1 : timeout / 2),
     }),
   }
@@ -426,7 +433,7 @@ async function send(
   show(text, [failure, `${explainCommand('queue', name)} shows why.`])
 }
 
-/** The request was sent, but its outcome is unknown. */
+/** Returns whether an error means that the request was sent but its outcome is unknown. */
 function isUnknown(error: unknown): boolean {
   if (error instanceof RpcError) return error.rpcCode === RPC_TIMED_OUT
   return error instanceof RequestTimeoutError || error instanceof ConnectionLostError
@@ -440,8 +447,8 @@ interface Received {
 }
 
 /**
- * Resolves when the text is written. If the reader of standard output has ended, the program ends
- * instead.
+ * Writes to standard output and resolves when the write completes. If the reader has closed the
+ * pipe, the process exits instead.
  */
 function written(text: string): Promise<void> {
   return new Promise((resolve, reject) =>
@@ -468,8 +475,8 @@ async function acknowledge(
 }
 
 /**
- * Goes on waiting when a node restarts. A message that was on its way then comes back after its
- * visibility timeout.
+ * Receives messages, and keeps waiting if the node restarts. A message that was in transit at that
+ * moment is redelivered after its visibility timeout.
  */
 async function receive(
   client: Client,
@@ -490,8 +497,8 @@ async function receive(
 }
 
 /**
- * Asks the node, and prints its answer.
- * @param failureIn what is wrong with an answer
+ * Calls a function on the node and prints the result.
+ * @param failureIn Returns an error message if the result describes a failure.
  */
 function request(
   flags: ConnectionFlags,
@@ -506,7 +513,7 @@ function request(
   })
 }
 
-/** The answer as the JSON text that arrived. */
+/** Calls a function and returns its result as raw JSON text. */
 async function ask(
   client: Client,
   fun: string,

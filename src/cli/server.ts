@@ -1,4 +1,4 @@
-/** `mpreg server`: run a node in the foreground. */
+/** `mpreg server` runs a node in the foreground. */
 import { statSync } from 'node:fs'
 import { type Command, Option } from 'commander'
 import { filePath, readTextFileSync } from '../files/index.ts'
@@ -81,8 +81,8 @@ async function run(given: string | undefined, options: readonly GivenSetting[]):
 }
 
 /**
- * Each process runs the same command line. Wrong settings are reported here, as they are for a
- * single node.
+ * Runs `count` supervised processes, each with the same command line. The settings are validated
+ * here first, so that errors are reported as they are for a single node.
  */
 async function runMachine(
   given: string | undefined,
@@ -133,7 +133,10 @@ function existingFile(given: string): string {
   return file
 }
 
-/** The usage helps only where the command line is wrong. */
+/**
+ * Converts a settings error to a command error. The usage text is printed only if the command line
+ * is at fault, not if only environment variables are.
+ */
 function wrongOptions(error: SettingsError): Error {
   const isOfVariables = error.problems.every(
     ({ givenBy }) => givenBy !== undefined && !givenBy.startsWith('--'),
@@ -147,7 +150,10 @@ function wrongSettings(error: SettingsError): Error {
   return new CommandFailure(`Error: ${error.message}`.split('\n'), { cause: error })
 }
 
-/** Runs on SIGHUP. A wrong file changes nothing; its errors go to standard error. */
+/**
+ * Reloads the routing settings on SIGHUP. An invalid file changes nothing, and its errors go to
+ * standard error.
+ */
 function reloadRouting(node: Node, file: string): void {
   try {
     node.reloadRouting(readTextFileSync(file), /\.json$/i.test(file) ? 'json' : 'toml', file)
@@ -175,7 +181,10 @@ function commandLineOption({
   return option
 }
 
-/** Only the options of the command line. The settings have the defaults of the rest. */
+/**
+ * Returns only the options that were given on the command line. The settings supply the defaults
+ * for the rest.
+ */
 function givenOnly(command: Command, options: Record<string, unknown>): Record<string, unknown> {
   return Object.fromEntries(
     Object.entries(options).filter(([name]) => command.getOptionValueSource(name) === 'cli'),
@@ -183,8 +192,8 @@ function givenOnly(command: Command, options: Record<string, unknown>): Record<s
 }
 
 /**
- * Reports wrong settings where the operator can correct them: on the command line, in the
- * environment, or in the file.
+ * Runs `read` and converts settings errors into messages that point the operator to their source:
+ * the command line, the environment or the file.
  */
 async function correctable<T>(
   failure: (error: SettingsError) => Error,
@@ -210,7 +219,9 @@ async function serve(node: Node, onHangUp?: () => void): Promise<void> {
 }
 
 /**
- * A port in use, a storage that can not be opened: errors with a code and a sentence of their own.
+ * Converts a typed error, such as a port in use or a storage that cannot be opened, to a
+ * `CommandFailure`. Typed errors have a code and a self-explanatory message. Returns undefined for
+ * any other error.
  */
 function expectedFailure(error: unknown): CommandFailure | undefined {
   const isTyped =
@@ -223,13 +234,13 @@ function expectedFailure(error: unknown): CommandFailure | undefined {
 }
 
 /**
- * Keeps the node running when its output fails, because the reader has ended or the disk is full.
- * Only the output is lost.
+ * Keeps the node running if standard output fails because the reader has exited or the disk is
+ * full. Only the output is lost.
  */
 function outliveOutput(): void {
   let isReported = false
   process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
-    // EPIPE: the reader ended, for example a script that has read the address.
+    // EPIPE means that the reader has exited, for example a script that only needed the address.
     if (code === 'EPIPE' || isReported) return
     isReported = true
     process.stderr.write(
@@ -238,7 +249,10 @@ function outliveOutput(): void {
   })
 }
 
-/** The lines that scripts read: one address per line, with the actual ports. */
+/**
+ * Prints the node's addresses for scripts to read, one per line, with the ports that were actually
+ * bound.
+ */
 export function printEndpoint({ monitoringUrl, url }: Pick<Node, 'url' | 'monitoringUrl'>): void {
   const monitoring =
     monitoringUrl === null
@@ -248,7 +262,7 @@ export function printEndpoint({ monitoringUrl, url }: Pick<Node, 'url' | 'monito
 }
 
 export interface Run {
-  /** Resolves once the node listens. */
+  /** Resolves once the node is listening. */
   readonly started: Promise<void>
   /** Resolves when the node has stopped after a signal. */
   readonly stopped: Promise<void>
@@ -257,8 +271,8 @@ export interface Run {
 }
 
 /**
- * Starts a node. The first SIGINT or SIGTERM stops it cleanly, even during the start; a second one
- * ends the process at once.
+ * Starts a node. The first SIGINT or SIGTERM stops it cleanly, even during startup, and a second
+ * one ends the process immediately.
  */
 export function runUntilSignal(node: Node): Run {
   const started = node.start()
@@ -270,13 +284,17 @@ export function runUntilSignal(node: Node): Run {
     started.then(() => node.stop()).then(resolve, reject)
   }
   process.on('SIGINT', onSignal).on('SIGTERM', onSignal)
-  // `started` reports a failed start. Whatever still runs then ends as any process does.
+  // A failed start is reported through `started`. Remove the handlers then, so that signals end the
+  // process in the usual way.
   started.catch(() => process.off('SIGINT', onSignal).off('SIGTERM', onSignal))
   stopped.catch(() => {})
   return { started, stopped, stopping: stopping.signal }
 }
 
-/** False for a file without permission to look at it: reading it gives the reason. */
+/**
+ * Returns whether a file does not exist. A permission error gives false, so that the later read
+ * reports the real reason.
+ */
 function isMissing(file: string): boolean {
   try {
     return statSync(file, { throwIfNoEntry: false }) === undefined

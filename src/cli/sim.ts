@@ -1,4 +1,4 @@
-/** `mpreg sim`: run fabrics in virtual time, from scenarios or at random. */
+/** `mpreg sim` runs fabrics in virtual time, either from scenario files or with random faults. */
 import { closeSync, openSync, writeFileSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -39,7 +39,7 @@ interface ReplayFlags extends RunFlags {
   readonly scenario?: string
 }
 
-/** A failure on another node must count as a failure. */
+/** Clients raise remote failures, so that a call that fails on another node counts as failed. */
 const deps: FabricDeps<Client> = {
   connect: (dial, options) => connectWith(dial, { ...options, raiseRemoteFailures: true }),
 }
@@ -135,7 +135,10 @@ function difference(file: string, { actual, commands, expected, line }: BlockOut
   return `${lines.join('\n')}\n\n`
 }
 
-/** Shortens the run, saves its plan, and says how to repeat it. */
+/**
+ * Builds the report for a failed run, with the command that replays it. If `isMinimised` is set, it
+ * first shrinks the run and saves the shortened plan.
+ */
 async function failureReport(
   options: { seed: number; nodes: number; clusters: number; stormMs: number },
   result: RunResult,
@@ -181,7 +184,10 @@ function openLog(
   return { write: (line) => void writeSync(file, `${line}\n`), close: () => closeSync(file) }
 }
 
-/** Reports a mistake in a scenario file as such, not as a failure of the program. */
+/**
+ * Runs `read` and reports a mistake in a scenario file as an ordinary failure rather than as an
+ * unexpected error.
+ */
 async function understood<T>(file: string, read: () => T | Promise<T>): Promise<T> {
   try {
     return await read()

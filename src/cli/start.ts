@@ -1,7 +1,7 @@
 /**
- * `npm start`: runs five nodes of three clusters with sample functions, each in its own process on
- * a real socket. It shows a short tour through one client, and then keeps the nodes running for you
- * to try.
+ * `npm start` runs five nodes in three clusters with sample functions, each node in its own process
+ * on a real socket. It gives a short tour through one client, and then keeps the nodes running for
+ * the user to try.
  */
 import { tourChapters } from './commands.ts'
 import { EXIT_FAILURE, report } from './output/outcome.ts'
@@ -24,10 +24,10 @@ try {
   await new Tour(fabric, await tourChapters(), stopping.signal).run()
   await stopped
 } catch (error) {
-  // Ctrl-C during the tour is no failure.
+  // Ctrl-C during the tour is not a failure.
   if (stopping.signal.aborted) {
     await stopped
-    // Stops a node that was still starting.
+    // Stop again, in case a node was still starting during the first stop.
     await fabric.stop()
   } else {
     await fabric.stop()

@@ -1,4 +1,4 @@
-/** `mpreg storage`: look after the databases in which nodes keep their state. */
+/** `mpreg storage` maintains the databases in which nodes keep their state. */
 import type { Command } from 'commander'
 import {
   databaseIn,
@@ -92,7 +92,10 @@ function placed(command: Command): Command {
   )
 }
 
-/** @throws UsageError when there are several to choose from, or none */
+/**
+ * Returns the database at `path` or, without a path, the only database in the default location.
+ * @throws {UsageError} If the default location has no database, or several.
+ */
 function databaseAt(path: string | undefined): string {
   if (path !== undefined) return databaseIn(path)
   const [found, ...others] = usualDatabases()
@@ -133,7 +136,10 @@ function printReport({ disk, entries, journals, queues, ...storage }: StorageRep
   for (const line of diskLines(disk, bytes)) console.log(line)
 }
 
-/** Whether more can be stored, and what to look for if not. */
+/**
+ * Returns lines that say whether the disk has room for more data and, if it does not, how to find
+ * what is using the space.
+ */
 function diskLines(
   { bytes, free_bytes: free, kept_free_bytes: keptFree, path }: StorageReport['disk'],
   stored: number,

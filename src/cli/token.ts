@@ -1,4 +1,4 @@
-/** `mpreg token`: signed tokens of persons and programs. */
+/** `mpreg token` manages signed tokens for users and applications. */
 import { randomBytes, randomUUID } from 'node:crypto'
 import { type Command, Option } from 'commander'
 import { answerFailure, requireChanges } from './monitoring/answers.ts'
@@ -15,7 +15,7 @@ import { CommandFailure, UsageError } from './output/outcome.ts'
 import { notice, printResult } from './output/remark.ts'
 import { localTime, printTable } from './output/table.ts'
 
-/** Each may what those before it may. */
+/** The roles in ascending order. Each includes the permissions of the roles before it. */
 const ROLES = ['reader', 'operator', 'admin'] as const
 type Role = (typeof ROLES)[number]
 
@@ -128,7 +128,10 @@ async function createdHere(
   }
 }
 
-/** @throws CommandFailure with the reason when it is refused */
+/**
+ * Runs a token action on the node and returns the response body.
+ * @throws {CommandFailure} If the request is refused. The message gives the reason.
+ */
 async function ordered(
   client: MonitorClient,
   id: string,

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { TraceHop } from '../client/index.ts'
 import { timelineOf } from './trace-timeline.ts'
 
-/** Clocks of two nodes have nothing in common. */
+/** The clocks of different nodes are unrelated. */
 const CLOCKS: Readonly<Record<string, number>> = {
   client: 1000,
   a: 5_000_000,

@@ -1,30 +1,33 @@
 /**
- * The timeline of a call, from what everybody on its way reported.
+ * Builds the timeline of a call from the reports of the nodes on its path.
  *
- * Each node times its own work by its own clock, and clocks of two nodes are never subtracted. What
- * is known for certain is how long each took, from the request's arrival to the answer's departure;
- * the difference between one and the next is what the network between them took, both ways
- * together. Where on a common axis a node's work began follows only if the way there took as long
- * as the way back: such an offset is an estimate.
+ * Each node times its work with its own clock, and timestamps from different nodes are never
+ * subtracted. What is known exactly is how long each node took, from receiving the request to
+ * sending the answer. The difference between two consecutive nodes is the network round-trip time
+ * between them. Placing a node's start on a common time axis requires assuming that both directions
+ * took equally long, so such an offset is an estimate.
  */
 import type { TraceHop } from '../client/index.ts'
 
 export interface TimelineRow {
-  /** Nodes passed up to here. */
+  /** The number of hops from the caller to this node. */
   readonly hop: number
   readonly node: string
-  /** `no report` for a node that passed the call on and reported nothing. */
+  /** The kind of work, or `no report` for a node on the path that reported nothing. */
   readonly event: string
   readonly subject: string | null
-  /** After the client's call. Null: not known. */
+  /** The start time relative to the client's call, or null if it is unknown. */
   readonly offset_ms: number | null
   readonly offset_estimated: boolean
   /**
-   * By the clock of `node`; for what is passed on, until the answer has passed back. Null: not
-   * known.
+   * The duration measured by the clock of `node`, or null if it is unknown. For a forwarded call,
+   * it lasts until the answer has passed back through the node.
    */
   readonly took_ms: number | null
-  /** Between this node and the last one that reported, there and back. Null: none, or not known. */
+  /**
+   * The round-trip network time between this node and the previous node that reported. It is null
+   * if there was no network hop or the time is unknown.
+   */
   readonly network_ms: number | null
   readonly error: string | null
   readonly attributes: Readonly<Record<string, unknown>>
@@ -34,7 +37,7 @@ export function timelineOf(call: TraceHop): TimelineRow[] {
   return withinNode(call, 0, 0, false)
 }
 
-/** A piece of work and everything in it. */
+/** Returns the rows for one span of work and everything nested in it. */
 function withinNode(
   hop: TraceHop,
   depth: number,
@@ -58,7 +61,7 @@ function withinNode(
   const parts =
     event === 'call'
       ? onTheWay(hop, depth, offsetMs, isEstimated)
-      : // The same clock.
+      : // These spans are on the same node, so their timestamps can be subtracted.
         hops.flatMap((part) => withinNode(part, depth, later(offsetMs, part.at - at), isEstimated))
   return [row, ...parts]
 }
@@ -67,12 +70,12 @@ function later(offsetMs: number | null, seconds: number): number | null {
   return offsetMs === null ? null : offsetMs + seconds * 1000
 }
 
-/** Who was on the way of a call, in order. */
+/** A node on the path of a call. */
 interface Station {
   readonly node: string
-  /** What it reported first; undefined: it reported nothing. */
+  /** The first span that the node reported, or undefined if it reported nothing. */
   readonly work: TraceHop | undefined
-  /** From the arrival of the request to the departure of the answer; undefined: not known. */
+  /** The time from receiving the request to sending the answer, or undefined if it is unknown. */
   readonly elapsedMs: number | undefined
 }
 
@@ -118,7 +121,7 @@ function onTheWay(
   offsetMs: number | null,
   isEstimated: boolean,
 ): TimelineRow[] {
-  // Before it could be sent.
+  // These are the connection attempts that the call waited for before it could be sent.
   const dials = call.hops.filter(({ event, node }) => node === call.node && event === 'dial')
   const rows = dials.flatMap((dial) =>
     withinNode(dial, depth, later(offsetMs, dial.at - call.at), isEstimated),
@@ -149,7 +152,7 @@ function textList(value: unknown): readonly string[] {
   return Array.isArray(value) ? value.filter((one) => typeof one === 'string') : []
 }
 
-/** To microseconds. */
+/** Rounds milliseconds to microsecond precision. */
 function rounded(ms: number | null): number | null {
   return ms === null ? null : Math.round(ms * 1000) / 1000
 }

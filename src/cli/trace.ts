@@ -1,4 +1,4 @@
-/** `mpreg trace`: makes a real call, and shows what each node on its way did. */
+/** `mpreg trace` makes a real call and shows what each node on its path did. */
 import type { Command } from 'commander'
 import type { RpcError, TracedCall } from '../client/index.ts'
 import { type CallFlags, callable, callOptions, value, withClient } from './client.ts'

@@ -1,7 +1,8 @@
 /**
- * debug: the tools that prove a fault, and its repair. They read logs (logs/), run tests under
- * evidence (suite/), and watch fabrics that they start themselves (fabric/). Start at tools.ts, the
- * table of them; tool.ts says what a tool is.
+ * The debug module contains tools that demonstrate a fault and verify its fix. They analyse logs
+ * (logs/), run tests while collecting evidence (suite/), and observe fabrics that they start
+ * themselves (fabric/). Start reading at tools.ts, which lists the tools. tool.ts defines what a
+ * tool is.
  */
 
 export { reportText, writeReport } from './report.ts'

@@ -1,6 +1,6 @@
 /**
- * Reports as files: sorted, so that two of them can be compared line by line, and with the machine
- * they come from.
+ * Reads and writes report files. Keys are sorted so that two reports can be compared line by line,
+ * and each report describes the host that produced it.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
@@ -11,14 +11,18 @@ import { CannotJudgeError } from './tool.ts'
 
 const SCHEMA_VERSION = 1
 
-/** The text of a report: two blanks of indent, keys in order, and the machine. */
+/**
+ * Serialises a report as JSON with two-space indentation and sorted keys, and adds a description of
+ * the host.
+ */
 export function reportText(report: object): string {
   return `${JSON.stringify({ schema_version: SCHEMA_VERSION, environment: environment(), ...report }, inOrder, 2)}\n`
 }
 
 /**
- * Makes the folder of the file where it is missing.
- * @throws CannotJudgeError that names the file
+ * Writes a report, creating the file's folder if necessary.
+ *
+ * @throws {CannotJudgeError} If the file cannot be written. The message names the file.
  */
 export function writeReport(file: string, report: object): void {
   writeText(file, reportText(report))
@@ -34,8 +38,9 @@ export function writeText(file: string, text: string): void {
 }
 
 /**
- * A report of an earlier run.
- * @throws CannotJudgeError that names the file
+ * Reads the report of an earlier run.
+ *
+ * @throws {CannotJudgeError} If the file cannot be read or parsed. The message names the file.
  */
 export async function readReport(file: string): Promise<unknown> {
   try {
@@ -49,14 +54,16 @@ export async function readReport(file: string): Promise<unknown> {
 }
 
 /**
- * A new folder for one run, named after its time in UTC.
- * @throws CannotJudgeError that names the folder
+ * Creates a new folder for one run, named after the current time in UTC.
+ *
+ * @throws {CannotJudgeError} If the folder cannot be created. The message names the folder.
  */
 export function openSession(outputDir: string, now = new Date()): string {
   const stamp = utc(now).replace(/[-:]/g, '')
   let folder = join(outputDir, stamp)
   try {
-    // Undefined for a folder that is there: another run has begun in the same second.
+    // `mkdirSync` returns undefined if the folder already exists, which means that another run
+    // started in the same second.
     for (let number = 2; mkdirSync(folder, { recursive: true }) === undefined; number++)
       folder = join(outputDir, `${stamp}-${number}`)
   } catch (error) {
@@ -69,19 +76,21 @@ function unwritable(path: string, cause: unknown): CannotJudgeError {
   return new CannotJudgeError(`${path} can not be written: ${(cause as Error).message}`, { cause })
 }
 
-/** `2026-01-31T09:05:07Z` */
+/** Formats a time in UTC, such as `2026-01-31T09:05:07Z`. */
 export function utc(time = new Date()): string {
   return `${time.toISOString().slice(0, 19)}Z`
 }
 
-/** `name=value` of each member, on one line. */
+/** Formats an object as `name=value` pairs on one line. */
 export function pairs(record: object): string {
   return Object.entries(record)
     .map(([name, value]) => `${name}=${value ?? 'none'}`)
     .join(' ')
 }
 
-/** Flags as reports name them: `stallSeconds` is `stall_seconds`. */
+/**
+ * Converts flag names to the snake case used in reports, so `stallSeconds` becomes `stall_seconds`.
+ */
 export function inSnakeCase(flags: object): object {
   return Object.fromEntries(
     Object.entries(flags).map(([name, value]) => [
@@ -91,7 +100,7 @@ export function inSnakeCase(flags: object): object {
   )
 }
 
-/** To three decimals. */
+/** Rounds to three decimals. */
 export function rounded(value: number): number {
   return Math.round(1000 * value) / 1000
 }
@@ -106,7 +115,7 @@ interface Environment {
   readonly platform: string
   readonly cpus: number
   readonly memory_mb: number
-  /** Of the project the tool runs in; null without one. */
+  /** The current commit of the project in which the tool runs, or null outside a git repository. */
   readonly git_commit: string | null
 }
 

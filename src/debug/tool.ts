@@ -1,4 +1,7 @@
-/** What a tool of the suite is: the options it takes, what it does with them, and what it found. */
+/**
+ * Defines what a debug tool consists of: its options, the function that runs it, and the finding
+ * that it returns.
+ */
 
 export type ToolOption =
   | { readonly kind: 'switch'; readonly help: string }
@@ -15,7 +18,7 @@ export type ToolOption =
       readonly default: string
       readonly help: string
     }
-  /** Numbers below `min` are raised to it. */
+  /** Values below `min` are raised to `min`. */
   | {
       readonly kind: 'number' | 'whole'
       readonly value: string
@@ -23,7 +26,7 @@ export type ToolOption =
       readonly default: number
       readonly min: number
     }
-  /** Repeatable. `alias`: an older name of the option. */
+  /** A list option can be repeated. `alias` is an older name of the option. */
   | {
       readonly kind: 'list'
       readonly value: string
@@ -32,7 +35,11 @@ export type ToolOption =
       readonly isRequired?: true
     }
 
-/** @param unit what the number counts, such as `seconds` */
+/**
+ * Defines a numeric option.
+ *
+ * @param unit The unit of the number, such as `seconds`.
+ */
 export function numberOption(unit: string, help: string, standard: number, min: number) {
   return { kind: 'number', value: unit, help, default: standard, min } as const
 }
@@ -67,43 +74,53 @@ type ValueOf<Option extends ToolOption> = Option extends { kind: 'switch' }
           ? string
           : string | undefined
 
-/** 0: what was examined holds. 1: it does not. 2: the tool can not judge. */
+/**
+ * The exit code of a tool: 0 if the check passed, 1 if it failed, and 2 if the tool could not
+ * perform the check.
+ */
 export type ToolExitCode = 0 | 1 | 2
 
 export interface Finding {
   readonly exitCode: ToolExitCode
   readonly report: object
-  /** The report for people; the last line is the verdict. */
+  /** The human-readable report. The last line is the verdict. */
   readonly lines: readonly string[]
 }
 
 export interface ToolRun {
-  /** Aborts on Ctrl-C. The tool then cleans up, and may reject. */
+  /** Aborted on Ctrl-C. The tool must then clean up, and may reject. */
   readonly signal: AbortSignal
-  /** A line about the progress. */
+  /** Prints a line of progress output. */
   say(line: string): void
 }
 
 export interface DebugTool<Options extends OptionTable = OptionTable> {
   readonly options: Options
-  /** @throws CannotJudgeError */
+  /**
+   * Runs the tool.
+   *
+   * @throws {CannotJudgeError} If something that the tool needs is missing or invalid.
+   */
   run(flags: FlagsOf<Options>, run: ToolRun): Promise<Finding>
 }
 
-/** Infers the types of the flags from the options. */
+/** Defines a tool, inferring the types of its flags from its options. */
 export function defineTool<const Options extends OptionTable>(tool: DebugTool<Options>): DebugTool {
   return tool as unknown as DebugTool
 }
 
 /**
- * Something that the tool needs is missing or wrong. The message is one line that names it; exit
- * code 2.
+ * Thrown when something that the tool needs is missing or invalid. The message is a single line
+ * that names the problem, and the command exits with code 2.
  */
 export class CannotJudgeError extends Error {
   override readonly name = 'CannotJudgeError'
 }
 
-/** The flags of a tool that is run without a command line: those given, and the defaults. */
+/**
+ * Returns the flags for running a tool without a command line: the given values, plus the defaults
+ * for the rest.
+ */
 export function flagsWith(
   options: OptionTable,
   given: Readonly<Record<string, unknown>>,

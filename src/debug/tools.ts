@@ -1,6 +1,6 @@
 /**
- * The tools of `mpreg debug`. Each is loaded when it is used. Names are those of the operator's
- * guide, with dashes.
+ * The tools of `mpreg debug`. Each tool is loaded on demand. The names match those in the
+ * operator's guide, written with dashes.
  */
 import type { DebugTool } from './tool.ts'
 
@@ -8,7 +8,7 @@ export interface ToolEntry {
   readonly name: string
   readonly aliases?: readonly string[]
   readonly summary: string
-  /** Options of an example. */
+  /** The options for an example invocation. */
   readonly example: string
   load(): Promise<DebugTool>
 }

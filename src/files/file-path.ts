@@ -1,9 +1,10 @@
-/** The path of a file that is named in settings, an option or a program. */
+/** Resolves a file path given in the settings, in a command-line option or by an application. */
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 
 /**
- * A path that leads to another place than it seems to. The message completes the sentence "PATH …".
+ * Thrown for a path that would not lead where it appears to. The message is worded to follow the
+ * path: "PATH …".
  */
 export class FilePathError extends Error {
   override readonly name = 'FilePathError'

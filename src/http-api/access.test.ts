@@ -72,8 +72,8 @@ describe('access to the monitoring service', () => {
     expect(statusOf({}, { origin: 'https://evil.example', authorization: 'Bearer secret' })).toBe(
       200,
     )
-    // Switching tokens off opens the service to this machine's programs, not to the pages somebody
-    // looks at.
+    // Disabling tokens opens the service to applications on this host, but not to the web pages
+    // that a user visits.
     expect(page('https://evil.example', { tokenRequired: false })).toBe(403)
   })
 

@@ -28,47 +28,50 @@ import { PROBE_PATHS } from './route.ts'
 import { bearerOf, secretOf } from './secret.ts'
 
 export interface AccessOptions {
-  /** The address that is listened on. */
+  /** The address that the service listens on. */
   readonly host: string
   readonly token: string | null
-  /** For reading only; null: there is none. */
+  /** The read-only token, or null if there is none. */
   readonly readToken?: string | null
-  /** False switches tokens off. */
+  /** Whether tokens are required. False disables the requirement. */
   readonly tokenRequired: boolean
-  /** Origins of web pages that may ask as programs of this machine do. `*`: all. */
+  /** The web origins that get the same access as local applications. `*` allows all origins. */
   readonly allowedOrigins: readonly string[]
-  /** Programs of this machine read and acknowledge without a token. Default: true. */
+  /** Whether local applications may read and acknowledge alerts without a token. Default: true. */
   readonly localAccess?: boolean
-  /** Persons and programs have tokens of their own. */
+  /** Whether users and applications have named tokens of their own. */
   readonly hasHolders?: boolean
 }
 
 export interface AccessRequest {
   readonly method: string
-  /** Without the query. */
+  /** The request path without the query string. */
   readonly path: string
   readonly host: string | undefined
   /** The request has passed a reverse proxy. */
   readonly isProxied?: boolean
   readonly authorization: string | undefined
-  /** Whose token is shown, if it has a name. */
+  /** The holder of the presented token, if it is a named token. */
   readonly holder?: FoundHolder
-  /** Sent by browsers for pages of another origin. */
+  /** The `Origin` header, which browsers send with cross-origin requests. */
   readonly origin?: string | undefined
-  /** Whatever the address and the settings are. */
+  /**
+   * Whether the route always requires an admin token, regardless of the listen address and the
+   * settings.
+   */
   readonly needsToken?: boolean
   /**
-   * It changes no more than what is shown: where the node has no token, programs of this machine
-   * need none.
+   * Whether the request changes only what is displayed. Local applications may make such a request
+   * without a token if the node has none.
    */
   readonly isHarmless?: boolean
 }
 
 export type Access = ReturnType<typeof createAccess>
 
-/** Whoever asks from the machine of the node, without a token. */
+/** The actor name for local requests that carry no token. */
 export const LOCAL_ACTOR = 'this machine'
-/** Methods that change nothing. */
+/** The HTTP methods that change nothing. */
 const READING: ReadonlySet<string> = new Set(['GET', 'HEAD'])
 
 export function createAccess({
@@ -83,10 +86,13 @@ export function createAccess({
   const loopback = isLoopbackHost(host)
   const operators = secretOf(token)
   const readers = secretOf(readToken)
-  // Who lets all pages read has not let them change anything.
+  // The `*` origin allows reads only, so it is not trusted for changes.
   const trustedOrigins = allowedOrigins.filter((one) => one !== '*')
 
-  /** @param needed the role of a named holder that is enough */
+  /**
+   * Returns whether the request carries a token that grants the role `needed`.
+   * @param needed The minimum role that the holder of a named token must have.
+   */
   function isAuthorized({ authorization, holder }: AccessRequest, needed: ManagementRole): boolean {
     const shown = bearerOf(authorization)
     return (
@@ -114,9 +120,9 @@ export function createAccess({
   }
 
   return {
-    /** Whether some request may need a token. */
+    /** Whether any request may need a token. */
     usesToken: token !== null || readToken !== null || hasHolders,
-    /** For the record of a change. */
+    /** Returns the caller's name for the audit log. */
     nameOf(
       request: Pick<AccessRequest, 'authorization' | 'holder' | 'host' | 'isProxied'>,
     ): string {
@@ -125,10 +131,13 @@ export function createAccess({
       if (hasRole(holder, 'reader')) return holder.name
       return whyNotLocal(request, host) === undefined ? LOCAL_ACTOR : 'anybody'
     },
-    /** @throws RequestRefusal 401 or 403 */
+    /**
+     * Checks that a request is allowed.
+     * @throws {RequestRefusal} With status 401 or 403 if it is not.
+     */
     admit(request: AccessRequest) {
       const { method, path } = request
-      // A preflight carries no credentials, and answers only what may be asked.
+      // A CORS preflight carries no credentials, and its response only lists what may be requested.
       if (method === 'OPTIONS' || PROBE_PATHS.has(path)) return
       const needed = roleFor(request)
       if (isAuthorized(request, needed)) return
@@ -164,7 +173,7 @@ export function isLoopbackName(host: string | undefined): boolean {
   return isLoopbackHost(name) || name.endsWith('.localhost')
 }
 
-/** That a named holder needs. */
+/** Returns the role that the holder of a named token needs for a request. */
 function roleFor({ method, needsToken }: AccessRequest): ManagementRole {
   if (needsToken === true) return 'admin'
   return READING.has(method) ? 'reader' : 'operator'
@@ -176,7 +185,10 @@ function refusalOfHolder(holder: NonNullable<FoundHolder>, needed: ManagementRol
     : new RequestRefusal(403, `${holder.name} is ${holder.role} here, and this needs ${needed}`)
 }
 
-/** @param wanted a token that would do; undefined: the node has none */
+/**
+ * Builds the refusal for a request that has no valid token.
+ * @param wanted A description of a token that would be accepted, or undefined if the node has none.
+ */
 function withoutToken(
   wanted: string | undefined,
   needed: ManagementRole,
@@ -201,7 +213,10 @@ function withoutToken(
   )
 }
 
-/** For a service that other machines can reach, if nobody can read it, or everybody. */
+/**
+ * Returns a warning if the service is reachable from other machines and is either open to everyone
+ * or, for lack of a token, readable by no one.
+ */
 export function opennessWarning(
   { hasHolders = false, host, readToken = null, token, tokenRequired }: AccessOptions,
   port: number,
@@ -215,9 +230,10 @@ export function opennessWarning(
 }
 
 /**
- * Refuses what a web page asks that is not trusted as programs of this machine are.
- * @param own the address that is listened on, a loopback one
- * @throws RequestRefusal 403
+ * Refuses a browser request whose origin is not trusted, or whose `Host` header does not name this
+ * machine.
+ * @param own The loopback address that the service listens on.
+ * @throws {RequestRefusal} With status 403.
  */
 export function refuseForeignPage(
   { host, origin }: Pick<AccessRequest, 'host' | 'origin'>,
@@ -239,7 +255,10 @@ export function refuseForeignPage(
   }
 }
 
-/** Whether a page is trusted as programs of this machine are. No page: a program. */
+/**
+ * Returns whether an origin is trusted like a local application. A request without an origin is
+ * assumed to come from an application.
+ */
 export function isAllowedOrigin(origin: string | undefined, allowed: readonly string[]): boolean {
   if (origin === undefined || allowed.includes('*')) return true
   if (!URL.canParse(origin)) return false
@@ -251,7 +270,10 @@ export function isAllowedOrigin(origin: string | undefined, allowed: readonly st
   )
 }
 
-/** An address can not be rebound; of the names only those of this machine are known. */
+/**
+ * Returns whether a `Host` header is safe from DNS rebinding. An IP address cannot be rebound, and
+ * the only names accepted are those of this machine.
+ */
 function isLocalName(asked: string | undefined, own: string): boolean {
   if (asked === undefined) return true
   const name = asked

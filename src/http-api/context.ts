@@ -1,6 +1,6 @@
 /**
- * What all routes answer from: the node's views, the service's own figures, and what may stand for
- * a moment.
+ * The data that all routes use: the node's views, the service's own statistics, and briefly cached
+ * results.
  */
 import type { Clock, Histogram } from '../base/index.ts'
 import type { MonitoringEndpoint } from '../wire/index.ts'
@@ -11,23 +11,25 @@ import type { MonitorViews } from './views.ts'
 export interface MonitorContext {
   readonly views: MonitorViews
   readonly clock: Clock
-  /** The port really bound. */
+  /** Returns the port that was actually bound. */
   port(): number
-  /** All routes, in the order of the index. */
+  /** Returns all routes, in the order in which the index lists them. */
   index(): readonly MonitoringEndpoint[]
   graph(): MeasuredGraph
-  /** Durations of answers in milliseconds, by route pattern: as many as there are routes. */
+  /** Response times in milliseconds, with one histogram per route pattern. */
   readonly requests: ReadonlyMap<string, Histogram>
-  /** Which series Prometheus was shown. */
+  /** Tracks which time series have been exposed to Prometheus. */
   readonly series: SeriesBook
-  /** The OpenAPI document as JSON text. */
+  /** Returns the OpenAPI document as JSON text. */
   openapi(): Promise<string>
 }
 
-/** How long the measures of the graph stand. Dashboards ask four topology paths at once. */
+/** How long the graph metrics are cached. Dashboards request four topology paths at once. */
 const GRAPH_STANDS_MS = 1_000
 
-/** Measures the graph at most once a second, however often it is asked for. */
+/**
+ * Returns a function that measures the graph at most once per second, however often it is called.
+ */
 export function graphOf(views: MonitorViews, clock: Clock): () => MeasuredGraph {
   let standing: MeasuredGraph | undefined
   let untilMs = 0

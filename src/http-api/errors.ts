@@ -1,14 +1,14 @@
-/** Answers that are refusals, and the failure to get a port. */
+/** The errors of the HTTP API: refused requests, and failure to bind a port. */
 import { listenAdvice, maskCredentials } from '../base/index.ts'
 import { MpregError, type RefusalReason } from '../wire/index.ts'
 
-/** Ends a request with this HTTP status. The message is what the client reads. */
+/** Ends a request with an HTTP error status. The message is sent to the client. */
 export class RequestRefusal extends MpregError {
   readonly code = 'MONITOR_REQUEST_REFUSED'
   readonly status: number
-  /** What would have been accepted; empty when that can not be listed. */
+  /** The values that would have been accepted, or empty if they cannot be listed. */
   readonly valid: readonly string[]
-  /** Undefined: the status says all that a program needs. */
+  /** A machine-readable reason. It is set only if the status code alone is not specific enough. */
   readonly reason: RefusalReason | undefined
 
   constructor(
@@ -25,11 +25,11 @@ export class RequestRefusal extends MpregError {
   }
 }
 
-/** The monitoring service could not be bound to its address. */
+/** Thrown when the monitoring service cannot bind to its address. */
 export class MonitorListenError extends MpregError {
   readonly code = 'MONITOR_LISTEN'
 
-  /** @param options.port left out where the operating system was to choose */
+  /** @param options.port The requested port. Omit it if the operating system was to choose one. */
   constructor(host: string, options: { readonly cause: unknown; readonly port?: number }) {
     const reason = options.cause instanceof Error ? options.cause.message : String(options.cause)
     const where = options.port === undefined ? host : `${host} port ${options.port}`

@@ -14,8 +14,8 @@ const anyGraph = fc.integer({ min: 0, max: 9 }).chain((size) => {
 })
 
 /**
- * Distances of all pairs by Floyd and Warshall's algorithm: slow, and nothing like the search that
- * is tested.
+ * Computes all-pairs distances with the Floyd-Warshall algorithm, which is slow but independent of
+ * the search under test.
  */
 function allDistances(ids: readonly string[], pairs: readonly Pair[]): number[][] {
   const far = ids.map((_, a) => ids.map((_, b) => (a === b ? 0 : Number.POSITIVE_INFINITY)))

@@ -1,36 +1,45 @@
 /**
- * What the shape of an undirected graph says about a network: how far apart its nodes are, how
- * tightly they are knit, and which single loss would split it.
+ * Computes metrics of an undirected network graph: how far apart its nodes are, how tightly they
+ * are connected, and which nodes would split it if they failed.
  *
- * One pass of breadth-first search from each node finds the distances, O(nodes · edges);
- * base/collections/articulation-points.ts the rest, O(nodes + edges).
+ * Distances come from one breadth-first search per node, in O(nodes · edges). Components and
+ * articulation points come from base/collections/articulation-points.ts, in O(nodes + edges).
  */
 import { type AdjacencyLists, adjacencyLists, articulation } from '../base/index.ts'
 
 export interface GraphMeasures {
   readonly nodes: number
-  /** Unordered pairs, each once; an edge from a node to itself is none. */
+  /**
+   * The number of distinct unordered node pairs that are connected by an edge. Self-loops are not
+   * counted.
+   */
   readonly edges: number
-  /** Null where not all edges are known. */
+  /** The number of connected components, or null if not all edges are known. */
   readonly components: number | null
-  /** Longest of all shortest paths, in hops; null when the graph is too large to try them all. */
+  /**
+   * The longest of all shortest paths, in hops. It is null if the graph is too large to search
+   * exhaustively.
+   */
   readonly diameter: number | null
   /**
-   * Mean hops between two joined nodes, from the first {@link PATH_SOURCES_MAX}; null when no two
-   * are joined.
+   * The mean number of hops between connected nodes, measured from the first
+   * {@link PATH_SOURCES_MAX} nodes. It is null if no two nodes are connected.
    */
   readonly averagePathLength: number | null
   /**
-   * Mean over the nodes of (links among neighbours) / (pairs of neighbours), 0 for nodes with fewer
-   * than two; null when there are too many pairs.
+   * The average clustering coefficient: the mean over all nodes of (links among neighbours) /
+   * (pairs of neighbours). A node with fewer than two neighbours counts as 0. It is null if there
+   * are too many pairs to check.
    */
   readonly clustering: number | null
-  /** Nodes without which the rest would fall apart, in the order given. */
+  /** The nodes whose removal would split the graph, in input order. */
   readonly articulationPoints: readonly string[]
 }
 
 const PATH_SOURCES_MAX = 30
-/** Steps that measuring may take: a few ten milliseconds of the event loop. */
+/**
+ * The work limit for a measurement. It corresponds to a few tens of milliseconds on the event loop.
+ */
 const STEPS_MAX = 2_000_000
 
 export function measureGraph(
@@ -66,7 +75,10 @@ export function measureGraph(
   }
 }
 
-/** Fills `distances` (-1: not reached) and returns the nodes reached, the source first. */
+/**
+ * Runs a breadth-first search. It fills `distances`, using -1 for unreachable nodes, and returns
+ * the nodes that were reached, starting with the source.
+ */
 function breadthFirst(neighbors: AdjacencyLists, source: number, distances: Int32Array): number[] {
   distances.fill(-1)
   distances[source] = 0

@@ -1,22 +1,26 @@
 /**
- * Whose token or key a request shows, besides `monitoring_token` and `monitoring_read_token`:
- * persons and programs have names and roles.
+ * Identifies the holder of the token or key in a request. Apart from the shared `monitoring_token`
+ * and `monitoring_read_token`, users and applications can have their own credentials, each with a
+ * name and a role.
  */
 import type { Socket } from 'node:net'
 import type { FastifyRequest } from 'fastify'
 import type { ManagementRole } from '../wire/index.ts'
 
 export interface TokenHolder {
-  /** Stands in the records of what it changes. */
+  /** The name that the audit log records for the holder's changes. */
   readonly name: string
   readonly role: ManagementRole
-  /** False once the token has expired, was revoked, or is no longer in the settings. */
+  /**
+   * Returns false once the token has expired, has been revoked, or has been removed from the
+   * settings.
+   */
   readonly isValid: () => boolean
 }
 
-/** Somebody known who is not let in. */
+/** The result for a credential that is recognised but not accepted. */
 export interface HolderRefusal {
-  /** One sentence: why, and what to do. */
+  /** One sentence that says why the credential was refused and what to do about it. */
   readonly refusal: string
 }
 
@@ -24,11 +28,11 @@ export interface HolderRefusal {
 export interface ShownCredentials {
   readonly authorization: string | undefined
   readonly apiKey?: string | undefined
-  /** The name in the verified certificate of a client. */
+  /** The name in the client's verified TLS certificate. */
   readonly certificate?: string | undefined
 }
 
-/** Finds whose credential it is. Undefined: it belongs to nobody known here. */
+/** Looks up the holder of a credential. Resolves with undefined if the credential is unknown. */
 export type FindHolder = (
   shown: ShownCredentials,
 ) => Promise<TokenHolder | HolderRefusal | undefined>
@@ -37,20 +41,20 @@ export type FoundHolder = Awaited<ReturnType<FindHolder>>
 
 const ROLE_RANKS: Readonly<Record<ManagementRole, number>> = { reader: 0, operator: 1, admin: 2 }
 
-/** Whether somebody is known, let in, and has at least this role. */
+/** Returns whether a lookup found an accepted holder with at least the given role. */
 export function hasRole(found: FoundHolder, role: ManagementRole): found is TokenHolder {
   return found !== undefined && 'role' in found && ROLE_RANKS[found.role] >= ROLE_RANKS[role]
 }
 
 export interface RequestHoldersOptions {
-  /** Undefined: nobody has a name here. */
+  /** Looks up named credentials. It is absent if the node has none. */
   readonly findHolder?: FindHolder | undefined
   readonly certificateName?: ((socket: Socket) => string | undefined) | undefined
 }
 
 /**
- * The holder of each request's credential. It is looked up before the request is handled, since a
- * signed token is checked asynchronously.
+ * Stores the credential holder of each request. The lookup happens before the request is handled,
+ * because verifying a signed token is asynchronous.
  */
 export class RequestHolders {
   readonly #options: RequestHoldersOptions
@@ -73,13 +77,16 @@ export class RequestHolders {
     return found
   }
 
-  /** Of a request that was looked up. */
+  /** Returns the holder that `lookUp` found for a request. */
   of(request: FastifyRequest): FoundHolder {
     return this.#found.get(request)
   }
 }
 
-/** A browser shows its certificate with whatever any page asks. */
+/**
+ * Returns whether a request is cross-origin. Its client certificate is then ignored, because a
+ * browser presents the certificate regardless of which website makes the request.
+ */
 function isOfOtherPage({ headers: { host, origin } }: FastifyRequest): boolean {
   return origin !== undefined && URL.parse(origin)?.host !== host
 }

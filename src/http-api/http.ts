@@ -1,8 +1,8 @@
 /**
- * The HTTP conventions that hold for every path: headers, CORS, methods, errors, limits and timing.
+ * The HTTP conventions that apply to every path: headers, CORS, methods, errors, limits and timing.
  *
- * A body is turned into text by one `JSON.stringify`, in the order of its members. Values of
- * parameters are checked by the routes, whose complaints say what would have been valid.
+ * Response bodies are serialized by a single `JSON.stringify`, in field order. Each route validates
+ * its own parameter values, and its errors say which values would have been valid.
  */
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { type Clock, Histogram, type LogScope, maskCredentials } from '../base/index.ts'
@@ -28,16 +28,19 @@ export interface HttpDeps {
   readonly holders: RequestHolders
   readonly proxies: TrustedProxies
   readonly routes: readonly MonitorRoute[]
-  /** Filled with the durations of answers, ms, by route pattern. */
+  /** Receives the response times in milliseconds, by route pattern. */
   readonly requests: Map<string, Histogram>
   readonly cors: boolean
 }
 
-/** The only bodies that are asked for name an alert or a few log scopes. */
+/**
+ * The maximum size of a request body. Bodies are small: they only name an alert or a few log
+ * scopes.
+ */
 export const BODY_BYTES_MAX = 64 * 1024
-/** A failing view that is polled says so once in this time. */
+/** A route that keeps failing is logged only once per this interval, however often it is polled. */
 const FAILURE_LOG_INTERVAL_MS = 60_000
-/** Requests for no known path are timed under this name. */
+/** The name under which response times are recorded for unknown paths. */
 const UNMATCHED = 'unmatched'
 
 export function serveRoutes(app: FastifyInstance, deps: HttpDeps): void {
@@ -68,12 +71,13 @@ export function serveRoutes(app: FastifyInstance, deps: HttpDeps): void {
       needsToken: needsToken === true,
       isHarmless: isHarmless === true,
     })
-    // Before the body is read, as it is not needed.
+    // Answer unsupported methods here, before the body is read, because the body is not needed.
     return request.is404 && otherMethods.answer(request, reply) ? reply : undefined
   })
   app.addHook('onSend', (request, reply, payload, done) => {
     const elapsedMs = clock.monotonic() - (startedMs.get(request) ?? clock.monotonic())
-    // A clock that has not moved must not make it 0: readers take that for "not measured".
+    // Never report 0, even if the clock has not advanced, because clients take 0 to mean "not
+    // measured".
     reply.header('X-Response-Time-Ms', String(Math.max(elapsedMs, 0.001)))
     const pattern = patternOf(request) ?? otherMethods.patternOf(request) ?? UNMATCHED
     recordDuration(requests, pattern, elapsedMs)
@@ -101,7 +105,7 @@ export function serveRoutes(app: FastifyInstance, deps: HttpDeps): void {
   for (const route of routes) addRoute(app, route, deps)
 }
 
-/** Whatever a body says it is, it is read as JSON. */
+/** Parses every request body as JSON, regardless of its content type. */
 export function takeJson(app: FastifyInstance): void {
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', { parseAs: 'string' }, (_request, text, done) => {
@@ -114,8 +118,8 @@ export function takeJson(app: FastifyInstance): void {
 }
 
 /**
- * Answers a request that Fastify rejects before any hook has run, such as one whose URL can not be
- * decoded.
+ * Creates the handler for requests that Fastify rejects before any hook runs, such as a URL that
+ * cannot be decoded.
  */
 export function refuseEarly(
   deps: Pick<HttpDeps, 'access' | 'cors'>,
@@ -156,12 +160,12 @@ function addRoute(
 }
 
 /**
- * Answers requests for known paths with methods that these do not have: OPTIONS says what may be
- * asked, and every other method that it may not. A route for each would take a node longer to
- * register at its start than all others.
+ * Handles requests that use an unsupported method on a known path. OPTIONS lists the allowed
+ * methods, and any other method gets a 405. Registering a route for each such combination would
+ * slow node startup more than all the real routes do.
  */
 export class OtherMethods {
-  /** By path pattern. */
+  /** The supported methods by path pattern. */
   readonly #methods = new Map<string, readonly string[]>()
 
   constructor(routes: readonly { readonly method: string; readonly path: string }[]) {
@@ -170,8 +174,10 @@ export class OtherMethods {
   }
 
   /**
-   * @returns false for an unknown path
-   * @throws RequestRefusal 405
+   * Answers an OPTIONS request for a known path, and refuses other unsupported methods.
+   * @returns False if the request was not handled, because the path is unknown or the method is
+   *   supported.
+   * @throws {RequestRefusal} With status 405 if the path does not support the method.
    */
   answer(request: FastifyRequest, reply: FastifyReply): boolean {
     const pattern = this.patternOf(request)
@@ -190,7 +196,7 @@ export class OtherMethods {
     return true
   }
 
-  /** The known path of a request that no route has taken. */
+  /** Returns the known path pattern that fits a request that no route has handled. */
   patternOf(request: FastifyRequest): string | undefined {
     const path = pathOf(request)
     if (this.#methods.has(path)) return path
@@ -250,8 +256,9 @@ function unknownPath(path: string, known: readonly string[]): RequestRefusal {
 }
 
 /**
- * A parameter that is passed over would seem to have had its effect.
- * @throws RequestRefusal 400
+ * Refuses unknown query parameters. If they were ignored, the caller would assume that they had
+ * taken effect.
+ * @throws {RequestRefusal} With status 400.
  */
 export function refuseUnknownParameters(
   { path, query = {} }: Pick<MonitorRoute, 'path' | 'query'>,
@@ -311,7 +318,10 @@ export function asMonitorRequest(
   }
 }
 
-/** Made only for routes that ask. */
+/**
+ * Returns a signal that aborts if the client disconnects before the response is complete. It is
+ * created only for routes that use it.
+ */
 function goneSignal(response: FastifyReply['raw']): AbortSignal {
   const gone = new AbortController()
   response.once('close', () => {

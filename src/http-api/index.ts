@@ -1,11 +1,12 @@
 /**
- * http-api: the HTTP surface of a node. It shows what others have measured, and measures nothing
- * itself but its own answers.
+ * The http-api module is the HTTP interface of a node. It exposes what other modules measure, and
+ * measures only its own responses.
  *
- * It knows base, wire and telemetry. Whatever else it shows, the node hands it as
- * {@link MonitorViews}: plain functions that return records of wire/monitoring*.ts. Start reading
- * at service.ts (life cycle), then http.ts (what holds for every path) and routes/ (one file for
- * each group of paths); prometheus/ is the catalogue of metrics and its text formats.
+ * It depends on base, wire and telemetry. The node supplies everything else as
+ * {@link MonitorViews}, which are plain functions that return records defined in
+ * wire/monitoring*.ts. Start reading at service.ts (life cycle), then http.ts (conventions for
+ * every path) and routes/ (one file per group of paths). prometheus/ contains the catalogue of
+ * metrics and its text formats.
  */
 
 export { LOCAL_ACTOR } from './access.ts'

@@ -1,20 +1,23 @@
 /**
- * The service as an OpenAPI document. It is made when somebody first asks for it, by a second web
- * server that never listens: what it takes to make it is a third of all modules that a node would
- * load at its start.
+ * Generates the OpenAPI document of the service. It is built on first request, by a second web
+ * server that never listens, because the generator would account for a third of all modules that a
+ * node loads at startup.
  */
 import type { FastifyServerOptions } from 'fastify'
 import type { MonitorRoute } from './route.ts'
 
-/** Their types ask for what only Ajv makes. */
+/**
+ * These stub compilers are typed as `object` because Fastify's types require members that only Ajv
+ * provides.
+ */
 const compilers: object = {
   buildValidator: () => () => () => true,
   buildSerializer: () => () => JSON.stringify,
 }
 
 /**
- * Schemas only document, so nothing is compiled from them, and the usual compilers are not even
- * loaded.
+ * Schemas serve only as documentation, so nothing is compiled from them and the default compilers
+ * are never loaded.
  */
 export const schemaController: NonNullable<FastifyServerOptions['schemaController']> = {
   compilersFactory: compilers,
@@ -22,13 +25,14 @@ export const schemaController: NonNullable<FastifyServerOptions['schemaControlle
 
 type Documented = Pick<MonitorRoute, 'answer' | 'body' | 'description' | 'path' | 'query'> & {
   readonly method: string
-  /** That whoever asks must have; null: none. */
+  /** The permission that the caller must have, or null if none is required. */
   readonly permission?: string | null
 }
 
 /**
- * @param version of the software.
- * @returns JSON text
+ * Generates the OpenAPI document for the routes.
+ * @param version The software version.
+ * @returns The document as JSON text.
  */
 export async function openapiText(
   routes: readonly Documented[],
@@ -58,7 +62,9 @@ export async function openapiText(
   return JSON.stringify(app.swagger())
 }
 
-/** A path with parameters as Fastify writes them: `/health/clusters/:cluster_id`. */
+/**
+ * Converts `{name}` path parameters to Fastify's notation, as in `/health/clusters/:cluster_id`.
+ */
 export function fastifyPath(path: string): string {
   return path.replaceAll(/\{(\w+)\}/g, ':$1')
 }

@@ -1,36 +1,42 @@
-/** A path of the monitoring service: what it is called, what it takes, and how it is answered. */
+/** The definition of a monitoring route: its path, its input and its handler. */
 import type { Readable } from 'node:stream'
 import type { TSchema } from 'typebox'
 import { RequestRefusal } from './errors.ts'
 
 export interface MonitorRoute {
   readonly method: 'GET' | 'POST'
-  /** Parameters as `{cluster_id}`. */
+  /** The path, with parameters written as `{cluster_id}`. */
   readonly path: string
-  /** For the index and the OpenAPI document. */
+  /** The description for the endpoint index and the OpenAPI document. */
   readonly description: string
-  /** Query parameters and what they mean; others are refused. */
+  /** The accepted query parameters and their descriptions. Any other parameter is refused. */
   readonly query?: Readonly<Record<string, string>>
-  /** Unknown parameters are ignored: a client may not control every one it sends. */
+  /**
+   * Whether to ignore unknown query parameters, for clients that do not control every parameter
+   * they send.
+   */
   readonly takesAnyQuery?: boolean
   readonly body?: TSchema
   readonly answer?: TSchema
-  /** The token must be shown whatever the listener's address and the settings say. */
+  /**
+   * Whether the route always requires an admin token, regardless of the listen address and the
+   * settings.
+   */
   readonly needsToken?: boolean
   /**
-   * A POST that changes no more than what is shown: free on this machine while the node has no
-   * token.
+   * Marks a POST that changes only what is displayed. Local callers need no token for it as long as
+   * the node has none.
    */
   readonly isHarmless?: boolean
   /**
-   * What is answered with 200, as JSON; a {@link TextAnswer} or {@link StreamAnswer} says the rest
-   * itself.
-   * @throws RequestRefusal
+   * Handles a request. A plain object is sent as JSON with status 200. Return a {@link TextAnswer}
+   * or {@link StreamAnswer} for any other kind of response.
+   * @throws {RequestRefusal} To answer with an error status.
    */
   reply(request: MonitorRequest): object | Promise<object>
 }
 
-/** Who asks, for the record of a change. */
+/** The caller of a request, as the audit log records it. */
 export interface Asker {
   readonly actor: string
   readonly address: string
@@ -40,14 +46,14 @@ export interface MonitorRequest {
   readonly by: Asker
   readonly params: Readonly<Record<string, string>>
   readonly query: Readonly<Record<string, unknown>>
-  /** The parsed JSON of a POST. */
+  /** The parsed JSON body of a POST. */
   readonly body: unknown
   readonly accept: string
-  /** Aborted when the client is gone before it has its answer. */
+  /** Aborted if the client disconnects before the response is complete. */
   readonly gone: AbortSignal
 }
 
-/** Answered without a token. */
+/** The probe paths, which need no token. */
 export const PROBE_PATHS: ReadonlySet<string> = new Set([
   '/livez',
   '/readyz',
@@ -56,7 +62,8 @@ export const PROBE_PATHS: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Routes with what a named holder of a token must be allowed, to ask for them; null: anybody may.
+ * Adds to each route the permission that the holder of a named token needs for it, or null if the
+ * route is public.
  */
 export function withPermissions(
   routes: readonly MonitorRoute[],
@@ -76,7 +83,9 @@ function permissionOf({
   return isHarmless === true ? 'acknowledge' : 'operate'
 }
 
-/** An answer that is not JSON, or not 200. */
+/**
+ * A response with its own status and content type, for anything other than JSON with status 200.
+ */
 export class TextAnswer {
   readonly status: number
   readonly contentType: string
@@ -89,7 +98,7 @@ export class TextAnswer {
   }
 }
 
-/** An answer that is too large to be held as a whole. */
+/** A streamed response, for bodies that are too large to hold in memory. */
 export class StreamAnswer {
   readonly contentType: string
   readonly stream: Readable
@@ -102,7 +111,10 @@ export class StreamAnswer {
 
 export const JSON_TYPE = 'application/json; charset=utf-8'
 
-/** A query parameter, blank ones counting as absent. One that is repeated counts as its first. */
+/**
+ * Returns a trimmed query parameter, or undefined if it is absent or blank. If the parameter is
+ * repeated, the first value is used.
+ */
 export function queryText(
   request: Pick<MonitorRequest, 'query'>,
   name: string,
@@ -112,7 +124,7 @@ export function queryText(
   return typeof first === 'string' && first.trim() !== '' ? first.trim() : undefined
 }
 
-/** The names in a list separated by commas. */
+/** Splits a comma-separated list into names. */
 export function namesIn(list: string): string[] {
   return list
     .split(',')
@@ -121,8 +133,8 @@ export function namesIn(list: string): string[] {
 }
 
 /**
- * A query parameter that is a whole number from 1 to `most`.
- * @throws RequestRefusal 400
+ * Parses a query parameter as an integer from 1 to `most`. Returns `otherwise` if it is absent.
+ * @throws {RequestRefusal} With status 400 if the value is invalid.
  */
 export function queryCount(
   request: Pick<MonitorRequest, 'query'>,
@@ -143,8 +155,8 @@ export function queryCount(
 }
 
 /**
- * A query parameter that must be there.
- * @throws RequestRefusal 400
+ * Returns a required query parameter.
+ * @throws {RequestRefusal} With status 400 if it is missing.
  */
 export function requiredQuery(request: Pick<MonitorRequest, 'query'>, name: string): string {
   const given = queryText(request, name)
@@ -152,7 +164,6 @@ export function requiredQuery(request: Pick<MonitorRequest, 'query'>, name: stri
   return given
 }
 
-/** A path parameter. */
 export function pathParameter(request: Pick<MonitorRequest, 'params'>, name: string): string {
   return request.params[name] ?? ''
 }

@@ -1,12 +1,15 @@
-/** Secrets that are shown with a request. */
+/** Checks the secrets that are presented with a request. */
 import { createHash, timingSafeEqual } from 'node:crypto'
 
 export interface Secret {
-  /** Takes as long whatever is shown, its length included. */
+  /** Compares in constant time, so that timing reveals neither the secret nor its length. */
   matches(shown: string | undefined): boolean
 }
 
-/** @param text null: nothing matches */
+/**
+ * Creates a checker for a secret.
+ * @param text The secret. If it is null, nothing matches.
+ */
 export function secretOf(text: string | null): Secret {
   const expected = text === null ? undefined : digest(text)
   return {
@@ -15,7 +18,7 @@ export function secretOf(text: string | null): Secret {
   }
 }
 
-/** The token of an `Authorization: Bearer` header. */
+/** Extracts the token from an `Authorization: Bearer` header. */
 export function bearerOf(authorization: string | undefined): string | undefined {
   return authorization === undefined ? undefined : /^Bearer +(\S+) *$/i.exec(authorization)?.[1]
 }

@@ -6,7 +6,7 @@
  *     await monitor.start()
  *     console.log(monitor.port)
  *
- * The port is bound at the start. The web framework is loaded later: see web-server.ts.
+ * The port is bound on start, but the web framework is loaded later; see web-server.ts.
  */
 import type { Socket } from 'node:net'
 import type { FastifyInstance } from 'fastify'
@@ -32,32 +32,41 @@ import { type MonitorTls, WebServer } from './web-server.ts'
 export interface MonitorServiceOptions {
   readonly env: Env
   readonly host: string
-  /** 0 lets the operating system choose. */
+  /** The port to listen on. With 0, the operating system chooses one. */
   readonly port: number
-  /** The port was not configured: if it is taken, the operating system chooses another. */
+  /**
+   * Set this if `port` is only a default. If that port is in use, the operating system then chooses
+   * another.
+   */
   readonly isPortFree?: boolean
-  /** Let web pages of other origins read the answers. */
+  /** Whether to send CORS headers, which let web pages of other origins read the responses. */
   readonly cors: boolean
   readonly token: string | null
-  /** For reading only; null: there is none. */
+  /** The read-only token, or null if there is none. */
   readonly readToken?: string | null
-  /** False: anyone who can reach the port can read and change the node. */
+  /**
+   * Whether tokens are required. If false, anyone who can reach the port can read and change the
+   * node.
+   */
   readonly tokenRequired: boolean
-  /** Origins of web pages that are trusted as programs of this machine are. */
+  /** The web origins that get the same access as local applications. */
   readonly allowedOrigins: readonly string[]
-  /** False: programs of this machine need a token too. Default: true. */
+  /** Whether local applications may read without a token. Default: true. */
   readonly localAccess?: boolean
-  /** Whose tokens are accepted besides those two; undefined: nobody's. */
+  /**
+   * Looks up named tokens, which are accepted in addition to `token` and `readToken`. If it is
+   * absent, only those two are accepted.
+   */
   readonly findHolder?: FindHolder | undefined
   /** The reverse proxies whose headers are believed. Default: none. */
   readonly proxies?: TrustedProxies
-  /** Undefined: plain HTTP. */
+  /** The TLS configuration. If it is absent, the service uses plain HTTP. */
   readonly tls?: MonitorTls | undefined
-  /** The name in the verified certificate that a client shows. */
+  /** Returns the name in a client's verified TLS certificate. */
   readonly certificateName?: ((socket: Socket) => string | undefined) | undefined
   /**
-   * What is known of the whole fabric, at `/mgmt/v1`, and the dashboard at `/ui/`; default:
-   * neither.
+   * Enables the fabric-wide management API at `/mgmt/v1` and the dashboard at `/ui/`. By default,
+   * neither is served.
    */
   readonly management?: ManagementServing
 }
@@ -65,9 +74,9 @@ export interface MonitorServiceOptions {
 export interface ManagementServing {
   readonly views: ManagementViews
   readonly pageFolder: PageFolder
-  /** Serve what changes nodes. */
+  /** Whether to serve the commands that change nodes. */
   readonly changesEnabled: boolean
-  /** Accept credentials over plain HTTP from other machines for that. */
+  /** Whether to accept credentials for changes from other machines over plain HTTP. */
   readonly allowInsecure: boolean
 }
 
@@ -100,7 +109,8 @@ export function createMonitorService(views: MonitorViews, options: MonitorServic
 
   async function createApp(): Promise<FastifyInstance> {
     const app = await createWebApp(refuseEarly({ access, cors }))
-    // Each with hooks of its own.
+    // The monitoring and management routes are registered in separate scopes, so that each has its
+    // own hooks.
     app.register((scope, _options, done) => {
       serveRoutes(scope, { clock, log, access, holders, proxies, routes, requests, cors })
       done()
@@ -125,11 +135,14 @@ export function createMonitorService(views: MonitorViews, options: MonitorServic
   }
 
   return {
-    /** The port really bound; 0 before the start. */
+    /** The port that was actually bound, or 0 before the service has started. */
     get port(): number {
       return port
     },
-    /** @throws MonitorListenError */
+    /**
+     * Starts listening.
+     * @throws {MonitorListenError} If the address cannot be bound.
+     */
     async start() {
       try {
         port = await server.listen(host, options.port)
@@ -146,7 +159,7 @@ export function createMonitorService(views: MonitorViews, options: MonitorServic
       const warning = opennessWarning(accessOptions, port)
       if (warning !== undefined) log.warn(warning)
     },
-    /** Ends open connections too. Stopping twice is fine. */
+    /** Stops the service and closes open connections. It is safe to call more than once. */
     stop: () => server.close(),
   }
 }

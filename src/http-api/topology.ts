@@ -1,6 +1,6 @@
 /**
- * The topology bodies: computed from nothing but the nodes and edges a node sees, with what it
- * knows of the clusters as a graph.
+ * Builds the topology responses. They are computed only from the nodes and edges that this node
+ * sees, plus its graph of the clusters.
  */
 import type {
   HealthStatus,
@@ -13,18 +13,21 @@ import type {
 import { type GraphMeasures, measureGraph } from './graph-measures.ts'
 import type { FederationView, GraphView } from './views.ts'
 
-/** A graph and what was measured of it, at one moment. */
+/** A graph and its metrics at one point in time. */
 export interface MeasuredGraph {
   readonly graph: GraphView
   readonly measures: GraphMeasures
-  /** Unix seconds. */
+  /** When the graph was measured, in Unix seconds. */
   readonly measuredAt: number
   readonly federation: FederationView | undefined
 }
 
-/** Articulation points named in an answer. */
+/** The maximum number of articulation points to list in a response. */
 const ARTICULATION_POINTS_MAX = 100
-/** Below this, with more than two nodes, the loss of a link is hard to route around. */
+/**
+ * Below this clustering coefficient, a network of more than two nodes has few ways to route around
+ * a lost link.
+ */
 const CLUSTERING_LOW = 0.3
 
 export function measured(
@@ -43,8 +46,8 @@ export function measured(
 }
 
 /**
- * Links that are not known could shorten every path and join every part. Only who is there, and
- * that links are, is certain.
+ * Keeps only the metrics that are valid for a partially known graph, which are the counts of known
+ * nodes and edges. Unknown links could shorten any path or connect any components.
  */
 function ofPartOfGraph({ edges, nodes }: GraphMeasures): GraphMeasures {
   return {
@@ -110,7 +113,8 @@ export function topologyAnalysisBody({
 }
 
 /**
- * A network of more than one node without any link is degraded; a lone node has none to be healthy.
+ * Rates the network by its links. Several nodes without any link are `degraded`. A single node has
+ * no links to rate, so it is `unavailable`.
  */
 function networkHealth({ edges, nodes }: GraphMeasures): HealthStatus {
   if (edges > 0) return 'healthy'
@@ -163,7 +167,10 @@ function clustersOf(nodes: readonly TopologyNode[]): Record<string, TopologyClus
   )
 }
 
-/** A cluster is as healthy as all of its nodes are, and unavailable only when every one is. */
+/**
+ * Derives a cluster's status from its nodes. It is healthy only if all nodes are healthy, and
+ * unavailable only if all are unavailable.
+ */
 function worst(nodes: readonly TopologyNode[]): HealthStatus {
   const is = (status: HealthStatus) => (node: TopologyNode) => node.status === status
   if (nodes.every(is('healthy'))) return 'healthy'

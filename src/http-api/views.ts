@@ -1,11 +1,12 @@
 /**
- * What the monitoring service needs to see of a node, and nothing more: read-only functions that
- * the node hands it.
+ * The interface that the monitoring service needs from a node: a set of read-only functions that
+ * the node supplies.
  *
- * A function is called while a request waits, so it returns what is already known: no network, no
- * scan of histories. What a node does not have (a queue, a DNS gateway, link-state routing) it
- * leaves out or answers with undefined, and the service says so in the way the protocol has for it.
- * A function may throw; that request is then answered with 500 and the others go on.
+ * These functions are called while a request is waiting, so they return data that is already at
+ * hand, with no network access and no scans of history. If a node lacks a feature (a queue, a DNS
+ * gateway, link-state routing), it omits the function or returns undefined, and the service reports
+ * that as the protocol specifies. If a function throws, that request gets a 500 and other requests
+ * are unaffected.
  */
 import type { Readable } from 'node:stream'
 import type { LogLinesQuery, MetricReading, SystemSource } from '../telemetry/index.ts'
@@ -51,28 +52,34 @@ import type { Asker } from './route.ts'
 export interface MonitorViews {
   identity(): NodeIdentity
   readiness(): Readiness
-  /** The unified monitor's latest computation. */
+  /** Returns the latest result of the unified monitor. */
   unified(): UnifiedMetrics
-  /** Clusters this node knows, its own included, by id. */
+  /** Returns the clusters that this node knows, including its own, by id. */
   clusters(): Readonly<Record<string, ClusterHealth>>
   connections(): ConnectionMetrics
   transport(): TransportView
   endpoints(): TransportEndpoints
-  /** The fabric as a graph. Edges join node ids, each pair once. */
+  /** Returns the fabric as a graph. Edges connect node ids, and each pair appears once. */
   graph(): GraphView
-  /** The clusters as a graph, and what watches it. */
+  /** Returns the graph of clusters, with the status and suggestions of the graph monitor. */
   federation?(): FederationView
 
   performance(): PerformanceSummary
   performanceTrends(): PerformanceTrends
   bottlenecks(): Omit<Bottlenecks, 'federation_bottlenecks'>
-  /** Undefined for a cluster this node does not know. */
+  /** Returns the performance of a cluster, or undefined if this node does not know it. */
   clusterPerformance(clusterId: string): ClusterPerformance | undefined
-  /** Points of the last `hours`, oldest first; empty when nothing has been collected. */
+  /**
+   * Returns the points of the last `hours` hours, oldest first. The array is empty if nothing has
+   * been collected.
+   */
   timeseries(metric: TimeseriesMetric, hours: number): readonly TimeseriesPoint[]
-  /** The events of a correlation or tracking id in the order of time; empty when none is known. */
+  /**
+   * Returns the events for a correlation or tracking id in chronological order. The array is empty
+   * if the id is unknown.
+   */
   timeline(id: string): readonly MonitoringEvent[]
-  /** Left out where nothing watches thresholds. */
+  /** The node's alerts. It is absent if no thresholds are monitored. */
   readonly alerts?: AlertViews
 
   configuration(): ConfigurationView
@@ -88,17 +95,17 @@ export interface MonitorViews {
 
   routeTrace?(destination: string, avoid: readonly string[]): RouteTraceBody
   routeMetrics?(): RouteStatisticsBody
-  /** Undefined while link-state routing is off. */
+  /** Returns the link-state status, or undefined if link-state routing is off. */
   linkState?(): LinkStateBody | undefined
 
   readonly explain: ExplainViews
   readonly systems: readonly SystemView[]
-  /** The facts `mpreg doctor` judges. */
+  /** Returns the facts that `mpreg doctor` evaluates. */
   diagnosis(): object
   readonly log: LogViews
-  /** Left out where no pictures of the process can be taken. */
+  /** Takes CPU profiles and heap snapshots. It is absent if the node cannot take them. */
   readonly evidence?: EvidenceViews
-  /** What the Prometheus metrics are read from. */
+  /** Returns the counters that the Prometheus metrics read. */
   figures(): NodeFigures
 }
 
@@ -108,21 +115,21 @@ export interface NodeIdentity {
   readonly node_id: string
   readonly cluster_id: string
   readonly federation_mode: FederationMode
-  /** Of this software. */
+  /** The version of the MPREG software. */
   readonly version: string
 }
 
 export interface TransportView {
-  /** By endpoint. */
+  /** The health snapshots by endpoint. */
   readonly snapshots: Readonly<Record<string, TransportHealthSnapshot>>
-  /** Oldest first. */
+  /** The results of recent requests, oldest first. */
   readonly correlations: readonly TransportCorrelation[]
 }
 
 export interface GraphView {
   /**
-   * Links among the other nodes are not known: then nothing can be said of how the whole hangs
-   * together.
+   * Whether the links among other nodes are unknown. If so, overall connectivity cannot be
+   * determined.
    */
   readonly partial?: boolean
   readonly nodes: readonly TopologyNode[]
@@ -136,11 +143,11 @@ export interface FederationView {
 }
 
 export interface AlertViews {
-  /** Those that fire and are not acknowledged. */
+  /** Returns the alerts that are firing and not acknowledged. */
   active(): readonly Alert[]
-  /** Newest last. */
+  /** Returns recent alerts, newest last. */
   history(): readonly Alert[]
-  /** False when no such alert is active. */
+  /** Acknowledges an alert. Returns false if no such alert is active. */
   acknowledge(
     alertId: string,
     by: Asker & { readonly note?: string | undefined },
@@ -148,26 +155,27 @@ export interface AlertViews {
 }
 
 /**
- * Bridges, route policies, namespace rules and security policy together, and the settings in force.
+ * The status of the active settings and policies. Bridges, route policies, namespace rules and the
+ * security policy all count as policies.
  */
 export interface ConfigurationView {
   readonly policies_total: number
-  /** Enabled, and applicable now. */
+  /** The number of policies that are enabled and currently applicable. */
   readonly policies_active: number
   /**
-   * Of the settings as they are shown. It changes with them, but not with a secret, which no digest
-   * may reveal.
+   * A digest of the settings as they are displayed. It changes with the settings, but not when only
+   * a secret changes, because a digest must not reveal secrets.
    */
   readonly version: string
-  /** Unix seconds of the last change. */
+  /** The time of the last change, in Unix seconds. */
   readonly last_update: number
-  /** Changes in the file that wait for a restart. */
+  /** The number of changes in the settings file that take effect only after a restart. */
   readonly pending_changes: number
   readonly errors: readonly string[]
   readonly warnings: readonly string[]
 }
 
-/** What a call asks of a function besides its name. */
+/** The constraints that a call can put on a function besides its name. */
 export interface FunctionQuestion {
   readonly version_constraint?: string
   readonly resources?: readonly string[]
@@ -175,7 +183,10 @@ export interface FunctionQuestion {
   readonly target_cluster?: string
 }
 
-/** Each returns what is known of the name, or undefined when it is not known at all. */
+/**
+ * The built-in explanations. Each method returns what the node knows about the name, or undefined
+ * if the name is unknown.
+ */
 export interface ExplainViews {
   function(name: string, question: FunctionQuestion): object | undefined
   route(cluster: string): object | undefined
@@ -183,10 +194,10 @@ export interface ExplainViews {
   topic(topic: string): object | undefined
 }
 
-/** A system of the node, as it shows itself. */
+/** The monitoring view of one of the node's systems. */
 export interface SystemView {
   readonly name: string
-  /** Kinds it explains, each with what the name is that of. */
+  /** The kinds that the system can explain. `subject` says what the name in a query refers to. */
   readonly explains: readonly {
     readonly kind: string
     readonly subject: string
@@ -194,35 +205,39 @@ export interface SystemView {
   }[]
   isEnabled(): boolean
   snapshot(): unknown
-  /** Undefined: not measured. */
+  /** The source of the system's metrics, or undefined if the system is not measured. */
   readonly meter: SystemSource | undefined
-  /** Undefined: nothing is known of the name. */
+  /** Explains a resource. Returns undefined if the name is unknown. */
   explain(kind: string, name: string): object | Promise<object> | undefined
-  /** Its metrics, all read from one snapshot. */
+  /** Returns the system's metrics, all read from one snapshot. */
   metrics(): readonly MetricReading[]
   /**
-   * Those of them that the page of a node charts, without the prefix of all names; undefined: all.
+   * The metrics that the dashboard charts on a node's page, named without their common prefix. If
+   * it is absent, all are charted.
    */
   readonly charts?: readonly string[] | undefined
 }
 
 export interface LogViews {
   status(): LogStatus
-  /** The level has been checked; unknown scopes are kept and reported in `warnings`. */
+  /**
+   * Changes the log settings. The level has already been validated. Unknown scopes are kept and
+   * reported in `warnings`.
+   */
   change(change: LogChange, by: Asker): LogStatus | Promise<LogStatus>
-  /** The latest lines written, oldest first. */
+  /** Returns the most recent log lines, oldest first. */
   lines(query: LogLinesQuery): readonly LogLine[]
 }
 
 export interface EvidenceViews {
   /**
-   * A profile as JSON text.
-   * @throws EvidenceRefusedError
+   * Records a CPU profile and resolves with it as JSON text.
+   * @throws {EvidenceRefusedError} If a profile cannot be taken now.
    */
   cpuProfile(seconds: number, gone: AbortSignal): Promise<string>
   /**
-   * JSON as a stream.
-   * @throws EvidenceRefusedError
+   * Returns a heap snapshot as a stream of JSON.
+   * @throws {EvidenceRefusedError} If a snapshot cannot be taken now.
    */
   heapSnapshot(gone: AbortSignal): Readable
 }

@@ -1,10 +1,10 @@
 /**
- * The web server behind the monitoring service: its sockets and their limits, and TLS where it has
- * that.
+ * The web server of the monitoring service. It manages the sockets, their limits and optional TLS.
  *
- * The framework and its routes would take a quarter of the start of a node. So the app is made for
- * the first request, or some seconds after the start. It must not wait for ever: an operator asks
- * first when the node is in trouble, and may then have no file descriptor left to load code.
+ * Loading the framework and its routes would account for a quarter of a node's startup time, so the
+ * app is created on the first request, or a few seconds after startup. It cannot be deferred
+ * indefinitely: an operator's first request often comes when the node is in trouble, and the node
+ * may then have no file descriptor left for loading code.
  */
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
@@ -16,16 +16,16 @@ import type { FastifyInstance } from 'fastify'
 import type { Cancel, LogScope, Timers } from '../base/index.ts'
 import { errorLine } from '../wire/index.ts'
 
-// An import of node:http also loads the client behind `fetch`, which takes 20 ms.
+// A regular import of node:http would also load the client behind `fetch`, which takes 20 ms.
 const { createServer } = process.getBuiltinModule('node:http')
 const { createServer: createSecureServer } = process.getBuiltinModule('node:https')
 
 export interface MonitorTls {
-  /** Of `node:https`. */
+  /** The server options for `node:https`. */
   readonly options: object
   /**
-   * Replaces the certificate of the running server when a new one is there.
-   * @returns how to stop
+   * Replaces the running server's certificate whenever a new one becomes available.
+   * @returns A function that stops watching for new certificates.
    */
   follow(server: TlsServer): () => void
 }
@@ -33,42 +33,48 @@ export interface MonitorTls {
 export interface WebServerInit {
   readonly log: LogScope
   readonly timers: Timers
-  /** Undefined: plain HTTP. */
+  /** The TLS configuration, or undefined for plain HTTP. */
   readonly tls: MonitorTls | undefined
   /**
-   * Makes the app that answers, ready for requests. After a failure, the next request calls it
-   * again.
+   * Creates the app that handles requests, and resolves once it is ready. If it fails, the next
+   * request calls it again.
    */
   readonly createApp: () => Promise<FastifyInstance>
 }
 
-/** After the start, until the app is made without a request. */
+/** The delay after startup at which the app is created even if no request has arrived. */
 const APP_DELAY_MS = 10_000
-/** Connections at once; a scraper, a dashboard and a few operators need a dozen. */
+/**
+ * The maximum number of concurrent connections. A scraper, a dashboard and a few operators need
+ * about a dozen.
+ */
 const CONNECTIONS_MAX = 512
 /**
- * Silence after which a connection whose answer is not read is closed: longer than any route takes
- * to answer.
+ * The inactivity timeout, which closes a connection whose client has stopped reading. It is longer
+ * than any route takes to respond.
  */
 const SILENCE_MAX_MS = 120_000
 const TIME_LIMITS = {
-  /** Longest wait for the whole of a request. */
+  /** The timeout for receiving a complete request. */
   requestTimeout: 10_000,
-  /** Longest wait for its head: connections that say nothing must not take the places of others. */
+  /**
+   * The timeout for receiving the headers, so that silent connections do not occupy slots that
+   * others need.
+   */
   headersTimeout: 4_000,
-  /** How often both are looked after; the default of Node.js is 30 s. */
+  /** How often these two timeouts are checked. The Node.js default is 30 s. */
   connectionsCheckingInterval: 1_000,
-  /** Longer than the minute after which a scraper or a proxy uses a connection again. */
+  /** This is longer than the one minute after which a scraper or proxy reuses a connection. */
   keepAliveTimeout: 72_000,
 }
 
 export class WebServer {
   readonly #init: WebServerInit
-  /** One for each address that is bound. */
+  /** The HTTP servers, one per bound address. */
   readonly #servers: Server[] = []
-  /** End the renewal of their certificates, and the wait for the app. */
+  /** The functions that cancel certificate renewal and the timer that creates the app. */
   readonly #stops: Cancel[] = []
-  /** Undefined until it is asked for. */
+  /** The app, or undefined until it is first needed. */
   #app: Promise<FastifyInstance | undefined> | undefined
 
   constructor(init: WebServerInit) {
@@ -76,27 +82,28 @@ export class WebServer {
   }
 
   /**
-   * @returns the port that is bound.
-   * @throws the error of the operating system
+   * Binds the address and resolves with the bound port. Rejects with the operating system's error
+   * if binding fails.
    */
   async listen(host: string, wanted: number): Promise<number> {
     const { address, port } = await this.#bind(host, wanted)
     this.#stops.push(this.#init.timers.after(APP_DELAY_MS, () => void this.#loadApp()))
     if (host !== 'localhost') return port
-    // Clients differ in whether they take this name for IPv4 or IPv6. The machine may lack one of
-    // the two.
+    // Bind every address of `localhost`, because clients differ in whether they resolve it to IPv4
+    // or IPv6. Failures are ignored, because the machine may lack one of the two.
     const all = await lookup(host, { all: true }).catch(() => [])
     const others = all.filter((other) => other.address !== address)
     await Promise.allSettled(others.map((other) => this.#bind(other.address, port)))
     return port
   }
 
-  /** Ends open connections too. Closing twice is fine. */
+  /** Stops the servers and closes open connections. It is safe to call more than once. */
   async close(): Promise<void> {
     const servers = this.#servers.splice(0)
     for (const stop of this.#stops.splice(0)) stop()
     const closed = servers.map((server) => once(server.close(), 'close'))
-    // The app ends its streams of events first, so that their readers see an end and not a reset.
+    // Close the app first, so that the clients of its event streams see a clean end rather than a
+    // reset.
     await this.#app?.then((app) => app?.close()).catch(() => {})
     for (const server of servers) server.closeAllConnections()
     await Promise.all(closed)
@@ -110,12 +117,12 @@ export class WebServer {
         : createSecureServer({ ...TIME_LIMITS, ...tls.options })
     server.setTimeout(SILENCE_MAX_MS)
     server.maxConnections = CONNECTIONS_MAX
-    // Those that were answered and are kept for a next request make room.
+    // At the connection limit, close idle keep-alive connections to make room.
     server.on('drop', () => server.closeIdleConnections())
     server.on('request', (request, response) =>
       this.#withApp(request.socket, (app) => app.routing(request, response)),
     )
-    // The framework answers what is not HTTP, or comes too slowly.
+    // Let the framework answer requests that are not valid HTTP or that arrive too slowly.
     server.on('clientError', (error, socket) =>
       this.#withApp(socket, (app) => app.server.emit('clientError', error, socket)),
     )
@@ -128,12 +135,13 @@ export class WebServer {
   #withApp(socket: Duplex, answer: (app: FastifyInstance) => void): void {
     void this.#loadApp().then((app) => {
       if (app === undefined) socket.destroy()
-      // A stream of events would never hear of a connection that has ended before it began.
+      // Skip connections that closed while the app was loading, because an event stream would never
+      // see their close event.
       else if (!socket.destroyed) answer(app)
     })
   }
 
-  /** Undefined: it could not be made, and that was logged. */
+  /** Creates the app on first use. If that fails, it logs the error and resolves with undefined. */
   #loadApp(): Promise<FastifyInstance | undefined> {
     this.#app ??= this.#init.createApp().catch((error: unknown) => {
       this.#app = undefined

@@ -1,5 +1,6 @@
 /**
- * What is different in settings that were read again, and what of it a node takes up while it runs.
+ * The differences between reloaded settings and the running ones, grouped by whether a running node
+ * can apply them.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { snakeCase } from './report.ts'
@@ -9,7 +10,7 @@ import type { Settings } from './schema.ts'
 export interface ChangedSettings {
   readonly routing: RoutingSettings
   readonly log: Partial<Pick<Settings, 'logDebugScopes' | 'logLevel'>>
-  /** Names of those that only a restart takes up, as a file has them. */
+  /** The changed settings that take effect only after a restart, named as in a settings file. */
   readonly waiting: readonly string[]
 }
 

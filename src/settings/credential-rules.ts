@@ -1,4 +1,4 @@
-/** Finds protections that have no effect, although each setting is valid by itself. */
+/** Finds security settings that are each valid on their own but have no effect in combination. */
 import { maskCredentials } from '../base/index.ts'
 import { keyIn, type Place } from './report.ts'
 import type { Settings } from './schema.ts'
@@ -24,7 +24,7 @@ export function checkCredentials(settings: Settings, place: Place): void {
       )
 }
 
-/** Secrets of nodes that others have, too. */
+/** Checks for peer credentials that are also given to tenants or clients. */
 function checkPeerSecrets(settings: Settings, place: Place): void {
   const { apiKeys, authTokens, discoveryTenantCredentials } = settings
   const tenants = new Set(discoveryTenantCredentials.map(({ token }) => token))
@@ -39,7 +39,7 @@ function checkPeerSecrets(settings: Settings, place: Place): void {
   }
 }
 
-/** Who may join as a node. */
+/** Warns about gaps in the settings that control who may join as a node. */
 function checkPeerAdmission(settings: Settings, place: Place): void {
   const { peerApiKeys, peerAuthTokens } = settings
   const clientKey = unlimitedCredentials(settings)
@@ -75,8 +75,8 @@ function asksClientsForCredentials({
 }
 
 /**
- * The first setting with a credential that `token_rights` does not limit. Only those admit nodes.
- * The names in a token file can change.
+ * Returns the first setting that contains a credential not limited by `token_rights`. Only such
+ * credentials admit nodes. A token file always counts, because the names in it can change.
  */
 function unlimitedCredentials({
   apiKeys,
@@ -91,7 +91,7 @@ function unlimitedCredentials({
   return authTokenFile === null ? undefined : 'authTokenFile'
 }
 
-/** Settings that depend on another one, which is off. */
+/** Warns about settings that have no effect because a setting that they depend on is off. */
 function warnOfUnused(settings: Settings, place: Place): void {
   const warnIf = (isUnused: boolean, key: keyof Settings, why: string): void => {
     if (isUnused) place.setting(key).warn(why)
@@ -125,7 +125,7 @@ function warnOfUnused(settings: Settings, place: Place): void {
   )
 }
 
-/** Whether some token admits to the monitoring service. */
+/** Returns whether any token grants access to the monitoring service. */
 function hasReaders(settings: Settings): boolean {
   const { monitoringReadToken, monitoringToken, tokenKeyFiles, tokenRights } = settings
   return (
@@ -137,8 +137,8 @@ function hasReaders(settings: Settings): boolean {
 }
 
 /**
- * The entries that limit what a token may do in the fabric. One that has only a role says what its
- * holder may do with the monitoring service, and leaves the rest as it is.
+ * Returns the `token_rights` entries that limit what a token may do in the fabric. An entry that
+ * has only a role applies to the monitoring service and does not restrict fabric access.
  */
 export function fabricLimits<T extends Partial<Settings['tokenRights'][string]>>(
   tokenRights: Readonly<Record<string, T>>,
@@ -151,10 +151,13 @@ export function fabricLimits<T extends Partial<Settings['tokenRights'][string]>>
   )
 }
 
-/** In `token_rights`, the entry for callers that no node proves. */
+/** The `token_rights` key for callers whose identity no node has verified. */
 export const UNPROVED = 'unproved'
 
-/** A limit that meets nobody leaves a token open that its owner takes for limited. */
+/**
+ * Checks the entries of `token_rights`. An entry that matches no token is reported, because it may
+ * leave a token unrestricted that the operator believes to be limited.
+ */
 function checkRights(settings: Settings, place: Place): void {
   const { apiKeys, authTokenFile, authTokens, tokenKeyFiles, tokenRights } = settings
   const known = { ...apiKeys, ...authTokens }

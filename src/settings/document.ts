@@ -1,6 +1,4 @@
-/**
- * Settings as text: TOML or JSON, parsed into a document that knows the line of each of its values.
- */
+/** Parses TOML or JSON settings text into a document that records the line number of each value. */
 import { parse as parseToml, TomlError } from 'smol-toml'
 import { JsonTextError, parseJsonText } from '../files/index.ts'
 import { type Fields, isObject } from './kinds.ts'
@@ -13,13 +11,15 @@ export type SettingsFormat = 'toml' | 'json'
 
 export interface SettingsText {
   readonly value: unknown
-  /** Of the value. */
+  /** The location of `value` in the document, for reporting problems. */
   readonly place: Place
 }
 
 /**
- * @param source the file's name, for the error
- * @throws SettingsError saying where the text is not of its format; nothing of the text is quoted
+ * Parses settings text.
+ * @param source The file name, for error messages.
+ * @throws {SettingsError} If the text has a syntax error. The error gives the position, but never
+ *   quotes the text.
  */
 export function parseSettings(
   given: string,
@@ -67,8 +67,8 @@ function tryToml(text: string): unknown {
 }
 
 /**
- * The parser's own error is not handed on as the cause: it quotes the text, secrets included, and
- * would be printed with this one.
+ * Converts a TOML parser error to a `SettingsError`. The original is not attached as the cause,
+ * because it quotes the text, including secrets, and would be printed along with this error.
  */
 function syntaxError(
   {
@@ -99,8 +99,8 @@ function syntaxError(
 }
 
 /**
- * The settings of a document: at its top, or in its table `mpreg`. What may be a setting outside of
- * that is reported as a problem.
+ * Returns the settings of a document, which are either at the top level or in the `mpreg` table.
+ * Anything outside that table that looks like a setting is reported as a problem.
  */
 export function settingsTable({ value, place }: SettingsText, settings: Fields): SettingsText {
   if (!isObject(value)) return { value, place }

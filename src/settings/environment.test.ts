@@ -153,7 +153,7 @@ describe('settings from the environment', () => {
         MPREG_FEDERATION_CONFIG: 'clusters.json',
         MPREG_URL: 'ws://127.0.0.1:1',
         MPREG_DEBUG_PEER_DIAL: '1',
-        // As Kubernetes gives them for a service named mpreg.
+        // Kubernetes sets these variables for a service named mpreg.
         MPREG_PORT: 'tcp://10.0.0.7:7400',
         MPREG_SERVICE_HOST: '10.0.0.7',
         MPREG_SERVICE_PORT_WS: '7400',

@@ -1,6 +1,6 @@
 /**
- * Settings from environment variables. Their names and values are texts, which become what a
- * settings file would have.
+ * Reads settings from environment variables, and converts their names and string values to the
+ * structure of a settings file.
  */
 import { resolve } from 'node:path'
 import { JsonTextError, parseJsonText } from '../files/index.ts'
@@ -12,8 +12,8 @@ import { type SettingsInput, settingFields } from './schema.ts'
 import { isOtherVariable, type SettingVariable, settingVariables } from './variables.ts'
 
 /**
- * Before the name of a setting. Images and units give their defaults so: a variable without it
- * would win over the file of the user.
+ * The prefix of variables that only supply a default. Container images and service units use it,
+ * because a plain variable would override the user's settings file.
  */
 export const DEFAULTS = 'MPREG_DEFAULTS__'
 
@@ -70,15 +70,16 @@ function underlay(fallback: unknown, given: unknown): unknown {
 }
 
 export interface GivenByEnvironment {
-  /** Of variables such as `MPREG_DEFAULTS__PORT`: a settings file wins over them. */
+  /** The settings from variables such as `MPREG_DEFAULTS__PORT`. A settings file overrides them. */
   readonly defaults: readonly GivenSetting[]
   readonly given: readonly GivenSetting[]
-  /** One line for each variable that may be a mistyped setting. */
+  /** One line for each variable that looks like a mistyped setting. */
   readonly warnings: readonly string[]
 }
 
 /**
- * An empty variable counts as not set: Compose files pass on variables that their user has not set.
+ * Collects the settings from `MPREG_` variables. An empty variable counts as unset, because Compose
+ * files pass on variables that the user has not set.
  */
 export function givenByEnvironment(environment: Environment): GivenByEnvironment {
   const texts = Object.entries(environment)
@@ -112,7 +113,7 @@ function givenBy({ kind, name, path }: SettingVariable, text: string): GivenSett
     const message = `expected true or false, got ${quote(text)}`
     return { name, path, value: null, fault: { code: 'settings_wrong_type', message } }
   }
-  // Elsewhere than in a file, a path starts at the current folder.
+  // Outside a settings file, a relative path is resolved against the current directory.
   if (kind.isPath === true && !text.startsWith('~')) return { name, path, value: resolve(text) }
   if (!isJson(kind)) return { name, path, value: valueOfText(kind, text) }
   try {
@@ -124,7 +125,10 @@ function givenBy({ kind, name, path }: SettingVariable, text: string): GivenSett
   }
 }
 
-/** Lists of tables, and whatever stands under names of the operator's choice. */
+/**
+ * Returns whether a variable's value is written as JSON. This applies to lists of tables, and to
+ * objects whose keys the operator chooses.
+ */
 function isJson({ fields, name }: AnyKind): boolean {
   return fields !== undefined || name.startsWith('an object')
 }

@@ -1,4 +1,4 @@
-/** The settings guide, docs/settings.md, rendered from the schema. */
+/** Generates the settings guide, docs/settings.md, from the schema. */
 import { type AnySetting, type Fields, isObject } from './kinds.ts'
 import { snakeCase } from './report.ts'
 import { sections } from './schema.ts'
@@ -110,8 +110,8 @@ export function renderSettingsGuide(): string {
 }
 
 /**
- * A table for each object within a setting, the outer ones first; what was shown already is only
- * referred to.
+ * Returns a table for each object nested in a setting, outermost first. An object type that was
+ * already documented is only referenced.
  */
 function structureTables(path: string, { kind }: AnySetting, shown: Map<Fields, string>): string[] {
   if (kind.fields === undefined) return []
@@ -129,14 +129,18 @@ function structureTables(path: string, { kind }: AnySetting, shown: Map<Fields, 
   return [`### \`${path}\``, table(kind.fields, `${path}.`), ...inner]
 }
 
-/** By the path of their setting, as `persistence_config.mode`. */
+/** The environment variable names by setting path, such as `persistence_config.mode`. */
 const variables = new Map(settingVariables().map(({ name, path }) => [path.join('.'), name]))
 
 function hasVariables(path: string): boolean {
   return [...variables.keys()].some((of) => of.startsWith(`${path}.`))
 }
 
-/** @param above path of the table that has the fields, with a dot at its end */
+/**
+ * Renders a Markdown table of fields.
+ * @param above The path of the enclosing table with a trailing dot, or an empty string at the top
+ *   level.
+ */
 function table(fields: Fields, above: string): string {
   const isNamed = above === '' || hasVariables(above.slice(0, -1))
   const rows = Object.entries(fields).map(([key, field]) => {

@@ -1,11 +1,11 @@
 /**
- * Settings: one table (schema.ts) from which the types, the checks, the command-line options and
- * the guide follow.
+ * The settings module. One table (schema.ts) defines all settings, and the types, validation,
+ * command-line options and guide are derived from it.
  *
- * Start reading at schema.ts. {@link operatorSettings} reads a file, the environment and options,
- * {@link resolveSettings} takes what code gives; both return complete, normalised settings or throw
- * one {@link SettingsError} that names every problem. {@link readRoutingSettings} reads what a node
- * can take up while it runs.
+ * Start reading at schema.ts. {@link operatorSettings} reads a file, the environment and
+ * command-line options, and {@link resolveSettings} takes settings given in code. Both return
+ * complete, normalised settings, or throw a single {@link SettingsError} that lists every problem.
+ * {@link readRoutingSettings} reads the settings that a running node can reload.
  */
 
 export { type ChangedSettings, changedSettings } from './changed-settings.ts'

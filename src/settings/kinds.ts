@@ -1,10 +1,10 @@
 /**
- * Kinds of values a setting can have: what is accepted, how it is normalised, how it reads in the
- * documentation.
+ * The kinds of values that a setting can have. A kind defines what is accepted, how it is
+ * normalised, and how it appears in the documentation.
  *
- * A kind is built from smaller ones: `nullable(list(string()))`, `record(object({ ... }))`. Nothing
- * is ever converted: the string `"8080"` is not a port. Two kindnesses only: where a list is
- * expected one item may stand for a list of one, and null stands for "not given".
+ * Kinds are composed from smaller ones, as in `nullable(list(string()))` or `record(object({ ...
+ * }))`. Values are never coerced, so the string `"8080"` is not a port. There are only two
+ * conveniences: a single item is accepted where a list is expected, and null means "not given".
  */
 import { isIP } from 'node:net'
 import { type CamelCase, listedNames, looksLikeMilliseconds } from '../base/index.ts'
@@ -13,55 +13,65 @@ import { addressRange } from '../transport/index.ts'
 import { camelCase, keyIn, type Place, quote, snakeCase } from './report.ts'
 
 export interface Kind<Value, Input = Value> {
-  /** For errors and documentation, with an article: `a string`, `an integer from 0 to 65535`. */
+  /**
+   * The description for errors and documentation, including its article, such as `a string` or `an
+   * integer from 0 to 65535`.
+   */
   readonly name: string
   readonly unit?: string
-  /** Whether null is a value of its own here. */
+  /** Whether null is a real value of this kind, rather than meaning "not given". */
   readonly nullable?: boolean
   /**
-   * Whether it holds something that is never shown; then not even a value of a wrong type is
-   * quoted.
+   * Whether the value is secret. A secret is never displayed, and errors do not quote it even if it
+   * has the wrong type.
    */
   readonly secret?: boolean
-  /** Whether several values may be given: on the command line, by repeating the option. */
+  /**
+   * Whether several values may be given. On the command line, this is done by repeating the option.
+   */
   readonly repeatable?: boolean
-  /** The texts accepted, where only some are. */
+  /** The accepted strings, if the kind is an enumeration. */
   readonly choices?: readonly string[]
-  /** Whether it names a file or folder. */
+  /** Whether the value is the path of a file or directory. */
   readonly isPath?: boolean
-  /** The fields, where the value is an object. */
+  /** The fields, if the value is an object or a collection of objects. */
   readonly fields?: Fields
   /**
-   * Whether these fields are the whole value: it is neither a list of such objects, nor do they
-   * stand under names of the operator's choice.
+   * Whether the value is a single object with these fields, rather than a list or a map of such
+   * objects.
    */
   readonly isTable?: boolean
-  /** The value, or undefined after the problem was reported to `place`. */
+  /**
+   * Validates and normalises a raw value. If it is invalid, this reports the problem to `place` and
+   * returns undefined.
+   */
   check(raw: unknown, place: Place): Value | undefined
   /**
-   * The value as a settings file would have it, for display: secrets masked, keys in snake_case,
-   * undefined for what no file can hold.
+   * Converts a value to its settings-file form for display, with secrets masked and keys in
+   * snake_case. Returns undefined for a value that a file cannot hold.
    */
   show(value: Value): unknown
   /**
-   * What stands for "not given", where the kind has such a value: null, false, an empty list or
+   * The value that means "not given", if the kind has one: null, false, an empty list or an empty
    * object.
    */
   readonly none?: Value
-  /** Never present; carries the type that code may give. */
+  /** A type-only marker for the input that code may pass. It is never set at runtime. */
   readonly accepts?: Input
 }
 
-/** What is said of one setting besides its kind. */
+/** The definition of one setting: its kind, default, help text and command-line option. */
 export interface Setting<Value = unknown, Input = unknown, Required extends boolean = boolean> {
   readonly kind: Kind<Value, Input>
-  /** Undefined exactly for a required field. */
+  /** The default value. It is undefined if and only if the field is required. */
   readonly default: Value | undefined
   readonly required: Required
   readonly help: string
-  /** Option of `mpreg server start`: `--port <number>`, `--monitoring`. */
+  /**
+   * The option of `mpreg server start` that sets it, such as `--port <number>` or `--monitoring`.
+   */
   readonly flag?: string
-  /** Default of that option, where it differs. */
+  /** The default of that option, if it differs from the setting's own default. */
   readonly flagDefault?: string
 }
 
@@ -71,7 +81,7 @@ export type AnySetting = Setting<any, any>
 export type AnyKind = Kind<any, any>
 export type Fields = Readonly<Record<string, AnySetting>>
 
-/** The resolved object of some fields: every key present. */
+/** The resolved values of a set of fields, with every key present. */
 export type Resolved<F extends Fields> = {
   readonly [K in keyof F]: F[K] extends Setting<infer Value, infer _Input> ? Value : never
 }
@@ -82,14 +92,14 @@ type RequiredKeys<F extends Fields> = {
 type InputOf<S> = S extends Setting<infer _Value, infer Input> ? Input : never
 
 /**
- * What code may give for fields that all have a default. Editors find the help of each where its
- * field is declared.
+ * The input that code may pass for fields that all have defaults. Editors show each field's help
+ * from its declaration.
  */
 export type Optional<F extends Fields> = {
   readonly [K in keyof F]?: InputOf<F[K]> | null | undefined
 }
 
-/** What code may give for some fields. */
+/** The input that code may pass for a set of fields, some of which may be required. */
 export type Given<F extends Fields> = {
   readonly [K in Exclude<keyof F, RequiredKeys<F>>]?: InputOf<F[K]> | null | undefined
 } & {
@@ -107,7 +117,10 @@ export function setting<Value, Input>(
   return { kind, default: defaultValue, required: false, help, ...cli }
 }
 
-/** A setting that is nothing unless it is given: null, false, an empty list or an empty object. */
+/**
+ * Defines a setting whose default is its kind's empty value: null, false, an empty list or an empty
+ * object.
+ */
 export function optional<Value, Input>(
   kind: Kind<Value, Input> & ([Value] extends [string | number] ? never : unknown),
   help: string,
@@ -116,7 +129,7 @@ export function optional<Value, Input>(
   return setting(kind, kind.none as NoInfer<Value>, help, cli)
 }
 
-/** A field that has no default: its object is refused without it. */
+/** Defines a field that has no default. An object that lacks the field is rejected. */
 export function required<Value, Input>(
   kind: Kind<Value, Input>,
   help: string,
@@ -132,14 +145,14 @@ export function string(): Kind<string> {
   }
 }
 
-/** A string with something in it, trimmed. */
+/** A non-blank string, which is trimmed. */
 export function text(): Kind<string> {
   return refine(string(), (value, place) => value.trim() || place.badValue('must not be blank'))
 }
 
 /**
- * A file or folder, `~` replaced by the user's home. In a file a relative path begins at the folder
- * of that file.
+ * The path of a file or directory, with `~` expanded to the user's home directory. In a settings
+ * file, a relative path is resolved against that file's directory.
  */
 export function path(): Kind<string> {
   const expanded = refine(text(), (value, place) => {
@@ -153,12 +166,12 @@ export function path(): Kind<string> {
   return { ...expanded, isPath: true }
 }
 
-/** The id of a cluster, as every node takes it. */
+/** A cluster id in a form that every node accepts. */
 export function clusterId(): Kind<string> {
   return refine(text(), clusterIdOr)
 }
 
-/** The same, or nothing. */
+/** A cluster id or an empty string. */
 export function optionalClusterId(): Kind<string> {
   return refine(string(), (value, place) =>
     value.trim() === '' ? '' : clusterIdOr(value.trim(), place),
@@ -172,10 +185,10 @@ function clusterIdOr(value: string, place: Place): string | undefined {
   )
 }
 
-/** Other nodes refuse a longer one. */
+/** The maximum length of a cluster id. Other nodes refuse longer ones. */
 const ID_CHARACTERS_MAX = 512
 
-/** A string that is never shown, neither in errors nor in `/config`. */
+/** A string that is never displayed, either in errors or in `/config`. */
 export function secret(): Kind<string> {
   return {
     name: 'a string (secret)',
@@ -188,14 +201,20 @@ export function secret(): Kind<string> {
   }
 }
 
-/** A secret that travels in an `Authorization` header, which can not carry every text. */
+/**
+ * A secret that is sent in an `Authorization` header, and is therefore limited to the characters
+ * that a header can carry.
+ */
 export function bearerToken(): Kind<string> {
   return refine(secret(), (token, place) =>
     fitsHeader(token) ? token : place.badValue(`${UNFIT}: choose letters, digits and signs`),
   )
 }
 
-/** The same for those that a URL may carry too. */
+/**
+ * Like `bearerToken`, for tokens that may also be sent in a URL. Characters that a header cannot
+ * carry cause only a warning.
+ */
 export function urlToken(): Kind<string> {
   return refine(secret(), (token, place) => {
     if (!fitsHeader(token))
@@ -210,7 +229,7 @@ function fitsHeader(token: string): boolean {
   return /^[\u0021-\u007e\u00a1-\u00ff]+$/.test(token)
 }
 
-/** `bytes` bytes in hexadecimal, lower-cased. */
+/** A hexadecimal string that encodes exactly `bytes` bytes, normalised to lower case. */
 export function hex(bytes: number, kind: Kind<string> = string()): Kind<string> {
   const pattern = new RegExp(`^[0-9a-f]{${bytes * 2}}$`)
   const name = `${bytes * 2} hexadecimal digits`
@@ -248,7 +267,10 @@ export function seconds(range: Range = {}): Kind<number> {
   return number(range, 'seconds')
 }
 
-/** A time as nodes exchange it. */
+/**
+ * A timestamp in Unix seconds, the unit that nodes exchange. A value that looks like milliseconds
+ * is rejected.
+ */
 export function unixSeconds(range: Range = {}): Kind<number> {
   return refine(number(range, 'Unix seconds'), (value, place) => {
     if (!looksLikeMilliseconds(value)) return value
@@ -262,7 +284,7 @@ export function bytes(range: Range = { min: 1 }): Kind<number> {
   return integer(range, 'bytes')
 }
 
-/** A TCP or UDP port; 0 means the same as null: any free one. */
+/** A TCP or UDP port. Both 0 and null mean any free port. */
 export function port(): Kind<number | null> {
   return nullable(refine(integer({ min: 0, max: 65535 }), (value) => (value === 0 ? null : value)))
 }
@@ -294,7 +316,10 @@ function describeRange({ min, above, max }: Range): string {
   return above === undefined ? '' : ` above ${above}`
 }
 
-/** One of some texts, exactly as written. `anyCase` ignores case and blanks around. */
+/**
+ * One of the given strings, matched exactly. With `anyCase`, case and surrounding whitespace are
+ * ignored.
+ */
 export function oneOf<const Choice extends string>(
   choices: readonly Choice[],
   { anyCase = false } = {},
@@ -314,7 +339,7 @@ export function oneOf<const Choice extends string>(
   }
 }
 
-/** One of some texts; any other text is taken for `fallback`, with a warning. */
+/** One of the given strings. Any other string is replaced by `fallback`, with a warning. */
 export function oneOfElse<const Choice extends string>(
   choices: readonly Choice[],
   fallback: NoInfer<Choice>,
@@ -334,8 +359,8 @@ export function oneOfElse<const Choice extends string>(
 }
 
 /**
- * `scheme://host:port` with one of the schemes. Where it is shown, user name, password and query
- * are hidden.
+ * A URL of the form `scheme://host:port` with one of the given schemes. The user name, password and
+ * query are masked on display.
  */
 export function url(...schemes: readonly string[]): Kind<string> {
   const name = `a URL (${schemes.join(', ')})`
@@ -357,8 +382,8 @@ export function url(...schemes: readonly string[]): Kind<string> {
 }
 
 /**
- * A URL that may be logged: its query is hidden, and a password in it is an error that names the
- * right place.
+ * A URL that is safe to log. Its query is masked, and a user name or password in it is an error
+ * that says where to put the credentials instead.
  */
 export function openUrl(insteadOfPassword: string, ...schemes: readonly string[]): Kind<string> {
   return refine(url(...schemes), (value, place) => {
@@ -388,7 +413,7 @@ export function addressOrRange(): Kind<string> {
   )
 }
 
-/** `null` as a value of its own. */
+/** Extends a kind so that `null` is a real value, rather than meaning "not given". */
 export function nullable<Value, Input>(kind: Kind<Value, Input>): Kind<Value | null, Input | null> {
   return {
     ...(kind as Kind<Value | null, Input | null>),
@@ -400,8 +425,8 @@ export function nullable<Value, Input>(kind: Kind<Value, Input>): Kind<Value | n
 }
 
 /**
- * Items of one kind; a single item may stand for a list of one, and a text for several, separated
- * by commas. Repeated items are kept once.
+ * A list of items of one kind. A single item is accepted as a list of one, and a comma-separated
+ * string as several items. Duplicates are removed.
  */
 export function list<Value, Input>(
   item: Kind<Value, Input>,
@@ -432,7 +457,7 @@ function warnOfComma(item: unknown, place: Place): void {
     place.warn(`${quote(item)} is one item; for several, put each in quotes of its own`)
 }
 
-/** Values of one kind under names the operator chooses. */
+/** A map from names that the operator chooses to values of one kind. */
 export function record<Value, Input>(
   value: Kind<Value, Input>,
 ): Kind<Readonly<Record<string, Value>>, Readonly<Record<string, Input>>> {
@@ -459,8 +484,8 @@ export function record<Value, Input>(
 }
 
 /**
- * Named fields, camelCase in code and snake_case in a file. Code may give those of wire records as
- * they travel, too.
+ * An object with named fields, written in camelCase in code and in snake_case in a file. For wire
+ * records, code may also use the snake_case names of the wire format.
  */
 export function object<const F extends Fields>(
   fields: F,
@@ -479,7 +504,7 @@ export function object<const F extends Fields>(
   }
 }
 
-/** Code given by code; a file can not hold it. */
+/** A function. It can be given only in code, not in a file. */
 export function callback<Callback extends (...args: never[]) => unknown>(): Kind<Callback> {
   return {
     name: 'a function (in code only)',
@@ -489,7 +514,7 @@ export function callback<Callback extends (...args: never[]) => unknown>(): Kind
   }
 }
 
-/** An object with methods, given by code; a file can not hold it. */
+/** An object that has the given method. It can be given only in code, not in a file. */
 export function plugin<Plugin extends object>(method: keyof Plugin & string): Kind<Plugin> {
   const name = `an object with the method ${method}`
   return {
@@ -508,8 +533,8 @@ function codeOnly(place: Place, expected: string, raw: unknown): undefined {
 }
 
 /**
- * The same kind, its value replaced by what `change` makes of it (undefined: refused, after a
- * report).
+ * Derives a kind that passes each valid value through `change`. To reject a value, `change` reports
+ * a problem and returns undefined.
  */
 export function refine<Value, Input, Refined = Value>(
   kind: Kind<Value, Input>,
@@ -524,7 +549,7 @@ export function refine<Value, Input, Refined = Value>(
   }
 }
 
-/** Checks every field, reporting all problems; undefined when there was one. */
+/** Validates all fields and reports every problem. Returns undefined if there was any. */
 export function checkFields<F extends Fields>(
   fields: F,
   raw: Readonly<Record<string, unknown>>,
@@ -554,7 +579,10 @@ export function checkFields<F extends Fields>(
     : (Object.fromEntries(values) as Resolved<F>)
 }
 
-/** The setting that an option stands for: `enableDefaultCache` for `--enable-cache`. */
+/**
+ * Finds the setting whose command-line option matches `key`, such as `enableDefaultCache` for
+ * `--enable-cache`.
+ */
 function optionNamed(fields: Fields, key: string, place: Place): string | undefined {
   const option = `--${snakeCase(key).replaceAll('_', '-')}`
   for (const [name, { flag, kind }] of Object.entries(fields)) {

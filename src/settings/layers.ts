@@ -1,22 +1,25 @@
 /**
- * Settings given one by one, as texts, by options or environment variables: they are laid over
- * those of a document.
+ * Individual settings from command-line options or environment variables, which override those of a
+ * settings document.
  */
 import type { SettingsText } from './document.ts'
 import { type AnyKind, isObject } from './kinds.ts'
 import type { GiverOf, SettingsProblem } from './report.ts'
 
 export interface GivenSetting {
-  /** The option or variable: `--port`, `MPREG_PORT`. */
+  /** The name of the option or variable, such as `--port` or `MPREG_PORT`. */
   readonly name: string
-  /** Where the value goes, as a file names it: `['persistence_config', 'mode']`. */
+  /** The path of the setting as written in a file, such as `['persistence_config', 'mode']`. */
   readonly path: readonly string[]
   readonly value: unknown
-  /** Why there is no value. */
+  /** The parse error, if the text could not be converted to a value. */
   readonly fault?: Pick<SettingsProblem, 'code' | 'message'>
 }
 
-/** The later one of two for the same setting wins. */
+/**
+ * Applies individual settings on top of a document. If a setting is given twice, the later value
+ * wins.
+ */
 export function overlaid(
   { place, value }: SettingsText,
   given: readonly GivenSetting[],
@@ -34,8 +37,8 @@ export function overlaid(
 }
 
 /**
- * A number where the setting is one and the text too; everything else is left to the check, which
- * says what was expected.
+ * Converts numeric text to a number if the setting is numeric. Anything else is left unchanged for
+ * validation, which reports what was expected.
  */
 export function valueOfText({ name }: AnyKind, text: unknown): unknown {
   const isNumeric = /^an? (integer|number)/.test(name)
@@ -44,7 +47,10 @@ export function valueOfText({ name }: AnyKind, text: unknown): unknown {
     : text
 }
 
-/** `whole` with a value at a path; what is no table on the way there is replaced by one. */
+/**
+ * Returns a copy of `whole` with `value` set at the path. Any non-table value along the path is
+ * replaced by a table.
+ */
 export function withValue(
   whole: unknown,
   [key, ...rest]: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * Settings from a file: TOML (`.toml`, `.tml`) or JSON (`.json`), keys in snake_case, at the top or
- * in a table `mpreg`.
+ * Loads settings from a TOML (`.toml`, `.tml`) or JSON (`.json`) file. Keys are in snake_case,
+ * either at the top level or in an `mpreg` table.
  */
 import { extname } from 'node:path'
 import { FileError, readTextFileSync } from '../files/index.ts'
@@ -16,8 +16,8 @@ const formats: Readonly<Record<string, SettingsFormat>> = {
 }
 
 /**
- * What a file has, still unchecked.
- * @throws SettingsError if it can not be read
+ * Reads and parses a settings file without validating the values.
+ * @throws {SettingsError} If the file cannot be read or parsed.
  */
 export function readSettingsFile(path: string): SettingsText {
   const extension = extname(path)

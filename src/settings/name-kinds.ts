@@ -1,13 +1,13 @@
 /**
- * Names of functions, clusters and namespaces in settings. Where a list may have patterns, `*`
- * stands for any characters; where it may not, one is refused: taken literally it would match
- * nothing, and what it should guard would stand open.
+ * The kinds for names of functions, clusters and namespaces. In lists that allow patterns, `*`
+ * matches any characters. Elsewhere a wildcard is rejected: taken literally it would match nothing,
+ * and whatever it was meant to protect would be left open.
  */
 import { hasWildcard, nameEntryFault } from '../base/index.ts'
 import { type Kind, list, record, refine, text } from './kinds.ts'
 import { type Place, quote } from './report.ts'
 
-/** Names, with `*` for any characters. */
+/** A list of names, in which `*` matches any characters. */
 export function namePatterns(): ReturnType<typeof list<string, string>> {
   return list(
     refine(text(), (entry, place) => {
@@ -17,7 +17,7 @@ export function namePatterns(): ReturnType<typeof list<string, string>> {
   )
 }
 
-/** Topics, with `*` for one word and `#` for any number of them. */
+/** A list of topic patterns, in which `*` matches one word and `#` matches any number of words. */
 export function topicPatterns(): ReturnType<typeof list<string, string>> {
   const isWhole = (word: string) => word === '*' || word === '#' || !hasWildcard(word)
   return list(
@@ -29,14 +29,14 @@ export function topicPatterns(): ReturnType<typeof list<string, string>> {
   )
 }
 
-/** One name, without patterns. */
+/** A single name without wildcards. */
 export function exactName(): Kind<string> {
   return refine(text(), (name, place) => (hasWildcard(name) ? refuseWildcard(name, place) : name))
 }
 
 /**
- * Namespaces, each with everything below it: `bank.*` is the same as `bank`, and `*` as no list,
- * which stands for all.
+ * A list of namespaces, each of which includes everything below it. `bank.*` is the same as `bank`.
+ * `*` is the same as an empty list, which means all namespaces.
  */
 export function namespaces(): ReturnType<typeof list<string, string>> {
   const each = refine(text(), (entry, place) => {
@@ -48,7 +48,7 @@ export function namespaces(): ReturnType<typeof list<string, string>> {
 
 const EVERYTHING: ReadonlySet<string> = new Set(['*', '#'])
 
-/** Values by cluster. */
+/** A map from cluster ids to values. Wildcards are not allowed in the ids. */
 export function byCluster<Value, Input>(
   value: Kind<Value, Input>,
 ): ReturnType<typeof record<Value, Input>> {

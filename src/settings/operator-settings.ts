@@ -1,6 +1,6 @@
 /**
- * The settings of a node that an operator starts. Options win over the environment, that over the
- * file, and that over the defaults.
+ * Resolves the settings of a node that an operator starts. Options override the environment, which
+ * overrides the file, which overrides the defaults.
  */
 import { memberAt } from '../base/index.ts'
 import { DEFAULTS, type Environment, givenByEnvironment } from './environment.ts'
@@ -21,26 +21,30 @@ export interface OperatorInput {
 
 export interface OperatorSettings extends ResolvedSettings {
   /**
-   * Settings that options or variables gave, as a file names them: the file can not change them.
+   * The settings that came from options or variables, named as in a file. The file cannot override
+   * them.
    */
   readonly givenApart: ReadonlySet<string>
   readonly originOf: SettingOrigin
-  /** Every setting that a file can have, with where its value comes from. */
+  /** Returns every setting that a file can contain, with the source of its value. */
   show(): readonly ShownSetting[]
-  /** Undefined: there is no settings file. */
+  /** Reloads the settings file. It is undefined if there is no such file. */
   readonly again: ReadAgain | undefined
 }
 
 export interface ReadAgain {
   readonly file: string
   /**
-   * The settings as the file is now.
-   * @throws SettingsError naming every problem, and where it is
+   * Resolves the settings again from the current content of the file.
+   * @throws {SettingsError} If any are invalid. The error lists every problem and its location.
    */
   read(): OperatorSettings
 }
 
-/** @throws SettingsError naming every problem, and where it is */
+/**
+ * Reads and validates the settings from options, the environment and a file.
+ * @throws {SettingsError} If any are invalid. The error lists every problem and its location.
+ */
 export function operatorSettings(
   input: OperatorInput,
   resolve: ResolveOptions = {},
@@ -67,7 +71,8 @@ export function operatorSettings(
 
   return {
     settings,
-    // A default that the file has made useless is no mistake of the user.
+    // Drop warnings about `MPREG_DEFAULTS__` variables. A default that the file makes irrelevant is
+    // not the user's mistake.
     warnings: [...variables.warnings, ...warnings.filter((line) => !line.startsWith(DEFAULTS))],
     givenApart: new Set(given.map(({ path }) => path[0] ?? '')),
     originOf,
@@ -77,8 +82,8 @@ export function operatorSettings(
 }
 
 /**
- * Whether a document has a value there, or one that leaves no room for it, such as null in the
- * place of a table.
+ * Returns whether a document sets the path, or has a value that rules it out, such as null in place
+ * of a table.
  */
 function isGiven(document: unknown, [key = '', ...rest]: readonly string[]): boolean {
   if (!isObject(document)) return document !== undefined

@@ -1,6 +1,6 @@
 /**
- * The command-line options of `mpreg server start`, as far as they are settings. Declared with the
- * settings, printed and parsed here.
+ * The options of `mpreg server start` that correspond to settings. They are declared with the
+ * settings, and listed and parsed here.
  */
 import { listedNames } from '../base/index.ts'
 import type { AnyKind, Fields } from './kinds.ts'
@@ -10,12 +10,15 @@ import { settingFields } from './schema.ts'
 import { settingVariables } from './variables.ts'
 
 export interface StartOption {
-  /** As the command-line library wants it: `--port <number>`, `--monitoring`, `--no-monitoring`. */
+  /**
+   * The flags in Commander's notation, such as `--port <number>`, `--monitoring` or
+   * `--no-monitoring`.
+   */
   readonly flags: string
-  /** The key under which a command-line library hands over the value: `advertisedUrl`. */
+  /** The key under which the command-line parser returns the value, such as `advertisedUrl`. */
   readonly attribute: string
   readonly help: string
-  /** Text of the default; undefined where there is none to show. */
+  /** The default as text, or undefined if there is none to show. */
   readonly default: string | undefined
   readonly repeatable: boolean
   readonly choices: readonly string[] | undefined
@@ -23,27 +26,29 @@ export interface StartOption {
 
 interface Declared {
   readonly option: StartOption
-  /** Where the value goes in the settings: `['persistence_config', 'mode']`. */
+  /** The path of the setting, such as `['persistence_config', 'mode']`. */
   readonly path: readonly string[]
   readonly kind: AnyKind
   /**
-   * Value of the option when it is not given, where that differs from the setting's own default.
+   * The value to use if the option is not given. It is set only if it differs from the setting's
+   * own default.
    */
   readonly flagDefault: string | undefined
 }
 
 /**
- * All options in the order of the settings; a switch that is on by default comes with its `--no-`
- * form.
+ * Returns all options in the order of the settings. A switch that is on by default also gets a
+ * `--no-` form.
  */
 export function serverStartOptions(): readonly StartOption[] {
   return declared(settingFields, []).map(({ option }) => option)
 }
 
 /**
- * The settings that parsed options stand for. `values`: by attribute, texts for options with a
- * value (a list of them for a repeatable one), booleans for switches; missing where the option was
- * not given. Texts of numeric settings become numbers when they are numbers.
+ * Converts parsed options to settings. Numeric text becomes a number if the setting is numeric.
+ * @param values The option values by attribute: a string for an option with a value, a list of
+ *   strings for a repeatable one, and a boolean for a switch. Options that were not given are
+ *   absent.
  */
 export function givenByOptions(values: Readonly<Record<string, unknown>>): readonly GivenSetting[] {
   return declared(settingFields, []).flatMap(({ option, path, kind }) => {
@@ -58,8 +63,7 @@ export function givenByOptions(values: Readonly<Record<string, unknown>>): reado
 }
 
 /**
- * What options stand for where nothing was given, as far as it differs from the default of the
- * setting.
+ * Returns a settings document with the option defaults that differ from the settings' own defaults.
  */
 export function optionDefaults(): unknown {
   const differing = declared(settingFields, []).filter(
@@ -71,7 +75,7 @@ export function optionDefaults(): unknown {
   )
 }
 
-/** What is wrong with options: each problem with the option that it is about. */
+/** Formats each problem of an error, prefixed with the option or variable that caused it. */
 export function problemsOfOptions({ problems }: SettingsError): string[] {
   const named = declared(settingFields, []).map(
     ({ option, path }) => [path.join('.'), nameOf(option)] as const,
@@ -84,8 +88,9 @@ export function problemsOfOptions({ problems }: SettingsError): string[] {
 }
 
 /**
- * What sets a setting that has no option, or one of another name.
- * @param option such as `--log-level`
+ * For an unknown option that matches the name of a setting, returns advice on how to set that
+ * setting instead.
+ * @param option The option that the user typed, such as `--log-level`.
  */
 export function adviceOnOption(option: string): string | undefined {
   const key = option
@@ -119,7 +124,7 @@ function declared(fields: Fields, above: readonly string[]): Declared[] {
   )
 }
 
-/** Of an option that may be repeated, each word may be several: `--resource cpu,gpu`. */
+/** Splits the comma-separated values of a repeatable option, as in `--resource cpu,gpu`. */
 function withoutCommas(value: unknown): unknown {
   return Array.isArray(value) ? value.flatMap((word) => listedNames(String(word))) : value
 }

@@ -1,7 +1,7 @@
 /**
- * What stands outside the table `mpreg` of a settings file. Other programs may share the file. But
- * a setting that slipped out of the table would have no effect, and without its `auth_tokens` a
- * node is open to everyone: so whatever may be one is refused.
+ * Checks the keys outside the `mpreg` table of a settings file. Other applications may share the
+ * file, so unrelated keys are allowed. But a misplaced setting would have no effect, and a node
+ * without its `auth_tokens` is open to everyone, so any key that might be a setting is rejected.
  */
 import { printable } from '../base/index.ts'
 import { editDistance } from '../telemetry/index.ts'
@@ -15,7 +15,7 @@ export function checkOutsideTable(
 ): void {
   const others: string[] = []
   for (const [key, value] of Object.entries(document)) {
-    // Editors look there for the form of a JSON file.
+    // `$schema` is allowed because editors use it to find the schema of a JSON file.
     if (key === 'mpreg' || key === '$schema') continue
     const at = place.field(key)
     const setting = settingMeant(key, settings)
@@ -33,7 +33,8 @@ export function checkOutsideTable(
 }
 
 /**
- * In the table of another program, only settings that guard a node are taken for misplaced ones.
+ * Rejects secret settings that appear in another application's table. No other keys in such a table
+ * are treated as misplaced.
  */
 function refuseGuards(
   table: Readonly<Record<string, unknown>>,
@@ -49,7 +50,8 @@ function refuseGuards(
 const UNKNOWN_TABLE = 'unknown table, did you mean "mpreg"?'
 
 /**
- * The key of the table that was to be `mpreg`, in a file without that; it is reported as a problem.
+ * In a file without an `mpreg` table, finds a table whose name looks like a misspelling of it.
+ * Reports it as a problem and returns its key.
  */
 export function misspeltTable(
   document: Readonly<Record<string, unknown>>,
@@ -74,8 +76,8 @@ function refuse(place: Place, setting: string): undefined {
 }
 
 /**
- * The setting that a key equals or resembles; of those that guard the node the last word is enough,
- * such as `tokens`.
+ * Returns the setting that a key equals or resembles. For secret settings, a matching suffix such
+ * as `tokens` is enough.
  */
 function settingMeant(key: string, settings: Fields): string | undefined {
   const given = spelled(key)
@@ -87,24 +89,27 @@ function settingMeant(key: string, settings: Fields): string | undefined {
   )
 }
 
-/** Settings that hold secrets. */
+/** Returns the names of the settings that hold secrets. */
 function guards(settings: Fields): readonly string[] {
   return Object.keys(settings)
     .filter((key) => settings[key]?.kind.secret === true)
     .map(snakeCase)
 }
 
-/** As others write it: `auth-tokens`, `AuthTokens`. */
+/** Normalises a key, so that spellings such as `auth-tokens` and `AuthTokens` compare equal. */
 function spelled(key: string): string {
   return key.toLowerCase().replace(/[^a-z0-9]/g, '')
 }
 
 /**
- * Two letters that changed places are two. Where no table is `mpreg`, an unknown one is a mistake
- * in any case.
+ * The maximum edit distance for a misspelt `mpreg`. Two swapped letters count as two edits. This
+ * can be generous, because an unknown table is an error anyway if the file has no `mpreg` table.
  */
 const SLIPS = 2
-/** Words of this length are near many others. */
+/**
+ * Fuzzy matching allows one edit per this many characters, because words this short resemble many
+ * others.
+ */
 const SHORT = 4
 
 function isNear(given: string, name: string): boolean {

@@ -1,7 +1,8 @@
 /**
- * Paths in a settings file begin at the folder of the file, wherever the node is started. Where
- * only the current folder has what is named, that is taken, with a warning: a node must not begin
- * with an empty database because its old one stands elsewhere.
+ * Relative paths in a settings file are resolved against the file's directory, regardless of where
+ * the node is started. If a path exists only under the current directory, that location is used
+ * with a warning, so that a node does not start with an empty database while its old one is
+ * elsewhere.
  */
 import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
@@ -10,7 +11,10 @@ import { snakeCase } from './report.ts'
 import type { ResolvedSettings } from './resolve.ts'
 import { type Settings, settingFields } from './schema.ts'
 
-/** @param file where the settings stand */
+/**
+ * Resolves the relative paths in the settings.
+ * @param file The path of the settings file.
+ */
 export function placePaths(
   { settings, warnings }: ResolvedSettings,
   file: string,

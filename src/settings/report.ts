@@ -1,6 +1,6 @@
 /**
- * Problems found while reading settings: where, what, and what to do. They are collected, so that
- * one start shows all of them.
+ * Reports problems in settings, each with its location, what is wrong, and what to do. Problems are
+ * collected, so that a single start reports all of them.
  */
 import { maskCredentials, snakeCase } from '../base/index.ts'
 import { nearestName } from '../telemetry/index.ts'
@@ -19,32 +19,36 @@ export type SettingsProblemCode =
 export interface SettingsProblem {
   readonly code: SettingsProblemCode
   /**
-   * Path of the setting as it was written:
-   * `federation_config.explicit_bridges[0].remote_cluster_id`; empty for the document itself.
+   * The path of the setting as it was written, such as
+   * `federation_config.explicit_bridges[0].remote_cluster_id`. It is empty for a problem with the
+   * whole document.
    */
   readonly key: string
-  /** One sentence without the key. */
+  /** A one-sentence description that does not include the key. */
   readonly message: string
   /**
-   * Line of the file it stands in, from 1; absent where there is no file, or the problem is of the
-   * whole of it.
+   * The line number in the file, starting at 1. It is absent if there is no file or the problem
+   * concerns the whole file.
    */
   readonly line?: number
   /**
-   * The option or environment variable that gave the value, with the place in it: `--port`,
-   * `MPREG_AUTH_TOKENS.ops`. Absent for what a file or code gave.
+   * The option or environment variable that supplied the value, followed by any path within it,
+   * such as `--port` or `MPREG_AUTH_TOKENS.ops`. It is absent for values from a file or from code.
    */
   readonly givenBy?: string
 }
 
-/** Everything wrong with one set of settings. `code` and `key` are those of the first problem. */
+/**
+ * Thrown for invalid settings. It lists all problems, and `code` and `key` are those of the first
+ * one.
+ */
 export class SettingsError extends Error {
   override readonly name = 'SettingsError'
   readonly code: SettingsProblemCode
   readonly key: string
   readonly problems: readonly SettingsProblem[]
 
-  /** `source`: the file they stand in, if any. */
+  /** @param options `source` is the name of the settings file, if there is one. */
   constructor(
     problems: readonly [SettingsProblem, ...SettingsProblem[]],
     options: ErrorOptions & { readonly source?: string | undefined } = {},
@@ -66,34 +70,37 @@ function problemText({ givenBy, key, line, message }: SettingsProblem): string {
   return `${key}: ${message}${line === undefined ? '' : ` (line ${line})`}`
 }
 
-/** How keys are written: in the file `log_level`, in code `logLevel`. */
+/** The naming style of keys: `log_level` in a file, and `logLevel` in code. */
 export type KeyStyle = 'file' | 'code'
 
 export { snakeCase }
 
-/** `log_level` -> `logLevel`. */
+/** Converts snake_case to camelCase, such as `log_level` to `logLevel`. */
 export function camelCase(key: string): string {
   return key.replace(/_+([a-z0-9])/g, (_, letter: string) => letter.toUpperCase())
 }
 
-/** Names and indexes that lead to a value. */
+/** The keys and indexes that lead to a value. */
 export type Path = readonly (string | number)[]
 
 /**
- * The line a value stands in, or the innermost one around it that is there; undefined for the
- * document itself.
+ * Returns the line number of the value at a path or, if that value is missing, of its nearest
+ * existing parent. Returns undefined for the document itself.
  */
 export type Locator = (path: Path) => number | undefined
 
 /**
- * A setting's name as whoever gave the settings writes it; keys that already are snake_case, as
- * those of wire records are, stay as they are.
+ * Returns a setting's name in the style that the user writes. Keys that are already snake_case,
+ * such as those of wire records, are unchanged.
  */
 export function keyIn({ style }: Place, key: string): string {
   return style === 'file' ? snakeCase(key) : key
 }
 
-/** The option or variable that gave a value; undefined for what the document has. */
+/**
+ * Returns the option or variable that supplied a value, or undefined if the value came from the
+ * document.
+ */
 export type GiverOf = (path: Path) => string | undefined
 
 interface Findings {
@@ -104,8 +111,9 @@ interface Findings {
 }
 
 /**
- * One place within the settings; what is wrong there is reported through it. The reporting methods
- * return `undefined`: "no value".
+ * A location within the settings, through which problems at that location are reported. The
+ * reporting methods return `undefined`, so that a validator can return their result to mean "no
+ * value".
  */
 export class Place {
   readonly style: KeyStyle
@@ -113,7 +121,7 @@ export class Place {
   readonly #path: Path
   readonly #findings: Findings
 
-  /** @param locate for settings that stand in a file */
+  /** @param locate Finds line numbers, for settings that come from a file. */
   constructor(
     style: KeyStyle,
     locate: Locator = () => undefined,
@@ -134,13 +142,20 @@ export class Place {
     return this.#findings.problems
   }
 
-  /** @throws SettingsError if there are any. `source`: the file they stand in */
+  /**
+   * Throws the collected problems, if there are any.
+   * @param source The name of the settings file.
+   * @throws {SettingsError} If any problem was reported.
+   */
   throwProblems(source?: string): void {
     const [first, ...others] = this.problems
     if (first !== undefined) throw new SettingsError([first, ...others], { source })
   }
 
-  /** One line each; `source`, the file, stands before those about it. */
+  /**
+   * Returns the warnings, one line each. Warnings about the file are prefixed with its name,
+   * `source`.
+   */
   warningLines(source?: string): string[] {
     const prefix = source === undefined ? '' : `${source}: `
     return this.#findings.warnings.map(({ isOfDocument, text }) =>
@@ -148,15 +163,15 @@ export class Place {
     )
   }
 
-  /** Which option or variable gave this value, or else the line it stands in. */
+  /** The option or variable that supplied this value, or else its line number in the file. */
   get origin(): { readonly givenBy: string | undefined; readonly line: number | undefined } {
     const givenBy = this.#findings.giverOf(this.#path)
     return { givenBy, line: givenBy === undefined ? this.#findings.locate(this.#path) : undefined }
   }
 
   /**
-   * The same place, with some values below it given by options or variables. `giverOf` gets their
-   * path from here.
+   * Returns the same location with some of its values attributed to options or variables. `giverOf`
+   * receives paths relative to this location.
    */
   givenApart(giverOf: GiverOf): Place {
     const findings = {
@@ -166,12 +181,12 @@ export class Place {
     return new Place(this.style, undefined, { key: this.key, path: this.#path, findings })
   }
 
-  /** The place of a field, its key already in this place's style. */
+  /** Returns the location of a field. `key` must already be in this location's naming style. */
   field(key: string): Place {
     return this.#within(this.key === '' ? key : `${this.key}.${key}`, key)
   }
 
-  /** The place of a setting by its name in code. */
+  /** Returns the location of a setting, given its camelCase name. */
   setting(name: string): Place {
     return this.field(keyIn(this, name))
   }
@@ -199,7 +214,10 @@ export class Place {
     return this.problem('settings_bad_value', message)
   }
 
-  /** @param sameOption the setting whose command-line option has this name */
+  /**
+   * Reports an unknown key, and suggests the closest known one.
+   * @param sameOption The setting whose command-line option has the same name as the key.
+   */
   unknownKey(key: string, known: readonly string[], sameOption?: string): undefined {
     const respelled = this.style === 'file' ? snakeCase(key) : camelCase(key)
     const nearest = known.includes(respelled) ? respelled : (sameOption ?? nearestName(key, known))
@@ -228,7 +246,7 @@ export class Place {
   }
 }
 
-/** How much of a wrong string is quoted. */
+/** The maximum number of characters of an invalid string that an error quotes. */
 const quotedCharactersMax = 60
 
 function describeValue(value: unknown, secret: boolean): string {

@@ -14,7 +14,7 @@ function settingsOf(input: SettingsInput): Settings {
   return resolveSettings(input).settings
 }
 
-/** The problems of settings that the compiler would refuse too, as `key: message`. */
+/** Returns the problems, as `key: message`, of settings that the compiler would also refuse. */
 function problemsOf(input: unknown): string[] {
   try {
     resolveSettings(input as SettingsInput)
@@ -26,7 +26,7 @@ function problemsOf(input: unknown): string[] {
   return []
 }
 
-// Types, which the compiler checks.
+// These assertions are checked by the compiler.
 expectTypeOf<Settings['port']>().toEqualTypeOf<number | null>()
 expectTypeOf<Settings['resources']>().toEqualTypeOf<readonly string[]>()
 expectTypeOf<Settings['logFormat']>().toEqualTypeOf<'text' | 'json'>()

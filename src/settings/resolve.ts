@@ -1,6 +1,6 @@
 /**
- * From what was given to the settings a node runs with: checks, defaults, and the rules that
- * concern several settings at once.
+ * Turns the given settings into those that a node runs with, by applying validation, defaults, and
+ * the rules that involve several settings.
  */
 
 import { isEncryptedUrl } from '../base/index.ts'
@@ -22,22 +22,24 @@ import { strictIsolation } from './structures.ts'
 import { checkTls } from './tls-rules.ts'
 
 export interface ResolveOptions {
-  /** Subsystems this node has; settings of another one get a warning. Default: all. */
+  /**
+   * The subsystems that this node has. Settings for any other subsystem cause a warning. Default:
+   * all.
+   */
   readonly subsystems?: ReadonlySet<Subsystem>
-  /** What can be named in `log_debug_scopes`. Default: the components of every node. */
+  /** The scopes that `log_debug_scopes` may name. Default: the components that every node has. */
   readonly logScopes?: LogScopes
 }
 
 export interface ResolvedSettings {
   readonly settings: Settings
-  /** One line each, to be logged once the log exists. */
+  /** The warnings, one line each, to be logged once the logger exists. */
   readonly warnings: readonly string[]
 }
 
 /**
- * Settings given in code, keys in camelCase.
- *
- * @throws SettingsError naming every problem.
+ * Validates and completes settings that are given in code, with keys in camelCase.
+ * @throws {SettingsError} If any are invalid. The error lists every problem.
  */
 export function resolveSettings(
   input: SettingsInput = {},
@@ -47,8 +49,8 @@ export function resolveSettings(
 }
 
 /**
- * Settings from anywhere. `place` is where they stand in their document, `source` its name in
- * errors and warnings.
+ * Validates and completes settings from any source. `place` is their location in the document, and
+ * `source` is the document's name in errors and warnings.
  */
 export function resolveGiven(
   given: unknown,
@@ -76,12 +78,12 @@ export function resolveGiven(
   return { settings, warnings: [...place.warningLines(source), ...missing] }
 }
 
-/** The settings as a file would have them, for display: secrets masked, functions left out. */
+/** Converts settings to their file form for display, with secrets masked and functions omitted. */
 export function settingsDocument(settings: Settings): Record<string, unknown> {
   return showFields(settingFields, settings)
 }
 
-/** The rules that concern several settings. */
+/** Applies the rules that involve several settings, and returns the final settings. */
 function settle(checked: Settings, place: Place): Settings {
   checkTls(checked, place)
   checkCredentials(checked, place)
@@ -95,8 +97,9 @@ function settle(checked: Settings, place: Place): Settings {
 }
 
 /**
- * In TOML all lines below `[auth_tokens]` are tokens, settings that follow included: `log_level =
- * "DEBUG"` would admit whoever says DEBUG. Names of one word, such as `peers`, may be meant.
+ * Detects settings that were misplaced among credentials. In TOML, every line after `[auth_tokens]`
+ * is a token, so `log_level = "DEBUG"` there would admit anyone who presents `DEBUG`. A one-word
+ * name such as `peers` may be intentional, so it causes only a warning.
  */
 function checkCredentialNames(checked: Settings, place: Place): void {
   for (const [key, { kind }] of Object.entries<AnySetting>(settingFields)) {
@@ -114,7 +117,8 @@ function checkCredentialNames(checked: Settings, place: Place): void {
 }
 
 /**
- * What a federation demands must be what the node does: a demand that nothing enforces is refused.
+ * Checks that the node really enforces what the federation configuration requires. A requirement
+ * that nothing would enforce is rejected.
  */
 function checkFederationDemands(
   { federationConfig: config, listen, tlsOnly, tlsRequireClientCert, tlsVerifyPeers }: Settings,
@@ -180,7 +184,10 @@ function checkRouting(checked: Settings, place: Place): void {
     place.setting(key).warn(warning)
 }
 
-/** Hubs lead to other clusters: with them, all are accepted unless the settings say which. */
+/**
+ * Adjusts the federation mode for hubs. Hubs lead to other clusters, so a node with hubs accepts
+ * all clusters unless the settings say which ones to accept.
+ */
 function acceptedClusters(
   { fabricHubs, federationConfig: config }: Settings,
   place: Place,
@@ -223,7 +230,7 @@ function settleFederation(settings: Settings, place: Place): FederationConfig {
   return { ...config, localClusterId, explicitBridges }
 }
 
-/** One line for each subsystem that is not there although a setting of it was changed. */
+/** Returns one warning for each subsystem that the node lacks but that has non-default settings. */
 function missingSubsystemWarnings(
   checked: Settings,
   place: Place,
@@ -242,8 +249,8 @@ function missingSubsystemWarnings(
 }
 
 /**
- * Settings that ask for something: switching off what is not there anyway is no reason for a
- * warning.
+ * Returns the settings of a subsystem that differ from their defaults. Settings that are false are
+ * ignored, because disabling something that is absent anyway needs no warning.
  */
 function changedKeys(checked: Settings, subsystem: Subsystem): (keyof Settings)[] {
   const keys = Object.keys(sections[subsystem].fields) as (keyof Settings)[]

@@ -1,4 +1,4 @@
-/** What can be wrong with routing settings whose every value is right by itself. */
+/** Checks for routing settings whose values are valid individually but inconsistent together. */
 import { nearestName } from '../telemetry/index.ts'
 import { type Place, quote } from './report.ts'
 import type { Settings } from './schema.ts'
@@ -7,9 +7,9 @@ type AreaPolicySetting = NonNullable<Settings['fabricLinkStateAreaPolicy']>
 type KeyRegistrySetting = NonNullable<Settings['fabricRouteKeyRegistry']>
 
 /**
- * A hierarchy of areas must not lead back to where it began, and filters must be of areas that are
- * named anywhere else.
- * @param linkStateArea the area of the node itself
+ * Checks that the area hierarchy has no cycles, and that filters refer only to areas that are
+ * defined elsewhere.
+ * @param linkStateArea The node's own area.
  */
 export function checkAreaPolicy(
   policy: AreaPolicySetting | null,
@@ -51,8 +51,8 @@ export function checkAreaPolicy(
 }
 
 /**
- * The areas from one up to where it comes round again; undefined when it does not, or not to this
- * one.
+ * Follows the parents of `area` and returns the cycle if they lead back to it. Returns undefined if
+ * there is no cycle, or if the cycle does not include `area`.
  */
 function cycleFrom(area: string, parents: Readonly<Record<string, string>>): string[] | undefined {
   const path = [area]
@@ -72,7 +72,7 @@ function parentOf(area: string, parents: Readonly<Record<string, string>>): stri
   return Object.hasOwn(parents, area) ? parents[area] : undefined
 }
 
-/** A filter alone does not make an area. */
+/** Returns all defined areas. Appearing only in a filter does not define an area. */
 function namedAreas(policy: AreaPolicySetting, linkStateArea: string | null): string[] {
   const named = [
     ...policy.localAreas,
@@ -90,7 +90,10 @@ function unknownArea(area: string, known: readonly string[]): string {
   return `there is no area ${quote(area)}${nearest === undefined ? '' : `, did you mean ${quote(nearest)}?`} (areas: ${known.join(', ')})`
 }
 
-/** Ids must be different, the primary one among them, and no key ended before it was added. */
+/**
+ * Checks that key ids are unique, that the primary id is one of them, and that every key expires
+ * after it was added.
+ */
 export function checkKeyRegistry(registry: KeyRegistrySetting | null, place: Place): void {
   for (const [clusterId, { keys, primary_key_id: primary }] of Object.entries(
     registry?.clusters ?? {},
@@ -105,7 +108,8 @@ export function checkKeyRegistry(registry: KeyRegistrySetting | null, place: Pla
       if (expires_at !== null && expires_at <= added_at)
         at.field('expires_at').badValue(`is not after added_at, ${added_at}`)
     })
-    // A key without an id has one that follows from the key, which the registry knows.
+    // A key without an explicit id gets one derived from the key, which only the registry can
+    // compute.
     const mayBeDerived =
       keys.some(({ key_id }) => key_id === null) && DERIVED_ID.test(primary ?? '')
     if (primary !== null && !ids.has(primary) && !mayBeDerived) {
@@ -125,8 +129,8 @@ interface SecurityWarning {
 }
 
 /**
- * Settings that do not do what they seem to.
- * @param nameOf a setting as it was written
+ * Returns warnings for route security settings that do not have the effect that they seem to have.
+ * @param nameOf Returns a setting's name in the style that the user writes.
  */
 export function securityWarnings(
   settings: Settings,

@@ -11,7 +11,7 @@ import type { Settings } from './schema.ts'
 const PUBLIC = 'cd'.repeat(32)
 const PRIVATE = 'ab'.repeat(32)
 
-/** Every object-valued routing setting, in the form of a file. */
+/** Every object-valued routing setting, as it is written in a file. */
 const everything = {
   fabric_route_policy: {
     weight_latency: 2,

@@ -1,10 +1,11 @@
 /**
- * Routing settings that a node takes up while it runs: policies, stability, tags, link costs,
- * signatures, keys, areas.
+ * The routing settings that a running node can reload: policies, stability, tags, link costs,
+ * signatures, keys and areas.
  *
- * A document is taken whole or not at all. What it does not mention stays as it is; what it gives
- * as null, or names in its list `clear` (TOML has no null), goes back to its default. The settings
- * file of the node itself will do as well: its other settings are left alone.
+ * A document is applied completely or not at all. Settings that it omits keep their values. A
+ * setting is reset to its default if the document sets it to null or names it in the `clear` list
+ * (TOML has no null). The node's own settings file is also accepted, and its other settings are
+ * then ignored.
  */
 import { parseSettings, type SettingsFormat, settingsTable } from './document.ts'
 import { checkFields, isObject, list, oneOf } from './kinds.ts'
@@ -30,26 +31,26 @@ export const routingSettingNames = [
 
 type Reloadable = (typeof routingSettingNames)[number]
 
-/** Exactly the settings that were given or cleared. */
+/** Contains only the settings that the document gave or cleared. */
 export type RoutingSettings = Readonly<Partial<Pick<Settings, Reloadable>>>
 
 export interface RoutingSettingsRead {
   readonly settings: RoutingSettings
-  /** One line each, to be logged. */
+  /** The warnings to log, one line each. */
   readonly warnings: readonly string[]
 }
 
 export interface RoutingSettingsOptions {
-  /** Name of the file, for errors and warnings. */
+  /** The file name, for errors and warnings. */
   readonly source?: string
   /**
-   * What the node runs with: of its other settings only those that the document would change are
-   * worth a warning.
+   * The node's current settings. If they are given, a setting that cannot be reloaded causes a
+   * warning only if the document would change it.
    */
   readonly running?: Settings
   /**
-   * Settings that an option or the environment gave, as a file names them: the document does not
-   * change them.
+   * The settings that came from an option or the environment, named as in a file. The document
+   * cannot override them.
    */
   readonly held?: ReadonlySet<string>
 }
@@ -58,9 +59,9 @@ const fileKeys = new Map(routingSettingNames.map((key) => [snakeCase(key), key])
 const clearKind = list(oneOf([...fileKeys.keys()]))
 
 /**
- * Reads new routing settings; changes nothing.
- *
- * @throws SettingsError naming every problem and its line; then none of the document is to be used
+ * Parses and validates new routing settings without applying them.
+ * @throws {SettingsError} If any are invalid. The error lists every problem with its line, and no
+ *   part of the document should then be used.
  */
 export function readRoutingSettings(
   text: string,
@@ -131,7 +132,7 @@ function read(
   return settings
 }
 
-/** Whether a setting of the file is another than the one in use. */
+/** Returns whether a setting in the file differs from the running value. */
 function changes(key: string, given: unknown, running: Settings): boolean {
   const name = camelCase(key) as keyof Settings
   const { kind }: { readonly kind: { check(raw: unknown, place: Place): unknown } } =
@@ -139,7 +140,10 @@ function changes(key: string, given: unknown, running: Settings): boolean {
   return !agrees(kind.check(given, new Place('file')), running[name])
 }
 
-/** What a file leaves empty, the node has filled in. */
+/**
+ * Compares a file value with the running one. An empty string in the file matches anything, because
+ * the node fills in such values itself.
+ */
 function agrees(wanted: unknown, used: unknown): boolean {
   if (wanted === '' || Object.is(wanted, used)) return true
   if (typeof wanted !== 'object' || typeof used !== 'object' || wanted === null || used === null)
@@ -149,7 +153,10 @@ function agrees(wanted: unknown, used: unknown): boolean {
   )
 }
 
-/** It is not taken up, but the policy is read by it. */
+/**
+ * Reads `fabric_link_state_area`. It cannot be reloaded, but it is needed to validate the area
+ * policy.
+ */
 function linkStateAreaOf(
   { fabric_link_state_area: given }: Readonly<Record<string, unknown>>,
   place: Place,
@@ -167,9 +174,9 @@ function isFileKey(key: string): boolean {
 }
 
 /**
- * Public keys by cluster from a JSON file of their own, in the form of `fabric_route_key_registry`.
- *
- * @throws SettingsError naming every problem and its line
+ * Reads public keys by cluster from a separate JSON file in the format of
+ * `fabric_route_key_registry`.
+ * @throws {SettingsError} If the file is invalid. The error lists every problem with its line.
  */
 export function readRouteKeys(
   text: string,

@@ -1,6 +1,6 @@
 /**
- * The settings of a node as people read them: each with where its value comes from, and what
- * differs between nodes.
+ * Prepares a node's settings for display, with the source of each value, and identifies the
+ * settings that are expected to differ between nodes.
  */
 import { memberAt } from '../base/index.ts'
 import { settingsDocument } from './resolve.ts'
@@ -8,18 +8,24 @@ import type { Settings } from './schema.ts'
 import { settingVariables } from './variables.ts'
 
 export interface ShownSetting {
-  /** As a file names it: `persistence_config.mode`. */
+  /** The name of the setting as written in a file, such as `persistence_config.mode`. */
   readonly setting: string
-  /** Secrets are masked. */
+  /** The value, with secrets masked. */
   readonly value: unknown
-  /** `--port`, `MPREG_PORT`, `node.toml, line 3`; null: it is the default. */
+  /**
+   * The source of the value, such as `--port`, `MPREG_PORT` or `node.toml, line 3`. It is null for
+   * a default.
+   */
   readonly from: string | null
 }
 
-/** Where a value comes from, by its path in a file: `['persistence_config', 'mode']`. */
+/**
+ * Returns the source of a value, given its path in a file, such as `['persistence_config',
+ * 'mode']`.
+ */
 export type SettingOrigin = (path: readonly string[]) => string | null
 
-/** Every setting that a file can have. */
+/** Returns every setting that a file can contain, with its value and source. */
 export function shownSettings(
   settings: Settings,
   originOf: SettingOrigin,
@@ -44,8 +50,8 @@ const OF_ITS_OWN: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Whether each node has a value of its own by nature: its name, its addresses, and the places of
- * its files.
+ * Returns whether a setting is expected to differ between nodes, as names, addresses and file
+ * locations do.
  */
 export function differsByNature(setting: string): boolean {
   return OF_ITS_OWN.has(setting) || /(?:^|[._])(?:dir|files?|host|port|urls)$/.test(setting)

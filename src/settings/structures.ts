@@ -1,9 +1,9 @@
 /**
- * Settings that are structures: federation, persistence, route and link-state policies, namespace
- * rules, credentials.
+ * The settings that have a nested structure: federation, persistence, route and link-state
+ * policies, namespace rules and credentials.
  *
- * Records that also travel between nodes (namespace rules, route keys) have the snake_case keys of
- * the wire in code as well.
+ * Records that are also sent between nodes (namespace rules, route keys) keep the snake_case keys
+ * of the wire format, even in code.
  */
 
 import { type NotifierConfig, NotifierConfigError, readNotifierConfig } from '../telemetry/index.ts'
@@ -44,7 +44,7 @@ const names = list(text())
 const patterns = namePatterns()
 const exactClusterId = refine(clusterId(), (id, place) => exactName().check(id, place))
 
-// Federation: which other clusters this node talks to.
+// The federation settings define which other clusters this node connects to.
 
 const bridge = object({
   localClusterId: setting(optionalClusterId(), '', 'Cluster on this side; empty: `cluster_id`.'),
@@ -134,13 +134,13 @@ export const federation = object({
 
 export const strictIsolation = defaultsOf(federation)
 
-// Where nodes and clusters are found.
+// The settings for discovering nodes and clusters.
 
 const dnsPeerUrl = url('ws', 'wss', 'tcp', 'tcps', 'dns+srv', 'dns+srv+wss', 'dns+ws', 'dns+wss')
 
 /**
- * A node, or a name under which the DNS lists nodes. It is named as a node, which it is most of the
- * time.
+ * The URL of a node, or a DNS name that lists nodes. Errors and documentation describe it as a node
+ * URL, because that is the common case.
  */
 export const peerUrl = refine(
   { ...dnsPeerUrl, name: url('ws', 'wss', 'tcp', 'tcps').name },
@@ -161,7 +161,10 @@ const webServer = refine(text(), (value, place) => {
   )
 })
 
-/** Which sources have a field; the others have them all. */
+/**
+ * The discovery protocols that each field applies to. Fields that are not listed apply to all
+ * protocols.
+ */
 const sourceFields: Readonly<Record<string, readonly string[]>> = {
   configPath: ['static_config'],
   discoveryUrl: ['http_endpoint'],
@@ -292,9 +295,9 @@ export const autoDiscovery = object({
 
 export const noSources = defaultsOf(autoDiscovery)
 
-// Persistence.
+// The persistence settings.
 
-/** Never shown: it may hold a password. */
+/** The URL is treated as a secret, because it may contain a password. */
 const postgresUrl = refine(secret(), (value, place) => {
   const url = URL.parse(value)
   if (url !== null && /^postgres(ql)?:$/.test(url.protocol) && url.hostname !== '') return value
@@ -303,7 +306,9 @@ const postgresUrl = refine(secret(), (value, place) => {
   )
 })
 
-/** Elsewhere it would be outside the directory that its node has for itself. */
+/**
+ * Only a bare file name is accepted, so that the file stays inside the node's own data directory.
+ */
 const fileName = refine(text(), (value, place) => {
   if (!/[/\\]/.test(value) && !/^\.+$/.test(value)) return value
   return place.badValue(`expected the name of a file, without a directory, got ${quote(value)}`)
@@ -338,7 +343,7 @@ const persistenceFields = object({
   sqliteForeignKeys: setting(boolean(), true, 'Enforce foreign keys.'),
 })
 
-/** Null: nowhere. */
+/** The persistence configuration. Null means that state is not persisted. */
 export const persistence = refine(nullable(persistenceFields), (config, place) => {
   if (config === null) return null
   if (config.mode !== 'sqlite' && config.dataDir !== null)
@@ -356,7 +361,7 @@ export const persistence = refine(nullable(persistenceFields), (config, place) =
   return config
 })
 
-// Routing.
+// The routing settings.
 
 export const routePolicy = object({
   weightLatency: setting(number(), 1, 'Score per millisecond of latency; the lowest score wins.'),
@@ -453,17 +458,20 @@ export const routeKeyRegistry = object({
 })
 
 /**
- * Refreshes the registry of route keys from elsewhere. It is handed the registry, to write keys as
- * those of the provider.
+ * Refreshes the registry of route keys from an external source. It receives the registry, and the
+ * keys that it writes there are attributed to the provider.
  */
 export interface RouteKeyProvider {
   refresh(registry: unknown): void | Promise<void>
 }
 
-/** The same as a mere function. */
+/** A {@link RouteKeyProvider} in the form of a plain function. */
 export type RouteKeyRefresh = RouteKeyProvider['refresh']
 
-/** A plug-in, or its one operation as a function. */
+/**
+ * The kind of a route key provider, which is either an object with a `refresh` method or that
+ * function alone.
+ */
 export function routeKeyProvider(): Kind<RouteKeyProvider, RouteKeyProvider | RouteKeyRefresh> {
   const wanted: Kind<RouteKeyProvider, RouteKeyProvider | RouteKeyRefresh> =
     plugin<RouteKeyProvider>('refresh')
@@ -475,8 +483,8 @@ export function routeKeyProvider(): Kind<RouteKeyProvider, RouteKeyProvider | Ro
 }
 
 /**
- * Who gets alerts, in the form that the notifier reads: with the keys of the file. Code may use
- * camelCase.
+ * The kind of the alerting configuration. The notifier reads it with the snake_case keys of the
+ * file, but code may also use camelCase.
  */
 export function notifierConfig(): Kind<NotifierConfig | null, object> {
   return {
@@ -501,7 +509,7 @@ export function notifierConfig(): Kind<NotifierConfig | null, object> {
         return undefined
       }
     },
-    // Channels hold addresses and keys.
+    // Show only each channel's id and backend, because the rest contains addresses and keys.
     show: (value) =>
       value && {
         channels: value.channels.map(({ backend, channel_id }) => ({ channel_id, backend })),
@@ -509,7 +517,10 @@ export function notifierConfig(): Kind<NotifierConfig | null, object> {
   }
 }
 
-/** Names below these are the user's own. */
+/**
+ * The keys nested under these fields are chosen by the user, so they are not converted to
+ * snake_case.
+ */
 const FREE_NAMES: ReadonlySet<string> = new Set(['headers', 'metadata'])
 
 function inFileForm(value: unknown): unknown {
@@ -524,8 +535,8 @@ function inFileForm(value: unknown): unknown {
 }
 
 /**
- * What is known of the links to a neighbouring cluster besides what is measured. Names as in the
- * announcements they end up in.
+ * The configured properties of the links to a neighbouring cluster, in addition to what is
+ * measured. The field names match those of the route announcements that carry them.
  */
 const linkCost = object({
   latency_ms: optional(
@@ -562,7 +573,7 @@ export const areaPolicy = object({
   summaryFilters: optional(list(summaryFilter), 'What is summarised from one area into another.'),
 })
 
-// Discovery.
+// The discovery settings.
 
 /** Discovery scopes from the narrowest to the widest. */
 const discoveryScopes = ['local', 'zone', 'region', 'global'] as const
@@ -570,7 +581,10 @@ export type DiscoveryScope = (typeof discoveryScopes)[number]
 
 type GivenScope = DiscoveryScope | 'cluster'
 
-/** A scope name in any case; `cluster` is an older name of `zone`. Blank becomes null. */
+/**
+ * A scope name, matched case-insensitively. `cluster` is an older name for `zone`, and a blank
+ * string becomes null.
+ */
 export function optionalScope(): Kind<DiscoveryScope | null, GivenScope | null> {
   const name = `one of ${discoveryScopes.map((scope) => `"${scope}"`).join(', ')}`
   return nullable(
@@ -588,7 +602,7 @@ export function optionalScope(): Kind<DiscoveryScope | null, GivenScope | null> 
   )
 }
 
-/** Scopes; blank ones are dropped. */
+/** A list of scopes. Blank entries are dropped. */
 export function scopeList(): Kind<
   readonly DiscoveryScope[],
   GivenScope | null | readonly (GivenScope | null)[]
@@ -663,7 +677,8 @@ export const tokenRight: typeof tokenRightFields = {
     if (right === undefined || right.role === null) return right
     const { call, publish, subscribe } = raw as Readonly<Record<string, unknown>>
     const hasLists = [call, publish, subscribe].some((list) => list !== undefined && list !== null)
-    // Without a role, empty lists allow nothing.
+    // Without a role, empty lists allow nothing. With a role they impose no limit, which may be a
+    // surprise.
     if (hasLists && right.call.length + right.publish.length + right.subscribe.length === 0)
       place.warn('limits nothing in the fabric: with a role, only lists with an entry do')
     return right

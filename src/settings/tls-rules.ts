@@ -1,9 +1,12 @@
-/** The rules that tie certificates, listeners and the addresses of other nodes together. */
+/**
+ * Checks that certificates, listeners and the addresses of other nodes are consistent with each
+ * other.
+ */
 import { isEncryptedUrl, isLoopbackHost } from '../base/index.ts'
 import { keyIn, type Place, quote } from './report.ts'
 import type { Settings } from './schema.ts'
 
-/** The settings that list addresses at which nodes are dialled. */
+/** The settings that list the URLs at which nodes are dialled. */
 const NODE_LISTS = [
   'peers',
   'advertisedUrls',
@@ -21,7 +24,8 @@ export function checkTls(settings: Settings, place: Place): void {
 }
 
 /**
- * A secure listener must never start without a certificate, and half a certificate is a mistake.
+ * Checks that every TLS listener has a certificate, and that the certificate and its key are given
+ * together.
  */
 function checkCertificate(settings: Settings, place: Place): void {
   const { listen, tlsCertFile, tlsKeyFile, tlsOnly } = settings
@@ -38,7 +42,10 @@ function checkCertificate(settings: Settings, place: Place): void {
     place.setting('tlsOnly').badValue(`needs a certificate: set ${cert} and ${key}`)
 }
 
-/** Plain listeners on a loopback address are allowed: their traffic does not leave the machine. */
+/**
+ * Rejects unencrypted listeners. Those on a loopback address are allowed, because their traffic
+ * does not leave the machine.
+ */
 function checkNoPlainListener(settings: Settings, place: Place): void {
   const { host, listen, monitoringEnabled, monitoringHost, monitoringTls } = settings
   const forbidden = `is open to the network without TLS, which ${keyIn(place, 'tlsOnly')} forbids`

@@ -1,6 +1,6 @@
 /**
- * A mistake in a TOML text in the words of whoever wrote the file. Of the text only names are
- * quoted: a value may be a secret.
+ * Rewords TOML syntax errors for the author of the file. Only key names are quoted from the file,
+ * because a value may be a secret.
  */
 import { printable } from '../base/index.ts'
 
@@ -10,7 +10,10 @@ const BACKSLASH =
 const CUT_OFF = 'the text ends here, within a setting: the file may have been cut off'
 const QUOTE_MISSING = 'the quote that ends this text is missing'
 
-/** By the message of the parser; other messages are passed on unchanged. */
+/**
+ * Replacement messages, selected by matching the parser's message. Any other message is passed on
+ * unchanged.
+ */
 const COMPLAINTS: readonly (readonly [said: RegExp, shown: string])[] = [
   [/^unfinished string/, QUOTE_MISSING],
   [
@@ -33,7 +36,11 @@ const COMPLAINTS: readonly (readonly [said: RegExp, shown: string])[] = [
   ],
 ]
 
-/** @param said by the parser, of the place at that line and column, both counted from 1 */
+/**
+ * Returns a readable description of a TOML syntax error at the given line and column, which both
+ * start at 1.
+ * @param said The parser's message.
+ */
 export function tomlComplaint(
   said: string,
   text: string,

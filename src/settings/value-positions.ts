@@ -1,19 +1,19 @@
 /**
- * Where in its file a value stands.
+ * Finds the line on which a value appears in a settings file.
  *
- * Parsers hand over values without positions, so the text is gone through once more when there is
- * something to report. It was accepted by its parser before; what is not understood here only makes
- * a line less exact.
+ * The parsers return values without positions, so the text is scanned a second time when there is
+ * something to report. The parser has already accepted the text, so any syntax that this scanner
+ * does not understand only makes a line number less exact.
  */
 import { scanArray, scanObject } from '../wire/index.ts'
 import type { Locator, Path } from './report.ts'
 
-/** Values nested deeper get the line of what they are in. */
+/** The maximum nesting depth to scan. Deeper values get the line of their enclosing value. */
 const DEPTH_MAX = 64
 
 type Lines = Map<string, number>
 
-/** For a JSON text that was parsed. */
+/** Creates a line locator for JSON text that has already been parsed successfully. */
 export function locateInJson(text: string): Locator {
   return locator(text, (found) => {
     function visit(path: Path, start: number): void {
@@ -29,21 +29,19 @@ export function locateInJson(text: string): Locator {
   })
 }
 
-/** For a TOML text that was parsed. */
+/** Creates a line locator for TOML text that has already been parsed successfully. */
 export function locateInToml(text: string): Locator {
   return locator(text, (found) => new TomlScan(text, found).run())
 }
 
-/**
- * Walks through a TOML text, and reports each table, key and value with the place where it begins.
- */
+/** Scans TOML text and reports each table, key and value with its start offset. */
 class TomlScan {
   readonly #text: string
   readonly #found: (path: Path, offset: number) => void
-  /** How many tables each array of tables has so far. */
+  /** The number of tables seen so far in each array of tables. */
   readonly #tables = new Map<string, number>()
   #at = 0
-  /** The table of the last header. */
+  /** The path of the table that the most recent header opened. */
   #table: Path = []
 
   constructor(text: string, found: (path: Path, offset: number) => void) {
@@ -94,7 +92,10 @@ class TomlScan {
     this.#found(this.#table, start)
   }
 
-  /** The table a header names: of an array of tables, its last one. */
+  /**
+   * Returns the path of the table that a header names. An array of tables resolves to its last
+   * table.
+   */
   #resolve(names: readonly string[]): Path {
     const path: (string | number)[] = []
     for (const name of names) {
@@ -139,13 +140,13 @@ class TomlScan {
 }
 
 const BLANKS = /[ \t]*/y
-/** Blanks, commas, line ends and comments. */
+/** Matches whitespace, commas, line ends and comments. */
 const BETWEEN = /(?:[\s,]|#[^\n]*)*/y
 const DOT = /\./y
 const KEY_PART = /"(?:[^"\\\n]|\\.)*"|'[^'\n]*'|[A-Za-z0-9_-]+/y
 const STRING = /"""(?:[^\\]|\\[\s\S])*?"{3,5}|'''[\s\S]*?'{3,5}|"(?:[^"\\\n]|\\.)*"|'[^'\n]*'/y
 
-/** A part of a key, which may stand in quotes. */
+/** Removes the quotes from one part of a dotted key, if it has any. */
 function unquoted(written: string): string {
   if (written.startsWith("'")) return written.slice(1, -1)
   if (!written.startsWith('"')) return written
@@ -157,8 +158,9 @@ function unquoted(written: string): string {
 }
 
 /**
- * @param scan calls back with each value and where it begins; the last one counts for a value that
- *   is there twice
+ * Creates a locator that scans the text on first use.
+ * @param scan Calls its argument with the path and start offset of each value. If a path occurs
+ *   twice, the last occurrence wins.
  */
 function locator(
   text: string,
@@ -180,7 +182,8 @@ function linesOf(text: string, scan: (found: (path: Path, offset: number) => voi
   let counted = 0
   let line = 1
   scan((path, offset) => {
-    // Offsets only grow, apart from names repeated within one line.
+    // Counting forward is enough, because offsets only increase, except for names repeated within
+    // one line.
     for (; counted < offset; counted++) if (text[counted] === '\n') line++
     lines.set(JSON.stringify(path), line)
   })

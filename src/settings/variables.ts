@@ -1,6 +1,6 @@
 /**
- * The environment variable of each setting. One rule gives all names: `MPREG_` and the name of the
- * setting in capitals, and two underscores before the field of a table.
+ * The environment variable of each setting. All names follow one rule: `MPREG_` plus the setting's
+ * name in upper case, with two underscores before each field of a table.
  */
 import type { AnyKind, Fields } from './kinds.ts'
 import { snakeCase } from './report.ts'
@@ -8,14 +8,14 @@ import { settingFields } from './schema.ts'
 
 export interface SettingVariable {
   readonly name: string
-  /** Where the value goes, as a file names it: `['persistence_config', 'mode']`. */
+  /** The path of the setting as written in a file, such as `['persistence_config', 'mode']`. */
   readonly path: readonly string[]
   readonly kind: AnyKind
 }
 
 /**
- * All of them, in the order of the settings. What only code can give has none, nor has a table
- * besides those of its fields.
+ * Returns all setting variables in the order of the settings. Code-only settings have no variable,
+ * and a table has only the variables of its fields.
  */
 export function settingVariables(
   fields: Fields = settingFields,
@@ -51,14 +51,14 @@ const otherMeanings: ReadonlySet<string> = new Set([
   'MPREG_SUPERVISOR_PID',
 ])
 
-/** Whether a variable means something else than a setting. */
+/** Returns whether an `MPREG_` variable serves some purpose other than a node setting. */
 export function isOtherVariable(name: string, text: string): boolean {
   return otherMeanings.has(name) || /^MPREG_(?:DEBUG|TEST)_/.test(name) || isServiceLink(name, text)
 }
 
 /**
- * Kubernetes gives every container such variables for each service of its namespace: for one named
- * `mpreg`, `MPREG_PORT=tcp://10.0.0.7:7400`.
+ * Detects the service link variables that Kubernetes sets in every container for each service in
+ * its namespace. A service named `mpreg` produces `MPREG_PORT=tcp://10.0.0.7:7400`, for example.
  */
 function isServiceLink(name: string, text: string): boolean {
   return (

@@ -1,20 +1,23 @@
-/** A text file that is looked at again and again, and read only when it has changed. */
+/** A text file that is polled, and read only when it has changed. */
 import { statSync } from 'node:fs'
 import { readTextFileSync } from '../files/index.ts'
 
 export interface WatchedFile {
   /**
-   * Changes with the content, as far as the file system shows.
-   * @throws Error if the file is missing
+   * Returns a string that changes when the content does, as far as the file's metadata shows.
+   * @throws {Error} If the file does not exist.
    */
   version(): string
-  /** @throws Error when it can not be read */
+  /**
+   * Reads the file.
+   * @throws {Error} If it cannot be read.
+   */
   read(): string
 }
 
 /**
- * Nothing is kept open, so a file may be replaced by another of its name, as careful editors and
- * deployments do.
+ * Creates a `WatchedFile`. The file is never kept open, so it can be replaced by another file of
+ * the same name, as careful editors and deployment tools do.
  */
 export function watchedFile(path: string): WatchedFile {
   return {

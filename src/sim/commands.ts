@@ -1,6 +1,6 @@
 /**
- * Commands for a simulated fabric, as text: the vocabulary of scenarios and of the explorer's
- * plans.
+ * Text commands for a simulated fabric. Scenarios and the explorer's plans are both written in
+ * these commands.
  *
  *     start n1 · stop n1 · crash n1 [silent] · restart n1
  *     partition n0 n1 | n2 n3 · cut n0 n1 · heal · flap n0 n1
@@ -13,8 +13,9 @@ export class CommandError extends Error {
 }
 
 /**
- * The node a word such as `n3` names.
- * @throws CommandError
+ * Returns the index of the node that a word such as `n3` names.
+ *
+ * @throws {CommandError} If the word is not a node name.
  */
 export function nodeIndex(word: string | undefined): number {
   const match = /^n(\d+)$/.exec(word ?? '')
@@ -23,8 +24,9 @@ export function nodeIndex(word: string | undefined): number {
 }
 
 /**
- * `250ms`, `5s`, `2m` in ms.
- * @throws CommandError
+ * Converts a duration such as `250ms`, `5s` or `2m` to milliseconds.
+ *
+ * @throws {CommandError} If the word is not a duration.
  */
 export function durationMs(word: string | undefined): number {
   const match = /^(\d+(?:\.\d+)?)(ms|s|m)$/.exec(word ?? '')
@@ -40,12 +42,15 @@ function number(word: string | undefined): number {
   return value
 }
 
-/** The nodes that a command names. */
+/** Returns the indexes of the nodes that a command names. */
 export function nodesNamed(words: readonly string[]): number[] {
   return words.filter((word) => /^n\d+$/.test(word)).map(nodeIndex)
 }
 
-/** Starting and stopping take time: their promise settles only while time is advanced. */
+/**
+ * The fault commands, by verb. Starting and stopping a node take time, so their promises only
+ * settle while virtual time is being advanced.
+ */
 const faults: ReadonlyMap<string, (fabric: Fabric, words: readonly string[]) => unknown> = new Map([
   ['start', (fabric, [node]) => fabric.starting(nodeIndex(node))],
   ['stop', (fabric, [node]) => fabric.stopping(nodeIndex(node))],
@@ -67,9 +72,11 @@ const faults: ReadonlyMap<string, (fabric: Fabric, words: readonly string[]) => 
 ])
 
 /**
- * Causes a fault, or ends one.
- * @returns a promise if that takes time, and undefined if the word names no fault
- * @throws CommandError for a fault with invalid arguments
+ * Executes a command that injects a fault or ends one.
+ *
+ * @returns A promise if the command takes time, true if it is already done, and undefined if the
+ *   verb is not a fault command.
+ * @throws {CommandError} If the command's arguments are invalid.
  */
 export function inflict(
   fabric: Fabric,

@@ -1,17 +1,18 @@
 /**
- * The effects of a network path on what is sent over it: latency, loss, duplication, reordering,
- * bandwidth.
+ * Models the effects of a network path on the data sent over it: latency, loss, duplication,
+ * reordering and bandwidth.
  *
- * Connections are streams, so a program never sees a lost, doubled or reordered segment: TCP
- * repairs them, and the repair costs time. Loss causes a retransmission delay, and a reset once the
- * kernel gives up. Reordering causes waiting for the missing segment. Duplication costs only bytes.
- * The model does the same, so the network never delivers a message twice.
+ * Connections are streams, so an application never sees a lost, duplicated or reordered segment.
+ * TCP repairs these faults, and the repair costs time. Loss causes a retransmission delay, and a
+ * connection reset once the kernel gives up. Reordering causes a wait for the missing segment.
+ * Duplication only costs bytes. The model behaves the same way, so the simulated network never
+ * delivers a message twice.
  */
 import type { Random } from '../base/index.ts'
 
 /**
- * One-way delay, ms: always the same, uniform between two bounds, or lognormal (most are near the
- * median, a few far above).
+ * The one-way delay in milliseconds. It is either constant, uniformly distributed between two
+ * bounds, or lognormal (most values are near the median and a few are far above it).
  */
 export type Latency =
   | number
@@ -21,18 +22,24 @@ export type Latency =
 export interface Conditions {
   readonly latency: Latency
   /**
-   * Part of the segments that are lost once, 0 to 1; each retransmission is lost with the same
+   * The fraction of segments that are lost, from 0 to 1. Each retransmission is lost with the same
    * probability.
    */
   readonly loss: number
   /**
-   * Part of the segments that arrive twice: the receiver's kernel drops the second one, but its
-   * bytes were sent.
+   * The fraction of segments that arrive twice. The receiver's kernel drops the duplicate, but its
+   * bytes still count as sent.
    */
   readonly duplication: number
-  /** Part of the segments that are overtaken, and arrive late by up to one more latency. */
+  /**
+   * The fraction of segments that are overtaken by others. Such a segment is delayed by up to one
+   * additional latency.
+   */
   readonly reordering: number
-  /** Bytes per second of one direction of a connection; infinite by default. */
+  /**
+   * The bandwidth of each direction of a connection, in bytes per second. It is unlimited by
+   * default.
+   */
   readonly bytesPerSecond: number
 }
 
@@ -44,9 +51,12 @@ export const GOOD_CONDITIONS: Conditions = {
   bytesPerSecond: Number.POSITIVE_INFINITY,
 }
 
-/** First retransmission timeout, ms, doubling from there: Linux's TCP_RTO_MIN. */
+/**
+ * The first retransmission timeout in milliseconds, which doubles with each retry. This is Linux's
+ * TCP_RTO_MIN.
+ */
 const RETRANSMIT_MS = 200
-/** Retransmissions after which the kernel gives up: Linux's tcp_retries2. */
+/** The number of retransmissions after which the kernel gives up. This is Linux's tcp_retries2. */
 const RETRANSMISSIONS_MAX = 15
 
 function latencyMs(latency: Latency, random: Random): number {
@@ -57,8 +67,8 @@ function latencyMs(latency: Latency, random: Random): number {
 }
 
 /**
- * Time until one segment arrives, retransmissions included, ms. Infinite when every retransmission
- * was lost: the connection is dead.
+ * Returns how many milliseconds one segment takes to arrive, including retransmissions. Returns
+ * infinity if every retransmission was lost, which means that the connection is dead.
  */
 export function crossingMs(conditions: Conditions, random: Random): number {
   const { latency, loss, reordering } = conditions
@@ -75,7 +85,10 @@ export function crossingMs(conditions: Conditions, random: Random): number {
   return ms
 }
 
-/** Box and Muller, 1958: one of the two values. */
+/**
+ * Draws from the standard normal distribution, using one of the two values of the Box-Muller
+ * transform (1958).
+ */
 function standardNormal(random: Random): number {
   return Math.sqrt(-2 * Math.log(1 - random.next())) * Math.cos(2 * Math.PI * random.next())
 }

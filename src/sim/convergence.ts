@@ -1,15 +1,16 @@
 /**
- * Whether a fabric has converged: every node lists exactly the other live ones, and has the same
- * entries of each owner as the owner itself.
+ * Checks whether a fabric has converged. It has if every node lists exactly the other live nodes as
+ * peers, and its catalog has the same entries for each owner as that owner's own catalog.
  */
 import type { NodeView } from './node-view.ts'
 
-/** Most differences listed. */
+/** The maximum number of differences to list. */
 const DIFFERENCES_MAX = 20
 
 /**
- * The differences between views, in words; empty when there are none.
- * @param views one per live node
+ * Describes the differences between the nodes' views. The list is empty if there are none.
+ *
+ * @param views One view for each live node.
  */
 export function disagreements(views: readonly NodeView[]): string[] {
   const found: string[] = []
@@ -23,7 +24,7 @@ export function disagreements(views: readonly NodeView[]): string[] {
   return found.slice(0, DIFFERENCES_MAX)
 }
 
-/** The entries of each live node, as it has them itself. */
+/** Maps each live node to its entries, as they appear in its own catalog. */
 type LiveNodes = ReadonlyMap<string, readonly string[]>
 
 function peerDifferences({ node_id: viewer, peers }: NodeView, live: LiveNodes): string[] {
@@ -49,9 +50,10 @@ function catalogDifferences({ catalog, node_id: viewer }: NodeView, live: LiveNo
 }
 
 /**
- * Whether there is no difference. Compares one view after another and stops at the first that
- * differs, since in a large fabric each comparison costs as much as a second of the simulation.
- * @param live ids of all live nodes, those of the views
+ * Returns whether all views agree. The views are compared one at a time, stopping at the first
+ * difference, because in a large fabric each comparison costs as much as simulating one second.
+ *
+ * @param live The ids of all live nodes, which are the nodes that the views belong to.
  */
 export function agree(views: Iterable<NodeView>, live: ReadonlySet<string>): boolean {
   let first: NodeView | undefined

@@ -1,10 +1,11 @@
 /**
- * The explorer: injects random faults into a fabric, and checks that its invariants hold.
+ * The explorer injects random faults into a fabric and checks that its invariants hold.
  *
- * A run has three parts. *Storm*: clients call, publish and subscribe while nodes crash, leave,
- * return and hang, and the network is cut and repaired, by a plan drawn from the seed; invariants
- * are checked all the while. *Calm*: all cuts are repaired, and the nodes must converge. *Proof*:
- * now everything must work. The same seed and plan give the same run, to the last byte of its log.
+ * A run has three phases. In the *storm* phase, clients call, publish and subscribe while nodes
+ * crash, leave, return and hang, and the network is cut and repaired. These actions follow a plan
+ * generated from the seed, and the invariants are checked throughout. In the *calm* phase, all cuts
+ * are repaired and the nodes must converge. In the *proof* phase, everything must work. The same
+ * seed and plan reproduce the same run, with a byte-identical log.
  */
 import type { SettingsInput } from '../node/index.ts'
 import { CommandError, inflict, nodesNamed, durationMs as parseDuration } from './commands.ts'
@@ -15,37 +16,41 @@ import { createFabric, type Fabric, type FabricDeps, simUrl } from './sim-fabric
 import { Workload, type WorkloadCounters } from './workload.ts'
 import type { Fault } from './world.ts'
 
-/** How often invariants are checked, virtual ms. */
+/** How often the invariants are checked, in virtual milliseconds. */
 const CHECK_MS = 500
 /**
- * Time for the nodes to converge after the storm, ms: silently vanished nodes stay in catalogs
- * until their lease ends.
+ * The time allowed for the nodes to converge after the storm. It is long because a node that
+ * vanished silently stays in the catalogs until its lease expires.
  */
 const AGREE_MS = 150_000
-/** Further time in which wrong suspicions must be withdrawn, ms. */
+/** The extra time allowed after convergence for false suspicions to be refuted. */
 const OBJECTION_MS = 2_000
 const STORM_MS = 30_000
 const PAUSE_MS = 300
-/** Most runs for reducing a failing plan. */
+/** The maximum number of runs used to minimise a failing plan. */
 const MINIMISE_RUNS_MAX = 80
 /**
- * Larger fabrics gossip at half the pace, which is still five times that of the default settings.
+ * Fabrics with more nodes than this gossip at half the rate, which is still five times the default
+ * rate.
  */
 const LARGE = 50
-/** Nodes that all others have as configured peers, so that a fabric does not depend on one. */
+/**
+ * The number of seed nodes that all other nodes have as configured peers. There are several, so
+ * that the fabric does not depend on a single node.
+ */
 const SEEDS = 3
 
 export interface RunOptions {
   readonly seed: number | string
   readonly nodes: number
   /**
-   * Number of clusters; the nodes are assigned to them in turn, and bridges connect the clusters in
-   * a ring. Default 1.
+   * The number of clusters. Nodes are assigned to them round-robin, and bridges connect the
+   * clusters in a ring. Defaults to 1.
    */
   readonly clusters?: number
-  /** Default: drawn from the seed. */
+  /** The actions to execute. By default, a plan is generated from the seed. */
   readonly plan?: readonly Action[]
-  /** Length of the storm, ms. Default 30 000. */
+  /** The length of the storm phase in milliseconds. Defaults to 30 000. */
   readonly stormMs?: number
   readonly settings?: SettingsInput
   readonly log?: (line: string) => void
@@ -55,15 +60,15 @@ export interface RunResult {
   readonly seed: number | string
   readonly nodes: number
   readonly plan: readonly Action[]
-  /** The first violation. */
+  /** The first invariant violation, if there was one. */
   readonly violation: Fault | undefined
-  /** Time until the nodes converged after the storm, ms. */
+  /** How long the nodes took to converge after the storm, in milliseconds. */
   readonly agreedAfterMs: number | undefined
   readonly virtualMs: number
   readonly counters: Readonly<WorkloadCounters>
 }
 
-/** One run. */
+/** Performs one run of the explorer. */
 export async function explore(deps: FabricDeps, options: RunOptions): Promise<RunResult> {
   const { clusters = 1, log, nodes, seed } = options
   const fabric = await createFabric(deps, {
@@ -99,8 +104,8 @@ export async function explore(deps: FabricDeps, options: RunOptions): Promise<Ru
 }
 
 /**
- * The cluster of a node, and its configured peers: nodes of its own cluster and of the neighbouring
- * ones in the ring.
+ * Returns the settings for a node's cluster and configured peers. The peers are seed nodes of its
+ * own cluster and of the neighbouring clusters in the ring.
  */
 function membershipOf(index: number, clusters: number, nodes: number): SettingsInput {
   const cluster = index % clusters
@@ -172,7 +177,8 @@ class Run {
     const { nodes } = this.#options
     for (let index = 0; index < nodes; index++) {
       this.#workload.offer(index, `own.n${index}`)
-      // Only on some nodes: a node never calls a function elsewhere that it has itself.
+      // Register `shared` on only some of the nodes, because a node never forwards a call to a
+      // function that it has itself.
       if (index % 2 === 0) this.#workload.offer(index, 'shared')
       this.#begin(this.#fabric.starting(index), index)
     }
@@ -198,7 +204,8 @@ class Run {
     if (this.#over) return
     if (agreed) {
       this.#agreedAfterMs = fabric.nowMs - fromMs
-      // A node that has just returned may still be suspected because of its previous process.
+      // A node that has just restarted may still be under a suspicion that was raised against its
+      // previous process.
       await this.#advanceTo(fabric.nowMs + OBJECTION_MS)
     } else
       fabric.fault(
@@ -256,8 +263,8 @@ class Run {
   }
 
   /**
-   * Executes an action of a plan, unless it makes no sense: a reduced plan may name nodes that do
-   * not exist, or start one that is running.
+   * Executes one action of the plan, or skips it if it does not apply. A minimised plan may name
+   * nodes that do not exist, or start a node that is already running.
    */
   #act(words: readonly string[]): void {
     const fabric = this.#fabric
@@ -312,7 +319,10 @@ class Run {
     this.#begin(this.#fabric.starting(index), index)
   }
 
-  /** A start or stop that takes time while the run continues. */
+  /**
+   * Lets a start or stop proceed in the background while the run continues, and reports a fault if
+   * it fails.
+   */
   #begin(change: Promise<void>, index: number): void {
     change.catch((error: Error) => this.#fabric.fault('change_failed', `n${index}`, error.message))
   }

@@ -1,11 +1,11 @@
 /**
- * How messages cross a simulated connection: most as objects, and a seeded sample of them printed,
- * parsed and compared.
+ * Decides how messages cross a simulated connection. Most are passed as objects, and a seeded
+ * random sample is serialised, parsed and compared with the original.
  *
- * Printing and parsing every gossip message of a thousand nodes would be most of the work of a
- * simulation. Passing objects instead has two dangers, and the sample detects both: a codec that
- * loses something (the parsed text must equal the value), and a receiver that changes an object
- * which others use too (the value is frozen, so that changing it throws).
+ * Serialising and parsing every gossip message of a thousand nodes would dominate the cost of a
+ * simulation. Passing objects instead could hide two kinds of bug, and the sample detects both. A
+ * lossy codec is detected because the parsed text must equal the original value. A receiver that
+ * mutates a shared object is detected because the value is frozen, so mutating it throws.
  */
 import type { Random } from '../base/index.ts'
 import type { OutboundObject } from '../transport/index.ts'
@@ -25,27 +25,29 @@ import {
 
 interface HandoverInit {
   readonly random: Random
-  /** Called when value and text differ. */
+  /** Called when the parsed text differs from the original value. */
   readonly mismatch: (path: string, frame: OutboundObject) => void
-  /** Part of the messages that are printed and parsed, 0 to 1. */
+  /** The fraction of messages that are serialised and parsed, from 0 to 1. */
   readonly sample: number
   /**
-   * Print every message to know its size; otherwise the size is that of the last printed one of its
-   * kind.
+   * If true, every message is serialised to measure its size. Otherwise, a message is assumed to be
+   * as large as the last serialised message of its kind.
    */
   readonly exactBytes: boolean
 }
 
 export class Handover {
   readonly #init: HandoverInit
-  /** Size of the last message printed, by kind. */
+  /** The size of the last serialised message of each kind. */
   readonly #sizes = new Map<string, number>()
 
   constructor(init: HandoverInit) {
     this.#init = init
   }
 
-  /** What the receiver gets: the value, or its text. */
+  /**
+   * Returns what the receiver gets, which is either the object or its text, together with its size.
+   */
   pass(frame: OutboundObject): { readonly body: string | OutboundObject; readonly bytes: number } {
     const { exactBytes, mismatch, random, sample } = this.#init
     const kind = kindOf(frame.value)
@@ -62,16 +64,20 @@ export class Handover {
   }
 }
 
-/** Role, and type of the payload if there is one: messages of one kind have about the same size. */
+/**
+ * Returns a message's kind: its role, plus the type of its payload if it has one. Messages of the
+ * same kind are about the same size.
+ */
 function kindOf(value: object): string {
   const { payload, role } = value as { role?: unknown; payload?: { message_type?: unknown } }
   return `${String(role)} ${typeof payload === 'object' && payload !== null ? String(payload.message_type) : ''}`
 }
 
 /**
- * The first difference between the sent value and its parsed text. Frames of the fabric differ from
- * their JSON, and their lists have the printer's order. So both are read by the wire room's readers
- * and printed again, which must give the same text.
+ * Returns the first difference between the sent value and its parsed text. Fabric frames cannot be
+ * compared directly, because their objects differ from their JSON form and the encoder decides the
+ * order of their lists. They are instead decoded with the wire module's decoders and encoded again,
+ * which must produce the same text.
  */
 function codecDifference({ text, value }: OutboundObject): string | undefined {
   const frame = parseJson(text) as Frame & { readonly payload?: unknown }
@@ -116,8 +122,8 @@ function deepFreeze(value: unknown): void {
 }
 
 /**
- * The first difference between a value and its parsed text; undefined when they are the same
- * message.
+ * Returns the path of the first difference between a value and its parsed text, or undefined if
+ * they are the same message.
  */
 function difference(value: unknown, parsed: unknown, path: string): string | undefined {
   if (value instanceof RawJson) return difference(value.parse(), parsed, path)
@@ -136,7 +142,7 @@ function difference(value: unknown, parsed: unknown, path: string): string | und
 }
 
 /**
- * JSON has no `undefined`, and no numbers that are not finite: both become null. It does not
+ * JSON has no `undefined` and no non-finite numbers, so both become null. It also does not
  * distinguish 0 from -0.
  */
 function isSameScalar(value: unknown, parsed: unknown): boolean {

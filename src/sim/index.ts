@@ -1,9 +1,10 @@
 /**
- * sim: whole fabrics in one process, in virtual time, with every decision fixed by a seed.
+ * The sim module runs whole fabrics in one process and in virtual time, with every decision
+ * determined by a seed.
  *
- * Start at sim-fabric.ts, the operations on a fabric; sim-host.ts and sim-network.ts model machines
- * and network. On top of them, scenario.ts runs scripts with expected output, and explorer.ts
- * injects random faults and checks invariants.
+ * Start reading at sim-fabric.ts, which has the operations on a fabric. sim-host.ts and
+ * sim-network.ts model the hosts and the network. On top of these, scenario.ts runs scripts with
+ * expected output, and explorer.ts injects random faults and checks invariants.
  */
 
 export { CommandError } from './commands.ts'

@@ -1,50 +1,52 @@
 /**
- * Conditions that must hold at every moment of a run, whatever the faults. They are checked from
- * outside, on views of the nodes and on the frames between them.
+ * The conditions that must hold at every moment of a run, regardless of the faults. They are
+ * checked from outside the nodes, using the nodes' views and the frames sent between them.
  *
- * Limits on *when* something must be known allow for faults: time counts only while the network is
- * calm, without cuts, partitions and stalls.
+ * Deadlines for when a node must know something take faults into account: time only counts while
+ * the network is calm, meaning that there are no cuts, partitions or stalls.
  */
 import { functionKey } from './node-view.ts'
 import type { Fabric } from './sim-fabric.ts'
 import { simUrl } from './sim-fabric.ts'
 
 /**
- * Calm time after which no older node may list a departed one, ms, if it said goodbye or a link
- * broke.
+ * How long a node may keep listing a peer that said goodbye (`stopped`) or whose connections broke
+ * (`crashed`), in milliseconds of calm time. This applies to nodes that were already running when
+ * the peer departed.
  */
 const GONE_LISTED_MS = { stopped: 3_000, crashed: 8_000 } as const
 /**
- * The same for nodes that vanished silently: another node must probe them, others must confirm, the
- * suspicion lasts as long as the size of the fabric requires (5 s a decade of nodes), and the news
- * must spread. Also for nodes that start after a departure: they may learn of the departed node
- * from one that was cut off.
+ * How long a node may keep listing a peer that vanished silently. Another node must probe the peer,
+ * others must confirm the suspicion, the suspicion timeout must pass (5 s for each factor of ten in
+ * the number of nodes), and the result must spread. This limit also applies to nodes that start
+ * after the departure, because they may learn of the departed peer from a node that was cut off.
  */
 const SILENT_LISTED_MS = { least: 15_000, perDecade: 11_500 }
 /**
- * Additional time after a cut of the network: nodes that lost sight of many others doubt themselves
- * (Lifeguard's local health), and probe more slowly until as many of their probes are answered
- * again. Seed 651 of 20 nodes needs one second of it.
+ * The extra time allowed after a network cut. A node that lost contact with many peers lowers its
+ * own health score (Lifeguard's local health), and probes more slowly until the same number of its
+ * probes have been answered again. Seed 651 with 20 nodes needs one second of this allowance.
  */
 const CUT_LISTED_MS = 5_000
 /**
- * The same for nodes that vanished before they were well linked, or where few are left. Then so few
- * can probe them that none confirms, and the suspicion takes its full time, or the lease of their
- * entries ends (30 s by the explorer's settings).
+ * How long a node may keep listing a peer that vanished before it was well connected, or when few
+ * nodes are left. In these cases so few nodes can probe the peer that none confirms the suspicion.
+ * The peer is only removed when the full suspicion timeout has passed or the lease on its entries
+ * expires (30 s with the explorer's settings).
  */
 const BRIEF_LISTED_MS = 33_000
 /**
- * With at most this many nodes left, a suspicion lacks confirmations: one node suspects, one may be
- * slow itself, and one has just started.
+ * With this many live nodes or fewer, a suspicion may get no confirmations: one node raises it,
+ * another may be slow itself, and a third may have just started.
  */
 const FEW_NODES = 4
-/** A node that has run for less than this has links to little more than its seeds, ms. */
+/** A node that has run for less than this time is connected to few nodes besides its seeds. */
 const BRIEF_MS = 5_000
-/** Time for a node's own catalog to follow its registry, ms. */
+/** The time allowed for a function in a node's registry to appear in its own catalog. */
 const OWN_ENTRY_MISSING_MS = 3_000
 /**
- * Nodes checked at once: a check costs more than the node's own work, and nothing here is decided
- * within a second.
+ * The number of nodes examined in one check. A check costs more than the node's own work, and no
+ * invariant here has a deadline as short as a second.
  */
 const NODES_PER_CHECK = 5
 
@@ -59,14 +61,17 @@ interface GoneNode {
 export class Invariants {
   readonly #fabric: Fabric
   readonly #gone = new Map<string, GoneNode>()
-  /** Since when a node lists one that is gone: `viewer gone`. */
+  /**
+   * When a node was first seen listing a departed peer. The key is the viewer's id and the peer's
+   * id, separated by a space.
+   */
   readonly #listedSince = new Map<string, number>()
   readonly #missingSince = new Map<string, number>()
-  /** When a node was started again. */
+  /** When each node was last restarted. */
   readonly #startedMs = new Map<string, number>()
   #calmFromMs = 0
   #cut = false
-  /** In how many checks every node has its turn. */
+  /** The number of checks that it takes to cover every node once. */
   readonly #turns: number
   #turn = 0
   readonly #listedMaxMs: Readonly<Record<Departure, number>>
@@ -86,20 +91,24 @@ export class Invariants {
     watchFrames(fabric)
   }
 
-  /** Reports that the network is disturbed from now on, or for this long. */
+  /**
+   * Records that the network is disturbed, either for `forMs` or, by default, until `calmed` is
+   * called.
+   */
   disturbed(forMs?: number): void {
     if (forMs === undefined) this.#cut = true
     else this.#calmFromMs = Math.max(this.#calmFromMs, this.#fabric.nowMs + forMs)
   }
 
-  /** Reports that no cut or partition is left. */
+  /** Records that all cuts and partitions have been repaired. */
   calmed(): void {
     this.#cut = false
     this.#calmFromMs = Math.max(this.#calmFromMs, this.#fabric.nowMs)
   }
 
   departed(index: number, how: Departure): void {
-    // A message that a cut or a hanging node stopped counts as not sent.
+    // If a cut or a stalled node may have blocked the news of the departure, treat the departure as
+    // silent.
     const isHeard = !this.#cut && this.#calmFromMs <= this.#fabric.nowMs
     const id = simUrl(index)
     const unheard =
@@ -119,7 +128,7 @@ export class Invariants {
       for (const key of since.keys()) if (key.split(' ').includes(id)) since.delete(key)
   }
 
-  /** Checks some of the nodes now, and the others in the next calls. */
+  /** Checks a subset of the nodes. Subsequent calls check the others. */
   check(): void {
     this.#turn = (this.#turn + 1) % this.#turns
     for (const index of this.#fabric.live) {
@@ -143,7 +152,10 @@ export class Invariants {
       if (!peers.includes(id)) this.#listedSince.delete(`${viewer} ${id}`)
   }
 
-  /** A node lists one that is gone: for how long it may depends on what it could notice. */
+  /**
+   * Checks how long a node has been listing a departed peer. The limit depends on how the node
+   * could have noticed the departure.
+   */
   #checkDeparted(viewer: string, peer: string, departure: GoneNode): void {
     const { nowMs } = this.#fabric
     const key = `${viewer} ${peer}`
@@ -193,11 +205,11 @@ interface SeenHeaders {
 }
 
 /**
- * No message reaches a node twice, none takes more hops than it may, and no request is answered
- * twice.
+ * Checks that no message visits a node twice, that no message exceeds its hop budget, and that no
+ * request is answered twice.
  */
 function watchFrames(fabric: Fabric): void {
-  /** Seen answers, by client and request; the oldest are dropped. */
+  /** The replies seen so far, keyed by client and request id. The oldest entries are evicted. */
   const answered = new Set<string>()
 
   function checkAnswer(from: string, client: string, text: string): void {
@@ -231,7 +243,7 @@ function checkRoute(fabric: Fabric, from: string, to: string, body: string | obj
     )
 }
 
-/** The request that an rpc answer belongs to. Only null members follow it in an answer. */
+/** Returns the request id in an RPC reply. In a reply, the id is followed only by null members. */
 function answerOf(text: string): string | undefined {
   if (!text.startsWith('{"r":')) return undefined
   const at = text.lastIndexOf('"u":"')

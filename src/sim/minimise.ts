@@ -1,6 +1,6 @@
 /**
- * Reduces a failing plan: Zeller's delta debugging (ddmin, 2002) over its actions, then fewer
- * nodes.
+ * Minimises a failing plan. It reduces the number of nodes, and then applies Zeller's delta
+ * debugging (ddmin, 2002) to the actions.
  */
 import type { Action } from './plan.ts'
 
@@ -12,8 +12,10 @@ export interface Failing {
 type Check = (candidate: Failing) => Promise<boolean>
 
 /**
- * @param fails whether a candidate fails in the same way
- * @param runsMax most candidates that are tried
+ * Searches for a smaller plan that still fails.
+ *
+ * @param fails Returns whether a candidate fails in the same way.
+ * @param runsMax The maximum number of candidates to try.
  */
 export async function minimise(
   failing: Failing,
@@ -26,7 +28,7 @@ export async function minimise(
     runs++
     return fails(candidate)
   }
-  // Fewer nodes come first: every later run is then cheaper.
+  // Reduce the number of nodes first, because that makes every later run cheaper.
   const nodes = await fewerNodes(failing, stillFails)
   const plan = await fewerActions({ plan: failing.plan, nodes }, stillFails, () => runs < runsMax)
   return { plan, nodes, runs }

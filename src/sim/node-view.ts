@@ -1,11 +1,10 @@
-/**
- * The simulator's view of a node: only what its invariants need.
- */
+/** The simulator's view of a node, limited to what the invariants need. */
 import type { Node } from '../node/index.ts'
 
 /**
- * `peers`: node ids it lists. `catalog`: live entries by owner, each as a key with the content that
- * must be equal everywhere. `functions`: its own ones, as `name@version`.
+ * A snapshot of a node's state. `peers` holds the ids of the nodes that it lists. `catalog` holds
+ * the live entries by owner, each as a key that includes the content that must be equal on all
+ * nodes. `functions` holds the node's own functions as `name@version`.
  */
 export type NodeView = NonNullable<ReturnType<Node['debugView']>>
 

@@ -1,6 +1,6 @@
 /**
- * The explorer's plan of faults and their times: drawn from a seed, and kept as text so that a
- * failing plan can be reduced, saved and replayed.
+ * The explorer's plan, which lists faults and their times. A plan is generated from a seed and
+ * stored as text, so that a failing plan can be minimised, saved and replayed.
  *
  *     1250 crash n3 silent
  *     1900 call n0 shared
@@ -9,33 +9,37 @@ import type { Random } from '../base/index.ts'
 import { CommandError } from './commands.ts'
 
 export interface Action {
-  /** Virtual ms since the nodes were started. */
+  /** The time of the action, in virtual milliseconds since the nodes were started. */
   readonly atMs: number
   readonly words: readonly string[]
 }
 
 export interface PlanOptions {
   readonly nodes: number
-  /** Period over which the actions are spread, ms. */
+  /** The period over which the actions are spread. */
   readonly durationMs: number
-  /** Mean time between two actions, ms. */
+  /** The mean time between two actions. */
   readonly pauseMs: number
-  /** Clusters the nodes form; default 1. */
+  /** The number of clusters that the nodes form. Defaults to 1. */
   readonly clusters?: number | undefined
 }
 
 /**
- * Largest change of a clock, s. Nodes of one cluster tolerate any difference. Between clusters at
- * most a minute is allowed (docs/federation.md), and even several changes must not reach that.
+ * The largest change to a clock, in seconds. Nodes in the same cluster tolerate any clock
+ * difference. Between clusters, at most one minute is allowed (docs/federation.md), and even
+ * several changes together must stay below that.
  */
 const SKEW_SECONDS_MAX = { cluster: 600, federation: 10 } as const
 
 const TOPICS = ['t.a', 't.b', 't.c'] as const
 const PATTERNS = ['t.a', 't.*', 't.#', '#'] as const
-/** Functions that nodes add and remove, besides those each has from the start. */
+/**
+ * The functions that nodes register and unregister during a run, in addition to those that they
+ * start with.
+ */
 const EXTRA_FUNCTIONS = ['extra.0', 'extra.1', 'extra.2', 'extra.3'] as const
 
-/** How often each kind of action is drawn, relative to the others. */
+/** The relative probability of each kind of action. */
 const WEIGHTS = {
   call: 30,
   publish: 12,
@@ -58,7 +62,8 @@ type Kind = keyof typeof WEIGHTS
 const TOTAL = Object.values(WEIGHTS).reduce((sum, weight) => sum + weight, 0)
 
 /**
- * A plan that keeps at least half of the nodes running, so that there is something left to check.
+ * Generates a random plan. It keeps at least half of the nodes running, so that there is always
+ * something left to check.
  */
 export function drawPlan(
   random: Random,
@@ -163,11 +168,15 @@ export function printPlan(plan: readonly Action[]): string {
   return plan.map(({ atMs, words }) => `${atMs} ${words.join(' ')}\n`).join('')
 }
 
-/** @throws CommandError naming the line */
+/**
+ * Parses the text of a plan.
+ *
+ * @throws {CommandError} If a line is invalid. The message names the line.
+ */
 export function parsePlan(text: string): Action[] {
   return text.split('\n').flatMap((line, index) => {
     const [at, ...words] = line.trim().split(/\s+/)
-    // A `#` further on is part of a topic pattern.
+    // Only a leading `#` starts a comment. Elsewhere in the line it is part of a topic pattern.
     if (at === undefined || at === '' || at.startsWith('#')) return []
     if (!/^\d+$/.test(at) || words.length === 0)
       throw new CommandError(`line ${index + 1}: expected '<ms> <action>', got '${line}'`)

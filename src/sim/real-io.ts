@@ -1,30 +1,34 @@
 /**
- * Detects when simulated code uses the real world: files, sockets, real timers, the thread pool of
- * crypto and zlib.
+ * Detects when simulated code performs real I/O: files, sockets, real timers, or the thread pool
+ * that crypto and zlib use.
  *
- * Such work ends when the operating system decides, not when the virtual clock does, so a run with
- * it can not be repeated. Async hooks report every such request when it is made; the async context
- * identifies the host whose step made it. For promises it is enough to know whether there was any:
- * a step without one has no continuations, and the next can follow at once.
+ * The operating system, not the virtual clock, decides when such work completes, so a run that
+ * includes it is not reproducible. Async hooks report each such request when it is made, and the
+ * async context identifies the host whose step made it. For promises, it is enough to know whether
+ * a step used any. A step that used none has no continuations, so the next step can run
+ * immediately.
  */
 import { AsyncLocalStorage, createHook } from 'node:async_hooks'
 import { promiseHooks } from 'node:v8'
 
-/** The host whose step is running, wherever its promise continuations lead. */
+/** The host that owns the running step, including all of that step's promise continuations. */
 export interface StepOwner {
   realIo(resource: string): void
 }
 
 const running = new AsyncLocalStorage<StepOwner>()
 
-/** Runs one step of a host; what it starts, and what continues from it, counts as the host's. */
+/**
+ * Runs one step of a host. Everything that the step starts, including its continuations, is
+ * attributed to that host.
+ */
 export function runStep(owner: StepOwner, step: () => void): void {
   running.run(owner, step)
 }
 
 /**
- * Resource types of async_hooks that belong to the simulation itself, are only bookkeeping, or
- * finish before the call returns.
+ * The async_hooks resource types that are allowed, because they belong to the simulation itself,
+ * are only bookkeeping, or complete synchronously.
  */
 const HARMLESS = new Set([
   'PROMISE',
@@ -35,20 +39,23 @@ const HARMLESS = new Set([
   'bound-anonymous-fn',
   'RANDOMBYTESJOB',
   'SIGNREQUEST',
-  // What the process prints, or reports to its parent, over a pipe that was open before. Who opens
-  // a socket shows by that.
+  // Writes to a pipe that was already open, such as console output or messages to the parent
+  // process. Code that uses a new socket is still detected when it opens the socket.
   'WRITEWRAP',
 ])
 
 let watchers = 0
 let stopPromiseHooks: ReturnType<typeof promiseHooks.createHook> | undefined
-/** Something was started or settled whose continuation may still have to run. */
+/**
+ * True if an async resource or promise was created or settled, so a continuation may still be
+ * pending.
+ */
 let stirred = true
 const stir = () => {
   stirred = true
 }
 const hook = createHook({
-  // Node.js 24.11 and later; the type definitions lag behind.
+  // This option exists in Node.js 24.11 and later, but is missing from the type definitions.
   ...({ trackPromises: false } as object),
   init(_id, type) {
     stirred = true
@@ -57,7 +64,7 @@ const hook = createHook({
   },
 })
 
-/** Active until the returned function is called. */
+/** Starts detecting real I/O. Call the returned function to stop. */
 export function watchRealIo(): () => void {
   if (watchers++ === 0) {
     hook.enable()
@@ -74,8 +81,8 @@ export function watchRealIo(): () => void {
 }
 
 /**
- * Runs a step; false when it may have left continuations behind. It can be sure only while the
- * hooks are active.
+ * Runs a step and returns true if it left no continuations pending. This can only be known while
+ * the hooks are active, so it returns false when they are not.
  */
 export function ranDry(step: () => void): boolean {
   stirred = watchers === 0

@@ -1,5 +1,5 @@
 /**
- * Scenarios: text files with commands for a simulated fabric and, after each block of them, the
+ * A scenario is a text file with blocks of commands for a simulated fabric, each followed by its
  * expected output.
  *
  *     fabric 3 seed=1
@@ -12,19 +12,22 @@
  *     ----
  *     "n2"
  *
- * A block consists of lines of commands, a line `----`, and the expected output up to an empty
+ * A block consists of command lines, a `----` line, and the expected output up to the next empty
  * line. Lines that begin with `#` are comments. A command without a result prints nothing. The
- * result contains the file with the real output; after an update, a reviewer reads the difference.
- * (Modelled on etcd's datadriven tests, and CockroachDB's.)
+ * result of a run includes the file rewritten with the actual output, so after updating a scenario
+ * you can review the diff. The format is modelled on the datadriven tests of etcd and CockroachDB.
  */
 import { CommandError, durationMs, inflict, nodeIndex } from './commands.ts'
 import type { Conditions, Latency } from './conditions.ts'
 import { createFabric, type Fabric, type FabricDeps } from './sim-fabric.ts'
 import { SimulationFaultError } from './world.ts'
 
-/** A part of a scenario file: either text that is kept as it is, or a block of commands. */
+/**
+ * A block of commands with its expected output. All other text in a scenario file is kept
+ * unchanged.
+ */
 interface Block {
-  /** Number of the first line. */
+  /** The line number at which the block starts. */
   readonly line: number
   readonly commands: readonly string[]
   readonly expected: readonly string[]
@@ -39,7 +42,7 @@ export interface BlockOutcome extends Block {
 export interface ScenarioResult {
   readonly ok: boolean
   readonly blocks: readonly BlockOutcome[]
-  /** The file with the output of this run. */
+  /** The scenario file, with the expected output replaced by the actual output of this run. */
   readonly text: string
 }
 
@@ -48,8 +51,9 @@ export interface ScenarioOptions {
 }
 
 /**
- * Runs a scenario from its text.
- * @throws CommandError for an invalid file; errors of a command are its output.
+ * Runs a scenario from its text. If a command fails, its error becomes that command's output.
+ *
+ * @throws {CommandError} If the file is malformed.
  */
 export async function runScenario(
   deps: FabricDeps,
@@ -84,7 +88,7 @@ const SEPARATOR = '----'
 
 function parseScenario(text: string): Piece[] {
   const pieces: Piece[] = []
-  // Ignores blanks at line ends, which editors add or remove.
+  // Ignore trailing whitespace, which editors may add or remove.
   const lines = text.split('\n').map((line) => line.trimEnd())
   for (let at = 0; at < lines.length; ) {
     const line = lines[at] as string
@@ -113,7 +117,7 @@ interface Subscriber {
   readonly got: string[]
 }
 
-/** The fabric of one scenario, and the effects of its commands. */
+/** Holds the fabric of one scenario and executes commands on it. */
 class Session {
   readonly #deps: FabricDeps
   readonly #options: ScenarioOptions
@@ -129,7 +133,7 @@ class Session {
     this.#fabric?.close()
   }
 
-  /** The output of one command. */
+  /** Executes one command and returns its output. */
   async run(line: string): Promise<string[]> {
     const words = line.trim().split(/\s+/)
     try {
@@ -268,15 +272,15 @@ class Session {
     return []
   }
 
-  /** One line for a node, or for each that is running. */
+  /** Returns one line of output for the named node, or for every running node if none is named. */
   #each(words: readonly string[], of: (index: number) => readonly string[] | undefined): string[] {
     const nodes = words[0] === undefined ? this.#running.live : [nodeIndex(words[0])]
     return nodes.map((node) => `n${node}: ${of(node)?.join(' ') || '-'}`)
   }
 
   /**
-   * The functions that a node knows, with their nodes; built-in ones are on every node and left
-   * out.
+   * Returns the functions that a node knows, each with the node that offers it. Built-in functions
+   * are omitted, because every node has them.
    */
   #functions(index: number): string[] | undefined {
     const fabric = this.#running
@@ -294,8 +298,9 @@ class Session {
 }
 
 /**
- * The behaviour of a registered function: `name` (returns its node's name), `echo` (its arguments),
- * `sum`, `fail <text>`, `after <time>` (its node's name, later).
+ * Returns the implementation of a registered function. `name` returns the node's name, `echo`
+ * returns the arguments, `sum` adds them, `fail <text>` throws an error, and `after <time>` returns
+ * the node's name after a delay.
  */
 function behaviour(
   fabric: Fabric,
@@ -323,7 +328,7 @@ function behaviour(
   }
 }
 
-/** A word as JSON if possible, otherwise as text. */
+/** Parses a word as JSON, or returns it as a string if it is not valid JSON. */
 function wordValue(word: string): unknown {
   try {
     return JSON.parse(word)
@@ -340,7 +345,7 @@ function latencyOf(value: string, [upper, sigma]: readonly string[]): Latency {
     : { kind: 'uniform', minMs: durationMs(value), maxMs: durationMs(upper) }
 }
 
-/** `n3` for `ws://n3:7000`. */
+/** Returns the host name in a URL, such as `n3` for `ws://n3:7000`. */
 function hostOf(url: string): string {
   return /^\w+:\/\/([^:]+)/.exec(url)?.[1] ?? url
 }

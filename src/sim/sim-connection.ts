@@ -1,10 +1,10 @@
 /**
- * One connection of the modelled network: two ends, each with a queue of items on their way to the
- * other.
+ * A connection in the simulated network. It has two ends, each with a queue of items in flight to
+ * the other.
  *
- * Everything sent at one instant is sent in one write and arrives together; nothing overtakes. If
- * an end can not reach its peer, because a path is cut or the other program hangs or is gone, it
- * breaks when its keep-alive was not answered for long enough.
+ * Everything sent at the same instant counts as one write and arrives together, and items are never
+ * reordered. If an end cannot reach its peer, because the path is cut or the other process is
+ * stalled or dead, the connection breaks once its keep-alive has gone unanswered for long enough.
  */
 import type { Cancel, Random, VirtualTime } from '../base/index.ts'
 import {
@@ -33,12 +33,12 @@ import { type Conditions, crossingMs } from './conditions.ts'
 import type { Handover } from './handover.ts'
 import type { Incarnation, SimHost } from './sim-host.ts'
 
-/** Longest wait for the answer to a close, ms. */
+/** The maximum time to wait for the peer to acknowledge a close. */
 const CLOSE_TIMEOUT_MS = 10_000
-/** A TCP connection has no pings: it breaks when data was not acknowledged for this long, ms. */
+/** A TCP connection has no pings. It breaks when data has gone unacknowledged for this long. */
 const TCP_SILENCE_MS = 120_000
 
-/** The parts of its network that a connection uses. */
+/** The parts of the network that a connection uses. */
 export interface Wire {
   readonly random: Random
   readonly handover: Handover
@@ -55,12 +55,15 @@ export interface SimConnectionInit
     'id' | 'owner' | 'kind' | 'protocol' | 'dialed' | 'remote' | 'headers' | 'identity'
   > {
   readonly limits: Limits
-  /** Longest silence of a peer, ms: ping interval and pong timeout together. */
+  /**
+   * How long the peer may stay silent before the connection breaks: the ping interval plus the pong
+   * timeout.
+   */
   readonly silenceMs: number
   readonly onGone: () => void
 }
 
-/** An item on its way to the other end. */
+/** An item in flight to the other end. */
 type Cargo =
   | {
       readonly kind: 'message'
@@ -71,8 +74,8 @@ type Cargo =
   | { readonly kind: 'malformed'; readonly error: Error; readonly bytes: 0 }
   | { readonly kind: 'close'; readonly info: CloseInfo; readonly bytes: 0 }
   /**
-   * A signal of the transport itself: accepted, ping, pong, end of close. Called even when the
-   * program has ended.
+   * A control signal of the transport itself: accept, ping, pong, or close acknowledgement. `run`
+   * is called even if the receiving process has exited.
    */
   | { readonly kind: 'signal'; readonly run: () => void; readonly bytes: 0 }
 
@@ -107,7 +110,10 @@ export class SimConnection implements Connection {
   /** Messages that arrived before handlers were attached. */
   readonly #early: (() => void)[] = []
   #waitingBytes = 0
-  /** Items for the peer, in order. `#underWay` is read from `#next` on. */
+  /**
+   * The items in flight to the peer, in order. Entries before index `#next` have already been
+   * delivered.
+   */
   #underWay: UnderWay[] = []
   #next = 0
   #lastSentMs = -1
@@ -150,7 +156,8 @@ export class SimConnection implements Connection {
       this.#handlers = handlers
       return
     }
-    // Never delivered within the caller's turn; items that arrive until then wait behind it.
+    // Deliver the early messages asynchronously, never within the caller's turn. Items that arrive
+    // in the meantime are queued behind them.
     this.#time.timers.after(0, () =>
       this.owner.enter(() => {
         this.#handlers = handlers
@@ -239,7 +246,7 @@ export class SimConnection implements Connection {
     })
   }
 
-  /** Sends a signal of the transport: an accepted connection, a pong, the echo of a close. */
+  /** Sends a transport control signal, such as an accept, a pong, or a close acknowledgement. */
   answer(run: () => void): void {
     this.#ship({ kind: 'signal', run, bytes: 0 })
   }
@@ -248,7 +255,10 @@ export class SimConnection implements Connection {
     if (this.isOpen) this.#end({ code, reason })
   }
 
-  /** Closes the connection and waits for the answer; everything sent before goes first. */
+  /**
+   * Closes the connection and waits for the acknowledgement. Everything that was sent earlier is
+   * delivered first.
+   */
   #end(info: CloseInfo): void {
     this.#state = 'closing'
     this.#ship({ kind: 'close', info: { code: info.code, reason: info.reason }, bytes: 0 })
@@ -257,7 +267,10 @@ export class SimConnection implements Connection {
     this.#time.timers.after(CLOSE_TIMEOUT_MS, over)
   }
 
-  /** The connection was destroyed while the program was using it. */
+  /**
+   * Aborts the connection while the process is still using it, and reports an error to its
+   * handlers.
+   */
   reset(why: string): void {
     if (this.#state === 'closed') return
     const error = new TransportConnectionError(why, { code: 'CONNECTION' })
@@ -265,8 +278,8 @@ export class SimConnection implements Connection {
   }
 
   /**
-   * The program has ended. Its kernel resets the connection, and sent data may or may not arrive;
-   * after a power failure nothing is sent.
+   * Called when the owning process has exited. Its kernel resets the connection, and data in flight
+   * may or may not arrive. If `silent` is true, as after a power failure, nothing is sent.
    */
   abandon(silent: boolean): void {
     this.#state = 'closed'
@@ -282,8 +295,8 @@ export class SimConnection implements Connection {
   }
 
   /**
-   * Called when a cut, a stall or the end of either program may have changed whether the two ends
-   * reach each other.
+   * Called when a cut, a stall, or the exit of either process may have changed whether the two ends
+   * can reach each other.
    */
   pathChanged(): void {
     const { peer } = this
@@ -291,7 +304,8 @@ export class SimConnection implements Connection {
     const here = this.owner.host
     const there = peer.owner.host
     if (!this.#wire.isCut(here, there)) this.#arm()
-    // It may be closed while its last item is still delayed.
+    // Resume the peer's deliveries too, because the peer may already be closed while its last item
+    // is still held up.
     if (!this.#wire.isCut(there, here)) peer.#arm()
     const deaf =
       this.#wire.isCut(here, there) ||
@@ -302,7 +316,7 @@ export class SimConnection implements Connection {
       this.#cancelSilence?.()
       this.#cancelSilence = undefined
     } else if (this.#cancelSilence === undefined) {
-      // The last answered ping was sent up to one interval earlier.
+      // Randomise the timeout, because the last answered ping was sent up to one interval ago.
       const silenceMs = this.#silenceMs * (0.5 + 0.5 * this.#wire.random.next())
       this.#cancelSilence = this.#time.timers.after(silenceMs, () => this.#brokenBySilence())
     }
@@ -318,12 +332,12 @@ export class SimConnection implements Connection {
     this.owner.enter(() =>
       this.#closed({ code: CLOSE_KEEPALIVE_TIMEOUT, reason: 'keepalive ping timeout', error }),
     )
-    // The other side is informed when it can be reached again.
+    // The other end receives a reset once it can be reached again.
     this.#underWay.length = this.#next
     this.answer(() => this.peer?.reset('connection reset by peer'))
   }
 
-  /** Sends an item. */
+  /** Queues an item for the peer and computes its arrival time. */
   #ship(cargo: Cargo): void {
     const { peer } = this
     if (peer === undefined) return
@@ -333,7 +347,7 @@ export class SimConnection implements Connection {
       this.#lastSentMs = now
       const ms = crossingMs(conditions, this.#wire.random)
       if (!Number.isFinite(ms)) {
-        // Every retransmission was lost: both kernels give up.
+        // Every retransmission was lost, so both kernels give up.
         this.#time.timers.after(0, () =>
           this.reset('connection timed out: too many retransmissions'),
         )
@@ -364,12 +378,15 @@ export class SimConnection implements Connection {
     this.#time.timers.after(head.arrivalMs - this.#time.clock.monotonic(), this.#arrive)
   }
 
-  /** The first item of the queue has arrived: all that have arrived by now are read in one turn. */
+  /**
+   * Runs when the first item in the queue is due. All items that have arrived by now are delivered
+   * in one turn.
+   */
   readonly #arrive = (): void => {
     this.#armed = false
     const { peer } = this
     if (peer === undefined) return
-    // It stays where it is; `pathChanged` sends it on.
+    // While the path is cut, the item stays queued. `pathChanged` resumes the delivery.
     if (this.#wire.isCut(this.owner.host, peer.owner.host)) return
     if (peer.owner.alive) peer.owner.enter(this.#deliver)
     else this.#deliver()
@@ -382,7 +399,7 @@ export class SimConnection implements Connection {
       const head = this.#underWay[this.#next]
       if (head === undefined || head.arrivalMs > now) break
       this.#next++
-      // Arrived items are delivered even if the connection has become silent.
+      // Items that have arrived are delivered even if the connection has since gone silent.
       if (this.#next === this.#underWay.length || this.#next > 64) {
         this.#underWay.splice(0, this.#next)
         this.#next = 0
@@ -399,7 +416,7 @@ export class SimConnection implements Connection {
       return
     }
     if (!this.owner.alive) {
-      // The kernel was restarted meanwhile and does not know this connection.
+      // The host has restarted in the meantime, so its kernel does not know this connection.
       if (this.owner.host.powered) this.answer(() => from.reset('connection reset by peer'))
       return
     }

@@ -1,6 +1,6 @@
 /**
- * One attempt to connect, step by step: SYN, its answer, and for WebSockets the upgrade. The far
- * side has the connection before the near side does.
+ * Simulates one connection attempt step by step: the SYN, its reply, and for WebSockets the
+ * upgrade. The accepting side gets the connection before the dialling side does.
  */
 import type { Cancel } from '../base/index.ts'
 import {
@@ -21,7 +21,10 @@ import {
 import type { SimConnection } from './sim-connection.ts'
 import type { Incarnation, SimHost } from './sim-host.ts'
 
-/** Time between the retries of an unanswered SYN, ms, doubling: Linux's TCP_TIMEOUT_INIT. */
+/**
+ * The initial delay before an unanswered SYN is retried, which doubles with each retry. This is
+ * Linux's TCP_TIMEOUT_INIT.
+ */
 const SYN_RETRY_MS = 1000
 
 export interface BoundListener {
@@ -32,23 +35,23 @@ export interface BoundListener {
   total: number
 }
 
-/** What the listener lets in: the headers and the proven identity of a new connection. */
+/** The headers and the authenticated identity of a connection that the listener has accepted. */
 export interface Admission {
   readonly headers: Readonly<Record<string, string>>
   readonly identity: RemoteIdentity
 }
 
-/** The network, as an attempt to connect uses it. */
+/** The network operations that a connection attempt uses. */
 export interface DialNetwork {
   isCut(from: SimHost, to: SimHost): boolean
   /**
-   * Calls `then` after the time one segment takes; never when the path is cut or lost, in which
-   * case the dial times out.
+   * Calls `then` after the transit time of one segment. It is never called if the path is cut or
+   * the segment is lost, in which case the dial times out.
    */
   cross(from: SimHost, to: SimHost, then: () => void): void
   hostNamed(name: string): SimHost | undefined
   listenerAt(host: SimHost, port: number): BoundListener | undefined
-  /** Makes both ends of a connection. */
+  /** Creates both ends of a connection. */
   connect(
     dial: SimDial,
     listener: BoundListener,
@@ -64,7 +67,10 @@ export class SimDial {
   readonly #network: DialNetwork
   readonly #result = Promise.withResolvers<Connection>()
   #hasEnded = false
-  /** The kernel of a host accepts connections, also while its program is stopped. */
+  /**
+   * Whether the TCP handshake has completed. A host's kernel accepts connections even while its
+   * process is suspended.
+   */
   #wasAccepted = false
   #cancelTimeout: Cancel = () => {}
   readonly #abort = (): void => this.#fail(this.options.signal?.reason as Error)
@@ -100,7 +106,10 @@ export class SimDial {
     return this.#result.promise
   }
 
-  /** The dial has failed, before or after the far side accepted it. */
+  /**
+   * Fails the dial because its connection was lost, whether or not the other side had already
+   * accepted it.
+   */
   lost(): void {
     this.#fail(this.#error('socket hang up'))
   }
@@ -143,7 +152,7 @@ export class SimDial {
       return
     }
     const { far, near } = this.#network.connect(this, listener, admission)
-    // The answer is sent first, so that nothing from the far side can overtake it.
+    // Send the accept signal first, so that it arrives before any message from the accepting side.
     far.answer(() => {
       if (this.#hasEnded || !this.owner.alive) near.close()
       else
@@ -177,7 +186,10 @@ export class SimDial {
   }
 }
 
-/** The listener's answer to a new connection; an error: it is refused. */
+/**
+ * Returns the listener's decision on a new connection. An error means that the connection is
+ * refused.
+ */
 function admissionOf(
   { connections, options }: BoundListener,
   { options: { apiKey, authToken, node, program }, owner, target }: SimDial,

@@ -1,10 +1,10 @@
 /**
- * A whole fabric in one process and in virtual time: hosts, network, the nodes on them, and faults
- * to inject.
+ * A whole fabric in one process and in virtual time. It consists of the hosts, the network, the
+ * nodes that run on the hosts, and operations that inject faults.
  *
- * The nodes are those of production, {@link createNode}, with a host's Env and network. Nothing
- * happens until time is advanced: by `advance`, by `until`, and by operations that wait for an
- * answer (`start`, `stop`, `call`).
+ * The nodes are the production ones, created by {@link createNode} with a simulated host's Env and
+ * network. Nothing happens until time is advanced, either by `advance` or `until`, or by an
+ * operation that waits for a result (`start`, `stop`, `call`).
  */
 import { defined, type Env, type Random } from '../base/index.ts'
 import {
@@ -33,12 +33,12 @@ import {
 import { type Fault, SimulationFaultError, World } from './world.ts'
 
 const PORT = 7000
-/** Longest duration of a start, a stop or a call, virtual ms. */
+/** The timeout for a start, a stop or a call, in virtual milliseconds. */
 const PATIENCE_MS = 120_000
-/** How often `until` checks its condition, virtual ms. */
+/** How often `until` checks its condition, in virtual milliseconds. */
 const LOOK_MS = 10
 
-/** The operations of a client that the fabric needs; the package's own client has them. */
+/** The client operations that the fabric needs. The package's own client implements them. */
 export interface SimClient {
   call(fun: string, ...args: unknown[]): Promise<unknown>
   publish(topic: string, payload: unknown): Promise<void>
@@ -64,33 +64,35 @@ export interface FabricDeps<C extends SimClient = SimClient> {
 
 export interface FabricOptions {
   readonly nodes: number
-  /** Fixes every decision of the run. */
+  /** The seed that determines every random decision of the run. */
   readonly seed: number | string
   /**
-   * Settings of every node, or a function that returns those of each; they override those of the
-   * simulation (address, peers, log).
+   * The settings for all nodes, or a function that returns the settings for each node. They
+   * override the simulator's defaults for the address, peers and logging.
    */
   readonly settings?: SettingsInput | ((index: number) => SettingsInput) | undefined
   readonly network?: SimNetworkOptions | undefined
-  /** Receives the run's log line by line: the same for the same seed, byte for byte. */
+  /** Receives the run's log line by line. The same seed always produces a byte-identical log. */
   readonly log?: ((line: string) => void) | undefined
   /**
-   * The nodes measure themselves and one another, and know what is wrong: see
-   * {@link Fabric.problems}. Default false.
+   * If true, the nodes monitor themselves and one another, and report problems through
+   * {@link Fabric.problems}. Defaults to false.
    */
   readonly monitored?: boolean | undefined
-  /** Start the nodes at once. Default true. */
+  /** Whether to start the nodes immediately. Defaults to true. */
   readonly start?: boolean | undefined
-  /** Throw from the operations that advance time as soon as there is a fault. Default true. */
+  /**
+   * Whether operations that advance time throw as soon as a fault is recorded. Defaults to true.
+   */
   readonly throwOnFault?: boolean | undefined
-  /** Of all nodes and clients: see `defineContract`. */
+  /** The contract that all nodes and clients share. See `defineContract`. */
   readonly contract?: Contract | undefined
 }
 
 export interface CrashOptions {
   /**
-   * As in a power failure: no connection is closed, and the host does not answer until it starts
-   * again.
+   * If true, the crash behaves like a power failure: no connection is closed, and the host does not
+   * respond until it is started again.
    */
   readonly silent?: boolean | undefined
 }
@@ -101,111 +103,129 @@ type Target = (...args: any[]) => unknown
 export interface Fabric<C extends SimClient = SimClient> {
   readonly size: number
   readonly seed: number | string
-  /** Virtual milliseconds since the beginning. */
+  /** The virtual time since the simulation began, in milliseconds. */
   readonly nowMs: number
   readonly network: SimNetwork
-  /** Violations of conditions that must always hold. */
+  /** The recorded violations of conditions that must always hold. */
   readonly faults: readonly Fault[]
-  /** Running nodes. */
+  /** The indexes of the running nodes. */
   readonly live: readonly number[]
   url(index: number): string
-  /** A separate source of random numbers for each name, fixed by the seed. */
+  /**
+   * Returns a random number generator determined by the seed. Each name gets an independent
+   * sequence.
+   */
   random(name: string): Random
   /** Adds a line to the run's log. */
   note(who: string, line: string): void
-  /** Adds to {@link faults}. */
+  /** Records a violation in {@link faults}. */
   fault(kind: string, who: string, message: string): void
-  /** @throws Error when the node is not running */
+  /**
+   * Returns the node at this index.
+   *
+   * @throws {Error} If the node is not running.
+   */
   node(index: number): Node
-  /** `changing`: it is starting or stopping. */
+  /** Returns the state of a node. `changing` means that it is starting or stopping. */
   state(index: number): 'up' | 'down' | 'changing'
   /**
-   * Clock, random numbers and log of the program that is now on the host. Functions that wait use
-   * its timers.
+   * Returns the clock, random numbers and log of the process that is currently running on the host.
+   * Registered functions that need to wait must use its timers.
    */
   env(index: number): Env
   /**
-   * The node's view; undefined while it is not running.
-   * @param isWanted whose entries of the catalog are included; default: all
+   * Returns the node's view of the fabric, or undefined if the node is not running.
+   *
+   * @param isWanted Selects the nodes whose catalog entries are included. By default, all are
+   *   included.
    */
   view(index: number, isWanted?: (nodeId: string) => boolean): NodeView | undefined
   /**
-   * What a node knows to be wrong in the fabric, the worst first. Empty while it is down, or not
-   * {@link FabricOptions.monitored}.
+   * Returns the problems that a node has detected in the fabric, the most severe first. The list is
+   * empty if the node is down or the fabric is not {@link FabricOptions.monitored}.
    */
   problems(index: number): readonly Problem[]
-  /** Memory and disk of a node. */
+  /** Returns the simulated memory and disk of a node. */
   machine(index: number): SimMachine
   start(index: number): Promise<void>
-  /** Stops properly, with GOODBYE. */
+  /** Stops a node gracefully, which includes sending GOODBYE. */
   stop(index: number): Promise<void>
   /** Like {@link start}, for callers that advance time themselves. */
   starting(index: number): Promise<void>
   /** Like {@link stop}, for callers that advance time themselves. */
   stopping(index: number): Promise<void>
-  /** Ends the process at once, whatever it was doing. */
+  /** Kills the node's process immediately, whatever it is doing. */
   crash(index: number, options?: CrashOptions): void
-  /** Starts it again as a new process; a running one crashes first. */
+  /** Starts the node as a new process. If the node is running, it is crashed first. */
   restart(index: number): Promise<void>
   /**
-   * Each group reaches only itself; nodes in no group form one more. Clients are in the group of
-   * their node.
+   * Splits the network so that nodes can only reach nodes in the same group. Nodes that are in no
+   * group form one additional group. Clients belong to the group of their node.
    */
   partition(...groups: readonly (readonly number[])[]): void
-  /** Stops everything from one node to another. */
+  /** Blocks all traffic from one node to another, in that direction only. */
   cut(from: number, to: number): void
-  /** Ends every partition and cut. */
+  /** Removes all partitions and cuts. */
   heal(): void
-  /** A flap: resets the open connections between two nodes. Returns their number. */
+  /** Resets the open connections between two nodes, and returns how many were reset. */
   flap(a: number, b: number): number
-  /** Conditions from one node to another. */
+  /** Sets the network conditions for traffic from one node to another. */
   conditions(from: number, to: number, conditions: Partial<Conditions>): void
-  /** Suspends the node for this long, like SIGSTOP. */
+  /** Suspends the node for `ms` milliseconds, like SIGSTOP. */
   stall(index: number, ms: number): void
-  /** Moves the node's wall clock. */
+  /** Shifts the node's wall clock by the given number of seconds. */
   skew(index: number, seconds: number): void
   /** Makes the node's clocks run fast or slow. */
   drift(index: number, partsPerMillion: number): void
   /**
-   * Registers a function on a node, now and after each of its restarts.
-   * @throws RegistrationError
+   * Registers a function on a node, and registers it again after each restart.
+   *
+   * @throws {RegistrationError} If the node rejects the registration.
    */
   register(index: number, name: string, target: Target, options?: FunctionOptions): void
   unregister(index: number, name: string): number
-  /** Whether a function of this name was registered here, on any node. */
+  /**
+   * Returns whether a function with this name has been registered on any node through
+   * {@link register}.
+   */
   isOffered(name: string): boolean
-  /** A client on a host of its own beside the node. */
+  /** Opens a client that connects to the node from a separate host next to it. */
   client(index: number): Promise<C>
   /** Like {@link client}, for callers that advance time themselves. */
   opening(index: number): Promise<C>
   /**
-   * Calls through a client of the node that is kept for this, and advances time until the answer.
+   * Calls a function through a client that is kept for this node, and advances time until the reply
+   * arrives.
    */
   call(index: number, fun: string, ...args: unknown[]): Promise<unknown>
   /**
-   * Advances time.
-   * @throws SimulationFaultError
+   * Advances virtual time.
+   *
+   * @throws {SimulationFaultError} If a fault is recorded.
    */
   advance(ms: number): Promise<void>
   /**
-   * Advances time until the condition holds; returns whether it does. It is checked every `everyMs`
-   * (10).
-   * @throws SimulationFaultError
+   * Advances time until the condition holds or `limitMs` has passed, and returns whether it holds.
+   * The condition is checked every `everyMs` milliseconds (10 by default).
+   *
+   * @throws {SimulationFaultError} If a fault is recorded.
    */
   until(condition: () => boolean, limitMs: number, everyMs?: number): Promise<boolean>
   /**
-   * Advances time until a promise settles.
-   * @throws what it rejects with, or Error after `limitMs` (120 000)
+   * Advances time until the promise settles, and returns its result.
+   *
+   * @throws The promise's rejection reason, or an Error if it has not settled after `limitMs` (120
+   *   000 by default).
    */
   settle<T>(promise: Promise<T>, limitMs?: number): Promise<T>
-  /** True when all live nodes list one another and have the same catalog. */
+  /** Returns whether all live nodes list one another and have the same catalog. */
   converged(): boolean
-  /** The differences that remain, in words. */
+  /** Describes the remaining differences between the nodes' views. */
   disagreements(): string[]
   traffic(index: number): Readonly<Traffic>
-  /** Newest log records of the node, including those of earlier processes. */
+  /** Returns the node's most recent log records, including those from before a restart. */
   records(index: number): readonly LogRecord[]
-  /** Ends everything at once. */
+  /** Ends all nodes and clients immediately. */
   close(): void
   [Symbol.dispose](): void
 }
@@ -218,10 +238,10 @@ interface Place<C> {
     string,
     { readonly target: Target; readonly options: FunctionOptions | undefined }
   >
-  /** Hosts of its clients, which are on its side of every partition. */
+  /** The hosts of the node's clients, which are on the same side of every partition as the node. */
   readonly clientHosts: SimHost[]
   clientsMade: number
-  /** The client for `call`, and the process of the node for which it was opened. */
+  /** The client that `call` uses, together with the node process (`of`) for which it was opened. */
   client:
     | {
         readonly of: Incarnation | undefined
@@ -231,17 +251,17 @@ interface Place<C> {
     | undefined
 }
 
-/** The id of a simulated node. */
+/** Returns the URL of a simulated node, which is also its id. */
 export function simUrl(index: number): string {
   return `ws://n${index}:${PORT}`
 }
 
-/** Builds the hosts and starts the nodes, one after another. */
+/** Creates the hosts and starts the nodes one after another. */
 export async function createFabric<C extends SimClient>(
   deps: FabricDeps<C>,
   options: FabricOptions,
 ): Promise<Fabric<C>> {
-  // Nodes can not read files in virtual time.
+  // Load the code up front, because nodes cannot read files in virtual time.
   await loadSystems()
   if (options.monitored) await loadMonitoring()
   const fabric = new RunningFabric(deps, options)
@@ -258,7 +278,10 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
   readonly #world: World
   readonly #places: Place<C>[] = []
   readonly #stopWatching: () => void
-  /** Only one caller advances time at once; the next one waits. */
+  /**
+   * Serialises the operations that advance time, so that only one runs at a time and the others
+   * wait.
+   */
   #driving: Promise<unknown> = Promise.resolve()
   #faultsThrown = 0
 
@@ -522,8 +545,8 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
   call(index: number, fun: string, ...args: unknown[]): Promise<unknown> {
     const place = this.#place(index)
     const { incarnation } = place.host
-    // After a restart, or if the node was not running, a new client: the old one would first have
-    // to notice.
+    // Open a new client if the node has restarted or was not running. The old client would first
+    // have to detect that its connection is gone.
     if (place.client !== undefined && place.client.of !== incarnation) {
       this.#retireClient(place, place.client.instance.host)
       place.client = undefined
@@ -625,8 +648,10 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
 }
 
 /**
- * Runs a step of the program on a host now, or after its stall: then there is no result yet.
- * @throws what it throws
+ * Runs `work` as a step of the host's process and returns its result. If the host is stalled, the
+ * step runs after the stall and undefined is returned.
+ *
+ * @throws Whatever `work` throws.
  */
 function asStep<T>(host: SimHost, work: () => T): T | undefined {
   let result: { readonly value: T } | { readonly error: unknown } | undefined
@@ -642,7 +667,7 @@ function asStep<T>(host: SimHost, work: () => T): T | undefined {
   return result.value
 }
 
-/** Starts asynchronous work as a step of a program. */
+/** Starts asynchronous work as a step of a simulated process. */
 function inStep<T>(incarnation: Incarnation, work: () => Promise<T>): Promise<T> {
   return new Promise<T>((resolve, reject) => {
     incarnation.enter(() => {
@@ -651,7 +676,10 @@ function inStep<T>(incarnation: Incarnation, work: () => Promise<T>): Promise<T>
   })
 }
 
-/** A large fabric has many messages, but no more kinds of them than a small one. */
+/**
+ * Returns the fraction of messages that are checked against the codec. A large fabric samples
+ * fewer, because it sends more messages than a small one but no more kinds of message.
+ */
 function codecSample(nodes: number): number {
   return Math.min(1 / 8, 2 / nodes)
 }

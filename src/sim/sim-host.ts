@@ -1,21 +1,24 @@
 /**
- * A simulated machine: its clocks, its random numbers, its log, and whether its program runs.
+ * A simulated host, with its own clocks, random numbers and log, on which one process can run.
  *
- * All hosts share one time line; each has clocks of its own that may be wrong (skew) and run fast
- * or slow (drift). One run of a program is an incarnation. A crash ends the incarnation: everything
- * that was pending (timers, deliveries, continuations) is dropped, and the next start is a new
- * program. A stall suspends an incarnation like SIGSTOP: its timers and messages wait, clocks
- * continue, and afterwards everything that is due happens in order.
+ * All hosts share one timeline, but each has its own clocks, which may be offset (skew) and may run
+ * fast or slow (drift). One run of a process is called an incarnation. A crash ends the
+ * incarnation: all pending timers, deliveries and continuations are dropped, and the next start
+ * creates a new process. A stall suspends an incarnation like SIGSTOP. Its timers and messages wait
+ * while the clocks keep running, and afterwards everything that is due runs in order.
  */
 import type { Cancel, Env, LogScope, Random } from '../base/index.ts'
 import { createLog } from '../telemetry/index.ts'
 import { runStep, type StepOwner } from './real-io.ts'
 import type { World } from './world.ts'
 
-/** Log records a host keeps; the oldest go first. */
+/** The maximum number of log records that a host keeps. The oldest are dropped first. */
 const LOG_RECORDS_MAX = 500
 
-/** Most steps of one program at one instant; a normal one has a few hundred. */
+/**
+ * The maximum number of steps that one process may run at a single instant. A few hundred is
+ * normal.
+ */
 const STEPS_AT_ONCE_MAX = 100_000
 
 export interface LogRecord {
@@ -28,24 +31,30 @@ export interface LogRecord {
 export class SimHost {
   readonly name: string
   readonly world: World
-  /** The program that runs on it; undefined while the host is down. */
+  /** The process that is running on the host, or undefined while the host is down. */
   incarnation: Incarnation | undefined
-  /** Programs started so far. */
+  /** The number of processes started on this host so far. */
   incarnations = 0
-  /** False after a power failure: the host does not answer, not even with a refusal. */
+  /**
+   * Whether the host has power. After a power failure, it does not respond at all, not even to
+   * refuse a connection.
+   */
   powered = true
-  /** Hosts on different islands do not reach each other. */
+  /**
+   * The network partition that the host is in. Hosts with different numbers cannot reach each
+   * other.
+   */
   island = 0
   /** Called when a stall begins and when the host is running again. */
   onStall: ((stalled: boolean) => void) | undefined
   readonly #records: LogRecord[] = []
   #skewSeconds = 0
-  /** Rate of the clocks: 1.0001 gains 0.1 ms a second. */
+  /** The speed of the host's clocks. For example, 1.0001 gains 0.1 ms per second. */
   #rate = 1
-  /** Local monotonic time at `#rateSinceMs` of the time line. */
+  /** The host's monotonic time at the moment `#rateSinceMs` on the shared timeline. */
   #localMs = 0
   #rateSinceMs = 0
-  /** Waiting steps; undefined while there are none. */
+  /** The steps that are waiting for a stall to end, or undefined if the host is not stalled. */
   #backlog: (() => void)[] | undefined
   #draining = false
   #drained = 0
@@ -60,7 +69,7 @@ export class SimHost {
     return this.#backlog !== undefined
   }
 
-  /** Starts a new program on the host. */
+  /** Starts a new process on the host. */
   boot(): Incarnation {
     if (this.incarnation !== undefined) throw new Error(`host ${this.name} is up already`)
     this.powered = true
@@ -68,18 +77,21 @@ export class SimHost {
     return this.incarnation
   }
 
-  /** Ends the program at once, whatever it was doing. */
+  /** Kills the process immediately, whatever it is doing. */
   kill(): void {
     if (this.incarnation !== undefined) this.incarnation.alive = false
     this.incarnation = undefined
     this.#endStall()
   }
 
-  /** Suspends the program for `ms`; a stall during a stall lengthens it. */
+  /**
+   * Suspends the process for `ms`. If it is already stalled, the stall now ends `ms` from this
+   * call.
+   */
   stall(ms: number): void {
     const stall = ++this.#stalls
     const running = this.#backlog === undefined
-    // If a stall begins before the steps of the last one have run, it keeps the rest of them.
+    // If the steps deferred by the previous stall have not all run yet, keep the remaining ones.
     this.#backlog = this.#backlog?.slice(this.#drained) ?? []
     this.#draining = false
     this.#drained = 0
@@ -89,7 +101,10 @@ export class SimHost {
     })
   }
 
-  /** Ends a stall: the waiting steps run now, one after another, and later ones after them. */
+  /**
+   * Ends a stall. The deferred steps run one after another, followed by any steps that arrive in
+   * the meantime.
+   */
   resume(): void {
     this.#stalls++
     if (this.#backlog !== undefined && !this.#draining) this.#drain(this.#backlog)
@@ -97,7 +112,8 @@ export class SimHost {
 
   #drain(backlog: (() => void)[]): void {
     this.#draining = true
-    // Each runs in an event of its own, so that the continuations of one have run before the next.
+    // Each step runs in its own event, so that its continuations finish before the next step
+    // starts.
     const one = () => {
       if (this.#backlog !== backlog) return
       backlog[this.#drained++]?.()
@@ -116,7 +132,7 @@ export class SimHost {
     this.onStall?.(false)
   }
 
-  /** Keeps a step until the stall is over. */
+  /** Queues a step to run when the stall is over. */
   defer(step: () => void): void {
     this.#backlog?.push(step)
   }
@@ -146,12 +162,12 @@ export class SimHost {
     return clock.wall() + (this.monotonic() - clock.monotonic()) / 1000 + this.#skewSeconds
   }
 
-  /** Milliseconds of the time line for `ms` of this host's clock. */
+  /** Converts a duration on this host's clock to milliseconds on the shared timeline. */
   lineMs(ms: number): number {
     return ms / this.#rate
   }
 
-  /** A record of a program's log (JSON format). */
+  /** Stores one JSON-formatted record from the process's log. */
   logged(record: string): void {
     const { error, level, message, scope } = JSON.parse(record) as {
       level: string
@@ -165,18 +181,18 @@ export class SimHost {
     this.world.note(this.name, `${level} ${scope}: ${line}`)
   }
 
-  /** The newest records of all its programs. */
+  /** The most recent log records of all processes that have run on this host. */
   get records(): readonly LogRecord[] {
     return this.#records
   }
 }
 
 interface HostTimer {
-  /** Undefined once cancelled or fired. */
+  /** The callback. It is cleared when the timer fires or is cancelled. */
   fn: (() => void) | undefined
 }
 
-/** One run of a program on a host, and its access to the world. */
+/** One run of a process on a host, together with its access to the simulated world. */
 export class Incarnation implements StepOwner {
   readonly host: SimHost
   readonly number: number
@@ -206,7 +222,10 @@ export class Incarnation implements StepOwner {
     }
   }
 
-  /** Runs a step of the program: now, after the stall, or never when the program has ended. */
+  /**
+   * Runs a step of the process. The step is deferred if the host is stalled, and dropped if the
+   * process has exited.
+   */
   enter(fn: () => void): void {
     if (!this.alive) return
     if (this.host.stalled) this.host.defer(() => this.#step(fn))
@@ -224,7 +243,10 @@ export class Incarnation implements StepOwner {
     })
   }
 
-  /** A program with endless steps at one instant would stop time: it is ended. */
+  /**
+   * Detects a livelock and kills the process. An endless sequence of steps at one instant would
+   * keep virtual time from advancing.
+   */
   #isStuck(): boolean {
     const { world } = this.host
     const nowMs = world.time.clock.monotonic()
@@ -255,7 +277,8 @@ export class Incarnation implements StepOwner {
     const timer: HostTimer = { fn }
     if (!this.alive) return () => {}
     const cancel = this.host.world.time.timers.after(this.host.lineMs(Math.max(0, ms)), () => {
-      // Cancelled while it waited for the end of a stall: there is nothing left to run.
+      // The timer may have been cancelled while this step waited for a stall to end, in which case
+      // nothing runs.
       this.enter(() => {
         const due = timer.fn
         timer.fn = undefined
@@ -269,8 +292,8 @@ export class Incarnation implements StepOwner {
   }
 
   /**
-   * A late periodic timer continues from the present time, as the platform's do; it does not catch
-   * up.
+   * Like the platform's timers, a late periodic timer schedules its next run from the current time
+   * and does not catch up.
    */
   #every(ms: number, fn: () => void): Cancel {
     const periodMs = Math.max(1, ms)
@@ -287,7 +310,8 @@ export class Incarnation implements StepOwner {
 }
 
 /**
- * Message and first own line of the stack: enough to find the place, and the same on every machine.
+ * Returns the error's message and the first stack frame in this project. That is enough to find the
+ * cause, and is the same on every host.
  */
 function whereOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error)

@@ -1,9 +1,9 @@
 /**
- * What a simulated machine tells its node: how much memory the process keeps, when its certificate
- * ends, and a disk that can be full or damaged. What is stored outlives a crash.
+ * The machine state that a simulated node can observe: the memory that its process retains, the
+ * expiry of its certificate, and a disk that can be full or damaged. Stored data survives a crash.
  *
- * Stalls need no source of their own: the timers of a stalled host are late, and the node notices
- * that as it does in real time.
+ * Stalls need no separate signal. The timers of a stalled host fire late, and the node detects that
+ * just as it does in real time.
  */
 import type { Machine } from '../node/index.ts'
 import { createMemoryData, openMemoryStorage, StorageError } from '../storage/index.ts'
@@ -14,19 +14,26 @@ const DISK_BYTES = 100_000 * MIB
 const KEPT_FREE_BYTES = 64 * MIB
 const CPU_PERCENT = 5
 
-/** Calls of the stores that need room. */
+/** The store methods that need free disk space. */
 const WRITES: ReadonlySet<string> = new Set(['add', 'define', 'put', 'revive', 'write'])
 
 export class SimMachine implements Machine {
   readonly #name: string
   readonly #data = createMemoryData()
   /**
-   * Of the memory that a process may have, what this one keeps after a garbage collection, 0 to 1.
+   * The fraction of the heap limit that the process still uses after a garbage collection, from 0
+   * to 1.
    */
   memoryShare = 0.1
-  /** When the certificate of its listener ends, Unix seconds; undefined: it has none. */
+  /**
+   * When the listener's certificate expires, in Unix seconds. Leave it undefined for a node without
+   * a certificate.
+   */
   certificateEndsAt: number | undefined
-  /** `full`: other files take all room. `damaged`: what is stored can not be read. */
+  /**
+   * The state of the disk. `full` means that other files have used up all the space, and `damaged`
+   * means that stored data cannot be read.
+   */
   disk: 'well' | 'full' | 'damaged' = 'well'
 
   constructor(name: string) {

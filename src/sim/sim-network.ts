@@ -1,14 +1,15 @@
 /**
- * The modelled network: the {@link Network} of every simulated host.
+ * The simulated network, which provides the {@link Network} of every simulated host.
  *
- * It has the guarantees of the socket transports: whole messages, in order, each at most once;
- * limits on both sides; a bounded outbound buffer. There is a path with {@link Conditions} between
- * any two hosts. A path may be cut, in one direction or both: dials then time out, sent data waits,
- * and a silent connection breaks when its keep-alive gives up, as a real one does. If the cut is
- * repaired in time, the connection continues as if nothing had happened.
+ * It gives the same guarantees as the socket transports: messages arrive whole, in order and at
+ * most once, both sides enforce limits, and the outbound buffer is bounded. Every pair of hosts is
+ * linked by a path with {@link Conditions}. A path can be cut in one or both directions. Dials then
+ * time out, sent data waits, and a silent connection breaks when its keep-alive times out, as a
+ * real one does. If the cut is repaired in time, the connection continues as if nothing had
+ * happened.
  *
- * When a host crashes, its kernel resets its connections; after a power failure it just stops
- * answering.
+ * When a process crashes, its host's kernel resets its connections. After a power failure, the host
+ * simply stops responding.
  */
 import type { Random, VirtualTime } from '../base/index.ts'
 import {
@@ -32,18 +33,19 @@ import type { World } from './world.ts'
 export interface SimNetworkOptions {
   readonly conditions?: Partial<Conditions> | undefined
   /**
-   * Part of the messages handed over as objects that are printed and parsed all the same, 0 to 1.
-   * Default 1/8; in a fabric of more than 16 nodes 2/nodes.
+   * The fraction of messages that are serialised and parsed, to check the codec, instead of being
+   * passed as objects. It ranges from 0 to 1, and defaults to 1/8, or to 2/nodes in a fabric of
+   * more than 16 nodes.
    */
   readonly codecSample?: number | undefined
   /**
-   * Print every message to know its exact size, which costs time. Default false: use the size of
-   * the last printed one of its kind.
+   * If true, every message is serialised to measure its exact size, which is slower. Defaults to
+   * false, which assumes that a message is as large as the last serialised message of its kind.
    */
   readonly exactBytes?: boolean | undefined
 }
 
-/** What one host sent and received. */
+/** The number of messages and bytes that one host has sent and received. */
 export interface Traffic {
   messagesSent: number
   messagesReceived: number
@@ -51,34 +53,43 @@ export interface Traffic {
   bytesReceived: number
 }
 
-/** Sees every message as it is sent. */
+/** A callback that observes every message as it is sent. */
 export type Tap = (from: SimHost, to: SimHost, body: string | object) => void
 
-/** What tests of programs do to the network, as `fabric.network`. */
+/**
+ * The operations that an application's tests can perform on the network, available as
+ * `fabric.network`.
+ */
 export interface SimNetwork {
-  /** By host. */
+  /** The traffic counters, by host name. */
   readonly traffic: ReadonlyMap<string, Readonly<Traffic>>
   /** Adds a host under its name. */
   add(host: SimHost): void
-  /** The network for the program that is now on a host. */
+  /** Returns the network interface for the process that is currently running on a host. */
   of(incarnation: Incarnation): Network
   /** Adds another name for a host, as DNS or a virtual address does. */
   alias(name: string, host: SimHost): void
-  /** Changes the conditions from one host to another; other messages keep theirs. */
+  /**
+   * Changes the conditions for traffic from one host to another. All other paths keep their
+   * conditions.
+   */
   setConditions(from: SimHost, to: SimHost, conditions: Partial<Conditions>): void
-  /** Stops everything that `from` sends to `to`. */
+  /** Blocks all traffic from `from` to `to`. */
   cut(from: SimHost, to: SimHost): void
-  /** Hosts reach only those of their own island; hosts in none form one more island. */
+  /**
+   * Splits the network into islands, so that hosts can only reach hosts on the same island. Hosts
+   * that are not listed form one additional island.
+   */
   partition(islands: readonly (readonly SimHost[])[]): void
   /** Repairs a cut. */
   mend(from: SimHost, to: SimHost): void
-  /** Repairs every cut and joins all islands; conditions stay. */
+  /** Repairs all cuts and removes all partitions. The conditions of the paths are not changed. */
   heal(): void
   /** Resets the open connections between two hosts. */
   breakConnections(a: SimHost, b: SimHost): number
   /**
-   * Ends the connections of a program. `silent`: as in a power failure, without a signal to the
-   * others.
+   * Ends the connections of a process. If `silent` is true, the peers are not notified, as in a
+   * power failure.
    */
   abandon(incarnation: Incarnation, silent: boolean): void
   readonly connectionsOpen: number
@@ -344,7 +355,10 @@ export class ModelledNetwork implements SimNetwork {
   }
 }
 
-/** Longest silence of a peer: its last answered ping was sent up to one interval earlier. */
+/**
+ * Returns how long a peer may stay silent. It includes the ping interval, because the last answered
+ * ping was sent up to one interval earlier.
+ */
 function silenceMsOf({
   pingIntervalMs = PING_INTERVAL_MS,
   pongTimeoutMs = PONG_TIMEOUT_MS,

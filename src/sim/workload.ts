@@ -1,18 +1,18 @@
 /**
- * The clients' work on a fabric during faults, and their guarantees: each call is answered once,
- * with a value or a typed error, and runs at most once; each message reaches a subscriber at most
- * once.
+ * The client workload that runs on a fabric while faults are injected. It checks the guarantees
+ * that clients rely on: each call runs at most once and is answered exactly once, with a value or a
+ * typed error, and each message reaches a subscriber at most once.
  */
 import { matchesTopicGlob, type Random } from '../base/index.ts'
 import type { Fabric, SimClient } from './sim-fabric.ts'
 
 /**
- * Longest time a call may stay open, ms: dialling (30 s), waiting for the answer (35 s), and a
- * little more.
+ * The longest time that a call may remain unanswered: 30 s for dialling, 35 s for the reply, and a
+ * small margin.
  */
 const CALL_OPEN_MAX_MS = 70_000
 
-/** One call in this many comes with a burst of further calls of the same node. */
+/** One in this many calls is accompanied by a burst of additional calls made by the same node. */
 const BURST_EVERY = 3
 const BURST_CALLS = 4
 
@@ -27,7 +27,7 @@ interface OpenCall {
   readonly index: number
   readonly fun: string
   readonly sinceMs: number
-  /** Whether its caller has ended. */
+  /** Returns whether the process that made the call has exited. */
   readonly isGone: (() => boolean) | undefined
 }
 
@@ -50,12 +50,12 @@ export class Workload {
     this.#fabric = fabric
   }
 
-  /** Calls that are not answered yet. */
+  /** The number of calls that have not been answered yet. */
   get open(): number {
     return this.#open.size
   }
 
-  /** Registers a function that answers with its node's name and the number of the call. */
+  /** Registers a function that returns its node's name and the id of the call. */
   offer(index: number, name: string): void {
     if (this.#offered.has(`${index} ${name}`)) return
     this.#offered.add(`${index} ${name}`)
@@ -65,7 +65,7 @@ export class Workload {
       name,
       (id: number) => {
         this.#ran(id, `n${index}`)
-        // Some take a while, so that faults occur during calls.
+        // Some calls are delayed, so that faults can occur while they are running.
         if (id % 3 !== 0) return answer(id)
         return new Promise((resolve) =>
           this.#fabric.env(index).timers.after(100 * (id % 50), () => resolve(answer(id))),
@@ -75,17 +75,18 @@ export class Workload {
     )
   }
 
-  /** Removes such a function. */
+  /** Unregisters a function that `offer` registered. */
   withdraw(index: number, name: string): void {
     if (this.#offered.delete(`${index} ${name}`)) this.#fabric.unregister(index, name)
   }
 
   call(index: number, fun: string): void {
     this.#ask(index, fun, (id) => this.#clientOf(index).then((client) => client.call(fun, id)))
-    // A client's calls arrive one by one. A node's own calls within a turn travel together.
+    // A client's calls arrive one by one, whereas calls that a node makes in the same turn are sent
+    // together. The burst covers the second case.
     if (this.#numbered % BURST_EVERY !== 0 || !this.#fabric.live.includes(index)) return
     const node = this.#fabric.node(index)
-    // A node's own calls end with its process, too.
+    // A node's own calls are abandoned when its process exits.
     const isGone = (): boolean =>
       !this.#fabric.live.includes(index) || this.#fabric.node(index) !== node
     for (let i = 0; i < BURST_CALLS; i++)
@@ -118,7 +119,7 @@ export class Workload {
       )
   }
 
-  /** Checks for calls that stay open too long. */
+  /** Reports a fault for each call that has been unanswered for too long. */
   check(): void {
     for (const [id, { fun, index, isGone, sinceMs }] of this.#open) {
       if (isGone?.()) {
@@ -136,8 +137,8 @@ export class Workload {
   }
 
   /**
-   * Without faults everything must work: each node calls some others, and a publication of one
-   * reaches all once. Advances time.
+   * Verifies that everything works once the faults are over. Each node calls a few others, and a
+   * message published at any node must reach all nodes exactly once. This method advances time.
    */
   async proveHealthy(random: Random): Promise<void> {
     await this.#proveCalls(random)
@@ -149,7 +150,7 @@ export class Workload {
     if (client === undefined) {
       client = this.#fabric.opening(index)
       this.#clients.set(index, client)
-      // The node was not running: the next request tries again.
+      // If the node was not running, forget the client so that the next request tries again.
       client.catch(() => this.#clients.delete(index))
     }
     return client
@@ -264,7 +265,8 @@ export class Workload {
       const client = await this.#fabric.client(index)
       const received: string[] = []
       got.set(index, received)
-      // Nodes that remember the receivers of this topic must notice the subscriptions that follow.
+      // Publish before subscribing, to check that nodes that have cached this topic's receivers
+      // notice the later subscriptions.
       await this.#fabric.settle(client.publish('proof.of', `early word of n${index}`))
       await this.#fabric.settle(
         client.subscribe('proof.#', ({ payload }) => {
@@ -301,8 +303,8 @@ export class Workload {
 }
 
 /**
- * For a node itself, the failure of a function elsewhere is a value; here it counts as the error
- * that a client would get.
+ * When a node makes a call itself, a remote function's failure is returned as a value. This turns
+ * that value into the error that a client would get.
  */
 function thrown(value: unknown): unknown {
   const { command, error } = (typeof value === 'object' && value !== null ? value : {}) as {

@@ -1,13 +1,15 @@
 /**
- * State shared by all hosts of a simulation: one time line, one seed, and the list of violations.
+ * The state shared by all hosts in a simulation: the timeline, the seed, and the list of
+ * violations.
  */
 import { createSeededRandom, createVirtualTime, type Random } from '../base/index.ts'
 import { ranDry } from './real-io.ts'
 
-/** A violation of a condition that must hold, whatever the injected faults. */
+/** A violation of a condition that must hold regardless of the injected faults. */
 export interface Fault {
   /**
-   * Stable name: `uncaught_error`, `real_io`, `codec_mismatch`, or an invariant of the explorer.
+   * A stable name for the kind of violation: `uncaught_error`, `real_io`, `codec_mismatch`, or one
+   * of the explorer's invariants.
    */
   readonly kind: string
   readonly host: string
@@ -15,26 +17,26 @@ export interface Fault {
   readonly atMs: number
 }
 
-/** Enough to understand the cause. */
+/** The maximum number of faults to keep, which is enough to understand the cause. */
 const FAULTS_MAX = 100
 
 export class World {
   readonly time = createVirtualTime({ ranDry })
-  /** In order of occurrence; the list is bounded, and the first ones are kept. */
+  /** The faults in order of occurrence. The list is bounded and keeps the earliest ones. */
   readonly faults: Fault[] = []
   readonly seed: number | string
   readonly #log: ((line: string) => void) | undefined
 
   /**
-   * @param log receives the lines of the log, without newline; the log is the same for the same
-   *   seed, byte by byte
+   * @param log Receives each line of the log, without a newline. The same seed always produces a
+   *   byte-identical log.
    */
   constructor(seed: number | string, log?: (line: string) => void) {
     this.seed = seed
     this.#log = log
   }
 
-  /** A separate source of random numbers for each name. */
+  /** Returns a seeded random number generator. Each name gets an independent sequence. */
   random(name: string): Random {
     return createSeededRandom(`${this.seed}/${name}`, () => this.time.clock.wall() * 1000)
   }
@@ -45,7 +47,10 @@ export class World {
       this.faults.push({ kind, host, message, atMs: this.time.clock.monotonic() })
   }
 
-  /** One line of the run's log: `who` is a host, or the part that acts on hosts. */
+  /**
+   * Writes one line to the run's log. `who` is the name of a host, or of the component that acts on
+   * hosts.
+   */
   note(who: string, line: string): void {
     this.#log?.(`${(this.time.clock.monotonic() / 1000).toFixed(6).padStart(12)} ${who} ${line}`)
   }

@@ -1,6 +1,6 @@
 /**
- * Calls of stores as values, so that they can wait, travel to another thread and share a
- * transaction.
+ * Represents calls to stores as plain values, so that they can be queued, sent to another thread
+ * and grouped into one transaction.
  */
 import type { Added } from './queue-store.ts'
 import type { Outcome, Promised, PromisedQueues, Stores } from './storage.ts'
@@ -27,7 +27,7 @@ const METHODS = {
   ],
 } as const satisfies { readonly [S in keyof Stores]: readonly (keyof Stores[S])[] }
 
-/** Stores whose calls go to `call`. */
+/** Creates synchronous stores that forward every method call to `call`. */
 export function calledStores(call: (call: Call) => unknown): Stores {
   return storesOver(call) as unknown as Stores
 }
@@ -37,9 +37,9 @@ export type AskedStores = { readonly [S in keyof Stores]: Promised<Stores[S]> } 
 }
 
 /**
- * Stores whose calls go to `ask`.
- * @param askAll several calls at once, each of which succeeds or fails by itself; default: one by
- *   one
+ * Creates asynchronous stores that forward every method call to `ask`.
+ * @param askAll Sends several calls at once, each of which succeeds or fails independently. By
+ *   default, each call goes through `ask`.
  */
 export function askedStores(
   ask: (call: Call) => Promise<unknown>,
@@ -74,7 +74,7 @@ function storesOver(call: (call: Call) => unknown): object {
   return Object.fromEntries(stores)
 }
 
-/** Does what a call says. */
+/** Runs a call against the given stores and returns its result. */
 export function answerOf(stores: Stores, [store, method, ...args]: Call): unknown {
   return (stores[store] as unknown as Record<string, (...args: readonly unknown[]) => unknown>)[
     method

@@ -1,18 +1,21 @@
-/** How much room a disk has, and how much of it a storage leaves free. */
+/** Measures the space on a disk, and how much of it the storage must leave free. */
 import { statfsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 
 export interface DiskSpace {
   readonly bytes: number
   readonly freeBytes: number
-  /** What a storage never uses: the write-ahead log needs it, and whoever else writes there. */
+  /**
+   * Space that the storage never uses. It is reserved for the write-ahead log and for other
+   * programs that write to the disk.
+   */
   readonly keptFreeBytes: number
 }
 
 const KEPT_FREE_BYTES = 64 * 2 ** 20
 const KEPT_FREE_SHARE = 0.05
 
-/** Of the disk that a folder is on. */
+/** Measures the disk that contains `folder`. */
 export function diskSpace(folder: string): DiskSpace {
   const { bavail, blocks, bsize } = statfsSync(folder)
   const freeBytes = bavail * bsize
@@ -23,10 +26,10 @@ export function diskSpace(folder: string): DiskSpace {
   }
 }
 
-/** A write-ahead log needs that much to begin. */
+/** The free space needed to start a write-ahead log. */
 const BEGINNING_BYTES = 2 ** 20
 
-/** Not even what makes room can be written. */
+/** Whether the disk is so full that even a write that would free space cannot be made. */
 export function isDiskFull(folder: string): boolean {
   try {
     return diskSpace(folder).freeBytes < BEGINNING_BYTES
@@ -35,7 +38,7 @@ export function isDiskFull(folder: string): boolean {
   }
 }
 
-/** By the numbers of statfs(2). */
+/** Network file systems, keyed by their type number in statfs(2). */
 const NETWORK_FILE_SYSTEMS: ReadonlyMap<number, string> = new Map([
   [0x6969, 'NFS'],
   [0x517b, 'SMB'],
@@ -49,17 +52,18 @@ const NETWORK_FILE_SYSTEMS: ReadonlyMap<number, string> = new Map([
 ])
 
 /**
- * The network file system that a folder is on, where that can be known. SQLite needs locks that
- * work, and a write-ahead log needs memory that its programs share. https://www.sqlite.org/wal.html
+ * Returns the name of the network file system that contains a folder, if one can be detected. This
+ * matters because SQLite needs reliable locks, and its write-ahead log needs memory shared between
+ * processes. See https://www.sqlite.org/wal.html
  */
 export function networkOf(folder: string): string | undefined {
-  // Other systems have other numbers. Some are signed.
+  // The type numbers apply only to Linux. Some are reported as signed integers, hence the `>>> 0`.
   return process.platform === 'linux'
     ? NETWORK_FILE_SYSTEMS.get(statfsSync(folder).type >>> 0)
     : undefined
 }
 
-/** The uppermost folder of the disk that a folder is on. */
+/** Returns the mount point of the disk that contains `folder`. */
 export function diskOf(folder: string): string {
   const above = dirname(folder)
   return above === folder || statSync(above).dev !== statSync(folder).dev ? folder : diskOf(above)

@@ -1,27 +1,30 @@
-/** What the world does to stores. Each message says what happened, to what, and what to do next. */
+/**
+ * Storage errors that are caused by the environment. Each message says what happened, to what, and
+ * what to do next.
+ */
 
 export type StorageErrorCode =
-  /** The store has as many bytes as it may have. What it holds can still be read and removed. */
+  /** The store has reached its size limit. Existing data can still be read and removed. */
   | 'storage_full'
   | 'storage_not_writable'
-  /** A file is cut short, or its content makes no sense. */
+  /** A file is truncated or corrupt. */
   | 'storage_damaged'
-  /** A file that is none of ours. */
+  /** The file does not belong to MPREG. */
   | 'storage_foreign'
-  /** Written by a newer release. */
+  /** The data was written by a newer release. */
   | 'storage_newer'
-  /** Another node has it. */
+  /** Another node is using the storage. */
   | 'storage_in_use'
-  /** The back end does not answer, or has ended. */
+  /** The back end is not responding, or has shut down. */
   | 'storage_unavailable'
-  /** More is sent than the disk can take: slow down. */
+  /** Writes are arriving faster than the disk can handle them. The caller should slow down. */
   | 'storage_busy'
   | 'storage_closed'
-  /** A text has characters that can not be stored. */
+  /** A string contains characters that cannot be stored. */
   | 'storage_unfit'
-  /** There is no such file or queue. */
+  /** The file or queue does not exist. */
   | 'storage_missing'
-  /** There is one already. */
+  /** The item already exists. */
   | 'storage_exists'
 
 export class StorageError extends Error {
@@ -34,7 +37,10 @@ export class StorageError extends Error {
   }
 }
 
-/** An error on its way to another thread, where it would lose its code. */
+/**
+ * An error as plain data, for sending to another thread. An Error object would lose its code on the
+ * way.
+ */
 export interface Failure {
   readonly code: StorageErrorCode | undefined
   readonly message: string
@@ -55,7 +61,10 @@ export function storageClosed(): StorageError {
   return new StorageError('storage_closed', 'the storage is closed, for its node is stopping')
 }
 
-/** A message may be on its way while its queue is deleted. */
+/**
+ * The error for a queue that no longer exists. A queue can be deleted while a message for it is in
+ * flight.
+ */
 export function queueEnded(queue: string): StorageError {
   return new StorageError(
     'storage_missing',
@@ -69,7 +78,7 @@ export function nothingToReplace(): StorageError {
   return new StorageError('storage_missing', NOTHING_TO_REPLACE)
 }
 
-/** Also of an error that comes from another thread. */
+/** Recognizes the error from `nothingToReplace`, even if it came from another thread. */
 export function isNothingToReplace(error: unknown): boolean {
   return error instanceof StorageError && error.message === NOTHING_TO_REPLACE
 }

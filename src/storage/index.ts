@@ -1,12 +1,12 @@
 /**
- * storage: what must still be there when a node starts again. Three narrow contracts (pairs of key
- * and value, messages of queues, logs that can cut their tail), which every back end keeps: memory,
- * and SQLite in a thread of its own. PostgreSQL keeps the first and the last, and queues that
- * several nodes serve. Beside a SQLite file there may be journals, for logs of which each change is
- * waited for.
+ * The storage module keeps the data that must survive a node restart. It defines three small
+ * interfaces: key-value pairs, queue messages, and logs whose tail can be truncated. The memory
+ * back end and the SQLite back end, which runs in its own thread, implement all three. PostgreSQL
+ * implements key-value pairs and logs, plus queues that several nodes serve together. A SQLite file
+ * may have journal files next to it, for logs whose callers wait for each individual write.
  *
- * Start reading at storage.ts. No clock is read for what is stored: whoever calls says what time it
- * is, so that a simulation can.
+ * Start reading at storage.ts. The stores never read a clock for the data they keep. The caller
+ * passes in the current time, so that a simulation can control it.
  */
 export { type ChainFileOptions, openChainFile } from './chains/chain-file.ts'
 export {
@@ -70,9 +70,12 @@ export type {
 } from './storage.ts'
 
 /**
- * What an operator does with a database. Loaded when it is needed, for it brings SQLite into this
- * thread.
+ * Loads the database maintenance operations for operators. They are loaded on demand because they
+ * pull SQLite into the calling thread.
  */
 export const loadMaintenance = () => import('./sqlite/maintenance.ts')
-/** The same for who has a directory open. */
+/**
+ * Loads the directory lock, which also tells which node has a directory open. It is loaded on
+ * demand for the same reason as the maintenance operations.
+ */
 export const loadDirectoryLock = () => import('./sqlite/directory-lock.ts')

@@ -1,13 +1,14 @@
-/** Entries of a storage that a bad disk has changed. */
+/** Helpers for skipping stored entries that a faulty disk has corrupted. */
 import type { LogScope } from '../base/index.ts'
 import type { KeyValueStore } from './key-value-store.ts'
 import type { Promised } from './storage.ts'
 
 /**
- * What `read` makes of a stored text; undefined where that is damaged. One entry must not keep a
- * node from starting, or the others from being read. The log names it, and not what stands in it.
- *
- * @param what as the beginning of a sentence: `the schedules of queue orders`
+ * Returns the result of `read`, which parses a stored value, or undefined if the value is damaged.
+ * One damaged entry must not stop a node from starting or from reading the other entries. The error
+ * log names the entry but does not include its content.
+ * @param what Names the entry at the start of the log message, such as `the schedules of queue
+ *   orders`.
  */
 export function readIntact<T>(log: LogScope, what: string, read: () => T): T | undefined {
   try {
@@ -21,8 +22,8 @@ export function readIntact<T>(log: LogScope, what: string, read: () => T): T | u
 }
 
 /**
- * The entries of a namespace whose values are JSON, without those that are damaged.
- * @throws StorageError (by way of the promise)
+ * Lists and parses the entries of a namespace whose values are JSON, skipping damaged ones. Rejects
+ * with StorageError if the namespace cannot be read.
  */
 export async function intactEntries<T>(
   keys: Pick<Promised<KeyValueStore>, 'list'>,

@@ -1,19 +1,19 @@
-/** Texts by key, in namespaces that do not see one another. */
+/** Stores strings by key, in separate namespaces. */
 export interface KeyValueStore {
-  /** Undefined also for one that has expired. */
+  /** Returns the value, or undefined if the key is missing or has expired. */
   get(namespace: string, key: string, nowMs: number): string | undefined
   /**
-   * Replaces what was there.
-   * @param expiresMs Unix ms; null: never
+   * Stores a value, replacing any previous one.
+   * @param expiresMs Expiry time in Unix milliseconds, or null for no expiry.
    */
   put(namespace: string, key: string, value: string, expiresMs: number | null): void
-  /** False when there was none. */
+  /** Removes a key. Returns false if it did not exist. */
   remove(namespace: string, key: string): boolean
-  /** Those whose key begins with `prefix`, letter by letter, ordered by key. */
+  /** Lists the entries whose key starts with exactly `prefix`, ordered by key. */
   list(namespace: string, prefix: string, nowMs: number): readonly KeyValue[]
   /**
-   * At most `max` of those that come after a key, in the same order: for namespaces too large to be
-   * listed at once.
+   * Lists up to `max` entries whose key sorts after `after`, ordered by key. Use this for
+   * namespaces that are too large to list at once.
    */
   page(namespace: string, after: string, max: number, nowMs: number): readonly KeyValue[]
 }

@@ -1,34 +1,39 @@
 /**
- * Logs: texts at consecutive positions, the first at 1. A log grows at its end, gives up its oldest
- * entries, and can replace its tail: what a consensus algorithm does when another leader decided
- * otherwise.
+ * Stores logs, which are sequences of strings at consecutive positions starting from 1. A log can
+ * append entries, drop its oldest entries and replace its tail. A consensus algorithm replaces the
+ * tail when it conflicts with a new leader's log.
  */
 export interface LogStore {
   bounds(log: string): LogBounds
   /**
-   * All of it or nothing.
-   * @returns the bounds after it
+   * Applies a change atomically.
+   * @returns The log's bounds after the change.
    */
   write(log: string, change: LogChange): LogBounds
-  /** As many as there are from `position` on, `max` at most. */
+  /** Reads up to `max` entries, starting at `position`. */
   read(log: string, position: number, max: number): readonly string[]
-  /** Gives up all entries before `position`. */
+  /** Removes all entries before `position`. */
   trim(log: string, position: number): void
 }
 
 export interface LogBounds {
-  /** Position of the oldest entry; that of the next one when there is none. */
+  /** Position of the oldest entry. It equals `next` if the log is empty. */
   readonly first: number
-  /** Where the next entry goes. */
+  /** Position at which the next entry is written. */
   readonly next: number
-  /** As last written; null: never. */
+  /** The state that was last written, or null if none has been written. */
   readonly state: string | null
 }
 
 export interface LogChange {
-  /** Entries from here on make room; default: none. */
+  /**
+   * Existing entries from this position on are removed before the new ones are appended. By
+   * default, none are removed.
+   */
   readonly from?: number | undefined
   readonly entries: readonly string[]
-  /** Replaces the log's state (term and vote, say); default: as it was. */
+  /**
+   * Replaces the log's state, such as the Raft term and vote. By default, the state is unchanged.
+   */
   readonly state?: string | undefined
 }

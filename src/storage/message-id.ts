@@ -1,9 +1,9 @@
 /**
- * Ids of messages: they rise in the order of sending, and contain its time. So the order needs no
- * column of its own, ids are not used again after a restart, and all that was sent before a certain
- * time lies together.
+ * Message ids increase in send order and encode the send time. As a result, ordering needs no
+ * separate column, ids are not reused after a restart, and all messages sent before a given time
+ * form one contiguous range.
  *
- * 2^53 ids are 2^41 milliseconds of 4096 each: enough until 2089.
+ * The 2^53 possible ids cover 2^41 milliseconds with 4096 ids each, which is enough until 2089.
  */
 const EPOCH_MS = Date.UTC(2020)
 const IDS_PER_MS = 4096
@@ -16,7 +16,10 @@ export function sentMsOf(id: number): number {
   return EPOCH_MS + Math.floor(id / IDS_PER_MS)
 }
 
-/** The next one, also when the clock was set back or many are sent at once. */
+/**
+ * Returns the next id. It is higher than `lastId` even if the clock was set back or many messages
+ * are sent at once.
+ */
 export function idAfter(lastId: number, sentMs: number): number {
   return Math.max(lastId + 1, firstIdOf(sentMs))
 }

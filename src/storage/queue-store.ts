@@ -1,55 +1,65 @@
 /**
- * Messages of queues that outlive their node.
+ * Stores queue messages so that they survive a restart of their node.
  *
- * A message is either with the store or with the node that serves its queue. The node gets messages
- * by {@link QueueStore.take}, in the order of delivery, or keeps the one it has just added while
- * nothing waits before it. It delivers them by itself, and reports what must survive: attempts,
- * delays, the end. When the store is opened again all messages are with the store.
+ * Each message is held either by the store or by the node that serves its queue. The node fetches
+ * messages in delivery order with {@link QueueStore.take}, or keeps a message that it has just
+ * added if no other message is waiting ahead of it. The node then delivers the messages itself, and
+ * reports the changes that must survive a restart: attempts, delays and removal. When the store is
+ * reopened, it holds all messages again.
  */
 export interface QueueStore {
-  /** In the order they were made. */
+  /** Lists the queues in order of creation. */
   queues(): readonly StoredQueue[]
-  /** When the latest message was sent that is there, in Unix ms; without one, a time long past. */
+  /**
+   * Returns the send time of the latest stored message, in Unix milliseconds, or a time in the
+   * distant past if there is none.
+   */
   latestMs(): number
-  /** Makes a queue, or gives it another configuration. */
+  /** Creates a queue, or replaces its configuration. */
   define(queue: string, config: string): void
-  /** Ends a queue with all it has. */
+  /** Deletes a queue and all its contents. */
   drop(queue: string): void
 
   add(queue: string, message: NewMessage): Added
   /**
-   * Hands out up to `max` messages, fewer if they are long: the most urgent ones, and up to half of
-   * them what was delayed until now. A queue that has ended has none.
+   * Hands up to `max` messages to the node, or fewer if they are large. The most urgent messages
+   * are chosen, and up to half of the batch can be delayed messages that are now due. A deleted
+   * queue yields no messages.
    */
   take(queue: string, max: number, nowMs: number): Taken
   /**
-   * The bodies of the first of these messages, which the node has; fewer if they are long, and one
-   * at least. Null: it has ended.
+   * Reads the bodies of messages that the node holds. If the bodies are large, only the first ones
+   * are returned, but always at least one. An element is null if its message no longer exists.
    */
   bodies(queue: string, ids: readonly number[]): readonly (string | null)[]
   /**
-   * What became of messages that the node has: all of it or nothing. Messages and queues that have
-   * ended stay so.
-   * @param mayWait nobody needs the answer soon: it may take a moment longer, to share a
-   *   transaction
+   * Atomically records changes to messages that the node holds. Messages and queues that were
+   * already removed stay removed.
+   * @param mayWait Set when the result is not needed soon, so that the call can be delayed briefly
+   *   to share a transaction.
    */
   change(queue: string, changes: readonly QueueChange[], mayWait?: boolean): void
   /**
-   * Removes messages that are with the store and were sent before.
-   * @returns how many; a thousand at most, and a call takes no longer for more
+   * Removes messages that the store holds and that were sent before `ms`.
+   * @returns The number removed. It is at most 1,000, so a larger backlog does not make a call take
+   *   longer.
    */
   removeSentBefore(queue: string, ms: number): number
 
-  /** The one that died first comes first. */
+  /** Lists the queue's dead letters, in the order in which they were dead-lettered. */
   letters(queue: string): readonly StoredLetter[]
-  /** A dead letter becomes a message again, as if newly sent; undefined: it is there no more. */
+  /**
+   * Redrives a dead letter, turning it back into a message as if it were newly sent. Returns
+   * undefined if the dead letter no longer exists.
+   */
   revive(queue: string, id: number, message: Omit<NewMessage, 'body'>): Added | undefined
 
-  /** Those that have not ended. */
+  /** Lists the queue's deduplication fingerprints that have not expired. */
   fingerprints(queue: string, nowMs: number): readonly Fingerprint[]
   /**
-   * Removes those that have ended.
-   * @returns how many; no more than ten thousand, so that other calls need not wait for long
+   * Removes expired fingerprints.
+   * @returns The number removed. It is at most 10,000, so that other calls are not held up for
+   *   long.
    */
   removeFingerprints(queue: string, nowMs: number): number
 }
@@ -57,46 +67,57 @@ export interface QueueStore {
 export interface StoredQueue {
   readonly name: string
   readonly config: string
-  /** Dead letters are none. */
+  /** The number of messages, not counting dead letters. */
   readonly messages: number
 }
 
 export interface NewMessage {
-  /** Any text but one with U+0000 or half a character. */
+  /** The message body. It must not contain U+0000 or an unpaired surrogate. */
   readonly body: string
-  /** A safe integer; higher goes first. */
+  /** The priority, as a safe integer. Higher ranks are delivered first. */
   readonly rank: number
-  /** Unix ms. */
+  /** Send time, in Unix milliseconds. */
   readonly sentMs: number
-  /** Not to be delivered before; null: at once. */
+  /** The earliest delivery time, or null for immediate delivery. */
   readonly dueMs: number | null
-  /** The node has room for it. */
+  /** Whether the node has capacity to hold the message right away. */
   readonly keep: boolean
-  /** Remembered with the message. */
+  /** A deduplication fingerprint, stored together with the message. */
   readonly fingerprint?: Fingerprint | undefined
-  /** Under which its sender may repeat it; remembered in the same way. */
+  /**
+   * The idempotency key with which the sender may retry the send. It is stored in the same way as
+   * the fingerprint.
+   */
   readonly repeatKey?: Fingerprint | undefined
-  /** It takes the place of the latest message with that key: see {@link Added.previous}. */
+  /**
+   * If set, the message replaces the latest message with the same key. See {@link Added.previous}.
+   */
   readonly replaceable?: Replaceable | undefined
 }
 
 export interface Replaceable {
   readonly key: string
-  /** What the node calls the message. */
+  /** The node's own identifier for the message. */
   readonly name: string
   /**
-   * Without a {@link Added.previous} message, the store adds nothing and throws
+   * If true and there is no {@link Added.previous} message, the store adds nothing and throws
    * `nothingToReplace()`.
    */
   readonly mustReplace?: boolean
 }
 
 export interface Added {
-  /** Higher than any before. */
+  /** The message's id, which is higher than all earlier ids. */
   readonly id: number
-  /** The node has it; otherwise it comes with {@link QueueStore.take}. */
+  /**
+   * Whether the node now holds the message. If not, the node gets it later from
+   * {@link QueueStore.take}.
+   */
   readonly isKept: boolean
-  /** The latest message with the same key, if it is there and no delivery of it was noted. */
+  /**
+   * The latest message with the same replace key, if it still exists and has no recorded delivery
+   * attempt.
+   */
   readonly previous?: PreviousMessage | undefined
 }
 
@@ -104,17 +125,20 @@ export interface PreviousMessage {
   readonly id: number
   readonly name: string
   /**
-   * It was with the store, which removed it in the same transaction. Otherwise the node decides:
-   * only it knows whether a consumer has it.
+   * True if the store held the message and removed it in the same transaction. Otherwise the node
+   * decides, because only the node knows whether a consumer has the message.
    */
   readonly isRemoved: boolean
 }
 
 export interface Taken {
   readonly messages: readonly TakenMessage[]
-  /** The first of those left that were not delayed, or a place before it; null: there are none. */
+  /**
+   * The position of the first remaining message that has no delay, or an earlier position. It is
+   * null if no such message remains.
+   */
   readonly next: { readonly rank: number; readonly id: number } | null
-  /** When the first of those is due that are left and were delayed; null: there are none. */
+  /** The time at which the first remaining delayed message is due, or null if there is none. */
   readonly dueMs: number | null
 }
 
@@ -122,37 +146,44 @@ export interface TakenMessage {
   readonly id: number
   readonly rank: number
   readonly body: string
-  /** Unix ms. */
+  /** Send time, in Unix milliseconds. */
   readonly sentMs: number
-  /** Deliveries it had. */
+  /** The number of delivery attempts so far. */
   readonly attempt: number
 }
 
-/** Tuples, for they go to another thread by the thousand. */
+/**
+ * A change to a queue's stored state. Changes are tuples because thousands of them are sent to
+ * another thread.
+ */
 export type QueueChange =
-  /** It had so many deliveries, and is not to be delivered again before `dueMs`; null: at once. */
+  /**
+   * Records the message's number of delivery attempts and its earliest redelivery time. A null
+   * `dueMs` means immediately.
+   */
   | readonly ['note', id: number, attempt: number, dueMs: number | null]
-  /** It has come to its end. */
+  /** Removes a message that the queue has finished with. */
   | readonly ['remove', id: number]
-  /** It becomes a dead letter. */
+  /** Turns a message into a dead letter. */
   | readonly ['bury', id: number, letter: string]
-  /** A dead letter is dropped. */
+  /** Deletes a dead letter. */
   | readonly ['forget', id: number]
   /**
-   * A pair of the key-value store that has to change together with messages; null: it is removed.
+   * Writes a key-value pair that must change in the same transaction as the messages. A null value
+   * removes the pair.
    */
   | readonly ['pair', namespace: string, key: string, value: string | null]
 
 export interface StoredLetter {
-  /** That of the message. */
+  /** The id of the original message. */
   readonly id: number
   readonly letter: string
-  /** Of the message. */
+  /** The body of the original message. */
   readonly body: string
 }
 
 export interface Fingerprint {
   readonly text: string
-  /** Unix ms. */
+  /** Expiry time, in Unix milliseconds. */
   readonly endsMs: number
 }

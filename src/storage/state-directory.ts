@@ -1,6 +1,5 @@
 /**
- * Where state is kept unless somebody names another place: a directory for each node, among the
- * user's own state.
+ * The default location of node state: one directory per node, inside the user's state directory.
  */
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
@@ -8,7 +7,7 @@ import { join } from 'node:path'
 import { StorageError } from './errors.ts'
 
 const FILE = 'mpreg.sqlite'
-/** Takes the place of a Python node's file. */
+/** The imported database, which is used instead of a Python node's file. */
 const IMPORTED_FILE = 'mpreg.imported.sqlite'
 
 export function nodeDirectory(clusterId: string, name: string): string {
@@ -16,8 +15,8 @@ export function nodeDirectory(clusterId: string, name: string): string {
 }
 
 /**
- * The database that a path means: itself, or the one in that directory, which need not be there
- * yet.
+ * Resolves a path to a database file: either the path itself or, for a directory, the database
+ * inside it. The file need not exist yet.
  */
 export function databaseIn(path: string): string {
   const isDirectory = existsSync(path)
@@ -28,7 +27,7 @@ export function databaseIn(path: string): string {
   return existsSync(imported) ? imported : join(path, FILE)
 }
 
-/** Databases of all nodes that keep their state in the usual place. */
+/** Lists the databases of all nodes that keep their state in the default location. */
 export function usualDatabases(): string[] {
   const below = (folder: string): string[] =>
     existsSync(folder) ? readdirSync(folder).map((name) => join(folder, name)) : []
@@ -40,8 +39,8 @@ export function usualDatabases(): string[] {
 }
 
 /**
- * Where a node runs as several processes, the first keeps its state in its directory, and each
- * other in one of these below it.
+ * Lists the state subdirectories of a node that runs as several processes. The first process uses
+ * the node's directory, and each other process uses one of these.
  */
 export function processDirectories(directory: string): { name: string; number: number }[] {
   try {
@@ -49,12 +48,15 @@ export function processDirectories(directory: string): { name: string; number: n
       .filter((name) => /^process-\d+$/.test(name) && readdirSync(join(directory, name)).length > 0)
       .map((name) => ({ name, number: Number(name.slice('process-'.length)) }))
   } catch {
-    // Whoever opens the directory reports what is wrong with it.
+    // Problems with the directory are reported later, when it is opened.
     return []
   }
 }
 
-/** https://specifications.freedesktop.org/basedir-spec, and where Windows and macOS have it. */
+/**
+ * Returns MPREG's state directory. It follows the platform's convention on Windows and macOS, and
+ * https://specifications.freedesktop.org/basedir-spec elsewhere.
+ */
 function stateDirectory(): string {
   const { LOCALAPPDATA, XDG_STATE_HOME } = process.env
   if (process.platform === 'win32')
@@ -80,7 +82,7 @@ function homeless(options: ErrorOptions): StorageError {
   )
 }
 
-/** Any text as the name of one folder. */
+/** Escapes an arbitrary string for use as a single directory name. */
 function folderName(text: string): string {
   return encodeURIComponent(text).replace(/^\.+$/, (dots) => dots.replaceAll('.', '%2E'))
 }

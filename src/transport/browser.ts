@@ -1,6 +1,6 @@
 /**
- * The browser-safe part of transport: the interface, its errors, and a dialer over the platform's
- * own WebSocket. Nothing here, nor anything it imports, needs Node.js.
+ * The browser-safe part of the transport module: the connection interface, its errors, and a dialer
+ * that uses the platform's own WebSocket. Neither this file nor anything it imports needs Node.js.
  *
  * ```ts
  * const connection = await dialNativeWebSocket('wss://node.example.org:10001', { authToken })

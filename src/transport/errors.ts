@@ -1,14 +1,14 @@
 /**
- * Errors between two processes: one class per cause, each with a stable `code` and one line that
- * says what happened.
+ * Errors in the communication between two processes. There is one class per cause, each with a
+ * stable `code` and a one-line message.
  *
- * {@link TransportError} is the root; {@link TransportConnectionError} means "no usable
- * connection", {@link TransportTimeoutError} "the deadline passed". No error of this room contains
- * a credential, a query string or a stack trace of the other side.
+ * {@link TransportError} is the base class. {@link TransportConnectionError} means that there is no
+ * usable connection, and {@link TransportTimeoutError} that a deadline has passed. No error of this
+ * module contains a credential, a query string or a stack trace from the remote side.
  */
 
 export interface TransportErrorOptions extends ErrorOptions {
-  /** Stable, for programs. */
+  /** A stable error code that applications can check. */
   readonly code?: string | undefined
 }
 
@@ -25,7 +25,7 @@ export class TransportError extends Error {
   }
 }
 
-/** Refused, unreachable, torn down, or not open in the first place. */
+/** The connection was refused, was closed or was never open, or the remote side is unreachable. */
 export class TransportConnectionError extends TransportError {
   constructor(message: string, options: TransportErrorOptions = {}) {
     super(message, { ...options, code: options.code ?? 'CONNECTION' })
@@ -39,22 +39,22 @@ export class TransportTimeoutError extends TransportError {
 }
 
 /**
- * How far a dial came before its time was over: a stopped process still has connections accepted by
- * its kernel, a dead machine has not.
+ * Describes how far a dial got before it timed out. The kernel still accepts connections for a
+ * frozen process, whereas a host that is down does not answer at all.
  */
 export function howFar(wasAccepted: boolean): string {
   return wasAccepted ? 'it was accepted, and not answered' : 'nothing answers at that address'
 }
 
 /**
- * A message over the size limit. Thrown by `send` it leaves the connection unharmed; inbound it
- * closes the connection with 1009.
+ * A message exceeds the size limit. If `send` throws this error, the connection stays usable. An
+ * oversized inbound message closes the connection with code 1009.
  */
 export class MessageTooLargeError extends TransportError {
   readonly bytes: number
   readonly bytesMax: number
 
-  /** @param advice what the sender can do */
+  /** @param advice What the sender can do about it. This text is appended to the message. */
   constructor(bytes: number, bytesMax: number, advice = '') {
     super(`Message too large: ${bytes} > ${bytesMax}${advice}`, { code: 'MESSAGE_TOO_LARGE' })
     this.bytes = bytes
@@ -72,7 +72,7 @@ export class SendBufferFullError extends TransportError {
   }
 }
 
-/** An inbound stream over the size limit; the connection is closed with 1009. */
+/** An inbound stream exceeds the size limit. The connection is closed with code 1009. */
 export class StreamTooLargeError extends TransportError {
   constructor(bytes: number, bytesMax: number) {
     super(`Stream too large: ${bytes} > ${bytesMax}`, { code: 'STREAM_TOO_LARGE' })
@@ -87,8 +87,8 @@ export class StreamAbortedError extends TransportError {
 }
 
 /**
- * The other side does not read fast enough: its outbound buffer passed the limit, or it took or
- * answered nothing for too long.
+ * The remote side does not read fast enough. Either the outbound buffer for it exceeded the limit,
+ * or it neither read nor answered for too long.
  */
 export class SlowConsumerError extends TransportConnectionError {
   readonly bufferedBytes: number
@@ -99,7 +99,9 @@ export class SlowConsumerError extends TransportConnectionError {
   }
 }
 
-/** The bytes violate the protocol: broken framing, or a message that is not UTF-8. */
+/**
+ * The received bytes violate the protocol: the framing is broken, or a message is not valid UTF-8.
+ */
 export class ProtocolViolationError extends TransportError {
   constructor(message: string) {
     super(message, { code: 'PROTOCOL_VIOLATION' })
@@ -107,8 +109,8 @@ export class ProtocolViolationError extends TransportError {
 }
 
 /**
- * The other side refused the connection: missing or wrong credentials, a forbidden origin, or no
- * room.
+ * The remote side refused the connection because of missing or wrong credentials, a forbidden
+ * origin, or its connection limit.
  */
 export class AccessDeniedError extends TransportConnectionError {
   /** HTTP status of the refusal. */

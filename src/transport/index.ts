@@ -1,10 +1,10 @@
 /**
- * transport: sends bytes from one process to another.
+ * The transport module sends bytes from one process to another.
  *
- * This room knows sockets, framing, TLS, who may connect and when a connection is dead; it does not
- * know what the messages mean. Start with transport.ts (the interface of every kind of connection),
- * then turn-writer.ts (how messages are sent), websocket.ts and tcp.ts (the two implementations).
- * Browser code imports browser.ts instead.
+ * It handles sockets, framing, TLS, access control and the detection of dead connections, but does
+ * not interpret messages. Start with transport.ts (the interface that every kind of connection
+ * implements), then read turn-writer.ts (how messages are sent), and websocket.ts and tcp.ts (the
+ * two implementations). Browser code imports browser.ts instead.
  */
 
 export * from './circuit-breaker.ts'

@@ -31,7 +31,10 @@ function setUp() {
   return { env, listen, link, accepted, waits, closes, texts }
 }
 
-/** Each attempt comes after half to all of a time that doubles from one second. */
+/**
+ * Checks that each delay is between half and all of a back-off that starts at one second and
+ * doubles.
+ */
 function expectGrowingDelays(waits: readonly { readonly atMs: number }[]): void {
   for (const [i, { atMs }] of waits.slice(1).entries()) {
     const delayMs = atMs - (waits[i]?.atMs ?? 0)

@@ -1,17 +1,17 @@
 /**
- * The common part of every connection over a real socket, whatever its framing: delivers messages,
- * limits the outbound buffer, and ends exactly once.
+ * The base class of all connections over a real socket, regardless of their framing. It delivers
+ * messages, limits the outbound buffer, and ends exactly once.
  *
- * Back-pressure: if an accepted client sends requests without reading its answers, reading from it
- * pauses while more than half of its buffer is in use. The client is dropped when the buffer
- * overflows nevertheless, or when it takes nothing for two minutes. Reading from nodes is never
- * paused for that: two nodes that pause each other would wait for ever.
+ * It applies back-pressure to an accepted client that sends requests without reading the replies:
+ * reading from the client pauses while its outbound buffer is more than half full. The client is
+ * dropped if the buffer still overflows, or if it reads nothing for two minutes. Reading from nodes
+ * is never paused for this reason, because two nodes that paused each other would deadlock.
  *
- * Fairness: when the messages of one connection have taken some time, reading from it pauses until
- * all others have been read from.
+ * For fairness, once the messages of one connection have used up their time slice, reading from it
+ * pauses until all other connections have been read.
  *
- * There are thousands of these and most are idle, so state is in plain fields and event listeners
- * are shared functions.
+ * There are thousands of connections and most are idle, so state is kept in plain fields and the
+ * event listeners are shared functions.
  */
 
 import { isUtf8 } from 'node:buffer'
@@ -48,8 +48,8 @@ export interface ConnectionInit {
   readonly identity: RemoteIdentity
   readonly limits: Limits
   /**
-   * Called once, when the connection has ended: listeners and networks count their connections with
-   * it.
+   * Called once when the connection has ended. Listeners and networks use it to count their open
+   * connections.
    */
   readonly onClosed: (connection: Connection) => void
 }
@@ -77,21 +77,25 @@ export abstract class SocketConnection implements Connection {
   #state: 'open' | 'closing' | 'closed' = 'open'
   #paused = false
   #isYielding = false
-  /** False for a program with one connection to a node: it has no other to read from. */
+  /**
+   * Whether this connection yields to others for fairness. It is false for a client's connection to
+   * a node, because the client has no other connection to read from.
+   */
   readonly #takesTurns: boolean
   /**
-   * Messages that were read together with the one that paused reading; at most those of one read.
+   * Messages that arrived in the same read as the one that paused reading. The queue never holds
+   * more than one read's worth.
    */
   #queued: (string | Error)[] | undefined
   /**
-   * Set while {@link #paused} for back-pressure: the bytes waiting at the last check, and when that
-   * number last fell.
+   * The number of bytes buffered at the last check, and the time when that number last decreased.
+   * Both are used only while {@link #paused} for back-pressure.
    */
   #stalledBytes = 0
   #stalledSinceMs = 0
   /** Set while the send buffer is filling up. */
   #budget: SendBudget | undefined
-  /** Why this side closes the connection, set before the socket is closed. */
+  /** The reason why this side is closing the connection. It is set before the socket is closed. */
   #closeCause: CloseInfo | undefined
   #closeInfo: CloseInfo | undefined
 
@@ -134,7 +138,7 @@ export abstract class SocketConnection implements Connection {
     else if (this.#paused) this.#resume()
   }
 
-  /** Reads nothing until handlers are attached: until then, data stays in the kernel. */
+  /** Pauses reading until handlers are attached. Until then, incoming data stays in the kernel. */
   holdUntilAttached(): void {
     if (this.#handlers === undefined && this.#state === 'open') this.#pause()
   }
@@ -171,8 +175,8 @@ export abstract class SocketConnection implements Connection {
   }
 
   /**
-   * Ends the connection for a reason of this side. The close handler gets that reason, whatever the
-   * other side answers.
+   * Ends the connection because of an error detected on this side. The close handler gets that
+   * error, regardless of what the remote side answers.
    */
   protected discard(code: number, error: Error): void {
     if (this.#state === 'closed') return
@@ -189,28 +193,30 @@ export abstract class SocketConnection implements Connection {
     this.socket.destroySoon()
   }
 
-  /** Records why the connection is ending, when the layer below has begun to end it. */
+  /**
+   * Records why the connection is ending, when the underlying layer has already begun to close it.
+   */
   protected fail(code: number, error: Error): void {
     this.handleQueued()
     this.#closeCause ??= { code, reason: firstLine(error), error }
     if (this.#state === 'open') this.#state = 'closing'
   }
 
-  /** The other side is closing the connection properly: nothing is sent any more. */
+  /** Called when the remote side starts an orderly close. Nothing more is sent after that. */
   protected closing(): void {
     this.handleQueued()
     if (this.#state === 'open') this.#state = 'closing'
   }
 
   /**
-   * Starts the orderly close of the layer below, and destroys the socket when the other side takes
-   * too long.
+   * Starts the orderly close of the underlying layer, and destroys the socket if the remote side
+   * takes too long.
    */
   protected abstract startClose(code: number, reason: string): void
   protected abstract pauseReading(): void
   protected abstract resumeReading(): void
 
-  /** Passes one message to the receiver: the bytes of `chunk` from `start` to `end`. */
+  /** Delivers one message, the bytes of `chunk` from `start` to `end`, to the message handler. */
   protected deliver(chunk: Buffer, start: number, end: number): void {
     if (this.#state !== 'open') return
     const { counters } = this.context
@@ -219,7 +225,8 @@ export abstract class SocketConnection implements Connection {
     const text = chunk.toString(undefined, start, end)
     if (turn.hasMessages) this.#yieldIfLate(endYieldAfterPoll)
     turn.hasMessages = true
-    // Invalid bytes are decoded as the replacement character, which few valid texts contain.
+    // Invalid bytes decode to the replacement character, which valid text rarely contains. The full
+    // UTF-8 check is needed only if that character is present.
     if (text.includes('\ufffd') && !isUtf8(chunk.subarray(start, end))) {
       this.deliverMalformed(
         new ProtocolViolationError(`Message from ${this.remote} is not valid UTF-8`),
@@ -244,7 +251,7 @@ export abstract class SocketConnection implements Connection {
     setImmediate(end, this)
   }
 
-  /** All others have been read from. */
+  /** Resumes reading once all other connections have had their turn. */
   endYield(): void {
     if (this.#isYielding) this.#resume()
   }
@@ -266,14 +273,17 @@ export abstract class SocketConnection implements Connection {
     }
   }
 
-  /** Handles what was read before the other side ended, or before something invalid. */
+  /**
+   * Delivers the queued messages that were read before the remote side closed or before invalid
+   * data arrived.
+   */
   protected handleQueued(): void {
     const inbox = this.#queued ?? []
     const state = this.#state
     this.#queued = undefined
     for (const item of inbox) {
       this.#handle(item)
-      // This side has closed the connection, and wants no more of it.
+      // Stop if a handler has closed the connection, because it wants no more messages.
       if (this.#state !== state) return
     }
   }
@@ -283,7 +293,7 @@ export abstract class SocketConnection implements Connection {
     this.#queued.push(item)
   }
 
-  /** The socket is closed. */
+  /** Called when the socket has closed. */
   protected closed(code: number, reason: string, error?: Error): void {
     if (this.#state === 'closed') return
     this.#state = 'closed'
@@ -296,8 +306,8 @@ export abstract class SocketConnection implements Connection {
   }
 
   /**
-   * Drops a connection that has taken nothing for too long. Called by the keep-alive timer while
-   * reading is paused.
+   * Drops the connection if the remote side has read nothing for too long. The keep-alive timer
+   * calls this while reading is paused.
    */
   protected sweepStall(nowMs: number): void {
     if (!this.#paused || this.#stalledBytes === 0) return
@@ -315,8 +325,8 @@ export abstract class SocketConnection implements Connection {
   }
 
   /**
-   * True while reading is paused for back-pressure; then nothing arrives from the other side, not
-   * even a pong.
+   * True while reading is paused for back-pressure. Nothing is received from the remote side in
+   * that state, not even a pong.
    */
   protected get isPaused(): boolean {
     return this.#paused
@@ -334,7 +344,7 @@ export abstract class SocketConnection implements Connection {
       return false
     }
     if (waiting <= sendBufferBytesMax / 2) return true
-    // Only if the socket will emit a drain event, which ends the pause.
+    // Pause only if the socket is going to emit a drain event, because that event ends the pause.
     const isWaiting = this.#paused && !this.#isYielding
     if (this.kind === 'client' && !this.dialed && !isWaiting && this.socket.writableNeedDrain) {
       this.context.counters.backpressurePauses++
@@ -365,10 +375,12 @@ export abstract class SocketConnection implements Connection {
       this.#handle(inbox[i] as string | Error)
       if (this.#state !== 'open') break
       if (i < inbox.length - 1) this.#yieldIfLate(endYield)
-      // What has arrived since would be read in this turn.
+      // Yield if more data has arrived in the meantime, because it would otherwise be read in this
+      // same turn.
       else if (this.#takesTurns && !this.#paused && this.socket.readableLength > 0)
         this.#yield(endYield)
-      // Otherwise the answer to this message has filled the buffer again.
+      // Reading is paused again if the connection has yielded, or if the reply to this message has
+      // refilled the buffer.
       if (this.#paused) {
         this.#queued = inbox.slice(i + 1)
         return
@@ -399,21 +411,24 @@ export abstract class SocketConnection implements Connection {
 }
 
 /**
- * The turn of the connection that is being read from. Messages are handled while it is read, so
- * there is never more than one.
+ * The state of the current turn, which belongs to the connection that is being read. Messages are
+ * handled synchronously during the read, so there is only one turn at a time.
  */
 const turn = {
   startedMs: 0,
-  /** The first message of a turn needs no look at the clock. */
+  /**
+   * Whether this turn has delivered a message yet. The clock is not checked before the first
+   * message.
+   */
   hasMessages: false,
   /**
-   * The system may pass on another chunk at once. Otherwise the turn ends with its last message,
-   * and a pause after it would only cost time.
+   * Whether the system may deliver another chunk immediately. If not, the turn ends with its last
+   * message, and pausing after that would only cost time.
    */
   mayContinue: false,
 }
 
-/** After a read of fewer bytes, the system turns to other sockets. */
+/** After a read of fewer bytes than this, the system moves on to other sockets. */
 const FULL_CHUNK_BYTES = 16 * 1024
 
 function startTurn(mayContinue = false): void {
@@ -423,8 +438,9 @@ function startTurn(mayContinue = false): void {
 }
 
 /**
- * TLS passes on each record of a read as a chunk, however short. A socket that was paused passes on
- * its buffered chunks in a row.
+ * Starts a turn for a chunk. Even a short chunk may be followed by another one at once in two
+ * cases: TLS delivers each record of a read as a separate chunk, and a socket that was paused
+ * delivers its buffered chunks in a row.
  */
 function startTurnOfChunk(this: Socket, chunk: Buffer): void {
   startTurn(chunk.length >= FULL_CHUNK_BYTES || 'encrypted' in this || this.readableLength > 0)
@@ -435,8 +451,9 @@ function endYield(connection: SocketConnection): void {
 }
 
 /**
- * Node.js runs immediates right after the reads of one poll. Only the next poll finds what has
- * arrived on other sockets during those reads.
+ * Ends the yield only after the next poll phase. Node.js runs immediates right after the reads of
+ * one poll, and data that arrived on other sockets during those reads is found only by the next
+ * poll.
  */
 function endYieldAfterPoll(connection: SocketConnection): void {
   setImmediate(endYield, connection)

@@ -1,15 +1,18 @@
 /**
- * The transport interface: the common view of every kind of connection (WebSocket, TCP, TLS over
- * either, memory).
+ * The interface that every kind of connection implements: WebSocket, TCP, TLS over either, and
+ * in-memory.
  *
- * A connection carries whole messages; a message is one text (a UTF-8 JSON document). `send` never
- * waits and never throws for a slow peer: all writes of one turn of the event loop go together into
- * a bounded buffer. If it overflows, the connection ends with a typed error.
+ * A connection carries whole messages, each of which is one string (a UTF-8 JSON document). `send`
+ * never blocks and never throws because of a slow peer. All writes of one event loop turn go
+ * together into a bounded buffer. If that buffer overflows, the connection ends with a typed error.
  */
 import type { NodeIdentity } from './node-header.ts'
 import type { DialingProgram } from './program-header.ts'
 
-/** The kind of the other side; selects size limits and back-pressure policy. */
+/**
+ * Whether the connection serves a client or links two nodes (`internal`). This selects the size
+ * limits and the back-pressure policy.
+ */
 import type { TrustedProxies } from './security/proxies.ts'
 
 export type ConnectionKind = 'client' | 'internal'
@@ -17,26 +20,26 @@ export type ProtocolId = 'ws' | 'wss' | 'tcp' | 'tcps' | 'memory'
 
 export interface CloseInfo {
   /**
-   * WebSocket close code; for TCP its nearest equivalent: 1000 orderly, 1006 torn down, 1009
-   * message too large.
+   * The WebSocket close code. For TCP it is the nearest equivalent: 1000 for an orderly close, 1006
+   * for an abrupt one, and 1009 for a message that is too large.
    */
   readonly code: number
   readonly reason: string
-  /** Why, when it was not an orderly close. */
+  /** The cause, if the close was not orderly. */
   readonly error?: Error
 }
 
 export interface ConnectionHandlers {
-  /** One inbound message; called in order, one after another, never re-entrantly. */
+  /** Called for each inbound message, in order and never re-entrantly. */
   message(text: string): void
   /**
-   * One inbound message that was lost: not valid UTF-8, or a stream its sender gave up. The
-   * connection stays open.
+   * Called for an inbound message that was lost because it was not valid UTF-8 or its sender
+   * aborted the stream. The connection stays open.
    */
   malformed(error: Error): void
   /**
-   * One inbound message of a connection inside this process that was sent with `sendObject`. Never
-   * changed by the receiver.
+   * Called for each message that was sent with `sendObject` on an in-process connection. The
+   * receiver must not modify the value.
    */
   object?(value: object): void
   /** Called exactly once, after the last message. */
@@ -47,43 +50,57 @@ export interface ConnectionHandlers {
 export interface RemoteIdentity {
   /** How the credential was presented, or `none` where none is required. */
   readonly method: 'none' | 'bearer' | 'api-key' | 'client-cert'
-  /** Name given to the credential in the settings, or the name in the certificate. */
+  /** The name of the credential in the settings, or the name in the certificate. */
   readonly name?: string
-  /** What the credential admits; absent: clients and nodes alike. */
+  /**
+   * The role for which the credential is valid. If absent, it is valid for both clients and nodes.
+   */
   readonly role?: 'client' | 'node'
-  /** Of a signed token: it may be revoked, and expires (Unix seconds). */
+  /**
+   * Set only for a signed token. It holds the id by which the token can be revoked, and the expiry
+   * time in Unix seconds.
+   */
   readonly token?: { readonly id: string; readonly expiresAt: number }
 }
 
-/** A message that can be passed as a value, or printed. */
+/** An outbound message that is available both as a value and as serialised text. */
 export interface OutboundObject {
   readonly value: object
   readonly text: string
 }
 
 export interface Connection {
-  /** Unique within the process, for logs and maps. */
+  /** An id that is unique within the process, for use in logs and as a map key. */
   readonly id: string
   readonly kind: ConnectionKind
   readonly protocol: ProtocolId
-  /** True when this side opened it. */
+  /** True if this side opened the connection. */
   readonly dialed: boolean
   /** `host:port` of the other side. */
   readonly remote: string
-  /** IP address of the other side while the connection is open, where the transport knows one. */
+  /**
+   * The IP address of the remote side. It is available only while the connection is open, and only
+   * if the transport knows it.
+   */
   readonly address?: string | undefined
-  /** Upgrade request headers, names in lower case; empty on TCP and on dialed connections. */
+  /**
+   * The headers of the upgrade request, with lower-case names. There are none on TCP or on dialed
+   * connections.
+   */
   readonly headers: Readonly<Record<string, string>>
   readonly identity: RemoteIdentity
   readonly isOpen: boolean
   /** Bytes accepted by `send` that the kernel has not taken yet. */
   readonly bufferedBytes: number
   /**
-   * Bytes that have arrived, also of a message that is not complete; absent where nothing counts
-   * them.
+   * The number of bytes received, including those of an incomplete message. Absent if the transport
+   * does not count them.
    */
   readonly receivedBytes?: number
-  /** Sets the receiver of messages; must be called in the turn the connection was handed over. */
+  /**
+   * Sets the message handlers. It must be called in the same event loop turn in which the
+   * connection was handed over.
+   */
   attach(handlers: ConnectionHandlers): void
   /**
    * Queues one message. False (and nothing queued) when the connection is not open.
@@ -94,48 +111,54 @@ export interface Connection {
    */
   send(text: string, mayWait?: boolean): boolean
   /**
-   * Writes what was sent now, before the turn ends, so that the other side can start on it. Absent
-   * where nothing waits for the turn.
+   * Writes the queued messages now instead of at the end of the event loop turn, so that the remote
+   * side can start on them. Absent if the transport does not batch writes.
    */
   flush?(): void
   /**
-   * Only on connections inside one process: passes a message as a value, without printing and
-   * parsing it. Otherwise like {@link send}.
+   * Like {@link send}, but passes the message as a value, without serialising and parsing it. Only
+   * in-process connections have this method.
    */
   sendObject?(frame: OutboundObject): boolean
   /**
-   * Sends one message of unknown or very large size piece by piece (TCP stream mode; one ordinary
-   * message on WebSocket). Other messages sent meanwhile leave after it. When the source fails, the
-   * receiver's `malformed` is called and the promise rejects with the source's error.
+   * Sends one message of unknown or very large size in chunks. TCP uses its stream mode, and
+   * WebSocket sends one ordinary message. Messages sent in the meantime go out after it. If the
+   * source fails, the receiver's `malformed` handler is called and the promise rejects with the
+   * source's error.
    */
   sendStream(source: StreamSource): Promise<void>
   /**
-   * Round trip of the last keep-alive ping, ms; undefined before its pong, and where none is sent
-   * (TCP).
+   * The round-trip time of the last keep-alive ping, in ms. It is undefined until a pong has
+   * arrived, and on TCP, which sends no keep-alive pings.
    */
   readonly roundTripMs?: number | undefined
   /**
-   * Round trip of a transport-level ping, in milliseconds.
-   * @throws TransportTimeoutError after the heartbeat timeout.
+   * Sends a transport-level ping and resolves with its round-trip time in milliseconds. Rejects
+   * with TransportTimeoutError after the heartbeat timeout.
    */
   ping(): Promise<number>
   /**
-   * Sets the largest message that is taken in from now on; where it is absent, nothing is limited.
-   * Streams may then be as large as the limits say.
+   * Sets the maximum size of inbound messages from now on. Streams may then be as large as
+   * `streamBytesMax` allows. Absent if the transport does not limit sizes.
    */
   receiveUpTo?(bytesMax: number): void
-  /** Orderly close: what was sent before is flushed first. Idempotent. */
+  /**
+   * Flushes the messages sent so far and closes the connection in an orderly way. It is idempotent.
+   */
   close(code?: number, reason?: string): void
 }
 
-/** A whole text or byte string, or its pieces in order. */
+/** The content of a streamed message: a whole string or byte array, or its chunks in order. */
 export type StreamSource =
   | string
   | Uint8Array
   | AsyncIterable<string | Uint8Array>
   | Iterable<string | Uint8Array>
 
-/** Refuses a connection before it exists: with this HTTP status on WebSocket, by closing on TCP. */
+/**
+ * The refusal of a connection attempt. A WebSocket listener answers with this HTTP status, and a
+ * TCP listener closes the socket.
+ */
 export interface AccessRefused {
   readonly status: 401 | 403 | 503
   readonly reason: string
@@ -143,24 +166,27 @@ export interface AccessRefused {
 
 export interface Listener {
   readonly protocol: ProtocolId
-  /** URL with the port really bound. */
+  /** The URL of the listener, with the port that was actually bound. */
   readonly url: string
   readonly port: number
-  /** Open connections. */
+  /** The number of open connections. */
   readonly connections: number
   readonly connectionsTotal: number
   /**
-   * Checks the certificate files now instead of at the next poll. True when new certificates are in
-   * use.
+   * Checks the certificate files now instead of at the next poll. Resolves with true if the
+   * certificates were reloaded.
    */
   reloadCertificates(): Promise<boolean>
-  /** Stops accepting, closes every connection with 1001, resolves when all are gone. */
+  /**
+   * Stops accepting connections, closes every open one with code 1001, and resolves when they have
+   * all closed.
+   */
   close(): Promise<void>
 }
 
 /**
- * A node's access to the network. In production these are sockets; in a simulation, a modelled
- * network.
+ * A node's access to the network. It uses real sockets in production and a simulated network in
+ * simulations.
  */
 export interface Network {
   listen(options: ListenOptions, accept: (connection: Connection) => void): Promise<Listener>
@@ -169,70 +195,76 @@ export interface Network {
 
 export interface TlsOptions {
   /**
-   * PEM files. `certFile` and `keyFile`: own certificate (server identity, or client certificate
-   * for mutual TLS).
+   * The PEM files with this side's own certificate and key. They are the server identity, or the
+   * client certificate for mutual TLS.
    */
   readonly certFile?: string | undefined
   readonly keyFile?: string | undefined
-  /** Trusted authorities: for a dialer besides those of the system, for a listener alone. */
+  /**
+   * The file with the trusted certificate authorities. A dialer trusts them in addition to the
+   * system's, and a listener trusts only these.
+   */
   readonly caFile?: string | undefined
   /**
-   * Dialer: verify chain and host name (default true). Listener: require and verify a client
-   * certificate (default false).
+   * For a dialer, whether to verify the server's certificate chain and host name (default true).
+   * For a listener, whether to require and verify a client certificate (default false).
    */
   readonly verify?: boolean | undefined
 }
 
 export interface Limits {
-  /** Largest inbound and outbound message, bytes. */
+  /** The maximum size of an inbound or outbound message, in bytes. */
   readonly messageBytesMax: number
   /**
-   * Largest inbound message and stream until {@link Connection.receiveUpTo} says otherwise, bytes;
-   * default: as above and below.
+   * The maximum size of an inbound message or stream until {@link Connection.receiveUpTo} changes
+   * it, in bytes. By default, `messageBytesMax` and `streamBytesMax` apply.
    */
   readonly receivedBytesMax?: number
-  /** Largest inbound stream, bytes. */
+  /** The maximum size of an inbound stream, in bytes. */
   readonly streamBytesMax: number
-  /** Bytes waiting in one connection's outbound buffer before it is dropped as a slow consumer. */
+  /**
+   * The maximum number of bytes in a connection's outbound buffer. A connection that exceeds it is
+   * dropped as a slow consumer.
+   */
   readonly sendBufferBytesMax: number
 }
 
 export interface ListenOptions {
   readonly protocol: Exclude<ProtocolId, 'memory'>
   readonly host: string
-  /** 0: any free port. */
+  /** The port to listen on, or 0 for any free port. */
   readonly port: number
-  /** In a worker of `node:cluster`: share the port with the other workers. */
+  /** If true, a `node:cluster` worker shares the port with the other workers. */
   readonly isShared?: boolean
   readonly kind?: ConnectionKind
   readonly tls?: TlsOptions
   readonly limits?: Partial<Limits>
-  /** Most connections at once; one more is refused with 503. */
+  /** The maximum number of concurrent connections. Further ones are refused with status 503. */
   readonly connectionsMax?: number
   readonly access?: AccessPolicy
-  /** WebSocket keep-alive: ping period and how long a pong may take. */
+  /** The WebSocket keep-alive settings: the interval between pings and the timeout for a pong. */
   readonly pingIntervalMs?: number
   readonly pongTimeoutMs?: number
   /**
-   * TCP: an accepted connection that has brought no message after this time, and brings none now,
-   * is closed. Default 60 000; Infinity: never.
+   * For TCP only. An accepted connection is closed if it has sent no message within this time and
+   * none is currently arriving. The default is 60 000 ms, and Infinity disables the timeout.
    */
   readonly firstMessageTimeoutMs?: number
 }
 
-/** Checks each connection before it exists; see access.ts. */
+/** Decides whether to accept each connection attempt. See access.ts. */
 export interface AccessPolicy {
   /**
-   * True when every connection must show a credential. TCP has no headers: such a listener then
-   * needs client certificates.
+   * True if every connection must present a credential. A TCP listener then needs client
+   * certificates, because TCP has no headers for tokens.
    */
   readonly credentialsRequired?: boolean
   /** The reverse proxies whose report of a client's address is believed. Default: none. */
   readonly proxies?: Pick<TrustedProxies, 'addressOf'> | undefined
   check(request: AccessRequest): RemoteIdentity | AccessRefused
   /**
-   * Takes the place of `check` for a request that shows a signed token, which takes a moment.
-   * Undefined: it shows none.
+   * Replaces `check` for a request that presents a signed token, which is verified asynchronously.
+   * Returns undefined if the request has no signed token.
    */
   checkSigned?(request: AccessRequest): Promise<RemoteIdentity | AccessRefused> | undefined
 }
@@ -240,7 +272,7 @@ export interface AccessPolicy {
 export interface AccessRequest {
   readonly remoteAddress: string
   readonly headers: Readonly<Record<string, string>>
-  /** Path and query of the upgrade request; `/` on TCP. */
+  /** The path and query string of the upgrade request, or `/` on TCP. */
   readonly path: string
   /** Name in the verified client certificate. */
   readonly clientCertificate?: string
@@ -255,11 +287,11 @@ export interface DialOptions {
   readonly authToken?: string | undefined
   readonly apiKey?: string | undefined
   /**
-   * Of the node that dials. One that is refused for its credential is named by it where it is
-   * refused.
+   * The identity of the dialing node. If the remote side rejects the credential, it uses this to
+   * report which node it refused.
    */
   readonly node?: NodeIdentity | undefined
-  /** Of the client that dials: nodes name it to operators. */
+  /** The identity of the dialing client process, which nodes show to operators. */
   readonly program?: DialingProgram | undefined
   readonly pingIntervalMs?: number | undefined
   readonly pongTimeoutMs?: number | undefined

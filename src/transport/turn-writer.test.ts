@@ -2,15 +2,18 @@ import { describe, expect, it } from 'vitest'
 import { lengthFraming } from './tcp/framing.ts'
 import { type ByteSink, TurnWriter } from './turn-writer.ts'
 
-/** A socket that remembers each write; `busy` keeps the bytes as an overloaded kernel would. */
+/**
+ * A socket that records each write. With `busy`, it holds on to the bytes as an overloaded kernel
+ * would.
+ */
 class Sink implements ByteSink {
   readonly writes: Buffer[] = []
   busy = false
   writableLength = 0
 
   write(chunk: Uint8Array): boolean {
-    // A busy socket refers to the very bytes it was given: a writer that reuses them too early
-    // shows here.
+    // A busy socket references the caller's bytes without copying them, which exposes a writer that
+    // reuses them too early.
     this.writes.push(
       this.busy ? Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length) : Buffer.from(chunk),
     )
@@ -36,8 +39,8 @@ function nextTurn(): Promise<void> {
 }
 
 /**
- * As in a socket's data event: synchronous code first, then the promises it settled. Returns what
- * had left before the turn ended.
+ * Simulates a socket's data event, in which synchronous code runs first and then the promises that
+ * it settled. Returns what was written before the turn ended.
  */
 async function busyTurn(writer: TurnWriter, sink: Sink): Promise<string[]> {
   let early: string[] = []

@@ -1,4 +1,7 @@
-/** URLs of this room: parsed for dialling, printed for logs, and advertised to others. */
+/**
+ * Helpers for transport URLs: parsing them for dialling, formatting them for logs, and checking
+ * them before they are advertised.
+ */
 
 import { maskCredentials } from '../base/index.ts'
 import { InvalidUrlError } from './errors.ts'
@@ -13,14 +16,14 @@ export interface DialTarget {
 }
 
 /**
- * @throws InvalidUrlError `Unsupported transport protocol: <scheme>; …` or `Invalid TCP URL:
- *   <url>`.
+ * @throws {InvalidUrlError} If the URL cannot be dialled. The message is `Unsupported transport
+ *   protocol: <scheme>; …`, `Invalid TCP URL: <url>` or `Invalid WebSocket URL: <url>`.
  */
 export function parseDialUrl(given: string): DialTarget {
   const text = given.trim()
   const scheme = /^([a-z][a-z0-9+.-]*):/i.exec(text)?.[1]?.toLowerCase() ?? ''
   if (scheme !== 'ws' && scheme !== 'wss' && scheme !== 'tcp' && scheme !== 'tcps') {
-    // Without slashes, the name before the colon is a host.
+    // If there are no slashes, the part before the colon is a host name rather than a scheme.
     const named = text.includes('//') && scheme !== '' ? scheme : 'none given'
     throw new InvalidUrlError(
       `Unsupported transport protocol: ${named}; the URL of a node looks like ws://127.0.0.1:10000`,
@@ -36,12 +39,15 @@ export function parseDialUrl(given: string): DialTarget {
   return { scheme, url, host: url.hostname.replace(/^\[|\]$/g, ''), port }
 }
 
-/** For logs and errors: a query may hold a token, and user info a password. */
+/**
+ * Formats a URL for logs and errors. It omits the query string, which may contain a token, and the
+ * user info, which may contain a password.
+ */
 export function withoutQuery(url: URL): string {
   return `${url.protocol}//${url.host}${url.pathname === '/' ? '' : url.pathname}`
 }
 
-/** True for an address that means "every interface": it can not be dialled. */
+/** Returns true for an address that means "every interface". Such an address cannot be dialled. */
 export function isWildcardHost(host: string): boolean {
   return (
     host === '' ||

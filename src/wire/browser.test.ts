@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 
-/** Everything a module reaches by import or export, types left aside. */
+/** Returns everything that a module reaches through imports and exports, ignoring types. */
 function reached(file: URL, seen = new Set<string>()): Set<string> {
   if (seen.has(file.href)) return seen
   seen.add(file.href)

@@ -1,6 +1,6 @@
 /**
- * The part of wire that clients use: text in and out, no validators, so that it also runs in a
- * browser.
+ * The part of the wire module that clients use. It only encodes and decodes text and has no
+ * validators, so that it also runs in a browser.
  */
 
 export { fitsInList } from './codec/carried-text.ts'

@@ -1,7 +1,7 @@
 /**
- * wire: everything that is sent over a connection: frame types, validators, encoders, error codes.
- * No behaviour. Start at rpc/rpc.ts for a request and its answer, and at codec/json.ts for how
- * values stay lossless.
+ * The wire module defines everything that is sent over a connection: frame types, validators,
+ * encoders and error codes. It contains no behaviour. Start at rpc/rpc.ts for a request and its
+ * response, and at codec/json.ts for how values are kept lossless.
  */
 
 export * from './codec/canonical.ts'

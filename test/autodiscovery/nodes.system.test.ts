@@ -1,4 +1,4 @@
-/** Nodes that know nobody, and find each other where others keep lists. */
+/** Nodes start without any configured peers and find each other through external registries. */
 import { afterEach, describe, expect, it } from 'vitest'
 import type { SettingsInput } from '../../src/index.ts'
 import { waitUntil } from '../../src/testing.ts'
@@ -66,7 +66,7 @@ describe('nodes of one cluster', () => {
           ),
         ).toEqual(['a', 'b', 'c'])
       }
-      // An empty answer is an answer, and cuts no link.
+      // An empty list is a valid answer, and it closes no existing link.
       await list([])
       await waitUntil('nothing is listed', async () =>
         /mpreg_discovery_source_nodes\{.*\} 0/.test(

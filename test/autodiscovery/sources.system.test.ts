@@ -1,4 +1,7 @@
-/** Each source against a server of its kind, or one that answers as its documentation says. */
+/**
+ * Each discovery source is tested against a real server of its kind, or against a mock that follows
+ * the server's documentation.
+ */
 import { createSocket } from 'node:dgram'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -19,7 +22,7 @@ import {
   type Registry,
 } from '../support/registries.ts'
 
-/** The name server has failed (RFC 1035, 4.1.1). */
+/** The DNS response code for a server failure (RFC 1035, 4.1.1). */
 const SERVFAIL = 2
 
 const ends: (() => unknown)[] = []
@@ -27,7 +30,7 @@ afterEach(async () => {
   for (const end of ends.splice(0).reverse()) await end()
 })
 
-/** Asks one source again and again, as a node does. */
+/** Polls one source repeatedly, as a node does. */
 function finding(config: SourceConfig) {
   const warnings: string[] = []
   const log: LogScope = { ...silentLog, warn: (text) => warnings.push(text), scope: () => log }
@@ -93,7 +96,8 @@ describe.each(kinds)('%s as a source', (_, open) => {
     },
   )
 
-  // Resolvers do not pass on what is no answer of the DNS, and etcd itself answers as it should.
+  // DNS and etcd are skipped: resolvers do not pass on malformed DNS replies, and the real etcd
+  // always answers correctly.
   it.skipIf(open === dnsRegistry || open === etcdRegistry)(
     'that answers nonsense is counted and logged once',
     async () => {
@@ -218,7 +222,7 @@ describe.skipIf(isSkipped(etcdRegistry))('etcd with access control', () => {
     const source = openSource({ ...registry.config, ...login }, sourceIo)
     const registration = source.register?.(own)
     expect(await registration?.renew(signal)).toBe(own.server_url)
-    // Its tokens live in its memory.
+    // etcd keeps its tokens in memory, so a restart invalidates them.
     await registry.stop()
     await registry.start()
     expect(await registration?.renew(signal)).toBe(own.server_url)
@@ -295,7 +299,7 @@ describe('a registration', () => {
           server_url,
         ])
       expect(await listed()).toEqual([['shop', 'eu', 'ws://127.0.0.1:1']])
-      // Its node does not renew it any more.
+      // The first node stops renewing the registration.
       await waitUntil(
         'another node has it',
         async () => (await second?.renew(signal)) === 'ws://127.0.0.1:2',
@@ -305,7 +309,8 @@ describe('a registration', () => {
       expect(await listed()).toEqual([['shop', 'eu', 'ws://127.0.0.1:2']])
       await second?.withdraw(signal)
       expect(await listed()).toEqual([])
-      // After its end, a process with the same address takes over what is left.
+      // After a process has ended, a new process with the same address takes over its leftover
+      // registration.
       expect(await first?.renew(signal)).toBe('ws://127.0.0.1:1')
       expect(await source().register?.(own(1)).renew(signal)).toBe('ws://127.0.0.1:1')
     },

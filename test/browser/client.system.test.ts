@@ -1,5 +1,6 @@
 /**
- * The client as pages get it: bundled, and run in a real Chromium against a node of this process.
+ * Tests the client as browsers get it: bundled, and run in a real Chromium against a node in this
+ * process.
  */
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -13,14 +14,14 @@ import type * as Mpreg from '../../src/client/index.ts'
 import { createNode, type Node, type SettingsInput } from '../../src/node/index.ts'
 import { skipBrowser, startChromium } from '../support/chromium.ts'
 
-/** What the page calls its window. */
+/** The global variable under which the test page exposes the client. */
 declare global {
   var mpreg: typeof Mpreg
 }
 
 /**
- * Promised by docs/client.md, with some room. A page that imports `connect` alone gets no more than
- * it needs.
+ * The size limits that docs/client.md promises, with some margin. An application that imports only
+ * `connect` gets only the code that it needs.
  */
 const LIMITS = {
   connect: { names: '{ connect }', bytesMax: 97_000, gzipBytesMax: 34_000 },
@@ -162,7 +163,7 @@ describe.skipIf(skipBrowser)('in a page', () => {
     await page.waitForFunction(
       () => (globalThis as unknown as Returning).returning.client.state === 'disconnected',
     )
-    // Asked while nobody is there: it waits.
+    // A call that is made while the node is down waits for the reconnect.
     await page.evaluate(() => {
       const { returning } = globalThis as unknown as Returning
       returning.sum = returning.client.call('add', 20, 22)

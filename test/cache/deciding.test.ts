@@ -1,4 +1,7 @@
-/** Entries that clients of several nodes change at the same time: one node decides about each. */
+/**
+ * Clients of several nodes change the same entries concurrently. Each entry has one node that
+ * decides on its changes.
+ */
 import { describe, expect, it } from 'vitest'
 import { createTestFabric } from '../../src/testing.ts'
 
@@ -34,7 +37,7 @@ describe.each([
     await onEach((cache, index) => cache.listOf('log:all').push(index))
     expect(await onEach((cache) => cache.listOf('log:all').size())).toEqual([3, 3, 3])
 
-    // Ordinary reads and writes of the same client come before and after.
+    // The same client makes ordinary reads and writes before and after the conditional change.
     const changed = await onEach(async (cache, index) => {
       const key = `session:${index}`
       await cache.put(key, 'old')

@@ -1,4 +1,4 @@
-/** Events of the cache over whole nodes, in virtual time. */
+/** Tests cache events across complete nodes, in virtual time. */
 import { describe, expect, it } from 'vitest'
 import { createTestFabric } from '../../src/testing.ts'
 

@@ -1,4 +1,4 @@
-/** One load for a whole cluster. */
+/** A missing value is loaded only once for the whole cluster. */
 import { describe, expect, it } from 'vitest'
 import type { NodeCache } from '../../src/systems/cache/index.ts'
 import { rendezvous } from '../../src/systems/cache/strong/rendezvous.ts'
@@ -17,7 +17,7 @@ describe('a missing value that 1,000 callers on ten nodes ask for', () => {
     expect(await fabric.until(() => fabric.converged(), 60_000)).toBe(true)
     const cache = (index: number) => fabric.node(index).cache as NodeCache
 
-    /** Lets everybody ask, `first` before the others. */
+    /** Makes all callers fetch the value, starting with those on node `first`. */
     function asked(identifier: string, first: number) {
       const loaders: number[] = []
       const released = Promise.withResolvers<void>()
@@ -56,7 +56,7 @@ describe('a missing value that 1,000 callers on ten nodes ask for', () => {
         `prices:${identifier}:v1.0.0`,
         fabric.live.map((index) => fabric.url(index)),
       )
-    // The one that coordinates the key loads it, and then another one.
+    // First the node that coordinates the key is the loader, and then another node is.
     for (const [identifier, isFirst] of [
       ['b', (index: number) => index === home('b')],
       ['c', (index: number) => index !== home('c')],
@@ -132,7 +132,7 @@ describe('a value that changes at one node while another one loads it', () => {
         record = 'new'
         await fabric.settle(remove(key.identifier))
         const late = cache(1).fetch(key, load)
-        // The first load ends before its node hears of the change.
+        // The first load finishes before its node learns of the change.
         ends[0]?.()
         expect(await fabric.settle(early)).toBe('old')
         await fabric.advance(200)

@@ -1,4 +1,6 @@
-/** `register(name, run, { cache })`: results of functions, kept for every caller. */
+/**
+ * Tests `register(name, run, { cache })`, which caches the results of a function for all callers.
+ */
 import { describe, expect, it } from 'vitest'
 import { type Call, createNode, type Node } from '../../src/index.ts'
 import { createSocketFabric } from '../../src/testing.ts'

@@ -25,7 +25,7 @@ describe('histories of a cluster of caches', () => {
 
   it('show a home that believes copies of others after its restart', async () => {
     const found: string[] = []
-    // One of the first shows it at once; if the order of events changes, a later one does.
+    // One of the first seeds exposes the fault. If the order of events changes, a later seed will.
     for (let seed = 13; seed <= 200 && found.length === 0; seed++)
       found.push(...(await faultsOf({ seed, homesBelieveAll: true })))
     expect(found[0]).toMatch(/^the strong operations on .* have no order$/)
@@ -36,7 +36,7 @@ describe('histories of a cluster of caches', () => {
     expect(keysOutOfOrder([...written, operation('read', 'b', 4, 5)])).toEqual([])
     expect(keysOutOfOrder([...written, operation('read', 'a', 4, 5)])).toEqual(['k'])
     expect(keysOutOfOrder([...written, operation('read', null, 4, 5)])).toEqual([])
-    // Without an answer, a write may happen late.
+    // A write that got no reply may take effect at any later time.
     expect(
       keysOutOfOrder([
         operation('write', 'a', 0, Number.POSITIVE_INFINITY),

@@ -1,7 +1,7 @@
 /**
- * A cluster of caches under load and faults, by a seed: lost messages, partitions, restarts, clocks
- * that differ. All that programs see of strong operations is recorded, and at the end, when
- * everything works again, what each node holds.
+ * Runs a cluster of caches under load, with faults derived from a seed: lost messages, partitions,
+ * restarts and clock skew. It records every result that applications see from strong operations. At
+ * the end, after all faults have healed, it also records what each node holds.
  */
 import { createSeededRandom } from '../../src/base/index.ts'
 import { isNewer } from '../../src/systems/cache/copies/copy.ts'
@@ -19,7 +19,7 @@ const STRONG = 3
 const LONG_MS = 35 * 60_000
 const HEALED_MS = 6 * 60_000
 
-/** What went wrong; empty: nothing. */
+/** Runs one history and returns the violations found. The list is empty if there are none. */
 export async function faultsOf({
   operations = 250,
   seed,
@@ -32,7 +32,7 @@ export async function faultsOf({
   const history: RecordedOperation[] = []
   const hasRestarts = random.next() < 0.5
   for (let index = 0; index < size; index++) caches.skew(index, (random.next() - 0.5) * 20)
-  /** Of each key that no strong operation changes, the newest that was written. */
+  /** The newest written version of each key that no strong operation changes. */
   const newest = new Map<
     string,
     NonNullable<ReturnType<ReturnType<typeof caches.node>['copies']['peek']>>
@@ -49,8 +49,8 @@ export async function faultsOf({
     const text = keyText({ ...key, version: 'v1.0.0' })
     if (!isStrong) {
       if (kind === 'get') return void (await cache.get(key, { timeoutMs: 500 }))
-      // Asking others first whether there is something to delete would take time, in which the node
-      // may be cut off.
+      // Asking other nodes first whether there is anything to delete would take time, during which
+      // this node might be partitioned.
       await (kind === 'put' ? cache.put(key, `${number}`) : cache.delete(key, { timeoutMs: 500 }))
       const written = copies.peek(text)
       const known = newest.get(text)
@@ -58,7 +58,7 @@ export async function faultsOf({
         newest.set(text, written)
       return
     }
-    // Whoever crashes gets no answer, but what it asked for may have been done.
+    // A caller on a node that crashes gets no reply, but its operation may still have taken effect.
     const value = kind === 'put' ? `${number}` : null
     const startMs = time.clock.monotonic()
     const place =
@@ -82,7 +82,8 @@ export async function faultsOf({
         endMs: time.clock.monotonic(),
       }
     } catch {
-      // It may happen at any time.
+      // The failed operation stays open in the history, because it may take effect at any later
+      // time.
     }
   }
 
@@ -105,7 +106,7 @@ export async function faultsOf({
   }
 
   const running: Promise<void>[] = []
-  // Some nodes are away for longer than the others know of deletions.
+  // In a long run, some nodes stay partitioned for longer than the other nodes remember deletions.
   const isLong = random.next() < 0.3
   for (let number = 0; number < operations; number++) {
     if (isLong && number === Math.floor(operations * 0.8))
@@ -140,7 +141,8 @@ export async function faultsOf({
     const values = new Set(held.map((copy) => `${copy?.value?.text} of ${copy?.writtenAt}`))
     if (values.size > 1) faults.push(`${text} differs: ${[...values].join(', ')}`)
     const last = newest.get(text)
-    // A node that crashes, or is away for too long, may take along what only it knew.
+    // If a node crashes or is unreachable for too long, writes that only this node knew about may
+    // be lost.
     if (
       last?.value === undefined &&
       last !== undefined &&

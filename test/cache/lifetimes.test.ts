@@ -1,4 +1,4 @@
-/** How long entries live while clocks of machines are set. */
+/** Tests how long entries live when the system clock of a host is changed. */
 import { describe, expect, it } from 'vitest'
 import { simulateCaches } from '../support/simulated-caches.ts'
 

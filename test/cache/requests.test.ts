@@ -1,4 +1,4 @@
-/** What a client of the cache protocol may rely on, frame by frame against a live node. */
+/** Tests what a client of the cache protocol can rely on, frame by frame against a running node. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { createNode, type Node } from '../../src/node/index.ts'
 import { openSession, type WireSession } from '../interop/wire-session.ts'

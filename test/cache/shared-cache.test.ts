@@ -1,4 +1,4 @@
-/** The cache of whole nodes: over their own links and catalog, in virtual time. */
+/** Tests the cache on complete nodes with their own links and catalog, in virtual time. */
 import { describe, expect, it } from 'vitest'
 import type { NodeCache } from '../../src/systems/cache/index.ts'
 import { createTestFabric } from '../../src/testing.ts'

@@ -1,4 +1,4 @@
-/** The cache of a node that keeps its state. */
+/** Tests the cache of a node with persistent storage. */
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -46,7 +46,7 @@ it('has its entries after a restart, and not what was deleted', async () => {
   expect([await after.get(key('b')), await after.get(key('c'))]).toEqual([undefined, undefined])
 })
 
-/** Adds an entry to the database of a Python node as such a node writes it. */
+/** Adds an entry to the database of a Python node, in the format that a Python node writes. */
 function putAsPython(
   database: string,
   identifier: string,

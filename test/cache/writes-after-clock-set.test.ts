@@ -1,4 +1,4 @@
-/** Which write wins after the clock of a machine was far ahead, and is right again. */
+/** Tests which write wins after the clock of a host was far ahead and has been corrected. */
 import { describe, expect, it } from 'vitest'
 import { simulateCaches } from '../support/simulated-caches.ts'
 

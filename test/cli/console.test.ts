@@ -1,4 +1,4 @@
-/** `mpreg console`: scripts on real nodes, and a person at a terminal. */
+/** Tests `mpreg console` with scripts against real nodes, and interactively at a terminal. */
 import { spawn } from 'node:child_process'
 import { PassThrough } from 'node:stream'
 import { text as textOf } from 'node:stream/consumers'
@@ -35,7 +35,7 @@ beforeAll(async () => {
 const run = (commands: string, ...args: readonly string[]) =>
   mpreg(['console', '--url', oak.url, '-c', commands, ...args], { MPREG_MONITORING_TOKEN: TOKEN })
 
-/** Without what every answer has of its own. */
+/** Parses a response and removes the fields that differ in every response. */
 function factsIn(text: string): object {
   const { observed_at: _at, request_id: _id, ...facts } = JSON.parse(text)
   return facts
@@ -51,7 +51,7 @@ describe('a script', () => {
     ['show running-config oak', '/mgmt/v1/nodes/oak/settings'],
   ])('gets the same facts as the HTTP API: %s', async (command, path) => {
     const headers = { Authorization: `Bearer ${TOKEN}` }
-    // A busy machine can change the health of the node between the two questions.
+    // On a busy machine, the health of the node can change between the two requests.
     await vi.waitFor(
       async () => {
         const { code, stdout } = await run(command, '--format', 'json')
@@ -90,7 +90,7 @@ describe('a script', () => {
       ['on', true],
       ['off', false],
     ] as const) {
-      // The only node of its cluster is needed.
+      // The node is the only one in its cluster, so draining it requires `force`.
       expect(await run(`config node oak drain ${state} force=true`)).toMatchObject({ code: 0 })
       const { stdout } = await run('show node oak', '--format', 'json')
       expect(JSON.parse(stdout).node.drain !== null).toBe(drained)
@@ -189,7 +189,7 @@ describe('a script', () => {
 })
 
 describe('at a terminal', () => {
-  /** A person who waits for what the console shows. */
+  /** Simulates a user who types at the console and waits for its output. */
   function sitDown(answer: boolean) {
     const [input, output] = [new PassThrough(), new PassThrough()]
     const asked: string[] = []
@@ -213,7 +213,7 @@ describe('at a terminal', () => {
     return {
       asked,
       ended: converse(console, { input, output }),
-      /** Types, and waits until the console shows something more. */
+      /** Types the keys, and waits until the new output of the console matches `expected`. */
       async type(keys: string, expected: RegExp): Promise<string> {
         shown = ''
         input.write(keys)

@@ -1,6 +1,6 @@
 /**
- * `mpreg discovery` against a node that answers for itself: its rules, changed from the command
- * line, and what they do to a query.
+ * Tests `mpreg discovery` against a real node: changing the node's rules from the command line, and
+ * their effect on queries.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -51,7 +51,7 @@ function file(name: string, content: unknown): string {
   return at
 }
 
-// The node counts what it was asked, and by whom.
+// The tests run in order because the node counts the queries it gets and records who sent them.
 describe('mpreg discovery, asking a node', { shuffle: false }, () => {
   it('lists what is announced', async () => {
     expect(await answer('query', '--function-name', 'svc.secret.key')).toMatchObject({
@@ -180,7 +180,7 @@ describe('mpreg discovery, asking a node', { shuffle: false }, () => {
     expect(await answer('policy', 'audit', '--limit', '1')).toMatchObject({
       entries: [{ event: 'apply', actor: 'admin (ann)', valid: true }],
     })
-    // The query that found nothing asked once more, for a function of that name.
+    // The query that found nothing made a second request, to look for a function of that name.
     expect(await answer('policy', 'status')).toMatchObject({
       policy: { enabled: true, rule_count: 1, audit_total: 4, access_total: 4 },
     })
@@ -188,7 +188,7 @@ describe('mpreg discovery, asking a node', { shuffle: false }, () => {
       configuration: { policies: object }
     }
     expect(configuration.policies).toEqual({ total: 1, active: 1, compliance_percent: 100 })
-    // What is exported can be applied.
+    // Exported rules can be applied again.
     expect(
       await answer(
         'policy',

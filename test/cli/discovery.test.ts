@@ -2,11 +2,11 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createNode, type Node, type SettingsInput } from '../../src/node/index.ts'
 import { endLeftovers, mpreg } from '../support/run-mpreg.ts'
 
-/** Has what every node has. */
+/** A node with the standard built-in functions. */
 let node: Node
-/** Answers questions about discovery with the question. */
+/** A node that answers each discovery query by echoing the query. */
 let asked: Node
-/** Knows no such questions. */
+/** A node that does not support discovery queries. */
 let bare: Node
 
 const QUERIES = [
@@ -54,7 +54,7 @@ async function startNode(settings: SettingsInput = {}): Promise<Node> {
   return started
 }
 
-/** What the node was asked. */
+/** Runs the command and returns the query that the node received. */
 async function question(...words: string[]): Promise<unknown> {
   const { code, stderr, stdout } = await mpreg(['discovery', ...words, '--url', asked.url])
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
@@ -221,7 +221,7 @@ describe('mpreg discovery', () => {
     expect(code).toBe(0)
     expect(JSON.parse(stdout)).toMatchObject({
       topic: 'mpreg.discovery.delta.press',
-      // Those of a moment come together.
+      // Changes that happen close together arrive in one message.
       payload: {
         counts: { functions_added: expect.toSatisfy((added) => added >= 1) },
         source_node: node.url,

@@ -1,6 +1,6 @@
 /**
- * What `mpreg doctor` says beside the dashboard of the node that it asks: the same problems, by the
- * same names, with commands that work as printed.
+ * Checks that `mpreg doctor` agrees with the dashboard of the node that it queries: it reports the
+ * same problems under the same names, with commands that work as printed.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -23,7 +23,7 @@ afterAll(async () => {
 
 const HEALTH = { status: 'healthy', nodes_pending: 0 }
 
-/** Two nodes, of which the first is asked and knows these problems. */
+/** Starts two nodes. The doctor queries the first one, which reports the given problems. */
 async function startFabric(
   known: object,
   token?: string,
@@ -91,7 +91,8 @@ describe('mpreg doctor, of a fabric with tokens', () => {
     const wrong = await mpreg(['doctor', '--url', url, '--token', 'wrong'])
     expect(wrong).toMatchObject({ code: 2, stdout: '' })
     expect(wrong.stderr).toContain(`Error: ${url} refuses this token`)
-    // Also beside a node that is not there: with the token, the first would know why.
+    // This also holds if an unreachable node is named too: given the token, the running node could
+    // explain why the other is down.
     const beside = await mpreg(['doctor', '--url', 'http://127.0.0.1:1', '--url', url])
     expect(beside).toMatchObject({ code: 2, stdout: '' })
     expect(beside.stderr).toContain(`Error: ${url} answers only with its monitoring token.`)
@@ -173,7 +174,8 @@ describe('mpreg doctor, beside the dashboard', () => {
   it('does not say "healthy" before the node has heard the others', async () => {
     const health = { ...HEALTH, nodes_pending: 1 }
     const old = await startFabric({ health })
-    // The facts of all nodes say it.
+    // For a node that has been up for a while, the facts collected from all nodes are enough for
+    // the verdict.
     expect((await mpreg(['doctor', '--url', old.url])).stdout).toBe('healthy\n')
     const young = await startFabric({ health }, undefined, 2)
     expect(await mpreg(['doctor', '--url', young.url])).toMatchObject({

@@ -1,4 +1,4 @@
-/** What `--help` shows as an example runs as it stands. */
+/** Every example that `--help` shows must run as written. */
 import { spawnSync } from 'node:child_process'
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,18 +10,21 @@ import { createNode, type Node } from '../../src/node/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { endLeftovers, mpreg } from '../support/run-mpreg.ts'
 
-/** They run until they are told to stop, or have a test of their own. */
+/** Commands that are skipped here because they run until stopped or have their own test. */
 const ELSEWHERE =
   /^(?:audit (?:prove|check|revert)|server|run|demo|storage|node|raft (?:replace|recover)|token (?:create|list|revoke)|debug (?!bundle)\S+)(?: |$)/
-/** Where there is nothing to acknowledge, and nobody is behind a URL, that is the answer. */
+/**
+ * Commands that may fail with the given message, for example because there is no alert to
+ * acknowledge or no server behind a URL.
+ */
 const MAY_FAIL = new Map([
   ['act', /Nothing can be changed through/],
   ['monitor acknowledge', /alert not found/],
   ['client dns-resolve', /does not answer/],
   ['raft hand-over', /Nobody can take over/],
-  // This node looks for none.
+  // This node has cluster discovery turned off.
   ['explain cluster', /switched off/],
-  // On a busy machine that is so.
+  // On a busy machine these findings are correct.
   ['doctor', /event_loop_stalled|cpu_starved|coordination_disk_slow/],
 ])
 
@@ -35,7 +38,7 @@ beforeAll(async () => {
     path.join(root, 'test/simulator/scenarios/publications.txt'),
     path.join(folder, 'scenario.txt'),
   )
-  // Examples name files where the reader is.
+  // The examples refer to files in the current directory.
   process.chdir(folder)
   const [port = 0] = await freePorts(1)
   node = await createNode({
@@ -61,10 +64,10 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true })
 })
 
-/** A word that no example has. */
+/** A separator that occurs in no example. */
 const END = '\u0001'
 
-/** The words of each command line, as a shell takes them. */
+/** Splits each command line into words, as a shell does. */
 function wordsOf(commands: readonly string[]): string[][] {
   const script = ['set -e', `mpreg() { printf '%s\\0' "$@" '${END}'; }`, ...commands].join('\n')
   const { status, stdout } = spawnSync('sh', ['-c', script], { encoding: 'utf8' })
@@ -89,7 +92,8 @@ async function run(
 const shown = [...examples].filter(([name]) => !ELSEWHERE.test(name))
 const words = wordsOf(shown.map(([, example]) => example))
 
-// An example may need what those before it made: a queue, an entry, a file.
+// The tests run in order because an example may need a queue, an entry or a file that an earlier
+// example created.
 describe('the examples of the command line', { shuffle: false }, () => {
   it('are there for every command, and for no other', async () => {
     const { stdout } = await mpreg(['completion', 'fish'])
@@ -122,7 +126,7 @@ describe('the examples of the command line', { shuffle: false }, () => {
       const failure = MAY_FAIL.get(name)
       if (failure !== undefined && code === 1) expect(said).toMatch(failure)
       else expect({ code, said }).toEqual({ code: 0, said })
-      // A template has to be filled in before it is of use.
+      // A template must be filled in before it can be used.
       const template = path.join(folder, 'federation.json')
       if (name === 'config template')
         writeFileSync(template, readFileSync(template, 'utf8').replaceAll('<port>', '10000'))

@@ -10,7 +10,7 @@ import { type FakeMonitoring, recordedText, startFakeMonitoring } from './fake-m
 import { healthyFacts, type SampleNode } from './sample-facts.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'mpreg-tools-'))
-/** Three nodes that know one another, the third only through the second. */
+/** Three connected nodes. The first reaches the third only through the second. */
 let fabric: readonly FakeMonitoring[]
 
 beforeAll(async () => {
@@ -23,7 +23,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true })
 })
 
-/** Nodes in a chain, each knowing its neighbours. */
+/** Starts a chain of nodes, each of which knows its neighbours. */
 async function startFabric(size: number): Promise<readonly FakeMonitoring[]> {
   const services = await Promise.all(Array.from({ length: size }, () => startFakeMonitoring()))
   const nodes = services.map(
@@ -122,7 +122,8 @@ describe('mpreg doctor', () => {
     const { stdout } = await mpreg(['doctor', '--format', 'json', '--url', service.url])
     expect(JSON.parse(stdout)).toMatchObject({ healthy: null, unmonitored: ['ws://b'] })
 
-    // It may have what somebody else was asked for: the node that was named knows.
+    // The unexamined node may have the function that another node refused a call for. The node
+    // given on the command line knows whether it does.
     const now = facts.wall_clock - 5
     const wanted = {
       version_constraint: '>=3',
@@ -423,7 +424,7 @@ describe('mpreg top', () => {
     })
     const { stdout } = await mpreg(['top', '--once', '--url', services[0]?.url ?? ''])
     expect(stdout).toContain('nodes 40')
-    // Nobody said how wide a line may be.
+    // No line width was given, so node ids are not shortened.
     expect(stdout).toMatch(/^ws:\/\/node-39\.somewhere\.example\.org:21010 /m)
     expect(most).toBeGreaterThan(2)
     expect(most).toBeLessThanOrEqual(32)
@@ -579,7 +580,7 @@ describe('mpreg debug bundle', () => {
     expect(
       await mpreg(['debug', 'bundle', '--url', 'http://127.0.0.1:9', '--out', failed]),
     ).toMatchObject({ code: 1 })
-    // Other tests write archives of theirs into the same directory meanwhile.
+    // Other tests write their own archives to the same directory at the same time.
     expect(readdirSync(directory).filter((name) => name === 'failed.tar.gz.part')).toEqual([])
   })
 
@@ -591,7 +592,9 @@ describe('mpreg debug bundle', () => {
 })
 
 describe('mpreg completion', () => {
-  /** What bash offers after the words, the last of which is being typed. */
+  /**
+   * Returns the completions that bash offers for the words, the last of which is still being typed.
+   */
   async function offered(script: string, ...words: string[]): Promise<string[]> {
     const program = join(directory, `complete-${words.join('_').replaceAll(/\W/g, '_')}.sh`)
     const list = words.map((word) => `'${word}'`).join(' ')

@@ -1,5 +1,6 @@
 /**
- * A monitoring service that answers with recorded bodies, or with what a test wants it to answer.
+ * A fake monitoring service that responds with recorded bodies, or with the responses that a test
+ * supplies.
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
@@ -8,16 +9,19 @@ import { fileURLToPath } from 'node:url'
 
 const vectors = fileURLToPath(new URL('../vectors/monitoring/node-a', import.meta.url))
 
-/** The body of an answer, or the whole handling of a request. */
+/** Either a response body, or a function that handles the whole request. */
 export type FakeAnswer =
   | { readonly status?: number; readonly body: unknown }
   | ((request: IncomingMessage, response: ServerResponse) => void)
 
 export interface FakeMonitoring {
   readonly url: string
-  /** Paths with their queries, in the order they were asked. */
+  /** The requested paths, including their query strings, in the order of the requests. */
   readonly asked: readonly string[]
-  /** May be changed while the service runs. Keys are paths without queries. */
+  /**
+   * The responses, keyed by path without the query string. A test may change them while the service
+   * runs.
+   */
   readonly answers: Map<string, FakeAnswer>
   close(): Promise<void>
 }
@@ -57,7 +61,7 @@ export async function startFakeMonitoring(
   }
 }
 
-/** The text of a recorded body. */
+/** Returns the text of a recorded response body. */
 export function recordedText(name: string): string {
   return readFileSync(`${vectors}/${name}.json`, 'utf8')
 }

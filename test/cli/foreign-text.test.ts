@@ -1,6 +1,6 @@
 /**
- * Text that comes from elsewhere, in every place a command prints it: it is shown, and neither acts
- * on the terminal nor looks like a line of ours.
+ * Tests untrusted text in every place where a command prints it. The text must be displayed, but it
+ * must neither control the terminal nor look like a line that `mpreg` printed itself.
  */
 import { spawnSync } from 'node:child_process'
 import { closeSync, existsSync, openSync } from 'node:fs'
@@ -15,7 +15,10 @@ import { healthyFacts } from './sample-facts.ts'
 
 const HOSTILE = "x'\n\ncritical: Forged.\r\u001b[2J\u009b31m\u202e\u2028"
 
-/** The body with the hostile text in every text, and as a key of every object. */
+/**
+ * Returns the body with the hostile text appended to every string and added as a key to every
+ * object.
+ */
 function poisoned(value: unknown): unknown {
   if (typeof value === 'string') return `${value}${HOSTILE}`
   if (Array.isArray(value)) return value.map(poisoned)

@@ -93,7 +93,7 @@ it('commands that wait go on while the node restarts', async () => {
   const watching = startMpreg(['kv', 'watch', 'shop/', '--count', '2'], env)
   const subscribed = startMpreg(['client', 'subscribe', 'news', '--backlog', '60'], env)
   await locked.printed(/begun/)
-  // Both are there when they have printed something.
+  // Both commands are known to be connected once they have printed something.
   let limit = 0
   const change = setInterval(() => {
     void node.coordination?.set('shop/limit', ++limit).catch(() => {})
@@ -110,12 +110,12 @@ it('commands that wait go on while the node restarts', async () => {
   await subscribed.printed(/"payload":"after"/)
   subscribed.process.kill()
   expect(await locked.finished).toMatchObject({ code: 0, stdout: expect.stringContaining('done') })
-  // It has given the lock back.
+  // The command has released the lock.
   await (await node.coordination?.lock('nightly', { timeoutMs: 5_000 }))?.release()
 })
 
 describe('the command of mpreg lock ends with all that it has started', () => {
-  /** What a script leaves behind prints a line, unless it is ended before. */
+  /** A script whose background process prints a line unless it is killed first. */
   const scriptIgnoring = (signal: string) =>
     `(trap '' ${signal}; sleep 60; echo left behind) & echo begun; wait`
   const lock = (name: string, ignored: string) =>
@@ -128,7 +128,7 @@ describe('the command of mpreg lock ends with all that it has started', () => {
     await locked.printed(/begun/)
     locked.process.kill(signal)
     expect((await locked.finished).stdout).toBe('begun\n')
-    // The next one gets the lock at once, not when the lease has ended.
+    // The next caller gets the lock at once, without waiting for the lease to expire.
     await (await node.coordination?.lock(signal, { timeoutMs: 0 }))?.release()
   })
 

@@ -1,4 +1,4 @@
-/** Alerts, shown to people and programs, and acknowledging them. */
+/** Tests listing alerts, as text and in machine-readable formats, and acknowledging them. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { endLeftovers, mpreg } from '../support/run-mpreg.ts'
 import { type FakeMonitoring, startFakeMonitoring } from './fake-monitoring.ts'

@@ -237,7 +237,8 @@ describe('mpreg monitor', () => {
     expect(refused.stderr).toMatch(
       /^Error: http:\/\/127\.0\.0\.1:1\/health\/summary cannot be reached: nothing listens there .*monitoring on\.\n$/,
     )
-    // The URL of a node will do: it names its monitoring service.
+    // The URL of a node is accepted too, because the node reports the URL of its monitoring
+    // service.
     expect(await mpreg(['monitor', 'health', '--url', 'ws://127.0.0.1:1'])).toMatchObject({
       code: 1,
       stderr: expect.stringContaining(

@@ -1,4 +1,7 @@
-/** Commands that ask the monitoring service, where only the node itself is named. */
+/**
+ * Tests commands that query the monitoring service when they are given only the URL of the node
+ * itself.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createNode, type Node } from '../../src/node/index.ts'
 import { endLeftovers, mpreg } from '../support/run-mpreg.ts'
@@ -18,7 +21,10 @@ afterAll(async () => {
   await Promise.all([node?.stop(), bare?.stop()])
 })
 
-/** The nodes that `mpreg doctor` examines. What it finds depends on how busy this machine is. */
+/**
+ * Returns the nodes that `mpreg doctor` examines. Its findings are ignored because they depend on
+ * how busy this machine is.
+ */
 async function examined(
   words: readonly string[],
   env?: Record<string, string>,

@@ -1,6 +1,6 @@
 /**
- * `mpreg queue` where something goes wrong: a node that stands still, a reader that has gone, an
- * acknowledgement that comes too late.
+ * Tests `mpreg queue` when something goes wrong: a node is frozen, the reader of the output has
+ * exited, or an acknowledgement arrives too late.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -136,7 +136,7 @@ describe('a message acknowledged too late', () => {
     })
     const queues = node.queues as NodeQueues
     let message_id = ''
-    // An acknowledgement that came first does what a visibility timeout does that has passed.
+    // Acknowledging the message first has the same effect as an expired visibility timeout.
     node.use({
       before({ fun }) {
         if (fun === 'queue_ack') queues.get('orders')?.acknowledge(message_id, 'cli')

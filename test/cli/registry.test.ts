@@ -33,7 +33,7 @@ afterAll(async () => {
 })
 
 let registries = 0
-/** Runs commands on a registry of their own. */
+/** Runs commands against their own registry file. */
 function withRegistry(): { file: string; run: (...words: string[]) => ReturnType<typeof mpreg> } {
   const file = join(directory, `registry-${registries++}`, 'clusters.json')
   return {

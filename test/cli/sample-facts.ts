@@ -1,4 +1,7 @@
-/** What nodes tell of themselves in tests: a healthy node with the peers it is given. */
+/**
+ * Sample facts that nodes report about themselves in tests. They describe a healthy node with the
+ * given peers.
+ */
 import type { NodeFacts, PeerFacts } from '../../src/telemetry/index.ts'
 
 export interface SampleNode {

@@ -1,4 +1,4 @@
-/** What the tour of `npm start` prints, wherever its nodes run. */
+/** The lines that the `npm start` tour prints, regardless of where its nodes run. */
 export const TOUR_LINES: readonly RegExp[] = [
   /^ {2}add\(2, 3\) +-> 5$/m,
   /^ {2}primes\(2000000\), in a worker +-> 148933$/m,

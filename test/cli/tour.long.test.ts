@@ -1,6 +1,6 @@
 /**
- * `npm start` as people see it: each node in a process of its own, and a dashboard that says what
- * the tour has left behind.
+ * Tests `npm start` as users see it: each node runs in its own process, and the dashboard shows the
+ * problems that the tour has left behind.
  */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -45,7 +45,7 @@ describe('npm start', () => {
       }
       return problems.map(({ code }) => code)
     }
-    // A busy machine may make others.
+    // A busy machine may cause additional problems.
     await vi.waitFor(async () => expect((await problems())[0]).toBe('queue_unattended'), {
       timeout: 60_000,
       interval: 200,

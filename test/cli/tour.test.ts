@@ -1,5 +1,6 @@
 /**
- * The tour of `npm start` with its nodes in this process; in tour.long.test.ts each has its own.
+ * Runs the tour of `npm start` with all nodes in this process. In tour.long.test.ts, each node has
+ * its own process.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -27,7 +27,7 @@ interface Shop {
 
 let node: Node
 const clients: Client<never>[] = []
-/** Ends of the calls of `hold` that are running. */
+/** Callbacks that finish the running calls of `hold`. */
 const held: (() => void)[] = []
 
 beforeAll(async () => {
@@ -306,8 +306,8 @@ describe('topics', () => {
 })
 
 /**
- * A scripted server: answers what `answer` returns, and can be taken down and brought up again on
- * its port.
+ * Starts a scripted server that replies through `answer`. It can be stopped and started again on
+ * the same port.
  */
 async function scripted(
   answer: (frame: Record<string, unknown>, reply: (frame: object) => void) => void,

@@ -1,4 +1,4 @@
-/** The cluster client against real nodes. */
+/** Tests the cluster client against real nodes. */
 import { type AddressInfo, connect as connectSocket, createServer, type Socket } from 'node:net'
 import { afterEach, describe, expect, expectTypeOf, it } from 'vitest'
 import {
@@ -68,7 +68,7 @@ async function open<F = Functions>(options: ClusterClientOptions): Promise<Clust
   return client
 }
 
-/** A way to a node that can be cut while the node runs on. */
+/** Creates a proxy to a node, so that connections can be cut while the node keeps running. */
 async function createDoor() {
   const sockets = new Set<Socket>()
   let target = 0
@@ -150,7 +150,7 @@ describe('a cluster client', () => {
       [a.node.url, null, 2],
     ])
     expect(await client.call('where')).toBe('b')
-    // A fresh map replaces the old one.
+    // The refreshed cluster map replaces the old one.
     await client.refresh()
     expect(client.explainEndpoints().map(({ url }) => url)).toEqual([b.node.url, a.node.url])
   })

@@ -1,4 +1,6 @@
-/** Schemas of zod, valibot and arktype check arguments, events and queue messages at run time. */
+/**
+ * Schemas from zod, valibot and arktype validate arguments, events and queue messages at run time.
+ */
 import { type } from 'arktype'
 import * as v from 'valibot'
 import { describe, expect, it } from 'vitest'
@@ -70,7 +72,7 @@ describe.each(Object.entries(ORDERS))('a contract of %s', (_, schema) => {
     using fabric = await createTestFabric({ nodes: 1, seed: 1, settings, contract })
     const node = fabric.node(0)
     node.queues.create('invoices', { maxRetries: 1 })
-    // A program without the contract sends them.
+    // The messages are sent by an application that does not use the contract.
     for (const payload of [BAD, GOOD]) node.queues.send('invoices', 'invoices', payload)
     node.consume('invoices', () => node.call('count', BAD), { onError: () => {} })
     node.register('count', () => 0)

@@ -1,6 +1,6 @@
 /**
- * Calls that are read while they run, and calls that wait, as programs use them: on the node of the
- * client, and over a chain of nodes.
+ * Tests streaming calls and calls that wait for a condition, as applications use them: on the node
+ * that the client is connected to, and across a chain of nodes.
  */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import {
@@ -22,7 +22,7 @@ const QUIET = {
 const PART = { exact: 0.5 }
 const nodes: Node[] = []
 const clients: Client[] = []
-/** How far the function is that never ends by itself, and how often it was ended. */
+/** The progress of the endless function, and the number of times that it was stopped. */
 const endless = { last: 0, ended: 0 }
 
 async function start(settings: object): Promise<Node> {
@@ -113,7 +113,7 @@ describe.each([
     const stream = client().streamWith({ partsMax: 10 }, 'endless')
     expect(await stream.next()).toEqual({ done: false, value: 0 })
     await client().call('add', 1, 1)
-    // The window of the client, and that between the nodes.
+    // The limit is the flow control window of the client plus the window between the nodes.
     expect(endless.last).toBeLessThanOrEqual(10 + at * 101)
     await stream.return?.()
     await vi.waitFor(() => expect(endless.ended).toBe(ended + 1))
@@ -231,7 +231,7 @@ it('a call that waits goes on when its node restarts, and misses nothing', async
   const total = client.callWith({ waitFor: { paid: { topic: 'paid' } } }, 'add', 'paid', 1)
   await client.call('echo', 'the node has the call')
   await before.stop()
-  // Before the client is back.
+  // The message is published before the client has reconnected.
   ;(await run()).publish('paid', 20)
   expect(await total).toBe(21)
 })
@@ -257,7 +257,7 @@ describe('commands of a request', () => {
     ])
     await vi.waitFor(() => expect(started).toEqual(['1', '2']))
     await client().publish('news.eu', { no: 7 })
-    // The last level, as of any request.
+    // As with any request, the reply contains the results of the last level of the graph.
     expect(await answer).toEqual({ second: 1 })
     expect(started).toEqual(['1', '2', 'late'])
   })

@@ -1,6 +1,6 @@
 /**
- * The guides tell the truth: their samples run, and print what the guide says they print. That they
- * compile is shown with the packed package.
+ * Checks that the samples in the guides run and print what the guides say they print. Another test
+ * compiles them against the packed package.
  */
 import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -15,8 +15,8 @@ const GUIDE_URL = 'ws://127.0.0.1:7400'
 const run = promisify(execFile)
 
 /**
- * Runs all samples in one process, those of one guide after those of another and the node's first,
- * and prints what each of them logged.
+ * A script that runs all samples in one process, guide by guide and starting with the node guide,
+ * and prints what each sample logged.
  */
 const runner = `
 import { readFileSync, writeFileSync } from 'node:fs'

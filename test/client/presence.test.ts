@@ -1,4 +1,7 @@
-/** Presence as programs use it: real nodes and clients over a modelled network, in virtual time. */
+/**
+ * Tests presence as applications use it, with real nodes and clients on a simulated network, in
+ * virtual time.
+ */
 import { describe, expect, it } from 'vitest'
 import {
   type Client,
@@ -11,7 +14,7 @@ import { createFabric, type Fabric, type FabricOptions } from '../../src/sim/ind
 import { createTestFabric, line, type TestFabricOptions } from '../../src/testing.ts'
 
 const ROOM = 'room.7'
-/** By then all nodes are linked. */
+/** The time after which all nodes are linked. */
 const LINKED_MS = 5_000
 const ignore = () => {}
 
@@ -27,7 +30,7 @@ function join(fabric: Fabric, client: Pick<Client, 'subscribe'>, name: unknown, 
   return fabric.settle(client.subscribe(topic, ignore, { presence: name }))
 }
 
-/** The events of a watch as lines: `present a,b`, `join c`, `leave a`. */
+/** Records the events of a watch as lines: `present a,b`, `join c`, `leave a`. */
 async function watch(fabric: Fabric, watching: Watching) {
   const lines: string[] = []
   function note(event: PresenceEvent<string>): void {
@@ -44,7 +47,10 @@ async function names(fabric: Fabric, watching: Watching) {
 const countsOf = (fabric: Fabric, index: number) =>
   fabric.node(index).system(presenceSystem)?.snapshot()
 
-/** Clients connect with the options of `next`, and `cluster` connects as the latest client did. */
+/**
+ * Creates a fabric whose clients connect with the options in `next`. `cluster` connects in the same
+ * way as the most recent client.
+ */
 async function withDial(options: Omit<FabricOptions, 'seed'>) {
   const next: { authToken?: string } = {}
   let latest: Parameters<typeof connectWith> | undefined

@@ -18,7 +18,7 @@ async function startNode(clientMessageBytesMax?: number): Promise<Node> {
   return node
 }
 
-/** A client that has published enough at once to have agreed on batches. */
+/** Returns a client that has published enough messages at once to have negotiated batching. */
 async function busyClient(node: Node): Promise<Client> {
   const client = await connect(node.url)
   onTestFinished(() => client.close())
@@ -27,8 +27,8 @@ async function busyClient(node: Node): Promise<Client> {
 }
 
 /**
- * The roles of the frames that a plain subscriber gets before the result of a function that
- * publishes four messages.
+ * Returns the roles of the frames that a plain subscriber receives before the result of a function
+ * that publishes four messages.
  */
 async function rolesFor(node: Node, offer: object): Promise<string[]> {
   const socket = new WebSocket(node.url)

@@ -1,6 +1,6 @@
 /**
- * A node in a process of its own. Its parent sends by how many seconds its wall clock is wrong;
- * durations stay right.
+ * Runs a node in its own process, with a skewed wall clock. The parent process sends the skew in
+ * seconds. Measured durations are not affected.
  */
 import type { SettingsInput } from '../../src/index.ts'
 

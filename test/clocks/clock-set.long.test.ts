@@ -1,6 +1,6 @@
 /**
- * A real node with its storage, whose clock somebody sets, and which is restarted with it. What
- * should never come makes the test run out of time.
+ * Changes the clock of a real node with storage, and restarts the node with the changed clock. If
+ * an expected event never happens, the test times out.
  */
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -21,7 +21,7 @@ describe('a node with storage whose clock is set', () => {
   let url: string
   let child: ChildProcess
   let client: Client
-  /** By which its clock is wrong. */
+  /** The current offset of the node's clock. */
   let seconds = 0
 
   async function start(): Promise<void> {
@@ -59,7 +59,7 @@ describe('a node with storage whose clock is set', () => {
     rmSync(directory, { recursive: true })
   })
 
-  /** Resolves with how many seconds after the start it came. */
+  /** Resolves with the number of seconds from the start until the delayed message arrived. */
   async function later(startMs: number): Promise<number> {
     for (;;) {
       const [message] = (await client.call('queue_receive', 'later', 1, 5)) as {
@@ -71,7 +71,7 @@ describe('a node with storage whose clock is set', () => {
     }
   }
 
-  /** Resolves with how many seconds after the start an entry of the cache was gone. */
+  /** Resolves with the number of seconds from the start until the cache entry expired. */
   async function gone(key: string, startMs: number): Promise<number> {
     while ((await client.cache.get(key)) !== undefined) await pause(200)
     return (performance.now() - startMs) / 1000
@@ -99,17 +99,17 @@ describe('a node with storage whose clock is set', () => {
     await once(child, 'message')
     const setMs = performance.now()
     const consumer = client.consume('ticks', () => {
-      // The first may have waited.
+      // The first ticks may have been queued before the clock was changed.
       if (performance.now() > setMs + 2_000 && ++ticks === 3) ticking.resolve()
     })
     expect(await later(startMs)).toBeGreaterThan(3.9)
     await ticking.promise
     await consumer.stop()
     expect(await gone('clock:short', startMs)).toBeGreaterThan(4.9)
-    // The storage has it from the step before, and memory does not.
+    // The previous step left this key in storage, but it is not in memory.
     await client.cache.put('clock:after', given)
     expect(await client.cache.get('clock:after')).toBe(given)
-    // Longer than its lease, which the client renews.
+    // Waits longer than the lease of the lock, which the client must renew.
     await pause(2_000)
     expect(lease.signal.aborted).toBe(false)
     await expect(client.coordination.lock(`nightly ${given}`, { timeoutMs: 500 })).rejects.toThrow()
@@ -118,7 +118,7 @@ describe('a node with storage whose clock is set', () => {
     const againMs = performance.now()
     await client.send('later', 'over the restart', { delaySeconds: 15 })
     await client.cache.put('clock:restart', given, { ttlSeconds: 20 })
-    // The node notes every five seconds by how much its clock was set.
+    // The node records the offset of its clock every five seconds.
     await pause(6_000)
     await stop()
     await start()

@@ -1,6 +1,6 @@
 /**
- * Somebody sets the clock of a machine while everything that waits, expires or recurs is under way.
- * Right is what happens when nobody does.
+ * Changes the clock of a host while delays, expiries and recurring schedules are active. The
+ * expected behaviour is the same as with an unchanged clock.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { Client } from '../../src/client-node.ts'
@@ -43,7 +43,7 @@ describe('a node whose clock is set', () => {
     const { queues } = node as Node & { readonly queues: NonNullable<Node['queues']> }
     const startMs = nowMs()
     const toMinute = Math.round(60 - (fabric.env(0).clock.wall() % 60))
-    /** Seconds from the start, by what happened. */
+    /** The times of each kind of event, in seconds from the start. */
     const came: Record<string, number[]> = {}
     const note = (what: string) => {
       came[what] = [...(came[what] ?? []), Math.round((nowMs() - startMs) / 1000)]
@@ -101,7 +101,7 @@ describe('a node whose clock is set', () => {
       await fabric.advance(1_000)
       expect(await read('kept')).toEqual([writer, writer])
     }
-    // What the clock skipped comes as one message, as if no node had run.
+    // The occurrences that the clock skipped arrive as one message, as if no node had been running.
     const skipped = seconds > 0 ? [expect.toSatisfy((at: number) => at <= 10)] : []
     expect(came).toEqual({
       delayed: [30],

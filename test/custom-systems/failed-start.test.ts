@@ -23,7 +23,7 @@ it('ends a system after it has started, also when another one could not', async 
       api: {},
       snapshot: () => ({}),
       async restore() {
-        // The other one is still at it when this failure is known.
+        // The other system is still restoring when this failure is reported.
         setImmediate(restored.resolve)
         throw new Error('its state is damaged')
       },

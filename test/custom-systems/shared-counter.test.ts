@@ -61,7 +61,7 @@ const counterCommand: TopCommand = {
   },
 }
 
-// What the first test counts, the others look at.
+// The tests run in order because the later ones inspect what the first one counts.
 describe('a system of the user', { shuffle: false }, () => {
   let a: MonitoredNode
   let b: MonitoredNode

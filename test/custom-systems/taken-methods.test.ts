@@ -2,10 +2,13 @@ import { expect, it, onTestFinished } from 'vitest'
 import { createNode, type SystemDefinition } from '../../src/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 
-/** Log scopes have always been classes. The rest is not part of what the types of a system show. */
+/**
+ * The paths that are not checked. Log scopes have always been classes, and the rest is not exposed
+ * by the types that a system sees.
+ */
 const LEFT_OUT = new Set(['host.env', 'host.settings', 'fabric.peers.directory'])
 
-/** Methods that lose their object when they are taken out of it. */
+/** Finds the methods that lose their `this` when they are detached from their object. */
 function unboundIn(value: unknown, path: string, seen = new Set<unknown>()): string[] {
   const isPart = typeof value === 'object' && value !== null && !Array.isArray(value)
   if (!isPart || value instanceof Map || value instanceof Set) return []

@@ -1,4 +1,4 @@
-/** The parts of the dashboard with which operators act. */
+/** Tests the parts of the dashboard through which operators take actions. */
 import { expect, it } from 'vitest'
 import type { NodeRow, QueueRow } from '../../src/wire/index.ts'
 import type { Looking } from './looking.ts'
@@ -6,7 +6,9 @@ import type { ModelServer } from './model-server.ts'
 import { PATIENCE } from './visitor.ts'
 
 export function testActing(at: Looking): void {
-  /** The first queue has eight dead letters, two of them with another error. */
+  /**
+   * Gives the first queue eight dead letters, two of which have a different error from the rest.
+   */
   function fail({ fabric }: ModelServer): void {
     const [queue] = fabric.queues as [QueueRow]
     fabric.queues[0] = { ...queue, name: 'mails', cluster_id: 'alpha', dead_letters: 8, waiting: 3 }
@@ -215,7 +217,7 @@ export function testActing(at: Looking): void {
   it('offers on its own page what can be done to a cluster, and not in each row about it', async () => {
     const model = await at.model({ nodes: 300 })
     const page = await at.window.open(model, 'nodes?cluster=ml')
-    // From now on the page knows what can be done.
+    // Once this button appears, the dashboard has loaded the list of available actions.
     await page.getByRole('button', { name: /silence/i }).waitFor()
     await at.window.follow(model, 'clusters')
     await page.getByRole('heading', { name: 'Recovery' }).waitFor()

@@ -1,6 +1,6 @@
 /**
- * The dashboard in a real Chromium. One serves all of its tests: to start it takes as long as ten
- * of them.
+ * Tests the dashboard in a real Chromium. All tests share one browser, because starting it takes as
+ * long as ten tests.
  */
 import { describe } from 'vitest'
 import { skipBrowser } from '../support/chromium.ts'

@@ -1,6 +1,6 @@
 /**
- * What the dashboard costs whoever looks at 2,000 nodes. Alone on the machine: it measures times
- * and frames.
+ * Measures the cost of the dashboard for a fabric of 2,000 nodes. Run it alone on the machine,
+ * because it measures times and frame rates.
  */
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -20,8 +20,8 @@ const NODES_BYTES_MAX = 50_000
 const NODES_CPU_MS_MAX = 5
 const ASKED = 200
 /**
- * Asks a number of times, one after the other, as a browser does, and prints the bytes of an
- * answer.
+ * A script that sends a number of requests one after another, as a browser does, and prints the
+ * size of a response in bytes.
  */
 const ASKING = `
   const http = require('node:http')
@@ -37,7 +37,7 @@ const run = promisify(execFile)
 const USABLE_MS_MAX = 1_000
 const FRAME_MS = { median: 17, p95: 34 }
 const TRIES = 5
-/** Of 2,000 nodes, in a second. */
+/** The number of heartbeats per second from 2,000 nodes. */
 const BEATS = 67
 const OPEN_PAGE_PERCENT_MAX = 1
 const WATCHED_SECONDS = 10
@@ -51,7 +51,7 @@ interface Frames {
   readonly p95: number
 }
 
-/** Milliseconds from one frame to the next, while each shows nine new rows. */
+/** Scrolls by nine rows per frame, and returns the times between frames in milliseconds. */
 async function scrolled(page: Page): Promise<Frames> {
   const frames = await page.evaluate<number[]>(`new Promise((resolve) => {
     const frames = []
@@ -114,7 +114,8 @@ describe.skipIf(skipBrowser)('the dashboard of 2,000 nodes', () => {
     let bytes = 0
     for (let round = 0; round < TRIES; round++) {
       const before = process.cpuUsage()
-      // Another process: what it takes to read the answers is not the node's.
+      // The requests come from another process, so that the cost of reading the responses is not
+      // charged to the node.
       const { stdout } = await run(process.execPath, [
         '-e',
         ASKING,
@@ -125,7 +126,7 @@ describe.skipIf(skipBrowser)('the dashboard of 2,000 nodes', () => {
       rounds.push((user + system) / 1_000 / ASKED)
       bytes = Number(stdout)
     }
-    // Whatever else the machine does only adds to it.
+    // Other work on the machine only adds time, so the minimum is the best estimate.
     const least = Math.min(...rounds)
     await annotate(`all nodes: ${bytes} bytes compressed, ${least.toFixed(1)} ms of a processor`)
     expect(bytes).toBeGreaterThan(0)
@@ -136,7 +137,10 @@ describe.skipIf(skipBrowser)('the dashboard of 2,000 nodes', () => {
   it('costs its node less than 1 % of a processor while it is open', async ({ annotate }) => {
     const node = startProgram(fileURLToPath(new URL('./model-node.ts', import.meta.url)))
     const [url] = await node.printed(/http:\S+/)
-    /** What the node has taken of a processor until it has printed so many more seconds, ms. */
+    /**
+     * Waits for the node to report the given number of further seconds, and returns the CPU time
+     * that it has used by then, in milliseconds.
+     */
     async function taken(seconds: number): Promise<number> {
       const second = node.stdout.split('\n').length - 2 + seconds
       const [, ms] = await node.printed(new RegExp(`second ${second}: (\\S+) ms`))
@@ -159,13 +163,13 @@ describe.skipIf(skipBrowser)('the dashboard of 2,000 nodes', () => {
   it('scrolls smoothly', async ({ annotate }) => {
     const { leave, page } = await visit(browser, `${model.url}nodes`)
     await page.locator('.long tbody tr').first().waitFor()
-    // Without a graphics processor the machine paints each frame: what it takes for plain text is
-    // nobody's fault.
+    // Without a GPU, each frame is painted in software. A page of plain text gives the baseline
+    // cost, which is not the fault of the dashboard.
     const plainPage = await page.context().newPage()
     await plainPage.setContent(PLAIN_ROWS)
     const inWords = ({ median, p95 }: Frames): string =>
       `median ${median.toFixed(1)} ms, p95 ${p95.toFixed(1)} ms`
-    // Whatever else the machine does only adds to the times: one smooth try is enough.
+    // Other work on the machine only makes frames slower, so one smooth attempt is enough.
     for (let left = TRIES; ; left--) {
       await plainPage.bringToFront()
       const plain = await scrolled(plainPage)
@@ -204,7 +208,7 @@ describe.skipIf(skipBrowser)('the dashboard of 2,000 nodes', () => {
       }
       model.report('numbers', { columns })
     }
-    // Each node once, so that all of them have had their first change.
+    // Sends one heartbeat for each node, so that every node has had its first update.
     for (let i = 0; i < ids.length; i += BEATS) beat(1, i)
     await page.getByText('1.0', { exact: true }).first().waitFor()
     const before = await heap()

@@ -1,6 +1,6 @@
 /**
- * The dashboard of real nodes: one in this process, whose page is looked at, and one in a process
- * that can be killed.
+ * Tests the dashboard with real nodes. One node runs in this process and serves the dashboard under
+ * test. The other runs in a separate process that can be killed.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { networkInterfaces, tmpdir } from 'node:os'
@@ -13,19 +13,19 @@ import { endLeftovers, mpreg, type Running, startMpreg } from '../support/run-mp
 import type { Looking } from './looking.ts'
 import { visit } from './visitor.ts'
 
-/** An address of this machine by which other machines reach it. */
+/** An address at which other machines can reach this machine. */
 const outerAddress = Object.values(networkInterfaces())
   .flatMap((addresses = []) => addresses)
   .find(({ family, internal }) => family === 'IPv4' && !internal)?.address
 
-/** For what a busy machine takes long to do. */
+/** The timeout for steps that are slow on a busy machine. */
 const PATIENCE = { timeout: 30_000 }
 
 export function testRealNodes(at: Looking): void {
   let front: MonitoredNode
   let depot: Running
   let folder: string
-  // Held as long as the test runs, so that depot finds its address free when it comes back.
+  // The port stays reserved for the whole test, so that it is still free when depot restarts.
   const allocator = createPortAllocator()
   let port: number
 
@@ -71,7 +71,7 @@ export function testRealNodes(at: Looking): void {
     const queues = front.node.queues
     queues?.create('invoices')
     const client = await connect(`ws://127.0.0.1:${port}`)
-    // As soon as depot has heard of the queue.
+    // Wait until depot has learned about the queue.
     await expect
       .poll(() => client.call('queue_info', 'invoices').then(Boolean, () => false), PATIENCE)
       .toBe(true)
@@ -82,29 +82,29 @@ export function testRealNodes(at: Looking): void {
       .toBe(1)
 
     const page = await at.window.open({ url: ui() })
-    // Others call it by its name as soon as they know that.
+    // Other nodes refer to depot by its address until they have learned its name.
     const depotOr = new RegExp(`depot|:${port}`)
     const row = page.getByRole('row', { name: depotOr })
     await row.getByRole('img', { name: 'healthy' }).waitFor()
-    // Where the page leads once this node does not answer.
+    // These are the dashboards that the browser is directed to if this node stops responding.
     await expect
       .poll(async () => (await front.json('/mgmt/v1/whoami')).body.pages, PATIENCE)
       .toEqual([{ name: 'depot', url: expect.stringMatching(/^http:\/\/127\.0\.0\.1:\d+$/) }])
     const killedAt = performance.now()
-    // A client goes on at another node: this one ends with its own.
+    // Close the client together with its node. Otherwise it would fail over to another node.
     await client.close()
     depot.process.kill('SIGKILL')
     const problem = page.locator('.problem', { hasText: depotOr })
     await problem.first().waitFor()
     await annotate(`named after ${Math.round(performance.now() - killedAt)} ms`)
-    // Until then it would be handed to whoever is gone.
+    // Wait until the receiver is removed. Otherwise the next message would go to the dead consumer.
     await expect
       .poll(() => queues?.get('invoices')?.statistics().waiting_receivers, PATIENCE)
       .toBe(0)
     queues?.send('invoices', 'invoices', 2)
     await page.getByRole('heading', { name: /^Not healthy since \d\d:\d\d$/ }).waitFor()
 
-    // The same words as in a terminal, and in the API.
+    // The dashboard must use the same wording as the command line and the API.
     const { stdout } = await mpreg(['doctor', '--url', front.url, '--format', 'json'])
     const { problems } = (await front.json('/mgmt/v1/problems')).body
     const vanished = problems.find(
@@ -112,11 +112,12 @@ export function testRealNodes(at: Looking): void {
     )
     expect(stdout).toContain(JSON.stringify(vanished.remedy))
     const gone = `/mgmt/v1/nodes/${encodeURIComponent(`ws://127.0.0.1:${port}`)}`
-    // Its links lead to others, not to itself.
+    // The links of the dead node point to other nodes, not to itself.
     await expect
       .poll(async () => (await front.json(gone)).body.node.links[0]?.name, PATIENCE)
       .toBe('front')
-    // But for its age, which grows, and for its name in place of its address.
+    // Normalizes what may differ: the age of the problem, which grows, and whether the node is
+    // shown by name or by address.
     const plain = (text: string): string =>
       text
         .replace(/\b\d+ s\b/g, 'a while')
@@ -155,7 +156,7 @@ export function testRealNodes(at: Looking): void {
     await page.getByLabel('wants version').fill('>=1')
     await page.getByRole('status').getByRole('img', { name: 'served', exact: true }).waitFor()
     await page.getByRole('link', { name: 'Functions' }).click()
-    // How fast the other one was, and that one was refused.
+    // The row shows the latency of the successful call, and that one call was refused.
     await page.getByRole('row', { name: /shop\.price .* \d+\.\d 1 alpha$/ }).waitFor()
     expect(at.window.complaints).toEqual([])
     await page.goto('about:blank')
@@ -203,7 +204,8 @@ export function testRealNodes(at: Looking): void {
     'needs a token in a browser that does not come from this machine',
     async () => {
       const token = 'a-token-of-operators'
-      // On that address alone, and for a moment: whoever else finds it has no token.
+      // The service listens only on that address, and only briefly. Any other client that finds it
+      // lacks the token.
       const open = await startMonitored({
         ...{ name: 'outer', monitoringHost: outerAddress as string, monitoringToken: token },
         ...{ monitoringRequireToken: true, mgmtAllowInsecure: true },

@@ -1,6 +1,6 @@
 /**
- * What an open page takes of its node in the long run. Alone on the machine: it measures the memory
- * of this process.
+ * Measures what an open dashboard costs its node in the long run. Run it alone on the machine,
+ * because it measures the memory of this process.
  */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -8,11 +8,11 @@ import { expect, it, onTestFinished } from 'vitest'
 import { createTimeLapse } from '../monitoring/time-lapse.ts'
 import { startMonitored } from '../support/monitored-node.ts'
 
-/** An hour takes half a minute. */
+/** At this speed, an hour takes half a minute. */
 const SPEED = 120
 const MINUTE_MS = 60_000
 const GROWTH_BYTES_MAX = 5_000_000
-/** What the page asks for again and again, besides its stream. */
+/** The paths that the dashboard polls in addition to its event stream. */
 const ASKED = [
   '/problems?limit=1000',
   '/topology?level=cluster&limit=1000',

@@ -1,4 +1,7 @@
-/** A browser with one window, and models of fabrics to look at, for all tests of the dashboard. */
+/**
+ * The fixture shared by all dashboard tests: a browser with one window, and model fabrics to
+ * display in it.
+ */
 import type { Browser } from 'playwright-core'
 import { afterAll, afterEach, beforeAll } from 'vitest'
 import { pageFolder } from '../../src/node/management/page-folder.ts'
@@ -10,13 +13,16 @@ import { openWindow, type Window } from './visitor.ts'
 export interface Looking {
   readonly browser: Browser
   readonly window: Window
-  /** Of 300 nodes, for tests that change nothing in it. */
+  /** A shared model of 300 nodes, for tests that do not modify it. */
   readonly large: ModelServer
-  /** For one test. */
+  /** Starts a model for a single test. */
   model(options: ServerOptions, change?: (model: ModelServer) => void): Promise<ModelServer>
 }
 
-/** Call it in `describe`. What it returns is there once the tests run. */
+/**
+ * Creates the fixture. Call it inside `describe`. The members of the result are available once the
+ * tests run.
+ */
 export function looking(): Looking {
   const models = new Set<ModelServer>()
   let browser: Browser
@@ -31,8 +37,8 @@ export function looking(): Looking {
     window = await openWindow(browser)
   })
   afterEach(async () => {
-    // The model in the window stays until another page replaces it: a blank page between costs half
-    // as much as that one.
+    // Keep the model that the window shows running until another page replaces it. Loading a blank
+    // page in between would cost half as much as loading the next page.
     for (const model of models) {
       if (window.page.url().startsWith(model.url)) continue
       models.delete(model)
@@ -62,7 +68,7 @@ export function looking(): Looking {
   }
 }
 
-/** Something goes wrong in a healthy model, and all who look hear of it. */
+/** Adds a critical problem to a healthy model, and notifies all open dashboards. */
 export function breakIt(
   { fabric, report }: ModelServer,
   summary = 'Something broke.',
@@ -86,7 +92,7 @@ export function breakIt(
   return problem
 }
 
-/** It is over, and all who look hear of that. */
+/** Resolves a problem, and notifies all open dashboards. */
 export function mend({ fabric, report }: ModelServer, { id }: Problem): void {
   const at = fabric.problems.findIndex((one) => one.id === id)
   const [problem] = fabric.problems.splice(at, 1) as [Problem]

@@ -1,6 +1,6 @@
 /**
- * What can be done to the nodes and queues of a model: with a dry run, a name to repeat, and a way
- * back, as a node has them.
+ * The actions on the nodes and queues of a model. Like the actions of a real node, they support dry
+ * runs, confirmation by repeating the name, and undo.
  */
 import type {
   ActionCall,
@@ -118,11 +118,11 @@ export interface Answer {
 }
 
 export class ModelActions {
-  /** Bodies of what was carried out, without dry runs. */
+  /** The request bodies of the actions that were executed, excluding dry runs. */
   readonly taken: Body[] = []
   readonly tokens: TokenRow[] = []
   silences: readonly Silence[]
-  /** One, until it is disconnected. */
+  /** The model has one client, until an action disconnects it. */
   #hasClient = true
   readonly #fabric: ModelFabric
   readonly #role: ManagementRole
@@ -163,7 +163,7 @@ export class ModelActions {
     return { clients, connected: total, asked: 1, answered: 1, page: { limit: 1, total } }
   }
 
-  /** @param id `CLUSTER/NAME` */
+  /** @param id The queue, as `CLUSTER/NAME`. */
   deadLetters(id: string, error: string | null): object | undefined {
     const queue = this.#fabric.queues.find((one) => `${one.cluster_id}/${one.name}` === id)
     if (queue === undefined) return undefined
@@ -195,7 +195,10 @@ export class ModelActions {
     return letters
   }
 
-  /** @param pathname `/SUBJECT/ID/ACTION`. Undefined: there is no such thing. */
+  /**
+   * @param pathname The path, as `/SUBJECT/ID/ACTION`.
+   * @returns The response, or undefined if the action or its target does not exist.
+   */
   act(pathname: string, isDryRun: boolean, body: Body): Answer | undefined {
     const [, subject = '', ...rest] = pathname.split('/')
     const name = rest.at(-1)
@@ -305,7 +308,7 @@ export class ModelActions {
     return answer
   }
 
-  /** @returns its id */
+  /** @returns The id of the new audit record. */
   #record(text: string, undo: ActionCall | null, { reason }: Body): string {
     const { changes } = this.#fabric
     const id = `done-${changes.length}`

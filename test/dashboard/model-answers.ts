@@ -1,4 +1,4 @@
-/** What a node of the model answers below `/mgmt/v1`. */
+/** The responses of a model node for the paths under `/mgmt/v1`. */
 import type {
   CallSpan,
   ManagementRole,
@@ -44,7 +44,7 @@ const TOPICS = [
   },
 ]
 
-/** @returns undefined where there is no such thing */
+/** @returns The response body, or undefined if the resource does not exist. */
 export function answerTo(
   fabric: ModelFabric,
   role: ManagementRole,
@@ -139,7 +139,7 @@ function whoami({ nodes }: ModelFabric, role: ManagementRole): Whoami {
   }
 }
 
-/** @param node null: the first one of that name */
+/** @param node The node that holds the queue, or null for the first queue with that name. */
 function queueAt(
   fabric: ModelFabric,
   id: string,
@@ -269,9 +269,9 @@ function queueDetail(
   now: number,
 ): QueueDetail {
   const isStuck = queue.verdict === 'stuck'
-  // Its consumers are there, and it is critical all the same: they hang.
+  // If the queue is critical although its consumers are connected, they are hanging.
   const isHeld = !isStuck && queue.status === 'critical'
-  // They hold nothing: each message fails at once.
+  // The consumers of a degraded queue hold no messages, because each message fails immediately.
   const isFailing = queue.status === 'degraded'
   const gone = nodes.find(
     ({ node_id }) => node_id === problems.find(({ id }) => id === queue.problem_id)?.nodes[0],

@@ -1,5 +1,5 @@
 /**
- * What people changed in the model: the same as among its changes, and one attempt that was
+ * Returns the audit log of the model: the changes that users made, plus one attempt that was
  * refused.
  */
 import type { AuditRecord, Change } from '../../src/wire/index.ts'

@@ -1,6 +1,7 @@
 /**
- * A fabric of any size for tests of the dashboard: what a node of it would know. One size, one
- * fabric; all numbers are derived from it, so they agree with each other.
+ * A model of a fabric of any size for dashboard tests, as one of its nodes would see it. The same
+ * size always produces the same fabric. All numbers are derived from that fabric, so they are
+ * consistent with each other.
  */
 import type { CacheNumbers } from '../../src/systems/cache/monitoring/columns.ts'
 import type {
@@ -23,7 +24,7 @@ import { change, troublesOf } from './model-troubles.ts'
 export type CacheRow = SystemRow & CacheNumbers
 
 export interface ModelFabric {
-  /** When the node asked began to watch. */
+  /** The time at which the queried node started observing the fabric. */
   readonly startedAt: number
   readonly nodes: NodeRow[]
   readonly clusters: ClusterRow[]
@@ -42,11 +43,11 @@ export interface ModelFabric {
 export interface ModelOptions {
   readonly nodes: number
   readonly isTroubled?: boolean
-  /** Unix seconds at which it is looked at. */
+  /** The current time of the model, in Unix seconds. */
   readonly now: number
 }
 
-/** What nodes of a kind do, and how much of it. */
+/** The functions and the typical load of one kind of node. */
 interface Kind {
   readonly calls: number
   readonly p95: number
@@ -133,14 +134,14 @@ const CORE_NODES = 300
 const LINKS =
   'alpha beta,beta gamma,eu-web eu-pay,eu-web eu-stock,eu-web eu-media,eu-pay eu-stock,us-web us-pay,us-web us-stock,us-web us-media,us-pay us-stock,' +
   'ap-web ap-pay,ap-web ap-stock,eu-web us-web,us-web ap-web,eu-web ap-web,eu-pay us-pay,ml eu-stock,ml us-stock'
-/** Each has four shops. */
+/** The cities of each region. Each city has four shops. */
 const CITIES: Readonly<Record<string, string>> = {
   eu: 'ams ber bru cph dub fra ham hel lis lon lyo mad mil muc osl par prg rom sto vie',
   us: 'atl aus bos chi dal den det hou lax mia nyc phx sea sfo',
   ap: 'akl bkk bne del hkg jkt kul mel mnl osa sel sin syd',
 }
 
-/** The same numbers for the same seed. */
+/** Returns a random number generator that yields the same sequence for the same seed. */
 function numbers(seed: number): () => number {
   let state = seed
   return () => {
@@ -354,7 +355,7 @@ function functionsOf(nodes: readonly NodeRow[], places: readonly Place[]): Funct
   }))
 }
 
-/** Name, cluster, sent a second, consumers, dead letters. */
+/** The columns are name, cluster, messages sent per second, consumers and dead letters. */
 const QUEUES: readonly (readonly [string, string, number, number, number])[] = [
   ['orders', 'alpha', 1.1, 1, 0],
   ['invoices', 'eu-pay', 9.9, 3, 12],
@@ -410,7 +411,7 @@ function queuesOf(nodes: readonly NodeRow[], now: number): QueueRow[] {
   })
 }
 
-/** Nodes that take payments keep prices and customers. One of them has too little room. */
+/** The payment nodes cache prices and customers. The cache of one of them is too small. */
 function cachesOf(nodes: readonly NodeRow[]): CacheRow[] {
   const having = nodes.filter(({ cluster_id: id }) => id === 'eu-pay' || id === 'alpha')
   return having.map(({ calls_per_second: calls, cluster_id, name, node_id }, i): CacheRow => {

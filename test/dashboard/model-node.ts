@@ -1,7 +1,7 @@
 /**
- * The monitoring service of a node among 2,000 modelled ones, in a process of its own: what it
- * takes of a processor is not that of who asks. Prints its address, and then each second the
- * milliseconds that it has taken so far.
+ * Runs the monitoring service of one node in a model of 2,000 nodes. It has its own process, so
+ * that its processor time is measured separately from that of its clients. It prints its address,
+ * and then once per second the milliseconds of processor time used so far.
  */
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import { createMonitorService } from '../../src/http-api/index.ts'
@@ -9,7 +9,7 @@ import { pageFolder } from '../../src/node/management/page-folder.ts'
 import { fakeViews } from '../monitoring/fake-views.ts'
 import { modelViews, serving } from '../monitoring/model-views.ts'
 
-/** Of 2,000 nodes, in a second. */
+/** The number of heartbeats per second from all 2,000 nodes. */
 const BEATS = 67
 
 const { events, fabric, views } = modelViews(2_000)

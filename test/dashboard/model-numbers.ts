@@ -1,4 +1,4 @@
-/** Numbers of the model over time: calm waves, and what its troubles did to them. */
+/** The time series of the model: gentle waves, plus the effects of the model's problems. */
 import type { Timeline, TimelineMetric } from '../../src/wire/index.ts'
 import type { ModelFabric } from './model-fabric.ts'
 
@@ -56,7 +56,7 @@ function curveOf(
   if (kind === 'node') {
     const node = fabric.nodes.find(({ node_id }) => node_id === id)
     if (node === undefined) return undefined
-    // One that is gone did what its neighbours do.
+    // A node that is down takes its earlier values from another node of its cluster.
     const alike =
       node.status === 'unavailable'
         ? fabric.nodes.find((one) => one.cluster_id === node.cluster_id && one !== node)
@@ -127,7 +127,10 @@ function queueCurve(
   }
 }
 
-/** Smooth noise between -1 and 1: a moment has the same value, whatever range is looked at. */
+/**
+ * Returns smooth noise between -1 and 1. A point in time has the same value regardless of the
+ * queried range.
+ */
 function wave(seed: number, at: number): number {
   return (
     0.5 * noise(seed, at / 1_380) + 0.3 * noise(seed + 1, at / 300) + 0.2 * noise(seed + 2, at / 60)

@@ -1,6 +1,6 @@
 /**
- * Routes and choices of the model: the cheapest way between two clusters, and where a call would
- * run.
+ * Routing decisions of the model: the cheapest route between two clusters, and the node on which a
+ * call would run.
  */
 import type {
   CandidateGroup,
@@ -55,7 +55,7 @@ function latencyOf({ edges }: ModelFabric, path: readonly string[]): number {
   }, 0)
 }
 
-/** Dijkstra, without one of the links. */
+/** Finds the cheapest path with Dijkstra's algorithm, optionally excluding one link. */
 function cheapest(
   { edges }: ModelFabric,
   from: string,
@@ -88,7 +88,7 @@ function cheapest(
   return undefined
 }
 
-/** @returns undefined when no node has the function */
+/** @returns The resolution, or undefined if no node has the function. */
 export function resolutionOf(
   fabric: ModelFabric,
   name: string,
@@ -158,7 +158,7 @@ export function resolutionOf(
   }
 }
 
-/** Two nodes have whatever is asked for, except what is called `none`. */
+/** Explains a cache key. Two nodes hold every requested key, except keys named `none`. */
 export function entryOf({ caches, nodes }: ModelFabric, key: string): Resolution {
   const holders = key.endsWith(':none')
     ? []

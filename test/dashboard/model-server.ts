@@ -1,6 +1,7 @@
 /**
- * A model of a fabric behind the API of a node, with the built dashboard beside it: for sizes that
- * no test can start, and for what no node does on demand.
+ * Serves a model of a fabric through the API of a node, together with the built dashboard. It is
+ * used for fabrics too large for a test to start, and for conditions that a real node cannot
+ * produce on demand.
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
@@ -18,17 +19,20 @@ import { answerTo } from './model-answers.ts'
 import { type ModelFabric, type ModelOptions, modelFabric } from './model-fabric.ts'
 
 export interface ModelServer {
-  /** Of the overview. */
+  /** The URL of the overview page. */
   readonly url: string
   readonly fabric: ModelFabric
   readonly actions: ModelActions
-  /** Bytes of answers sent, without the files of the page. */
+  /**
+   * The bytes and the number of API responses sent. The static files of the dashboard are not
+   * counted.
+   */
   readonly sent: { bytes: number; questions: number }
-  /** From now on nothing is answered, while connections stay open: as a stopped process behaves. */
+  /** Stops responding but keeps connections open, like a frozen process. */
   freeze(): void
-  /** Answers what came meanwhile, too. */
+  /** Resumes responding, including to the requests that arrived while the server was frozen. */
   thaw(): void
-  /** To all who follow the events. */
+  /** Sends an event to all clients of the event stream. */
   report<K extends ManagementEventType>(
     type: K,
     payload: Extract<ManagementEvent, { readonly type: K }>['payload'],
@@ -56,10 +60,10 @@ const CONTENT_POLICY = [
   "form-action 'none'",
   "frame-ancestors 'none'",
 ].join('; ')
-/** Of all nodes, those whose beat comes in a second. */
+/** The fraction of all nodes whose heartbeat arrives in any one second. */
 const BEATS_SHARE = 1 / 30
 
-/** @param folder with the built dashboard */
+/** @param folder The folder that contains the built dashboard. */
 export async function startModel(
   folder: string,
   { role = 'operator', ...options }: ServerOptions,
@@ -169,7 +173,8 @@ export async function startModel(
     thaw: () => thaw(),
     report(type, payload) {
       const one = event(type, payload)
-      // Whoever comes back gets the latest numbers only.
+      // `numbers` events are not replayed, so a client that reconnects gets only the latest
+      // numbers.
       if (type !== 'numbers') happened.push(one)
       void send(one)
     },
@@ -192,7 +197,10 @@ function write(response: ServerResponse, event: ManagementEvent): void {
   response.write(`id: ${event.event_id}\nevent: ${event.type}\ndata: ${JSON.stringify(event)}\n\n`)
 }
 
-/** By path. The page is built before a model starts, and each test loads it. */
+/**
+ * The compressed files, by path. They can be cached because the dashboard is built before a model
+ * starts, and every test loads it.
+ */
 const compressedFiles = new Map<string, Buffer>()
 
 function file(folder: string, pathname: string, response: ServerResponse): void {
@@ -214,7 +222,9 @@ function file(folder: string, pathname: string, response: ServerResponse): void 
     .end(body)
 }
 
-/** The numbers of those nodes whose beat comes within this second, slightly moved. */
+/**
+ * Returns slightly varied metrics for the nodes whose heartbeat falls within the current second.
+ */
 function beatsOf(nodes: readonly NodeRow[]): object {
   const second = Math.floor(Date.now() / 1000)
   const count = Math.max(1, Math.round(nodes.length * BEATS_SHARE))

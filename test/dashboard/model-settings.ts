@@ -1,5 +1,6 @@
 /**
- * How the nodes of a model are configured: most alike, and one that somebody has changed by hand.
+ * The settings of the nodes of a model. Most nodes are configured alike, and one has been changed
+ * by hand.
  */
 import type { NodeRow, NodeSettings, SettingDifference } from '../../src/wire/index.ts'
 

@@ -1,4 +1,7 @@
-/** What further systems show in the model. Their pages are those that their definitions declare. */
+/**
+ * The data that additional systems show in the model. Their pages are the ones that their
+ * definitions declare.
+ */
 import { definitions } from '../../src/node/definitions.ts'
 import { systemPageOf } from '../../src/node/management/system-page.ts'
 import type { NodeRow, Resolution, SystemPage, SystemRow } from '../../src/wire/index.ts'
@@ -12,7 +15,7 @@ export function systemPages(isUsed = true): SystemPage[] {
 
 type Fields = Omit<SystemRow, 'name' | 'node_id' | 'cluster_id'> & { readonly name?: string }
 
-/** The rows of their tables, by type. */
+/** Returns the rows of the systems' tables, keyed by table type. */
 export function systemRows(
   nodes: readonly NodeRow[],
   now: number,
@@ -253,7 +256,7 @@ export function systemRows(
   }
 }
 
-/** What the system behind a kind says of any name. */
+/** Returns the explanation that the system responsible for `kind` gives, whatever the name. */
 export function explanationOf(
   kind: string,
   name: string,

@@ -1,6 +1,6 @@
 /**
- * What goes wrong in the model of a fabric: a node is gone, an event loop stands still, and a
- * version is asked for that no node has.
+ * The problems in the model of a fabric: a node is down, an event loop is stalled, and callers
+ * request a version that no node has.
  */
 import type {
   CallRow,
@@ -13,7 +13,7 @@ import type {
   Subject,
 } from '../../src/wire/index.ts'
 
-/** What troubles change. */
+/** The parts of the model that problems modify. */
 interface Parts {
   readonly nodes: NodeRow[]
   readonly edges: ClusterEdge[]
@@ -36,7 +36,7 @@ const STALLS_SECONDS = 840
 const REFUSED_SECONDS = 420
 const CUT_SECONDS = 6_720
 
-/** Changes the fabric, and says what is wrong with it, the worst first. */
+/** Applies the problems to the fabric and returns them, the most severe first. */
 export function troublesOf(fabric: Parts, now: number): Problem[] {
   const problems = [nodeGone(fabric, now), versionMissing(fabric, now)]
   if (fabric.nodes.length > 5) problems.push(loopStalled(fabric, now), functionUnknown(fabric, now))

@@ -1,7 +1,7 @@
 /**
- * What somebody needs first who has never seen the dashboard: on real nodes, signed in with a
- * token, and always on the page of another node than the one that has the thing. Each test notes
- * how many clicks and keys it takes from the overview on.
+ * Tests the first tasks of a user who has never seen the dashboard. They run on real nodes, signed
+ * in with a token, and always on the dashboard of a different node from the one that they affect.
+ * Each test records how many clicks and keystrokes the task takes, starting from the overview.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -18,7 +18,7 @@ import { signIn, type Visitor, visit } from './visitor.ts'
 
 const TOKEN = 'a-token-of-admins'
 
-/** Whoever sits in front of the page. */
+/** Simulates the user of the dashboard, and counts clicks and keystrokes. */
 class Person {
   readonly #page: Page
   #clicks = 0
@@ -35,7 +35,7 @@ class Person {
     await target.click()
   }
 
-  /** Into the field that has the focus, or else into that one. */
+  /** Types into the field, clicking it first unless it already has the focus. */
   async type(field: Locator, text: string): Promise<void> {
     this.#begin()
     await field.waitFor()
@@ -72,7 +72,7 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
   const keyFile = path.join(folder, 'token.key')
   const settingsFile = path.join(folder, 'depot.json')
 
-  /** Of the other node. */
+  /** Writes the settings file of the other node. */
   function writeSettings(more: object): void {
     const settings = {
       ...{ name: 'depot', cluster_id: 'alpha', host: '127.0.0.1', peers: [desk.node.url] },
@@ -107,7 +107,7 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
     rmSync(folder, { recursive: true, force: true })
   })
 
-  /** A queue of the other node, with messages that wait, and others that nobody could handle. */
+  /** Creates a queue on the other node, with waiting messages and dead letters. */
   async function fill(
     name: string,
     waiting: number,
@@ -123,7 +123,7 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
     for (let number = 0; number < waiting; number++) queues?.send(name, name, { number })
   }
 
-  /** At the overview, which knows both nodes. */
+  /** Opens the overview and waits until it shows both nodes. */
   async function arrive(): Promise<readonly [page: Page, person: Person]> {
     const { page } = visitor
     await page.goto(`${desk.url}/ui/`)
@@ -131,7 +131,7 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
     return [page, new Person(page)]
   }
 
-  /** What a command prints that succeeds. */
+  /** Runs a command that must succeed, and returns its output. */
   async function said(...words: readonly string[]): Promise<string> {
     const env = { MPREG_MONITORING_URL: desk.url, MPREG_MONITORING_TOKEN: TOKEN }
     const { code, stderr, stdout } = await mpreg(words, env)
@@ -140,7 +140,7 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
   }
 
   const link = (page: Page, name: string) => page.getByRole('link', { name }).first()
-  /** In the list of nodes: problems name it, too. */
+  /** Finds the link in the list of nodes, because the list of problems also mentions the node. */
   const node = (page: Page) => page.getByRole('row', { name: /depot/ }).getByRole('link')
   const button = (page: Page, name: string) =>
     page.getByRole('button', { name, exact: true }).first()
@@ -325,7 +325,7 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
     await page.getByRole('dialog').getByText('depot gets no new work').waitFor()
     await person.press('Enter')
     await page.getByText('Out of service since').waitFor()
-    // The button that has taken its place has the focus.
+    // The focus moves to the button that replaces the one that was pressed.
     await page.getByRole('button', { name: 'Undrain…' }).and(page.locator(':focus')).waitFor()
     await person.press('Enter')
     await page.getByRole('dialog').getByText('depot takes work again').waitFor()
@@ -341,7 +341,7 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
     const run = async (address: string, names: readonly string[]): Promise<void> => {
       await page.goto(`${desk.url}/ui/${address}`)
       for (const name of names) {
-        // The page shows without a reload what the command before this one has changed.
+        // The dashboard shows the effect of the previous command without a reload.
         await button(page, `${name}…`).click()
         const dialog = page.getByRole('dialog')
         if (name === 'Move messages') await dialog.getByLabel('To').fill('notes')
@@ -349,7 +349,7 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
         await page.keyboard.press('Escape')
         const [program, ...words] = command.split(' ')
         expect(program).toBe('mpreg')
-        // Where there is a terminal, it asks.
+        // `mpreg act` asks for confirmation at a terminal, so the test passes `--yes`.
         await said(...words, ...(words[0] === 'act' ? ['--yes'] : []))
       }
     }

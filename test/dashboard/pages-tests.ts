@@ -1,4 +1,7 @@
-/** The pages of the dashboard in front of a model of a fabric: whatever no node does on demand. */
+/**
+ * Tests the pages of the dashboard against a model of a fabric, for conditions that a real node
+ * cannot produce on demand.
+ */
 import { expect, it } from 'vitest'
 import type { FunctionRow, NodeRow, Problem, QueueRow } from '../../src/wire/index.ts'
 import { breakIt, type Looking } from './looking.ts'
@@ -62,7 +65,7 @@ export function testPages(at: Looking): void {
     await page.getByRole('heading', { name: 'Nodes' }).waitFor()
     await page.keyboard.press('j')
     await page.keyboard.press('j')
-    // The mark and the name are two words.
+    // In the link's accessible name, the status mark and the node name are separate words.
     const focused = page.locator('a:focus')
     const row = page.getByRole('link', { name: 'degraded us-media-11', exact: true })
     expect(await focused.getAttribute('href')).toBe(await row.getAttribute('href'))
@@ -80,7 +83,8 @@ export function testPages(at: Looking): void {
     const hits = await page.getByRole('option').allInnerTexts()
     const queue = hits.findIndex((hit) => hit.startsWith('queue'))
     for (let i = 0; i < queue; i++) await page.keyboard.press('ArrowDown')
-    // The focus stays in the field, which says which hit is picked.
+    // The focus stays in the search field, whose `aria-activedescendant` identifies the selected
+    // result.
     const picked = page.locator(`#${await field.getAttribute('aria-activedescendant')}`)
     expect(await picked.getAttribute('aria-selected')).toBe('true')
     expect(await picked.innerText()).toContain('invoices')
@@ -224,7 +228,7 @@ export function testPages(at: Looking): void {
     await page.mouse.move(box.x + 140, box.y + 30, { steps: 4 })
     await page.mouse.up()
     await page.waitForURL(/since=\d+&until=\d+/)
-    // With the day, if that was yesterday.
+    // The heading includes the day if the time falls on the previous day.
     await page
       .getByRole('heading', { level: 2, name: / to (?:[A-Z][a-z]{2} )?\d\d:\d\d$/ })
       .waitFor()
@@ -232,7 +236,10 @@ export function testPages(at: Looking): void {
     await page.getByRole('heading', { level: 2, name: 'Last 3 hours' }).waitFor()
   })
 
-  /** `MPREG_PICTURE=docs/dashboard.png npm test -- test/dashboard/browser` takes it anew. */
+  /**
+   * To regenerate the screenshot, run `MPREG_PICTURE=docs/dashboard.png npm test --
+   * test/dashboard/browser`.
+   */
   it('fits into the README as a small picture', async () => {
     const page = await at.window.show(at.large, '', /^Not healthy since/, 1280)
     await page.setViewportSize({ width: 1280, height: 800 })
@@ -272,7 +279,7 @@ export function testPages(at: Looking): void {
     await page
       .getByRole('row', { name: /search\.shop .*left out: port 8080 does not answer/ })
       .waitFor()
-    // What needs attention comes first.
+    // Rows that need attention come first.
     expect(await page.locator('tbody tr').first().innerText()).toContain('search.shop')
     breakIt(other, 'Service search.shop is not announced.', 'service_unhealthy')
     await page.locator('.what', { hasText: 'search.shop is not announced' }).waitFor()
@@ -284,7 +291,7 @@ export function testPages(at: Looking): void {
     await page.getByRole('cell', { name: 'dials again in 12 s' }).waitFor()
     expect(new URL(page.url()).searchParams.get('service')).toBe('feed.market')
 
-    // What nobody has is in no menu, and its page says how to get it.
+    // A system that no node runs is absent from the menu, and its page explains how to enable it.
     expect(await page.getByRole('link', { name: 'Proposals' }).count()).toBe(0)
     await page.goto(`${other.url}proposals`)
     await page.getByText('No node has this: set enable_proposals').waitFor()

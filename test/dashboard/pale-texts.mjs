@@ -1,7 +1,7 @@
 /**
- * Runs in the page, so it is plain JavaScript for browsers: which texts are hard to read, with less
- * than 4.5:1 between them and what is behind them.
- * @returns {string[]} the ratio and the text
+ * Finds text that is hard to read because its contrast with the background is below 4.5:1. This
+ * function runs in the browser, so it is plain JavaScript.
+ * @returns {string[]} The contrast ratio and the text of each finding.
  */
 export function paleTexts() {
   const parse = (text) => {

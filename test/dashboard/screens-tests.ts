@@ -1,4 +1,7 @@
-/** Every page of the dashboard on a wide screen, a small one and a phone, in light and in dark. */
+/**
+ * Tests every page of the dashboard on a wide screen, a small screen and a phone, in both the light
+ * and the dark theme.
+ */
 import { expect, it } from 'vitest'
 import type { Looking } from './looking.ts'
 import { paleTexts } from './pale-texts.mjs'
@@ -36,7 +39,7 @@ const ADDRESSES: Readonly<Record<string, string>> = {
   'nodes/eu-pay-99': 'No node eu-pay-99',
 }
 
-/** In the page: what is hard to read in light, and in dark. */
+/** A browser script that returns the low-contrast text in the light and the dark theme. */
 const paleInBoth = `(() => {
   const { dataset } = document.documentElement
   const pale = ['light', 'dark'].flatMap((theme) => {
@@ -47,7 +50,10 @@ const paleInBoth = `(() => {
   return pale
 })()`
 
-/** In the page: headings of columns that are too narrow for them. */
+/**
+ * A browser script that returns the column headings that are cut off because their column is too
+ * narrow.
+ */
 const cutHeadings =
   "[...document.querySelectorAll('main th')].filter((one) => one.scrollWidth > one.clientWidth + 1).map((one) => one.textContent)"
 
@@ -70,7 +76,7 @@ export function testScreens(at: Looking): void {
         for (const heading of await page.evaluate<string[]>(cutHeadings))
           cut.push(`${heading} of ${address} at ${width} px`)
       }
-      // A table is drawn anew for a narrow screen.
+      // Poll, because tables are rendered again for a narrow screen.
       await expect
         .poll(() => page.evaluate(`(${smallTargets})()`), { ...PATIENCE, message: address })
         .toEqual([])

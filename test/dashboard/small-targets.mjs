@@ -1,8 +1,10 @@
 /**
- * Runs in the page of a phone, so it is plain JavaScript for browsers: what can be tapped, and is
- * less than 44 px high. Links within sentences are as high as their line, and marks in charts lead
- * to problems that are listed, too.
- * @returns {string[]} the height and the text
+ * Finds tap targets that are less than 44 px high on a phone. This function runs in the browser, so
+ * it is plain JavaScript.
+ *
+ * Links inside sentences are exempt, because they are as high as their line. Marks in charts are
+ * exempt, because they lead to problems that also appear in a list.
+ * @returns {string[]} The height and the text of each finding.
  */
 export function smallTargets() {
   const HEIGHT_MIN = 44

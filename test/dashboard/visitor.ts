@@ -1,12 +1,12 @@
-/** Somebody who looks at the dashboard, and notices whatever the browser complains about. */
+/** A simulated user who opens the dashboard and records every error that the browser reports. */
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
 
-/** For what a busy machine takes long to do. */
+/** The timeout for steps that are slow on a busy machine. */
 export const PATIENCE = { timeout: 60_000 }
 
 export interface Visitor {
   readonly page: Page
-  /** Errors of scripts, and what the content policy refused. */
+  /** Script errors and violations of the content security policy. */
   readonly complaints: string[]
   leave(): Promise<void>
 }
@@ -24,7 +24,7 @@ export async function visit(
   return visitor
 }
 
-/** On the page Settings. */
+/** Signs in on the Settings page. */
 export async function signIn({ page }: Visitor, token: string): Promise<void> {
   await page.getByLabel('Token').fill(token)
   await page.getByRole('button', { name: 'Sign in' }).click()
@@ -37,7 +37,7 @@ async function enter(browser: Browser, options: BrowserContextOptions = {}): Pro
   page.setDefaultTimeout(PATIENCE.timeout)
   const complaints: string[] = []
   page.on('pageerror', (error) => complaints.push(error.message))
-  // An answer that says "no such thing" is logged as an error too.
+  // The browser also logs responses with status 401, 403 or 404 as errors. Those are expected.
   page.on(
     'console',
     (message) =>
@@ -52,24 +52,25 @@ async function enter(browser: Browser, options: BrowserContextOptions = {}): Pro
   return { page, complaints, leave: () => context.close() }
 }
 
-/** What serves a dashboard: a model, or a node. */
+/** The server of a dashboard: either a model or a real node. */
 interface Served {
-  /** Of the overview. */
+  /** The URL of the overview page. */
   readonly url: string
 }
 
-/** One window for many tests: to open it takes longer than most of what they look at. */
+/** A browser window that many tests share, because opening one takes longer than most tests. */
 export interface Window extends Visitor {
   /**
-   * As in a new window of that width.
-   * @param address below `/ui/`
+   * Loads the dashboard as if in a new window of the given width.
+   * @param address The path relative to `/ui/`.
    */
   open(model: Served, address?: string, width?: number): Promise<Page>
-  /** Goes on within the page, as links do. */
+  /** Navigates within the dashboard without a reload, as its links do. */
   follow(model: Served, address: string): Promise<void>
   /**
-   * Goes on within the page if it shows this model: to load it anew takes longer than most tests.
-   * @param title of the page
+   * Shows an address. If the window already shows this model, it navigates without a reload,
+   * because a reload takes longer than most tests.
+   * @param title The heading of the page, which this method waits for.
    */
   show(model: Served, address: string, title: string | RegExp, width?: number): Promise<Page>
 }
@@ -81,10 +82,10 @@ export async function openWindow(browser: Browser): Promise<Window> {
     ...visitor,
     async open(model, address = '', width = SCREEN.width) {
       await page.unrouteAll()
-      // Away from what the last test pointed at.
+      // Move the pointer away from whatever the previous test hovered over.
       await page.mouse.move(0, 0)
       await page.setViewportSize({ ...SCREEN, width })
-      // The page before may complain until it is replaced.
+      // Discard the errors that the previous page logs before it is replaced.
       page.once('framenavigated', () => complaints.splice(0))
       await page.goto(model.url + address)
       await page.locator('h1').waitFor()
@@ -108,7 +109,10 @@ export async function openWindow(browser: Browser): Promise<Window> {
   return window
 }
 
-/** Of the accessibility tree: what can be used or seen, and has no name. */
+/**
+ * Returns the controls, images and landmarks in the accessibility tree that have no accessible
+ * name.
+ */
 export async function unnamed(page: Page): Promise<string[]> {
   const tree = await page.locator('body').ariaSnapshot()
   return tree

@@ -1,6 +1,6 @@
 /**
- * What the dashboard does while somebody looks and the fabric changes: it never says that all is
- * well before it knows, and nothing moves under the pointer.
+ * Tests how the dashboard behaves while it is open and the fabric changes. It must never claim that
+ * all is well before it knows, and nothing may move under the pointer.
  */
 import { expect, it } from 'vitest'
 import type { FunctionRow, Problem, QueueRow } from '../../src/wire/index.ts'
@@ -56,7 +56,8 @@ export function testWatching(at: Looking): void {
     await page.getByRole('heading', { name: /^Not healthy since/ }).waitFor()
     expect(await top()).toBe(before)
 
-    // It is shown as soon as the pointer is elsewhere, and stays there when it is over.
+    // The problem appears as soon as the pointer moves away, and it keeps its place after it is
+    // resolved.
     await page.mouse.move(0, 0)
     const item = page.locator('.problem')
     await item.waitFor()
@@ -119,7 +120,7 @@ export function testWatching(at: Looking): void {
     await page.getByRole('heading', { name: /^Healthy since/ }).waitFor()
     await page.keyboard.press('Space')
     await page.getByText(/Paused at/).waitFor()
-    // A second stream, which hears everything after that of the page.
+    // Open a second event stream. It receives each event after the dashboard's own stream does.
     await page.evaluate(`new Promise((resolve) => {
       const events = new EventSource('/mgmt/v1/events')
       events.addEventListener('hello', resolve)
@@ -188,8 +189,8 @@ export function testWatching(at: Looking): void {
     await page.getByRole('img', { name: 'served, and fails' }).waitFor()
     await at.window.follow(model, 'queues')
     await page.getByRole('row', { name: /^degraded orders/ }).waitFor()
-    // A consumer that hangs is named by its program, and an address that is a little wrong leads
-    // on.
+    // A hanging consumer is identified by its application name, and a slightly misspelled address
+    // links to the right page.
     const [queue] = model.fabric.queues as [QueueRow]
     model.fabric.queues[0] = { ...queue, status: 'critical' }
     await at.window.follow(model, 'queues/alpha/ordres')

@@ -1,4 +1,4 @@
-/** What the dashboard writes and where it draws, without a browser. */
+/** Tests the text formatting and the map layout of the dashboard, without a browser. */
 import { describe, expect, it } from 'vitest'
 import { layOut } from '../../ui/src/map/layout.ts'
 import { alike, gist } from '../../ui/src/parts/alike.ts'

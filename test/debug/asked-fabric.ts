@@ -1,6 +1,6 @@
 /**
- * The fabric that answers the questions of operators: front and shop in cluster alpha, till in
- * cluster beta.
+ * The fabric that tests query as an operator would. It has the nodes front and shop in cluster
+ * alpha, and till in cluster beta.
  */
 import { connect } from '../../src/index.ts'
 import { clusters, waitUntil } from '../../src/testing.ts'
@@ -10,11 +10,11 @@ const NAMES = ['front', 'shop', 'till'] as const
 const TOKEN = 'shown-to-change'
 
 export interface AskedFabric extends AsyncDisposable {
-  /** In this order: front, shop, till. */
+  /** The nodes, in the order front, shop, till. */
   readonly nodes: readonly MonitoredNode[]
-  /** URL of a node that was there, and said goodbye. */
+  /** The URL of a node that joined the fabric and then left gracefully. */
   readonly visitor: string
-  /** For commands that ask front. */
+  /** The environment variables that direct commands to the node front. */
   readonly env: Readonly<Record<string, string>>
 }
 
@@ -46,7 +46,7 @@ export async function createAskedFabric(): Promise<AskedFabric> {
         (own) => {
           if (name === 'till') own.register('orders.price', () => 4, { version: '1.0.0' })
         },
-        // The node keeps its lines for those who ask.
+        // Discard the log output. The node still keeps its log lines for queries.
         { logSink: () => {} },
       )
       nodes.push(node)

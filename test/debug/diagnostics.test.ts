@@ -1,4 +1,4 @@
-/** The diagnostic lines of real nodes, read by the analysers. */
+/** Feeds the diagnostic lines of real nodes to the log analysers. */
 import { createServer } from 'node:net'
 import { describe, expect, it } from 'vitest'
 import { parseDiagnosticLine } from '../../src/debug/logs/diagnostic-line.ts'
@@ -6,7 +6,7 @@ import { createDialOutcomes } from '../../src/debug/logs/dial-outcomes.ts'
 import { createNode, type SettingsInput } from '../../src/node/index.ts'
 import { waitUntil } from '../../src/testing.ts'
 
-/** A port of this machine on which nobody listens. */
+/** Returns a local port on which nothing listens. */
 async function closedPort(): Promise<number> {
   const server = createServer()
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
@@ -15,7 +15,7 @@ async function closedPort(): Promise<number> {
   return port
 }
 
-/** What a node logs from before its start until `isEnough`. */
+/** Returns what a node logs from before its start until `isEnough` returns true. */
 async function logOf(
   environment: Record<string, string>,
   settings: SettingsInput,
@@ -94,7 +94,7 @@ describe('diagnostic lines', { concurrent: true }, () => {
     const [yes, zero, scope] = await Promise.all([
       channels({ MPREG_DEBUG_PEER_DIAL: ' Yes ' }, {}, having('[DIAG_CONN]')),
       channels({ MPREG_DEBUG_PEER_DIAL: '0' }, {}, atOnce),
-      // The lines of single connections have no scope.
+      // No debug scope enables the lines about individual connections.
       channels({}, { logDebugScopes: ['peer_dial'] }, having('outcome=failure')),
     ])
     expect({ yes, zero, scope }).toEqual({

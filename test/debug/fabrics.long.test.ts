@@ -1,5 +1,6 @@
 /**
- * The tools that start fabrics, in the sizes of the guide, and tests that their manifests repeat.
+ * Tests the tools that start fabrics, at the sizes given in the guide. The manifests of the debug
+ * tools repeat some of these tests.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

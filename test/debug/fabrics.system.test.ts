@@ -1,6 +1,7 @@
 /**
- * The tools that start fabrics, with as few nodes and as little time as show the point;
- * fabrics.long.test.ts has the sizes of the guide. Most of it is waiting, so they run side by side.
+ * Tests the tools that start fabrics, with the fewest nodes and shortest times that prove the
+ * point. fabrics.long.test.ts uses the sizes given in the guide. The tests mostly wait, so they run
+ * concurrently.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
@@ -228,8 +229,8 @@ describe('questions about services', { concurrent: true }, () => {
   })
 })
 
-// Not concurrent: it waits 60 s at most for a change, and the large fabrics above can starve this
-// event loop on a busy machine.
+// These tests do not run concurrently: the lab waits at most 60 s for a change, and on a busy
+// machine the large fabrics above can starve this event loop.
 describe('the fabric lab', () => {
   it.each(['memory', 'ports', 'replication'])('measures %s', async (scenario) => {
     const { exitCode, report } = await useTool(fabricLab, { scenario, nodes: 2 })
@@ -257,22 +258,22 @@ it('Ctrl-C stops the nodes of a tool, and gives back their ports', {
     '--restart-interval',
     '0.1',
   ]
-  // It does not see the locks of the tests beside it, so it takes its ports from a part of the
-  // range that is for another worker.
+  // The tool does not see the port locks of concurrent tests, so it takes its ports from the part
+  // of the range that is reserved for another worker.
   const tool = startMpreg(words, { MPREG_PORT_LOCK_DIR: folder, VITEST_POOL_ID: '19' })
-  // Also those of a node that is down at this moment, and about to start again.
+  // The tool must also release the ports of a node that is currently down and about to restart.
   await tool.printed(/^restarting /m)
   expect(locksIn()).not.toEqual([])
   tool.process.kill('SIGINT')
   expect(await tool.finished).toMatchObject({
     code: 2,
-    // On a busy machine its nodes may log what they think of it.
+    // On a busy machine, the nodes may also log warnings.
     stderr: expect.stringMatching(/^Interrupted: there is no verdict\.$/m),
   })
   expect(locksIn()).toEqual([])
 })
 
-// By itself: it looks at all that this process has open.
+// This test runs alone because it inspects everything that this process has open.
 it('names what nodes leave open when they stop', async () => {
   const servers: Server[] = []
   const prepare = () => void servers.push(createServer().listen(0, '127.0.0.1'))

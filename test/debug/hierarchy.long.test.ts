@@ -1,6 +1,6 @@
 /**
- * How evenly a hierarchy shares its calls. `mpreg debug advanced-topology-load-balance-probe`
- * repeats it, and collects the figures that it prints.
+ * Measures how evenly a hierarchy distributes its calls. `mpreg debug
+ * advanced-topology-load-balance-probe` repeats this test and collects the figures that it prints.
  */
 import { expect, it } from 'vitest'
 import { linksOf, statesOf } from '../../src/debug/fabric/discovery-sample.ts'
@@ -27,8 +27,8 @@ it('a hierarchy shares its calls, and answers all of them when coordinators have
 
   const { answered, busiest } = await callAll(fabric)
   expect(answered).toBe(CALLS)
-  // A call goes to the nodes with the fewest connections, and nodes of a hierarchy differ in that:
-  // few of them get most calls.
+  // A call goes to the nodes with the fewest connections. The nodes of a hierarchy have different
+  // numbers of connections, so a few of them get most calls.
   print(`Load balancing: ${Math.round((100 * CALLS) / local.length / busiest)}%`)
 
   const near = [...hopsFrom(fabric.url(TOP), linksOf(statesOf(fabric))).values()].filter(
@@ -43,8 +43,8 @@ it('a hierarchy shares its calls, and answers all of them when coordinators have
 })
 
 /**
- * Calls from the top, many at a time.
- * @returns how many had an answer, and how many of them from the node that answered most
+ * Makes many concurrent calls from the top of the hierarchy.
+ * @returns The number of calls that were answered, and the number answered by the busiest node.
  */
 async function callAll(
   fabric: SocketFabric,

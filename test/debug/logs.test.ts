@@ -1,4 +1,7 @@
-/** The analysers of logs, on lines as nodes of both implementations write them. */
+/**
+ * Tests the log analysers on lines in the formats of both the TypeScript and the Python
+ * implementation.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -20,7 +23,7 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 const HEAD = '2026-01-31 09:05:07.042 | INFO     | mpreg.server:-:0 - '
 
-/** Channel, words, and fields by what they contain. */
+/** Each format lists its channel, its leading words, and its fields with their types. */
 const formats = [
   [
     'PEER_DIAL',
@@ -91,7 +94,7 @@ describe('lines of the diagnostic channels', () => {
     fc.assert(
       fc.property(lines, ({ channel, kinds, order, values, words }) => {
         const value = new Map(kinds.map(([name], index) => [name, values[index] as string]))
-        // Text ends its line; only on Raft lines does the term follow it.
+        // A free-text field comes last on its line. Only on Raft lines is it followed by the term.
         const names =
           channel === 'RAFT'
             ? kinds.map(([name]) => name)
@@ -200,7 +203,7 @@ it('dials are classed by their error, and the nodes that know least come first',
     discovery('ws://a:1', 1),
     discovery('ws://a:1', 3),
     discovery('ws://c:3', 2),
-    // The end of a log that is still written.
+    // These lines are cut off, like the end of a log that is still being written.
     discovery('ws://c:3', 0).slice(0, -60),
     '[DIAG_CONN] connect_success url=ws://b:2 attempt=2/4 time',
   )

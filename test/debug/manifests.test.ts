@@ -1,4 +1,4 @@
-/** The manifests of tools/debug/manifests name tests that there are. */
+/** Checks that the manifests in tools/debug/manifests refer to tests that exist. */
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -27,7 +27,8 @@ it('every test in a manifest or preset exists', async () => {
     ...Object.keys(presets).map((preset) => planOf({ preset })),
   ]
   const tests = new Set(plans.flatMap((plan) => plan.tests))
-  // Each configuration of Vitest knows its own files; asking once for all saves starts.
+  // Each Vitest configuration covers its own files. Checking all tests of a configuration at once
+  // saves starts of Vitest.
   const isLong = (id: string) => id.includes('.long.test.ts')
   const check = async (long: boolean): Promise<void> => {
     const manifest = join(folder, `${long}.json`)

@@ -1,6 +1,6 @@
 /**
- * Each question of docs/operations.md is answered by its command, as it stands there, in a fabric
- * of three nodes and two clusters.
+ * Checks that each question in docs/operations.md is answered by its command, exactly as written
+ * there, in a fabric of three nodes and two clusters.
  */
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
@@ -17,7 +17,7 @@ afterAll(() => fabric?.[Symbol.asyncDispose]())
 
 const urlOf = (index: number): string => fabric.nodes[index]?.node.url ?? ''
 
-/** What the commands of a question must print, in their order. */
+/** The output that the commands of each question must print, in order. */
 const answers: Readonly<Record<string, () => readonly (string | RegExp)[]>> = {
   'Where do I connect?': () => [`"${urlOf(1)}"`],
   'Is this node healthy, and its fabric?': () => [/Health +│ \w+ score=/],
@@ -27,7 +27,7 @@ const answers: Readonly<Record<string, () => readonly (string | RegExp)[]>> = {
   'How loaded are calls, topics, queues and the cache?': () => [/"total_operations": [1-9]/],
   'How loaded is each node?': () => [/nodes 3 {2}clusters 2/],
   'How did it change over the last hours?': () => ['"metric":"requests_per_second"'],
-  // A busy machine has some.
+  // On a busy machine some alerts do fire.
   'Which alerts fire?': () => [/^no alerts$|\$ mpreg monitor acknowledge /m],
   'Do alerts arrive at people?': () => ['mpreg_alert_notifications_total{outcome="failed"} 0'],
   'Which nodes does this node see?': () => [`"url": "${urlOf(2)}"`],
@@ -90,7 +90,7 @@ describe('an operator asks the fabric', () => {
     for (const [index, command] of commands.entries()) {
       const { code, said } = await run(command)
       expect(said).toMatch(expected[index] ?? '')
-      // A fabric that is busy with tests may have a finding.
+      // The doctor may report a finding when the machine is busy with other tests.
       if (command !== 'mpreg doctor') expect({ command, code }).toEqual({ command, code: 0 })
     }
   })

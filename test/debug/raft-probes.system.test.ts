@@ -3,7 +3,7 @@ import { raftLoadProbe } from '../../src/debug/raft/load-probe.ts'
 import { type GroupSnapshot, raftSizeProbe } from '../../src/debug/raft/size-probe.ts'
 import { useTool } from './tool-runs.ts'
 
-// Most of it is waiting for an election.
+// The tests run concurrently because they mostly wait for an election.
 describe('the probe of a Raft group', { concurrent: true }, () => {
   it('sees five members elect one leader, and all commands reach them', async () => {
     const { exitCode, lines, report } = await useTool(raftSizeProbe, {
@@ -30,7 +30,8 @@ describe('the probe of a Raft group', { concurrent: true }, () => {
     const { exitCode, report } = await useTool(raftLoadProbe, {
       clusterSizes: '3',
       successThreshold: 1.1,
-      // After a stall all members campaign at once, and the next election begins ten seconds later.
+      // After a stall, all members campaign at once, and the next election only begins ten seconds
+      // later.
       simulateXdist: true,
       postLoadReplicationWaitSeconds: 1,
     })

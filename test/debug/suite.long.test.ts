@@ -1,4 +1,4 @@
-/** The tools that run tests, as commands and with tests that are not there. */
+/** Tests the tools that run tests, both as commands and with tests that do not exist. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -30,7 +30,7 @@ describe('the evidence harness', () => {
       exitCode: 1,
       report: { runs: [{ short_failure_line: `unknown test: ${test}` }] },
     })
-    // The verdict of a run counts, not the exit code of its runner.
+    // The matrix uses the verdict of a run, not the exit code of its test runner.
     const { output_dir: session } = (report as { config: { output_dir: string } }).config
     const { lines } = await useTool(evidenceMatrix, {
       report: [join(session, 'evidence_report.json')],
@@ -39,7 +39,7 @@ describe('the evidence harness', () => {
   })
 
   it('Ctrl-C ends the tests too', async () => {
-    // Others may test on the same machine.
+    // Other test runs may be active on the same machine.
     const mark = `TEST_MARK=${folder}/interrupted`
     const marked = () =>
       processTable().filter(({ pid }) => readOrNothing(`/proc/${pid}/environ`).includes(mark))

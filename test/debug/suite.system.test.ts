@@ -1,6 +1,6 @@
 /**
- * The tools that run tests, on the small tests in runs/. Each run is a Vitest of its own:
- * suite.long.test.ts has more of them.
+ * Tests the tools that run tests, using the small tests in runs/. Each run starts its own Vitest.
+ * suite.long.test.ts has more such tests.
  */
 
 import { spawnSync } from 'node:child_process'
@@ -43,7 +43,10 @@ function manifest(content: unknown): string {
   return file
 }
 
-/** A variable for processes of this run only: others may test on the same machine. */
+/**
+ * An environment variable that marks the processes of this run, because other test runs may be
+ * active on the same machine.
+ */
 const mark = (name: string): string => `TEST_MARK=${folder}/${name}`
 /** Linux shows the environment of a process in /proc; BSD and macOS show it with `ps -E`. */
 const environmentOf = (pid: number): string =>
@@ -110,7 +113,7 @@ describe('the evidence harness', { concurrent: true }, () => {
   })
 
   it('names the test of a batch that failed, stops there, and the matrix counts it alone', async () => {
-    // The older names of keys work.
+    // The older key names are still accepted.
     const older = { repeat: 2, timeout: 100, pytest_args: runnerArgs }
     const file = manifest({
       tests: [MIXED],
@@ -185,7 +188,7 @@ describe('the stall watchdog', { concurrent: true }, () => {
   }
 
   it('names the function that blocks, and ends the run', async () => {
-    // Until the test has begun, the silence is that of Vitest, which may take long to start.
+    // Until the test has begun, any silence comes from Vitest, which can be slow to start.
     let found = await watch('blocked.case.ts', 2)
     for (const seconds of [10, 60])
       if (!JSON.stringify(found.report).includes('spinForever'))

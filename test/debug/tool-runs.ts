@@ -1,10 +1,11 @@
-/** Runs tools of the debug suite without a command line. */
+/** Runs the debug tools directly, without a command line. */
 import { type DebugTool, type Finding, flagsWith } from '../../src/debug/tool.ts'
 
 export const quietly = { say: () => {}, signal: new AbortController().signal }
 
 /**
- * With the defaults for all that is not given, and without the limits that the command line sets.
+ * Runs a tool with defaults for all omitted flags, and without the limits that the command line
+ * imposes.
  */
 export function useTool(
   tool: DebugTool,

@@ -1,4 +1,4 @@
-/** The table of the tools, and the ways to call them. */
+/** Tests the table of debug tools and the ways to invoke them. */
 import { readdirSync, statSync } from 'node:fs'
 import path from 'node:path'
 import { describe, expect, it } from 'vitest'

@@ -1,9 +1,12 @@
-/** The whole measure. The limits are what holds today: they rise with the rules. */
+/**
+ * Runs the full benchmark of diagnosis accuracy. The thresholds reflect current results, and should
+ * rise as the rules improve.
+ */
 import { expect, it } from 'vitest'
 import { type Answer, runSeeds } from './seed-processes.ts'
 
 const SEEDS = 440
-/** It is 98 % in fabrics of up to 20 nodes, which have nine of ten faults. */
+/** The share is 98 % in fabrics of up to 20 nodes, which account for nine out of ten faults. */
 const FIRST_SHARE_MIN = 0.9
 
 it('names the true cause first in most of 440 fabrics', { timeout: 3_600_000 }, async () => {

@@ -1,6 +1,6 @@
 /**
- * A sample of the measure: diagnosis.long.test.ts has all kinds of faults, and `node
- * test/diagnosis/measure.ts` prints what it finds.
+ * Runs a sample of the diagnosis benchmark. diagnosis.long.test.ts covers all kinds of faults, and
+ * `node test/diagnosis/measure.ts` prints the results.
  */
 import { describe, expect, it } from 'vitest'
 import { complaintsOf } from './report.ts'
@@ -8,7 +8,7 @@ import { runSeed } from './run-seed.ts'
 import { scoreOf } from './score.ts'
 import type { Kind } from './truth.ts'
 
-/** Few nodes, and one fault. */
+/** Runs a small fabric with a single fault, and returns what was wrong with the diagnosis. */
 async function complaintsAbout(seed: number, kind: Kind): Promise<readonly string[]> {
   return complaintsOf(scoreOf(await runSeed({ seed, kind, nodes: 6 })))
 }

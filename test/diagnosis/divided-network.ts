@@ -1,19 +1,20 @@
 /**
- * A network between processes of this machine that can be cut in two. Every node is reached through
- * it, also by nodes of its own side; so it finds out which process has dialled. What crosses the
- * cut is swallowed: connections stay open, and nobody answers.
+ * A proxy network between processes on this machine that can be partitioned in two. Every node is
+ * reached through it, even by nodes on the same side, so it has to determine which process opened
+ * each connection. Traffic across the partition is silently dropped: connections stay open, but no
+ * replies arrive.
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 
 export interface DividedNetwork {
   /**
-   * A port that leads to another one.
-   * @param side on which the node behind it is
+   * Opens a proxy port that forwards to `port`, and returns it.
+   * @param side The side of the node that listens on `port`.
    */
   wayTo(port: number, side: string): Promise<number>
   cut(): void
-  /** What was held up ends; new connections get through. */
+  /** Heals the partition. Connections that crossed it are closed, and new connections succeed. */
   mend(): void
   close(): Promise<void>
 }
@@ -22,7 +23,7 @@ interface Crossing {
   readonly ends: readonly [Socket, Socket]
 }
 
-/** @param sideOf the side of a process */
+/** @param sideOf Returns the side of the partition to which a process belongs. */
 export function createDividedNetwork(sideOf: (pid: number) => string | undefined): DividedNetwork {
   const servers: Server[] = []
   const open = new Set<Socket>()
@@ -79,10 +80,14 @@ export function createDividedNetwork(sideOf: (pid: number) => string | undefined
   }
 }
 
-/** The side of the process that has a TCP port of this machine open; undefined: it is on none. */
+/**
+ * Returns the side of the process that has the given local TCP port open, or undefined if that
+ * process is on neither side.
+ */
 function sideBehind(port: number, sideOf: (pid: number) => string | undefined): string | undefined {
   const local = `:${port.toString(16).toUpperCase().padStart(4, '0')}`
-  // An earlier connection from the same port may be listed as well, without a process.
+  // The list may also contain an earlier connection from the same port, which no longer belongs to
+  // a process.
   const sockets = readFileSync('/proc/net/tcp', 'utf8')
     .split('\n')
     .map((one) => one.trim().split(/\s+/))
@@ -101,7 +106,7 @@ function hasOpen(pid: string, target: string): boolean {
     try {
       return readlinkSync(`${folder}/${fd}`) === target
     } catch {
-      // It was closed meanwhile.
+      // The file descriptor was closed in the meantime.
       return false
     }
   })

@@ -1,39 +1,42 @@
-/** How each kind of fault is made and repaired, and what it hits. */
+/** Defines how each kind of fault is injected and repaired, and what it affects. */
 import type { Random } from '../../src/base/index.ts'
 import type { SettingsInput } from '../../src/node/index.ts'
 import type { Programs, Service, WorkQueue } from './programs.ts'
 import type { Kind, Target } from './truth.ts'
 
-/** A fault that has begun. */
+/** A fault that has been injected. */
 export interface Running {
   readonly target: Target
   /**
-   * Nodes besides those of the target that have to stay as they are: a later fault there would end
-   * this one, or hide it.
+   * Additional nodes, besides those of the target, that later faults must leave alone. A fault on
+   * one of them would end or hide this fault.
    */
   readonly needs?: readonly number[]
-  /** In words, for the timeline. */
+  /** A description of the fault for the timeline. */
   readonly what: string
   repair(): Promise<void> | void
-  /** Called every second while it lasts. */
+  /** Called every second while the fault lasts. */
   second?(elapsed: number): Promise<void> | void
 }
 
 export interface Chance {
   readonly programs: Programs
   readonly random: Random
-  /** The node that is asked, and others that an earlier fault hits, stay as they are. */
+  /**
+   * Whether a fault may hit this node. The observed node and the nodes affected by an earlier fault
+   * are excluded.
+   */
   isFree(index: number): boolean
 }
 
-/** Between the restarts of a rolling upgrade. */
+/** The interval between the restarts of a rolling upgrade. */
 export const UPGRADE_EVERY_SECONDS = 5
 
 type Begin = (chance: Chance) => Promise<Running | undefined> | Running | undefined
 
 function freeNode({ isFree, programs, random }: Chance): number | undefined {
   const { live } = programs.fabric
-  // One that has something to lose, where there is one.
+  // Prefer a node that has a queue or a function, so that its loss has an effect.
   const busy = live.filter(
     (index) =>
       isFree(index) &&
@@ -43,7 +46,7 @@ function freeNode({ isFree, programs, random }: Chance): number | undefined {
   return random.pick(busy) ?? random.pick(live.filter(isFree))
 }
 
-/** All that a loss of these nodes may touch. */
+/** Returns everything that the loss of these nodes may affect. */
 function lossOf(
   { clusterOf, fabric, queues, services }: Programs,
   lost: readonly number[],
@@ -97,7 +100,7 @@ function consumerFault(mode: WorkQueue['mode']): Begin {
       what: `the consumer of ${queueId(queue)} ${mode}`,
       async repair() {
         queue.mode = 'well'
-        // Those that hang never end.
+        // Restart the consumer, because hanging handlers never finish.
         await queue.endConsumer()
         await queue.startConsumer()
       },
@@ -124,7 +127,10 @@ function diskFault(disk: 'damaged' | 'full'): Begin {
   }
 }
 
-/** A node is stopped, and comes back with other settings until the repair. */
+/**
+ * Creates a fault that restarts a node with different settings, which stay in effect until the
+ * repair.
+ */
 function settingsFault(
   settingsOf: (chance: Chance, index: number) => SettingsInput,
   what: string,
@@ -133,7 +139,7 @@ function settingsFault(
   return async (chance) => {
     const { isFree, programs } = chance
     const { changed, fabric } = programs
-    // Others find the fabric by the first one of a cluster.
+    // Skip the first node of each cluster, because the other nodes use it as their seed.
     const index = chance.random.pick(
       fabric.live.filter(
         (one) =>
@@ -199,7 +205,8 @@ export const FAULT_KINDS: Readonly<Record<Kind, Begin>> = {
       what: `n${index} uses up its memory, and ends after 25 s`,
       second(elapsed) {
         machine.memoryShare = Math.min(0.99, machine.memoryShare + 0.006)
-        // Seconds may be skipped, while another fault begins.
+        // Do not test for equality, because seconds may be skipped while another fault is being
+        // injected.
         if (elapsed >= 25 && fabric.live.includes(index)) fabric.crash(index)
       },
       async repair() {

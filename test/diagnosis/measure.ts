@@ -1,27 +1,31 @@
 /**
- * How often a node names the true cause. Simulated fabrics under load meet faults of life, and a
- * node that is well itself is read every second, as an operator would. The script knows what was
- * done, and truth.ts what is true of it.
+ * Measures how often a node diagnoses the true cause of a fault. Realistic faults are injected into
+ * simulated fabrics under load, and a healthy node is queried every second, as an operator would
+ * do. This script knows which faults were injected, and truth.ts defines which diagnoses are true
+ * for them.
  *
- *     node test/diagnosis/measure.ts --seeds 1-40                      # a table by kind of fault
- *     node test/diagnosis/measure.ts --seeds 1-10 --kind node_killed   # only this kind, alone
+ *     node test/diagnosis/measure.ts --seeds 1-40                      # table by fault kind
+ *     node test/diagnosis/measure.ts --seeds 1-10 --kind node_killed   # only this fault
  *     node test/diagnosis/measure.ts --seeds 7 --nodes 100
- *     # all that one run showed, and what was wrong with it
+ *     # everything that one run reported, and what was wrong with it
  *     node test/diagnosis/measure.ts --explain 7 --kind node_killed
- *     # all: 1-400 have 5 to 20 nodes, 401-440 have 21 to 100
+ *     # all seeds: 1-400 have 5 to 20 nodes, 401-440 have 21 to 100
  *     node test/diagnosis/measure.ts --seeds 1-440 --json FILE
  *
- * Each 24 seeds have every kind once: first alone, then with a second fault, then with a third.
- * They run side by side in as many processes as there are processors, and do the same on each
- * machine. What is wrong with a seed is printed when it has run; Ctrl-C ends the measure with the
- * table so far. The columns:
+ * Each block of 24 seeds covers every kind once: first alone, then with a second fault, then with a
+ * third. Seeds run in parallel, with one process per processor, and behave the same on every
+ * machine. The errors of a seed are printed when it finishes. Ctrl-C stops the measurement and
+ * prints the table so far. The columns are:
  *
- * - first: the cause stood first from 15 s after the fault (queues 75 s) until its repair, and no
- *   untrue one before
- * - named after, over after: virtual seconds from the fault, and from its repair; the median
- * - hence false: what is listed below a problem, and was not brought about by it
- * - under cause: true consequences that stand below their cause, not beside it
- * - untrue problems: runs with a problem that no fault explains; in a healthy fabric, any problem
+ * - first: the cause was listed first from 15 s after the fault (75 s for queues) until the
+ *   repair, and no false cause was listed first before that.
+ * - named after, over after: the median virtual seconds from the fault until it was
+ *   reported, and from the repair until it was reported as over.
+ * - hence false: consequences listed under a problem that did not cause them.
+ * - under cause: true consequences that are listed under their cause, not as separate
+ *   problems.
+ * - untrue problems: runs with a problem that no fault explains. In a healthy fabric, any
+ *   problem counts.
  */
 import { writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'

@@ -1,6 +1,6 @@
 /**
- * A fabric at work: functions, queues with their consumers, topics, and programs that use them all
- * the time.
+ * A simulated fabric under load. It has functions, queues with their consumers, topics, and
+ * applications that use them continuously.
  */
 import { type Client, connectWith } from '../../src/client/index.ts'
 import type { SettingsInput } from '../../src/node/index.ts'
@@ -11,9 +11,9 @@ export interface Place {
   readonly nodes: number
   readonly clusters: number
   readonly hasGroup: boolean
-  /** Its members have no functions and queues. */
+  /** Whether the members of the coordination group are kept free of functions and queues. */
   readonly isGroupApart: boolean
-  /** Nodes show one another a token. */
+  /** Whether nodes authenticate to each other with a token. */
   readonly hasTokens: boolean
 }
 
@@ -24,7 +24,7 @@ export interface Service {
   readonly name: string
   readonly nodes: readonly number[]
   mode: FunctionMode
-  /** When it last blocked its node, virtual ms. */
+  /** The virtual time, in milliseconds, at which the function last blocked its node. */
   blockedMs: number
 }
 
@@ -35,12 +35,12 @@ export interface WorkQueue {
   /** The node that its consumer is connected to. */
   readonly at: number
   mode: ConsumerMode
-  /** Ends the program that takes its messages. */
+  /** Stops the consumer of this queue. */
   endConsumer(): Promise<void>
   startConsumer(): Promise<void>
 }
 
-/** A program that does one thing again and again. */
+/** An application that repeats one operation at a fixed interval. */
 interface Program {
   readonly everySeconds: number
   readonly offset: number
@@ -49,17 +49,17 @@ interface Program {
 
 export interface Programs {
   readonly fabric: TestFabric
-  /** Settings that a node has from its next start on, by its index. */
+  /** Settings that apply from a node's next start, keyed by the node's index. */
   readonly changed: Map<number, SettingsInput>
   readonly services: readonly Service[]
   readonly queues: readonly WorkQueue[]
-  /** Members of the coordination group. */
+  /** The indices of the members of the coordination group. */
   readonly group: readonly number[]
   clusterOf(index: number): string
   nodesOf(cluster: string): readonly number[]
-  /** Adds a program; the result ends it. */
+  /** Adds an application, and returns a function that stops it. */
   add(everySeconds: number, run: () => Promise<unknown>): () => void
-  /** Lets a second pass, with its work. */
+  /** Runs the work that is due, and advances virtual time by one second. */
   second(): Promise<void>
 }
 
@@ -177,7 +177,7 @@ export async function startPrograms(
   }
 }
 
-/** What a function does when it is called. */
+/** Handles one call of a function according to its current mode. */
 function serve(fabric: TestFabric, service: Service, index: number): unknown {
   const { timers } = fabric.env(index)
   if (service.mode === 'throws') throw new Error(`${service.name}: the card was declined`)
@@ -185,7 +185,7 @@ function serve(fabric: TestFabric, service: Service, index: number): unknown {
   if (service.mode === 'blocks' && fabric.nowMs - service.blockedMs > BLOCK_EVERY_MS) {
     service.blockedMs = fabric.nowMs
     fabric.stall(index, BLOCK_MS)
-    // It ends when its node runs again.
+    // The call completes when its node resumes.
     return new Promise((resolve) => timers.after(0, () => resolve('late')))
   }
   return 'done'

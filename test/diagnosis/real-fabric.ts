@@ -1,6 +1,6 @@
 /**
- * A small fabric of processes for one fault: its nodes are named, and find each other through the
- * first.
+ * A small fabric of real processes for testing one fault. Its nodes have names, and use the first
+ * node as their seed.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -13,46 +13,48 @@ import { buildRelease } from '../releases/releases.ts'
 import { createDividedNetwork } from './divided-network.ts'
 
 export interface NodePlan {
-  /** On top of the usual ones, under the names of the settings file. */
+  /** Settings in addition to the default ones, with the keys used in the settings file. */
   readonly settings?: Readonly<Record<string, unknown>>
-  /** Of Node.js. */
+  /** Command-line flags for Node.js. */
   readonly flags?: readonly string[]
-  /** How wrong its clock is, s. */
+  /** The skew of the node's clock, in seconds. */
   readonly clockSeconds?: number
-  /** Functions that other nodes do not have. */
+  /** Functions that only this node offers. */
   readonly functions?: readonly string[]
-  /** It runs this published release. */
+  /** A published release to run instead of this checkout. */
   readonly release?: string
   /**
-   * Its cluster, if it is not the usual one. Nodes then reach each other through a network that can
-   * be cut between clusters.
+   * The node's cluster, if it is not the default one. With several clusters, nodes connect through
+   * a network that can be partitioned between clusters.
    */
   readonly cluster?: string
-  /** Its storage lies on a disk of its own with this many megabytes. */
+  /** Puts the node's storage on a separate disk of this many megabytes. */
   readonly diskMegabytes?: number
 }
 
-/** By their names; the first is the one that is asked. At most six. */
+/** The plans of at most six nodes, keyed by name. The first node is the one that is queried. */
 export type Plans = Readonly<Record<string, NodePlan>>
 
 export interface RealFabric {
-  /** Of the node that is asked. */
+  /** The monitoring URL of the node that is queried. */
   readonly monitoringUrl: string
   url(name: string): string
-  /** The folder that a node can use; on its own disk, if it has one. */
+  /**
+   * Returns the working folder of a node. If the node has its own disk, the folder is on that disk.
+   */
   folder(name: string): string
   process(name: string): ChildProcess
   start(name: string, plan?: NodePlan): Promise<void>
-  /** Kills it, unless another signal is named, and waits for its end. */
+  /** Sends a signal to a node (SIGKILL by default) and waits for it to exit. */
   end(name: string, signal?: 'SIGKILL' | 'SIGTERM'): Promise<void>
-  /** A client of a node, which ends with the fabric. */
+  /** Connects a client to a node. The client is closed together with the fabric. */
   client(name: string): Promise<Client>
   /**
-   * Does something again and again until the returned function is called, or the fabric ends.
-   * Failures are part of the fault.
+   * Repeats `work` until the returned function is called or the fabric is closed. Errors are
+   * ignored, because the fault is expected to cause them.
    */
   repeat(everyMs: number, work: () => Promise<unknown>): () => void
-  /** Between clusters. */
+  /** Partitions the network between the clusters. */
   cut(): void
   mend(): void
   close(): Promise<void>
@@ -60,16 +62,19 @@ export interface RealFabric {
 
 const CLUSTER = 'emea'
 /**
- * Without it, and without a cache of what is compiled, a node takes three times the processor time
- * to start.
+ * Without this loader and a compile cache, a node needs three times as much processor time to
+ * start.
  */
 const SOURCES = new URL('../../scripts/load-sources.mjs', import.meta.url).href
 const REAL_NODE = fileURLToPath(new URL('./real-node.ts', import.meta.url))
 const START_MS = 300_000
-/** Kept of what a node prints, characters: why it did not start. */
+/** How many characters of a node's error output are kept, to explain why it failed to start. */
 const SAID_MAX = 500
 
-/** @param settingsOf told the URL of each node: what its settings say of others */
+/**
+ * @param settingsOf Returns the settings of a node that refer to other nodes. It receives a
+ *   function that looks up the URL of each node.
+ */
 export async function createRealFabric(
   plans: Plans,
   settingsOf: (name: string, urlOf: (other: string) => string) => object = () => ({}),
@@ -121,8 +126,8 @@ export async function createRealFabric(
   }
 
   /**
-   * A node that listens everywhere goes by what it advertises, so that others know no way past the
-   * network.
+   * A node that listens on all interfaces is known only by its advertised URL, so other nodes
+   * cannot bypass the proxy network.
    */
   function betweenClusters(name: string): object {
     const way = ways.get(name)
@@ -198,7 +203,7 @@ export async function createRealFabric(
     running.delete(name)
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return
     const exited = new Promise((resolve) => child.once('exit', resolve))
-    // One that was stopped takes no other signal.
+    // Resume the process first, because a stopped process does not handle signals.
     child.kill('SIGCONT')
     child.kill(signal)
     await exited
@@ -248,5 +253,8 @@ export async function createRealFabric(
   }
 }
 
-/** `$0` is the folder, `$1` the size, and the rest is what runs there. */
+/**
+ * A shell script that mounts a tmpfs and runs a command. `$0` is the folder, `$1` is the size, and
+ * the remaining arguments are the command.
+ */
 const MOUNT = 'mount -t tmpfs -o size="$1" none "$0" && shift && exec "$@"'

@@ -1,6 +1,6 @@
 /**
- * Faults of life on real processes: doctor and page name each, first of all and in the same words.
- * How long they take is for people to look at.
+ * Injects realistic faults into real processes. The doctor and the dashboard must both list each
+ * fault first, in the same words. The time that they take is reported for information only.
  */
 import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'

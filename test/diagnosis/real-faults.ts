@@ -1,16 +1,17 @@
 /**
- * Faults of life on real processes: how long `mpreg doctor` and the dashboard take to name each, in
- * which words, and how long until it is over after its repair. Prints a table in Markdown.
+ * Injects realistic faults into real processes. For each fault, it measures how long `mpreg doctor`
+ * and the dashboard take to report it, which wording they use, and how long the problem stays
+ * listed after the repair. It prints a Markdown table.
  *
  *     node test/diagnosis/real-faults.ts                        # all, three at a time
- *     # those with these words in their names
+ *     # only the faults whose names contain these words
  *     node test/diagnosis/real-faults.ts 'node killed' disk
  *     JOBS=1 node test/diagnosis/real-faults.ts                 # one after the other
- *     # beside two programs that never rest
+ *     # while two other processes keep the processors busy
  *     BUSY=2 node test/diagnosis/real-faults.ts
  *
- * A time is from the moment in which the fault is there to the end of the question that found it.
- * Each question is asked again a second after the last answer.
+ * Each time runs from the moment the fault is in place to the end of the query that found it. Each
+ * query is repeated one second after the previous response.
  */
 import { execFile, spawn } from 'node:child_process'
 import { dirname, join } from 'node:path'
@@ -30,21 +31,21 @@ const PAUSE_MS = 1_000
 const WHOLE_MAX = 300
 const START_MS = 180_000
 
-/** True of a machine with other work, whatever the fault is. */
+/** Matches problems that a busy machine causes, regardless of the injected fault. */
 const BUSY_MACHINE = /no processor|latency|disk of \S+ is slow|elects a leader again/
 
-/** What somebody reads. */
+/** What an operator sees in the doctor's output or on the dashboard. */
 interface Sight {
-  /** The summaries, in their order. */
+  /** The summaries of the problems, in the order shown. */
   readonly sentences: readonly string[]
-  /** The first next command. */
+  /** The command that the first problem suggests running next. */
   readonly command: string
-  /** Of a page without problems. */
+  /** The full text of the dashboard page, if it lists no problems. */
   readonly whole?: string
 }
 
 interface Told {
-  /** From the fault on; undefined: it was never named. */
+  /** The seconds since the fault began, or undefined if the fault was never reported. */
   readonly seconds: number | undefined
   readonly sight: Sight
 }
@@ -55,9 +56,12 @@ export interface RealResult {
   readonly page: Told
   readonly commandCode: number | undefined
   readonly commandShows: boolean
-  /** Until doctor and page are empty; undefined: they never were. */
+  /**
+   * The seconds until neither the doctor nor the dashboard listed a problem, or undefined if that
+   * never happened.
+   */
   readonly overSeconds: number | undefined
-  /** What still stood there then. */
+  /** The problem that was still listed when the wait timed out. */
   readonly left: string
 }
 
@@ -67,14 +71,14 @@ export async function tryFault(row: FaultRow, browser: Browser): Promise<RealRes
   const fabric = await createRealFabric(row.nodes ?? THREE, row.settingsOf?.bind(row))
   const page = await browser.newPage()
   try {
-    // A node of a checkout builds its dashboard when it is first opened.
+    // A node that runs from a checkout builds its dashboard when the dashboard is first opened.
     await page.goto(`${fabric.monitoringUrl}/ui/problems`, { timeout: START_MS })
     const looks: readonly [Look, Look] = [() => doctorOf(fabric), () => pageOf(page)]
     await row.prepare?.(fabric)
     for (const look of looks) await until(look, isQuiet, HEALTHY_WITHIN_SECONDS)
     const names = ({ sentences: [first = ''] }: Sight): boolean => row.says.test(first)
     const limit = row.namedWithinSeconds ?? NAMED_WITHIN_SECONDS
-    // A node that is started with the fault takes its time.
+    // Timing starts after the injection, because restarting a node with the fault takes a while.
     await row.inject(fabric)
     const [doctor, seen] = await Promise.all(looks.map((look) => until(look, names, limit)))
     const next = doctor?.sight.command ?? ''
@@ -138,13 +142,19 @@ async function pageOf(page: Page): Promise<Sight> {
   return { sentences, command: '', whole }
 }
 
-/** Where a node has a disk of its own, only programs beside it see that. */
+/**
+ * Returns the command prefix that enters a node's namespaces. A node's private disk is visible only
+ * to processes inside them.
+ */
 function inside(fabric: RealFabric, name: string): readonly string[] {
   const pid = String(fabric.process(name).pid)
   return ['nsenter', '--preserve-credentials', '--user', '--mount', '--target', pid]
 }
 
-/** As in the shell of somebody who has set nothing. */
+/**
+ * Runs a command in a shell with a minimal environment, like that of a user who has configured
+ * nothing.
+ */
 function run(
   command: string,
   place: readonly string[] = [],
@@ -159,7 +169,7 @@ function run(
   })
 }
 
-/** Calls back with each result as soon as it is there. */
+/** Runs the faults, and calls `report` with each result as soon as it is available. */
 async function tryFaults(
   rows: readonly FaultRow[],
   jobs: number,
@@ -220,7 +230,7 @@ if (import.meta.main) {
   const rows = REAL_FAULTS.filter(
     ({ name }) => asked.length === 0 || asked.some((word) => name.includes(word)),
   )
-  // The browser would keep the process.
+  // Exit explicitly, because the browser would otherwise keep the process alive.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
   const busy = Array.from({ length: Number(process.env.BUSY ?? 0) }, () =>
     spawn(process.execPath, ['--eval', 'for (;;);'], { stdio: 'ignore' }),

@@ -1,6 +1,6 @@
 /**
- * A node in a process of its own that can be brought into trouble. Configured by a file, like
- * `mpreg server start-config`; what harms it are functions.
+ * Runs a node in its own process, into which faults can be injected. It is configured by a file,
+ * like `mpreg server start-config`. The faults are triggered by calling its functions.
  *
  *     real-node.ts SETTINGS_FILE [FUNCTION …]
  */
@@ -15,7 +15,7 @@ const kept: unknown[] = []
 
 node.register('shop.price', () => 7, { version: '1.0.0' })
 for (const name of functions) node.register(name, () => name)
-// As a synchronous function does that computes for long.
+// This function blocks the event loop, like a long synchronous computation.
 node.register('image.resize', (ms: number) => {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
   return ms
@@ -23,7 +23,7 @@ node.register('image.resize', (ms: number) => {
 node.register('keep.pages', (megabytesPerSecond: number) => {
   void leak(megabytesPerSecond)
 })
-/** @param megabytes 0: the file is removed */
+/** @param megabytes The amount to write. 0 removes the file. */
 node.register('disk.take', (path: string, megabytes: number) => {
   if (megabytes === 0) rmSync(path, { force: true })
   else take(path, megabytes)
@@ -31,7 +31,8 @@ node.register('disk.take', (path: string, megabytes: number) => {
 
 async function leak(megabytesPerSecond: number): Promise<void> {
   for (;;) {
-    // Numbers of the heap, which its limit counts; the content of buffers lies outside.
+    // Leak numbers, because they count towards the heap limit. The contents of buffers are stored
+    // outside the heap.
     kept.push(
       Array.from({ length: (megabytesPerSecond * 1_000_000) / 8 / 10 }, () => Math.random()),
     )
@@ -39,7 +40,7 @@ async function leak(megabytesPerSecond: number): Promise<void> {
   }
 }
 
-/** Until the disk is full. */
+/** Appends the given amount to a file, and stops early if the disk is full. */
 function take(path: string, megabytes: number): void {
   const block = Buffer.alloc(1_000_000)
   try {
@@ -50,10 +51,10 @@ function take(path: string, megabytes: number): void {
 }
 
 await node.start()
-// A process that is killed leaves nothing in the compile cache otherwise.
+// Flush now, because a process that is killed would otherwise write nothing to the compile cache.
 flushCompileCache()
 process.once('SIGTERM', () => void node.stop().then(() => process.disconnect?.()))
 process.once('disconnect', () => process.exit())
-// Whoever started it may have ended before it began to listen for that.
+// The parent process may have exited before the `disconnect` listener was added.
 if (!process.connected) process.exit()
 process.send?.('ready')

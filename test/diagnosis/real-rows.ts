@@ -1,6 +1,6 @@
 /**
- * Faults of life on real processes: how each comes about, how it is mended, and what the first
- * sentence has to say.
+ * Realistic faults for real processes. Each row defines how the fault is injected, how it is
+ * repaired, and what the first sentence of the diagnosis must say.
  */
 import type { Client } from '../../src/client-node.ts'
 import { LAST_RELEASE } from '../releases/releases.ts'
@@ -11,17 +11,17 @@ export interface FaultRow {
   readonly name: string
   readonly nodes?: Plans
   settingsOf?(name: string, urlOf: (other: string) => string): object
-  /** Before the fault: what runs as long as all is well. */
+  /** Starts the normal workload before the fault is injected. */
   prepare?(fabric: RealFabric): Promise<unknown>
   inject(fabric: RealFabric): Promise<unknown>
   repair(fabric: RealFabric): Promise<unknown>
-  /** The first sentence, if it names the true cause. */
+  /** Matches the first sentence of the diagnosis if it names the true cause. */
   readonly says: RegExp
-  /** What the next command prints, if it leads on. */
+  /** Matches the output of the suggested command if that output is helpful. */
   readonly shows: RegExp
-  /** The node on whose machine the next command runs; default: any. */
+  /** The node on whose machine the suggested command must run. By default, it can run anywhere. */
   readonly machine?: string
-  /** Longer than usual: a rule waits for as long. */
+  /** A longer time limit than the default, for faults whose diagnostic rule waits that long. */
   readonly namedWithinSeconds?: number
 }
 
@@ -29,7 +29,7 @@ const WEB: Plans = { 'eu-web-1': {}, 'eu-web-2': {}, 'eu-pay-1': {} }
 const PAYMENTS = ['pay.card', 'pay.cash', 'pay.gift', 'pay.wire']
 const HOLD: Promise<never> = new Promise(() => {})
 
-/** Sends to a queue of eu-pay-1 all the time. */
+/** Creates a queue on eu-pay-1 and keeps sending messages to it. */
 async function sendTo(fabric: RealFabric, queue: string): Promise<Client> {
   const client = await fabric.client('eu-pay-1')
   await client.call('queue_create', queue)
@@ -37,14 +37,19 @@ async function sendTo(fabric: RealFabric, queue: string): Promise<Client> {
   return client
 }
 
-/** Consumes a queue in the client's own way. Ends with its connection. */
+/**
+ * Consumes a queue with `client.consume`. The consumer stops when the returned client is closed.
+ */
 async function consumer(fabric: RealFabric, queue: string, work: () => unknown): Promise<Client> {
   const client = await fabric.client('eu-pay-1')
   client.consume(queue, work)
   return client
 }
 
-/** The consumer of the row that runs: the repair replaces it. */
+/**
+ * Builds the steps of a fault caused by a faulty consumer. The repair replaces that consumer with a
+ * working one.
+ */
 function replaced(
   queue: string,
   work: () => unknown,
@@ -132,7 +137,8 @@ export const REAL_FAULTS: readonly FaultRow[] = [
     shows: /vanished/,
   },
   {
-    // None of them has half of the failures, which last for minutes in the error rate.
+    // No single function accounts for half of the failures, which keep the error rate high for
+    // minutes.
     name: 'only node with several functions is killed',
     nodes: { ...WEB, 'eu-pay-1': { functions: PAYMENTS } },
     async prepare(fabric) {
@@ -255,8 +261,8 @@ async function restart(
 }
 
 /**
- * On the disk of eu-pay-1.
- * @param megabytes 0: all that was taken is given back
+ * Takes up space on the disk of eu-pay-1.
+ * @param megabytes The amount to take. 0 frees all space that was taken.
  */
 async function takeDisk(fabric: RealFabric, megabytes: number): Promise<void> {
   const client = await fabric.client('eu-pay-1')

@@ -1,4 +1,4 @@
-/** The figures of many runs, by kind of fault. */
+/** Summarizes the results of many runs by kind of fault. */
 import type { Run } from './run-seed.ts'
 import type { FaultScore, SeedScore } from './score.ts'
 import { KINDS } from './truth.ts'
@@ -18,7 +18,7 @@ export function tableOf(scores: readonly SeedScore[]): string {
   const rows = KINDS.flatMap((kind) => {
     const seeds = scores.filter(({ faults }) => faults.some((fault) => fault.kind === kind))
     const faults = seeds.flatMap((seed) => seed.faults).filter((fault) => fault.kind === kind)
-    // With several faults it is not known which of them made a node believe it.
+    // In a run with several faults, a false diagnosis cannot be attributed to one of them.
     const alone = seeds.filter((seed) => seed.faults.length === 1)
     return faults.length === 0 ? [] : [rowOf(kind, faults, alone)]
   })
@@ -65,7 +65,7 @@ function share(part: number, of: number): string {
   return of === 0 ? '-' : `${Math.round((100 * part) / of)} %`
 }
 
-/** The middle one, and how many have none. */
+/** Formats the median, and the number of runs in which the event never happened. */
 function seconds(values: readonly (number | null)[]): string {
   if (values.length === 0) return '-'
   const known = values.filter((value) => value !== null).sort((a, b) => a - b)
@@ -74,7 +74,7 @@ function seconds(values: readonly (number | null)[]): string {
   return `${middle === undefined ? '' : `${Math.round(middle)} s`}${never === 0 ? '' : ` (${never} never)`}`.trim()
 }
 
-/** One line for each thing that was wrong. */
+/** Returns one line for each error in the diagnosis. */
 export function complaintsOf({ faults, henceUntrue, seed, untrue }: SeedScore): string[] {
   const lines = faults.flatMap((fault) => [
     ...(fault.isFirst === false
@@ -95,7 +95,7 @@ export function complaintsOf({ faults, henceUntrue, seed, untrue }: SeedScore): 
   ].map((line) => `seed ${seed}: ${line}`)
 }
 
-/** The story of one run. */
+/** Returns the timeline of one run: the faults, the repairs and the reported problems. */
 export function timelineOf({ clusters, faults, looks, nodes, seed }: Run): string {
   const events = [
     ...faults.flatMap(({ begun, repaired, what }) => [

@@ -1,6 +1,6 @@
 /**
- * One run: a fabric at work, one to three faults, and what a node that is well itself says is
- * wrong, second by second.
+ * One run: it starts a fabric under load, injects one to three faults, and records every second
+ * which problems a healthy node reports.
  */
 import { createSeededRandom } from '../../src/base/index.ts'
 import type { Problem } from '../../src/wire/index.ts'
@@ -10,7 +10,7 @@ import { KINDS, type Kind, type Target, TRUTH } from './truth.ts'
 
 export interface SeedOptions {
   readonly seed: number
-  /** Default: this seed's own. */
+  /** The kind of fault. By default, it is derived from the seed. */
   readonly kind?: Kind | undefined
   readonly nodes?: number | undefined
 }
@@ -19,12 +19,12 @@ export interface Fault {
   readonly kind: Kind
   readonly what: string
   readonly target: Target
-  /** Virtual seconds. */
+  /** When the fault began and when it was repaired, in virtual seconds. */
   readonly begun: number
   readonly repaired: number
 }
 
-/** What is listed as wrong from this second on. */
+/** The problems that are listed from the time `at` onwards. */
 export interface Look {
   readonly at: number
   readonly problems: readonly Listed[]
@@ -40,22 +40,24 @@ export interface Run {
   readonly nodes: number
   readonly clusters: number
   readonly faults: readonly Fault[]
-  /** One for each change. */
+  /** One entry for each change in the list of problems. */
   readonly looks: readonly Look[]
   readonly ended: number
   readonly cpuSeconds: number
 }
 
-/** Of so many seeds the last ones have large fabrics. */
+/** In each block of `SEEDS` seeds, those after the first `SMALL` get large fabrics. */
 const SEEDS = 440
 const SMALL = 400
-/** Before the first fault, s. */
+/** The quiet period before the first fault. */
 const QUIET_SECONDS = 15
-/** After the last repair, s. */
+/** How long the run continues after the last repair. */
 const AFTER_SECONDS = 35
-/** How long a fault lasts after the moment when it should be known, s. */
+/** How long a fault lasts beyond the time by which it should have been diagnosed. */
 const KNOWN_SECONDS = 20
-/** Faults of the same part of the simulation: the repair of one would repair the other. */
+/**
+ * These faults use the same part of the simulation, so repairing one would also repair the others.
+ */
 const NETWORK: ReadonlySet<Kind> = new Set(['cluster_cut_off', 'cut_one_way', 'way_slow'])
 const BETWEEN_CLUSTERS: ReadonlySet<Kind> = new Set(['cluster_cut_off', 'way_slow'])
 const HEALTHY: ReadonlySet<Kind> = new Set(['nothing', 'rolling_upgrade'])
@@ -71,7 +73,10 @@ interface Plan extends Place {
   readonly faults: readonly Planned[]
 }
 
-/** Each kind comes as often as the others: alone first, then in company. */
+/**
+ * Returns the kinds of fault for a seed. All kinds occur equally often, first alone and then
+ * combined with others.
+ */
 function kindsOf(seed: number): readonly Kind[] {
   const round = Math.floor((seed - 1) / KINDS.length)
   const first = KINDS[(seed - 1) % KINDS.length] as Kind
@@ -93,7 +98,7 @@ function planOf({ kind, nodes, seed }: SeedOptions): Plan {
   const size = nodes ?? (isLarge ? 21 + random.int(80) : 5 + Math.floor(16 * random.next() ** 2))
   const isGroupApart = kinds.includes('group_without_majority')
   const hasGroup = random.next() < 0.3 || isGroupApart
-  // The members of a group are in one cluster.
+  // Clusters must be large enough for all members of the coordination group to be in the same one.
   const clusters = Math.min(Math.floor(size / (hasGroup ? 3 : 2)), 1 + random.int(4))
   return {
     nodes: size,
@@ -110,7 +115,10 @@ function planOf({ kind, nodes, seed }: SeedOptions): Plan {
   }
 }
 
-/** How long a fault lasts at least; an upgrade reaches all nodes. */
+/**
+ * Returns the minimum duration of a fault. A rolling upgrade lasts long enough to restart all
+ * nodes.
+ */
 function secondsOf(kind: Kind, nodes: number): number {
   return kind === 'rolling_upgrade'
     ? nodes * UPGRADE_EVERY_SECONDS
@@ -137,7 +145,7 @@ export async function runSeed(options: SeedOptions): Promise<Run> {
     const begun = now()
     const isFree = (index: number): boolean => !taken.has(index)
     const fault = await FAULT_KINDS[next.kind]({ programs, random, isFree })
-    // This fabric has nothing that it could happen to.
+    // This fabric has no suitable target for the fault.
     if (fault === undefined) return
     for (let index = 0; index < fabric.size; index++)
       if (fault.target.nodes?.includes(fabric.url(index))) taken.add(index)

@@ -1,27 +1,34 @@
-/** Holds what a node said was wrong in a run against what was. */
+/** Scores the problems that a node reported during a run against the faults that were injected. */
 import type { Fault, Listed, Look, Run } from './run-seed.ts'
 import { isAmong, type Kind, type Said, TRUTH } from './truth.ts'
 
 export interface FaultScore {
   readonly kind: Kind
   /**
-   * The cause stands first from the moment when it should be known until the repair. Before, a
-   * consequence may, but nothing untrue. Null: there was nothing to find.
+   * Whether the cause was listed first from its deadline until the repair. Before the deadline, a
+   * consequence may be listed first, but a false problem may not. The value is null if there was no
+   * fault to find.
    */
   readonly isFirst: boolean | null
-  /** Until the cause stands first, s; null: it never did. */
+  /** The seconds until the cause was listed first, or null if it never was. */
   readonly namedAfter: number | null
   /**
-   * From the repair until the cause is no longer listed, s; null: it still was at the end of the
-   * run.
+   * The seconds from the repair until the cause was no longer listed, or null if it was still
+   * listed at the end of the run.
    */
   readonly overAfter: number | null
-  /** What stood first instead. */
+  /** The problems that were listed first instead of the cause. */
   readonly instead: readonly string[]
-  /** "Hence" lines below the cause, and those that are not true. */
+  /**
+   * `hence` counts the consequences ("hence" lines) listed under the cause, and `henceFalse` names
+   * the false ones.
+   */
   readonly hence: number
   readonly henceFalse: readonly string[]
-  /** Consequences that were seen, and those that stood beside their cause for most of the time. */
+  /**
+   * `consequences` counts the true consequences that were reported. `beside` names those that were
+   * mostly listed as separate problems instead of under their cause.
+   */
   readonly consequences: number
   readonly beside: readonly string[]
 }
@@ -31,13 +38,16 @@ export interface SeedScore {
   readonly nodes: number
   readonly cpuSeconds: number
   readonly faults: readonly FaultScore[]
-  /** Problems that no fault explains, with the kinds of the faults of their time. */
+  /** The problems that no injected fault explains. */
   readonly untrue: readonly string[]
-  /** "Hence" lines below such a problem. */
+  /** The consequences ("hence" lines) listed under those unexplained problems. */
   readonly henceUntrue: readonly string[]
 }
 
-/** A problem that is seen as it ends is no news. */
+/**
+ * A consequence that is listed on its own for less than this time after the repair is just ending,
+ * and is ignored.
+ */
 const ENDING_SECONDS = 6
 
 const isCause = ({ kind, target }: Fault, said: Said): boolean =>
@@ -47,7 +57,10 @@ const isConsequence = ({ kind, target }: Fault, said: Said): boolean =>
 const belongs = (fault: Fault, said: Said): boolean =>
   isCause(fault, said) || isConsequence(fault, said)
 
-/** The same for as long as it is listed, though its figures change. */
+/**
+ * Returns a name for a problem that stays the same while it is listed, even though its figures
+ * change.
+ */
 function nameOf({ code, subjects }: Said): string {
   return `${code} ${subjects.map(({ text }) => text).join(' ')}`
 }
@@ -76,12 +89,15 @@ function scoreOfFault(fault: Fault, { ended, faults, looks }: Run): FaultScore {
   const { begun, kind, repaired } = fault
   const others = faults.filter((other) => other !== fault)
   const known = new Set(listedAt(looks, begun).map(({ id }) => id))
-  /** What an operator reads first who knows of the other faults. */
+  /**
+   * Returns the first problem that an operator who already knows about the other faults would read.
+   */
   const first = ({ from, problems }: Span): Listed | undefined => {
-    // One that begins later explains nothing yet.
+    // A fault that begins later cannot explain anything yet.
     const present = others.filter((other) => other.begun <= from)
     return problems.find((problem) => {
-      // What another fault brings about as well, or is, has its place.
+      // Skip problems that are the cause or a consequence of another fault, unless this fault
+      // explains them at least as well.
       if (present.some((other) => isCause(other, problem))) return isCause(fault, problem)
       return belongs(fault, problem) || !present.some((other) => belongs(other, problem))
     })
@@ -127,7 +143,7 @@ function listedAt(looks: readonly Look[], at: number): readonly Listed[] {
   return looks.findLast((look) => look.at <= at)?.problems ?? []
 }
 
-/** What was listed between two moments, and for how long. */
+/** Returns the lists of problems shown between two times, each with its duration. */
 function spans(looks: readonly Look[], from: number, to: number, ended: number): Span[] {
   const within = looks.filter(({ at }) => at > from && at < to)
   return [{ at: from, problems: listedAt(looks, from) }, ...within].map(({ at, problems }, i) => ({
@@ -137,7 +153,7 @@ function spans(looks: readonly Look[], from: number, to: number, ended: number):
   }))
 }
 
-/** Whether what the fault brings about stands below it, and nothing else does. */
+/** Checks whether the consequences of the fault, and nothing else, are listed under it. */
 function explained(
   fault: Fault,
   others: readonly Fault[],
@@ -145,7 +161,10 @@ function explained(
 ): Pick<FaultScore, 'beside' | 'consequences' | 'hence' | 'henceFalse'> {
   const hence = new Set<string>()
   const henceFalse = new Set<string>()
-  /** Seconds below a cause, less those beside it. */
+  /**
+   * For each consequence, the seconds that it was listed under a cause, minus the seconds that it
+   * was listed separately.
+   */
   const places = new Map<string, number>()
   for (const { from, problems, to } of all) {
     const causes = problems.filter((problem) => isCause(fault, problem))

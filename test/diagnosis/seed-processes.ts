@@ -1,4 +1,4 @@
-/** Runs seeds side by side, in processes of their own. */
+/** Runs seeds in parallel, in separate processes. */
 import { fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
@@ -11,20 +11,23 @@ export type Answer =
   | { readonly seed: number; readonly error: string }
 
 const ROOT = join(import.meta.dirname, '../..')
-/** As `bin/mpreg` loads the sources: otherwise that costs as much as a seed. */
+/**
+ * Loads the sources in the same way as `bin/mpreg`. Otherwise loading them would take as long as
+ * running a seed.
+ */
 const AS_MPREG = {
   execArgv: [`--import=${pathToFileURL(join(ROOT, 'scripts/load-sources.mjs')).href}`],
   env: { ...process.env, NODE_COMPILE_CACHE: join(ROOT, 'node_modules/.cache/compile') },
 }
 
-/** @param onAnswer called with each answer as it comes */
+/** @param onAnswer Called with each result as it arrives. */
 export async function runSeeds(
   all: readonly SeedOptions[],
   onAnswer: (answer: Answer) => void,
 ): Promise<void> {
   const waiting = [...all]
 
-  /** One process, which gets the next seed when it has answered. */
+  /** Runs one worker process, which receives the next seed whenever it returns a result. */
   function work(): Promise<void> {
     const child = fork(join(import.meta.dirname, 'seed-worker.ts'), AS_MPREG)
     const next = (): void => {

@@ -1,4 +1,4 @@
-/** Runs the seeds that its parent sends, one after another. */
+/** Runs the seeds that the parent process sends, one after another. */
 import { runSeed, type SeedOptions } from './run-seed.ts'
 import { scoreOf } from './score.ts'
 

@@ -1,9 +1,10 @@
 /**
- * What is true of each kind of fault: one row a kind.
+ * The correct diagnosis for each kind of fault, with one row per kind.
  *
- * `causes` are the codes that name the fault itself, `consequences` those of what it brings about.
- * Each says what the problem must be about: the nodes, clusters, functions or queues that the fault
- * hits, as fault-kinds.ts names them, or anything. A problem in neither column is false.
+ * `causes` lists the problem codes that identify the fault itself, and `consequences` lists the
+ * codes of its effects. Each code specifies what the problem must be about: the nodes, clusters,
+ * functions or queues that the fault affects (as defined in fault-kinds.ts), or anything. A problem
+ * that is in neither list is false.
  */
 import type { Problem } from '../../src/wire/index.ts'
 
@@ -11,29 +12,29 @@ export interface Target {
   readonly nodes?: readonly string[]
   readonly clusters?: readonly string[]
   readonly functions?: readonly string[]
-  /** As `CLUSTER/NAME`. */
+  /** The affected queues, each as `CLUSTER/NAME`. */
   readonly queues?: readonly string[]
 }
 
-/** `link`: all nodes that the fault hits, not only one of them. */
+/** `link` means that the problem must name all affected nodes, not only one of them. */
 type About = keyof Target | 'link' | 'anything'
 type Codes = Readonly<Record<string, About | readonly About[]>>
 
 export interface Truth {
-  /** Until then, virtual seconds, the cause has to stand first. */
+  /** The deadline, in virtual seconds, by which the cause must be listed first. */
   readonly withinSeconds: number
   readonly causes: Codes
   readonly consequences: Codes
 }
 
 const SOON = 15
-/** Queues may rest for a while. */
+/** Queue faults get a later deadline, because it is normal for a queue to be idle for a while. */
 const LATER = 75
 
-/** What becomes of calls, whatever makes them fail. */
+/** The consequences of failing calls, whatever the cause. */
 const FAILED_CALLS = { alert_active: 'anything', function_timed_out: 'anything' } as const
 
-/** What becomes of the place in the coordination group where nothing can be stored. */
+/** The consequences for a member of the coordination group whose storage fails. */
 const FAILED_MEMBER = {
   coordination_member_stopped: 'nodes',
   coordination_member_away: 'nodes',
@@ -49,7 +50,10 @@ const FAILED_QUEUE = {
   queue_dead_letters: 'queues',
 } as const
 
-/** What goes with a node: what only it had, its place in its group, and the links to it. */
+/**
+ * The consequences of losing a node. They concern the resources that only this node had, its
+ * membership in the coordination group, and the links to it.
+ */
 const LOST_NODE = {
   ...FAILED_CALLS,
   ...FAILED_QUEUE,
@@ -88,7 +92,7 @@ export const TRUTH = {
   cluster_cut_off: {
     withinSeconds: SOON,
     causes: { nodes_cut_off: 'nodes', cluster_lost: 'clusters' },
-    // The other side misses this one as much.
+    // The isolated side also reports the remaining clusters as unreachable.
     consequences: { ...LOST_NODE, peer_vanished: 'nodes', cluster_unreachable: 'anything' },
   },
   cut_one_way: {
@@ -104,7 +108,7 @@ export const TRUTH = {
   way_slow: {
     withinSeconds: SOON,
     causes: { cluster_slow: 'clusters' },
-    // Dials time out over it.
+    // Dials over the slow link time out.
     consequences: {
       ...FAILED_CALLS,
       ...FAILED_QUEUE,
@@ -118,7 +122,7 @@ export const TRUTH = {
     consequences: { alert_active: 'anything' },
   },
   function_blocks: {
-    // Somebody has to call it first, and it has to end.
+    // The deadline is longer, because the function must first be called and then finish blocking.
     withinSeconds: 20,
     causes: { event_loop_stalled: 'nodes' },
     consequences: { ...FAILED_CALLS, ...FAILED_QUEUE, link_flapping: 'nodes' },
@@ -202,7 +206,10 @@ export const KINDS = Object.keys(TRUTH) as readonly Kind[]
 
 export type Said = Pick<Problem, 'code' | 'subjects'> & Partial<Pick<Problem, 'nodes'>>
 
-/** Whether a problem is one of these, about what the fault hits. */
+/**
+ * Returns whether a problem has one of the given codes and is about something that the fault
+ * affects.
+ */
 export function isAmong(
   codes: Codes,
   target: Target,

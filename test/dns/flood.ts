@@ -1,4 +1,7 @@
-/** Nonsense for a gateway, over UDP and TCP, while somebody else asks it properly. */
+/**
+ * Floods a DNS gateway with malformed messages over UDP and TCP, while another client sends valid
+ * queries.
+ */
 import { fork } from 'node:child_process'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
@@ -14,11 +17,11 @@ interface Report {
 }
 
 export interface Flooded {
-  /** What it keeps more than before, after all else was collected. */
+  /** The growth of the gateway's memory, measured after garbage collection. */
   readonly grownBytes: number
-  /** Messages that it could not read. */
+  /** The number of messages that the gateway could not parse. */
   readonly unreadable: number
-  /** Of somebody who asks for a service meanwhile, ms, the shortest first. */
+  /** The latencies of valid queries during the flood, in ascending order. */
   readonly latenciesMs: readonly number[]
 }
 
@@ -30,8 +33,8 @@ const MESSAGE_BYTES = 65_535
 const BATCH = 100
 
 /**
- * @param packets unreadable datagrams.
- * @param messages of 64 KB, each over a connection of its own
+ * @param packets The number of malformed datagrams.
+ * @param messages The number of 64 KB messages, each sent over its own connection.
  */
 export async function flooded(packets: number, messages: number): Promise<Flooded> {
   const gateway = fork(fileURLToPath(new URL('./flooded-gateway.ts', import.meta.url)), {
@@ -56,7 +59,7 @@ export async function flooded(packets: number, messages: number): Promise<Floode
       for (let at = 0; at < long; at++)
         await sendLong(tcp_port, Buffer.from(random.bytes(MESSAGE_BYTES)))
     }
-    // Code that has run once is compiled, and what it keeps for good is there.
+    // Warm up first, so that compiled code and permanent allocations do not count as growth.
     await flood(packets / 10, messages / 10)
     const before = await report()
     const errors = (await status()).metrics.error_responses
@@ -95,8 +98,8 @@ interface Status {
 type Random = ReturnType<typeof createSeededRandom>
 
 /**
- * A part of a question, a name that points to itself, or chance, with an impossible number of
- * questions.
+ * Returns a truncated query, a query whose name points to itself, or random bytes after a header
+ * with an impossible question count.
  */
 function malformed(random: Random): Buffer {
   const kind = random.int(3)
@@ -108,8 +111,8 @@ function malformed(random: Random): Buffer {
 }
 
 /**
- * @param sync resolves when the gateway has read what was sent: what it has no room for is lost,
- *   and would test nothing
+ * @param sync Resolves when the gateway has read everything sent so far. Datagrams that overflow
+ *   its receive buffer are dropped and would test nothing.
  */
 async function sendDatagrams(
   port: number,

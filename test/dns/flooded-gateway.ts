@@ -1,6 +1,4 @@
-/**
- * A gateway in a process of its own, which reports what it keeps in memory. Started by flood.ts.
- */
+/** Runs a DNS gateway in its own process and reports its memory usage. flood.ts starts it. */
 
 import { createNode } from '../../src/index.ts'
 import { reachableBytes } from '../support/reachable-bytes.ts'
@@ -9,7 +7,7 @@ const node = await createNode({ host: '127.0.0.1', dnsGatewayEnabled: true, logL
 await node.start()
 node.services.register({ name: 'web', namespace: 'shop', port: 80, check: false })
 process.on('message', () => {
-  // What the first collection finalises, the second one frees.
+  // Collect twice, because the second collection frees the objects that the first one finalises.
   reachableBytes()
   process.send?.({ heapBytes: reachableBytes(), monitoringUrl: node.monitoringUrl })
 })

@@ -9,7 +9,7 @@ import { type MonitoredNode, startMonitored } from '../support/monitored-node.ts
 import { sentRaw } from './raw-question.ts'
 
 let node: MonitoredNode
-/** They differ where another program has the one of UDP for TCP. */
+/** The ports differ if another process already uses the UDP port's number for TCP. */
 let ports: { readonly udp: number; readonly tcp: number }
 
 const status = async () => (await node.json('/dns/metrics')).body.dns_gateway
@@ -67,7 +67,7 @@ describe('the DNS gateway', () => {
   it('answers for functions and nodes, and refuses unknown types', async () => {
     const [, own = ''] = /:(\d+)$/.exec(node.node.url) ?? []
     expect(dataOf(await ask('_mpreg._tcp.echo.mpreg', 'SRV'))).toEqual([`0 0 ${own} 127.0.0.1.`])
-    // Names of the DNS have no case.
+    // DNS names are case-insensitive.
     expect(dataOf(await ask('_mpreg._tcp.price.shop.mpreg', 'SRV'))).toEqual([
       `0 0 ${own} 127.0.0.1.`,
     ])

@@ -1,4 +1,4 @@
-/** Where the DNS gateway does better than that of Python nodes. */
+/** Tests the ways in which the DNS gateway improves on that of the Python implementation. */
 import { decode } from 'dns-packet'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { resolveDns, type SettingsInput } from '../../src/index.ts'
@@ -52,7 +52,7 @@ describe('the DNS gateway', () => {
 
   it('rpc improvement 29: splits long texts', async () => {
     const { tcp_port: port } = (await gateway.node.json('/dns/metrics')).body.dns_gateway
-    // All of it does not fit into a datagram.
+    // The full answer does not fit into a datagram.
     const { answers } = await resolveDns('feed.market.mpreg', 'TXT', {
       host: '127.0.0.1',
       port,

@@ -1,6 +1,6 @@
 /**
- * A node that has the service `web` when it is told to, and leaves it to others by a drain. Started
- * by moving-service.long.test.ts.
+ * A node that registers the service `web` on request, and hands it over to other nodes by draining.
+ * moving-service.long.test.ts starts it.
  */
 import { createNode } from '../../src/index.ts'
 

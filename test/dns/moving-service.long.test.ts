@@ -1,6 +1,6 @@
 /**
- * What a program sees that knows nothing of MPREG: it asks the resolver of its machine, which is
- * `unbound`, and that asks a gateway.
+ * Tests what an application that knows nothing of MPREG sees. It queries the resolver of its host,
+ * `unbound`, which in turn queries a gateway.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -14,7 +14,7 @@ import { waitUntil } from '../../src/testing.ts'
 const NAMESPACE = `mpreg-dns-${process.pid}`
 const inside = (...command: readonly string[]) => ['netns', 'exec', NAMESPACE, ...command]
 
-/** As docs/discovery.md has it. */
+/** The configuration shown in docs/discovery.md. */
 const UNBOUND = `
 server:
   interface: 127.0.0.1
@@ -54,7 +54,8 @@ it.skipIf(!isPossible)(
       rmSync(folder, { recursive: true })
       rmSync(`/etc/netns/${NAMESPACE}`, { recursive: true, force: true })
     })
-    // `ip netns exec` puts it in the place of /etc/resolv.conf, for the program alone.
+    // `ip netns exec` substitutes this file for /etc/resolv.conf, only for the process that it
+    // runs.
     mkdirSync(`/etc/netns/${NAMESPACE}`, { recursive: true })
     writeFileSync(
       `/etc/netns/${NAMESPACE}/resolv.conf`,

@@ -16,14 +16,17 @@ async function openBoth(ports: { udp: number; tcp: number }) {
   return { udp: datagrams.port, tcp: (server.address() as { port: number }).port }
 }
 
-/** Another program takes the TCP port with the number of the next UDP port that is opened. */
+/**
+ * Simulates another application that takes the TCP port with the same number as the next UDP port
+ * that is opened.
+ */
 function takeNextNumberForTcp(): number[] {
   const taken: number[] = []
   const open = Datagrams.open
   const spy = vi.spyOn(Datagrams, 'open').mockImplementationOnce(async (port, given) => {
     const datagrams = await open(port, given)
     const other = createServer().listen(datagrams.port, options.host)
-    // If this fails, the number is taken already.
+    // If listening fails, the port is already taken.
     await once(other, 'listening').catch(() => {})
     onTestFinished(() => void other.close())
     taken.push(datagrams.port)

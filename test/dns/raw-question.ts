@@ -1,4 +1,7 @@
-/** One question to a gateway, as bytes: what resolvers see, with nothing asked again. */
+/**
+ * Sends a single raw query to a gateway, without retries, to show the exact bytes that resolvers
+ * receive.
+ */
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { type Answer, encode, type Packet, type Question } from 'dns-packet'
@@ -6,10 +9,10 @@ import { type Answer, encode, type Packet, type Question } from 'dns-packet'
 export interface RawQuestion extends Partial<Question> {
   readonly port: number
   readonly address?: string
-  /** As the option of EDNS has it; undefined: without the option. */
+  /** The UDP payload size in the EDNS option. If it is undefined, the query has no EDNS option. */
   readonly udpBytesMax?: number
   readonly ednsVersion?: number
-  /** Of the header: the operation among others. */
+  /** The header flags, which include the opcode. */
   readonly flags?: number
 }
 
@@ -41,8 +44,8 @@ export async function sentRaw(question: RawQuestion): Promise<Buffer> {
   }
   const socket = createSocket('udp4')
   try {
-    // Connected: an answer from another address than the one that was asked does not arrive, as
-    // with most clients.
+    // The socket is connected, so replies from any other address are discarded, as they are by most
+    // clients.
     await new Promise<void>((resolve) => socket.connect(port, address, resolve))
     socket.send(encode(packet))
     const [message] = (await once(socket, 'message')) as [Buffer]

@@ -1,6 +1,6 @@
 /**
- * The gateway and the client as the documents of the DNS want them, where Python nodes give no
- * other answer.
+ * Checks that the gateway and the client follow the DNS RFCs wherever Python nodes do not prescribe
+ * a different answer.
  */
 import { decode, encode } from 'dns-packet'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -97,7 +97,7 @@ describe('the DNS gateway', () => {
   )
 
   it('begins without an address that the machine can not use yet', async () => {
-    // On the loopback interface, which has no such address.
+    // The link-local address is scoped to the loopback interface, which does not have it.
     const addresses = () => ['fe80::1%lo', '127.0.0.1']
     const answer = encode({ type: 'response', id: 1 })
     const datagrams = await Datagrams.open(0, { host: '::', addresses, reply: () => answer })
@@ -125,7 +125,7 @@ describe('the client of the DNS', () => {
   it('gets all records, also those that do not fit into a datagram (RFC 2181, 9)', async () => {
     const { answers } = await resolve('many.ops.mpreg', 'A')
     expect(answers).toHaveLength(60)
-    // More than what an option for larger datagrams has room for.
+    // This answer is too large even for the bigger datagrams of EDNS.
     expect((await resolve('_svc._tcp.many.ops.mpreg', 'SRV')).answers).toHaveLength(60)
   })
 })

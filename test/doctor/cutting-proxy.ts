@@ -1,14 +1,14 @@
 /**
- * Ways between nodes that can be cut: passes TCP on, and ends all that is open when told to. New
- * connections come through.
+ * A TCP proxy between nodes that can close all open connections on demand. New connections still
+ * succeed.
  */
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 
 export interface CuttingProxy {
-  /** A port that leads to another one of this machine. */
+  /** Opens a proxy port that forwards to another local port, and returns it. */
   wayTo(port: number): Promise<number>
   /**
-   * Ends all connections without a word, as a machine between the two does that loses its memory.
+   * Resets all connections without warning, like a middlebox that has lost its connection state.
    */
   cut(): void
   close(): Promise<void>

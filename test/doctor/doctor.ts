@@ -1,11 +1,8 @@
-/**
- * The doctor as an operator consults it: `mpreg doctor` in a process of its own, judged by what it
- * prints.
- */
+/** Runs `mpreg doctor` in a separate process, as an operator would, and parses what it prints. */
 import { mpreg } from '../support/run-mpreg.ts'
 import type { OperatorFabric } from './operator-fabric.ts'
 
-/** A finding as it stands on the screen. */
+/** A finding as it is printed in the terminal. */
 export interface PrintedFinding {
   readonly severity: string
   readonly summary: string
@@ -20,18 +17,21 @@ export interface PrintedFinding {
 export interface Consultation {
   readonly code: number | null
   readonly stdout: string
-  /** How many nodes were examined, and which could not be. */
+  /** The error output, which says how many nodes were examined and which ones could not be. */
   readonly stderr: string
-  /** Without what is true of a busy machine, whatever the test does. */
+  /** The findings, excluding those that a busy machine causes regardless of the test. */
   readonly findings: readonly PrintedFinding[]
 }
 
-/** Between two consultations, ms: each asks every node. */
+/** The pause between two runs of the doctor, each of which queries every node. */
 const PAUSE_MS = 200
-/** Shortly after a start. */
+/** The doctor prints this text shortly after a node has started. */
 const NOT_KNOWN_YET = 'no faults found so far'
 
-/** Consults until the answer is accepted; of one that never is, the last is thrown. */
+/**
+ * Runs the doctor until `accepts` returns true. On timeout, it throws an error that contains the
+ * last output.
+ */
 export async function consultUntil(
   monitoringUrl: string,
   accepts: (answer: Consultation) => boolean,
@@ -50,7 +50,10 @@ export async function consultUntil(
   }
 }
 
-/** A node that is not back yet is no fault, but the fabric is not whole without it. */
+/**
+ * Accepts only a result without findings in which all nodes were examined. A node that has not
+ * returned yet causes no finding, but the fabric is incomplete without it.
+ */
 export function isHealthy(fabric: OperatorFabric): (answer: Consultation) => boolean {
   return ({ findings, stderr, stdout }) =>
     findings.length === 0 &&
@@ -72,8 +75,8 @@ async function consult(
 }
 
 /**
- * It gave a node no processor, and nothing but slow answers followed from that. No test here slows
- * a cluster down.
+ * Returns whether a finding is due to a busy machine: a node was starved of processor time, with no
+ * consequence except slow responses. No test here slows a cluster down on purpose.
  */
 function isOfBusyMachine({ code, evidence }: PrintedFinding): boolean {
   if (code === 'cluster_slow') return true

@@ -1,6 +1,6 @@
 /**
- * One fault, from a healthy fabric to a healthy fabric: the doctor names it in time and nothing
- * else, and what it advises to run runs.
+ * Tests one fault, starting and ending with a healthy fabric. The doctor must report this fault in
+ * time and nothing else, and the command that it suggests must succeed.
  */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
@@ -10,32 +10,37 @@ import { consultUntil, isHealthy } from './doctor.ts'
 import type { OperatorFabric, OperatorNode } from './operator-fabric.ts'
 
 export interface Fault {
-  /** @returns the moment from which it was there, by the monotonic clock */
+  /** @returns The monotonic time at which the fault took effect. */
   inject(): Promise<number>
   undo(): Promise<unknown>
-  /** Whom the operator asks; not the node at fault, which may be unable to answer. */
+  /**
+   * The node that the operator queries. It is not the faulty node, which may be unable to respond.
+   */
   readonly ask: OperatorNode
   readonly code: string
   readonly node: OperatorNode
-  /** Default: the node. */
+  /** The expected subject of the finding. By default, it is the faulty node. */
   readonly subject?: string | RegExp
   readonly remedy: RegExp
-  /** What the command of the finding leads to, where that is no `mpreg`. */
+  /** Returns the expected output of the suggested command, if that command is not `mpreg`. */
   shows?(): string
 }
 
 /**
- * From the fault to the doctor's last word about it. Most are found within seconds, and
- * test/fabric/doctor.test.ts holds the doctor to that in virtual time. A machine that has other
- * things to do takes many times as long for its processes.
+ * The time limit from the fault until the doctor has reported it. Most faults are found within
+ * seconds, which test/fabric/doctor.test.ts checks in virtual time. Real processes on a busy
+ * machine take many times as long.
  */
 const FOUND_WITHIN_MS = 60_000
-/** For processes to start, links to be made, and routes to come back, on such a machine. */
+/**
+ * The time limit for processes to start, links to be established and routes to return on a busy
+ * machine.
+ */
 const HEALTHY_WITHIN_MS = 60_000
 
 const run = promisify(execFile)
 
-/** @returns what it took to find it, in words */
+/** @returns A sentence that says how long it took to find the fault. */
 export async function prove(
   fabric: OperatorFabric,
   { ask, code, inject, node, remedy, shows, subject, undo }: Fault,
@@ -44,7 +49,7 @@ export async function prove(
   await consultUntil(monitoringUrl, isHealthy(fabric), HEALTHY_WITHIN_MS)
   const faulty = fabric.node(node).url
   let tookMs = 0
-  // One that is not found is undone all the same: the next one needs a healthy fabric.
+  // Undo the fault even if it is not found, because the next test needs a healthy fabric.
   try {
     const since = await inject()
     const { code: exit, findings } = await consultUntil(
@@ -77,7 +82,7 @@ export async function prove(
   return `${code} found after ${(tookMs / 1000).toFixed(1)} s`
 }
 
-/** Asks again until the answer will do. */
+/** Repeats `ask` until its result is accepted. */
 export async function eventually<T>(
   ask: () => Promise<T>,
   accepts: (answer: T) => boolean,

@@ -1,7 +1,7 @@
 /**
- * One fault from its first sign to its end, with each node and program as an operator has them. The
- * simulator shows all kinds of faults to the same rules (test/fabric/doctor.test.ts), and the long
- * tests beside this one show them on real processes.
+ * Follows one fault from its first symptom to its resolution, with the nodes and tools that an
+ * operator would run. The simulator runs all kinds of faults through the same rules
+ * (test/fabric/doctor.test.ts), and the long tests in this folder do so with real processes.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { connect } from '../../src/client-node.ts'
@@ -29,7 +29,8 @@ it('mpreg doctor names a version constraint that nobody satisfies, until somebod
   const found = await prove(fabric, {
     async inject() {
       const now = performance.now()
-      // One call would be taken for a slip, and what nobody asks for any more is over.
+      // A single call would be dismissed as a typo, and the problem counts as resolved once the
+      // calls stop.
       const answers = await Promise.allSettled([ask(), ask(), ask()])
       expect(answers.map(({ status }) => status)).toEqual(['rejected', 'rejected', 'rejected'])
       asking = setInterval(() => void ask().catch(() => {}), 500)

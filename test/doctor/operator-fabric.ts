@@ -1,7 +1,7 @@
 /**
- * The fabric an operator looks after: five processes in three clusters, alpha (front, shop), beta
- * (till, depot) and gamma (lab). Alpha and gamma are linked through beta only. Routes are signed,
- * and every node serves its monitoring.
+ * The fabric for operator tests: five processes in three clusters, alpha (front, shop), beta (till,
+ * depot) and gamma (lab). Alpha and gamma are linked only through beta. Routes are signed, and
+ * every node runs its monitoring service.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -44,19 +44,19 @@ const ROUTE_KEYS: Readonly<Record<Cluster, string>> = {
   gamma: '33'.repeat(32),
 }
 
-/** Short, so that what a quiet fabric does in a minute takes seconds. */
+/** The interval is short, so that what takes an idle fabric a minute takes only seconds. */
 const GOSSIP_INTERVAL_SECONDS = 0.5
 const OFFER: Offer = { version: '1.0.0', resources: [] }
 
-/** For five processes, on a machine that has other things to do. */
+/** The time limit for starting five processes on a busy machine. */
 export const START_WITHIN_MS = 300_000
 
-/** How a node is started other than usual. */
+/** Overrides for the start of a node. */
 export interface Start {
-  /** On top of its usual settings, under the names of the settings file. */
+  /** Settings in addition to the node's default ones, with the keys used in the settings file. */
   readonly settings?: Readonly<Record<string, unknown>>
   readonly offer?: Partial<Offer>
-  /** How wrong its clock is. */
+  /** The skew of the node's clock, in seconds. */
   readonly clockSeconds?: number
 }
 
@@ -64,25 +64,29 @@ export interface RunningNode extends OperatorNodeReady {
   readonly process: ChildProcess
 }
 
-/** How some nodes are started from the beginning, and whenever nothing else is said. */
+/**
+ * The start options of individual nodes. They apply to the first start, and to every later start
+ * that passes no options.
+ */
 export type Usual = Partial<Record<OperatorNode, Start>>
 
 export interface OperatorFabric {
-  /** Number of nodes, when all are up. */
+  /** The number of nodes when all of them are running. */
   readonly size: number
   node(name: OperatorNode): RunningNode
   start(name: OperatorNode, how?: Start): Promise<RunningNode>
-  /** With a goodbye, or killed. */
+  /** Stops a node, either gracefully (SIGTERM) or by killing it (SIGKILL). */
   end(name: OperatorNode, signal?: 'SIGTERM' | 'SIGKILL'): Promise<void>
   restart(name: OperatorNode, how?: Start): Promise<RunningNode>
-  /** Rewrites its settings file, and has it take up what concerns routing. */
+  /** Rewrites a node's settings file, and makes the node reload its routing settings. */
   reload(name: OperatorNode, settings: Readonly<Record<string, unknown>>): void
   close(): Promise<void>
 }
 
 /**
- * @param usually told where each node will listen
- * @param names those that run; the seed of each is among them
+ * @param usually Returns the default start options. It receives a function that looks up the port
+ *   of each node.
+ * @param names The nodes to run. The list must include the seed of each one.
  */
 export async function createOperatorFabric(
   usually?: (portOf: (name: OperatorNode) => number) => Promise<Usual>,
@@ -91,7 +95,8 @@ export async function createOperatorFabric(
   const directory = mkdtempSync(join(tmpdir(), 'mpreg-operator-'))
   const allocator = createPortAllocator()
   const running = new Map<OperatorNode, RunningNode>()
-  // Held as long as the fabric is, so that a node finds its address free when it comes back.
+  // The ports stay reserved for the lifetime of the fabric, so that a node's port is still free
+  // when it restarts.
   const ports = new Map(
     await Promise.all(
       names.map(async (name) => [name, await allocator.allocateMany(2, 'testing')] as const),
@@ -157,10 +162,10 @@ export async function createOperatorFabric(
   async function end(name: OperatorNode, signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
     const { process: child } = known(name)
     running.delete(name)
-    // A node that failed by itself has nothing left to end.
+    // The node has already exited on its own.
     if (child.exitCode !== null || child.signalCode !== null) return
     const exited = new Promise((resolve) => child.once('exit', resolve))
-    // One that was stopped takes no other signal.
+    // Resume the process first, because a stopped process does not handle signals.
     child.kill('SIGCONT')
     child.kill(signal)
     const impatience = setTimeout(() => child.kill('SIGKILL'), 10_000)
@@ -205,7 +210,7 @@ export async function createOperatorFabric(
   }
 }
 
-/** Of each cluster, with what is set differently. */
+/** Returns the federation settings of a cluster, with optional overrides. */
 export function federationOf(
   cluster: Cluster,
   different: Readonly<Record<string, unknown>> = {},
@@ -213,15 +218,17 @@ export function federationOf(
   return {
     federation_mode: 'explicit_bridging',
     explicit_bridges: BRIDGES[cluster].map((remote) => ({ remote_cluster_id: remote })),
-    // Traffic of all of them is carried and answered, whichever way it comes.
+    // Traffic from all other clusters is forwarded and answered, regardless of the route that it
+    // takes.
     allowed_foreign_cluster_ids: CLUSTERS.filter((other) => other !== cluster),
     ...different,
   }
 }
 
 /**
- * The public keys of all clusters.
- * @param ends Unix seconds at which the key of a cluster ends; none: never
+ * Returns the public keys of all clusters.
+ * @param ends The expiry of each cluster's key, in Unix seconds. A key without an entry never
+ *   expires.
  */
 export function routeKeys(
   ends: Partial<Record<Cluster, number>> = {},

@@ -1,7 +1,7 @@
 /**
- * One node in a process of its own, as an operator runs one: configured by a file, taking up its
- * routing settings anew on SIGHUP, saying goodbye on SIGTERM. Its functions are those that the
- * faults need; who calls them is the command line.
+ * Runs one node in its own process, as an operator would. It is configured by a file, reloads its
+ * routing settings on SIGHUP, and leaves gracefully on SIGTERM. It registers the functions that the
+ * faults need, which tests call from the command line.
  *
  *     operator-node.ts SETTINGS_FILE OFFER_JSON
  */
@@ -10,13 +10,13 @@ import { flushCompileCache } from 'node:module'
 import { setImmediate } from 'node:timers/promises'
 import { createOperatedNode } from '../../src/node/index.ts'
 
-/** What its own function, `at.<cluster>`, is registered with. */
+/** The registration options of the node's own function, `at.<cluster>`. */
 export interface Offer {
   readonly version: string
   readonly resources: readonly string[]
 }
 
-/** Told to the parent once the node listens. */
+/** The message sent to the parent process once the node is listening. */
 export interface OperatorNodeReady {
   readonly url: string
   readonly monitoringUrl: string
@@ -29,13 +29,14 @@ const node = await createOperatedNode({ file })
 const { clusterId, name } = node.settings
 node.register(`at.${clusterId}`, () => clusterId, JSON.parse(offered) as Offer)
 node.register(`block.${name}`, (ms: number) => {
-  // Waits as a synchronous function does: nothing else happens in this process meanwhile.
+  // Block the event loop like a synchronous function, so that nothing else runs in this process.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
   return ms
 })
-// Each message costs 10 to 20 ms, half for its JSON text and half for the socket. All at once would
-// hold up the event loop, on a busy machine for seconds, and a call that waited for them would
-// raise the latency of its cluster: both are faults of their own.
+// Publishes one message per turn of the event loop. Each message takes 10 to 20 ms, half for JSON
+// encoding and half for the socket. Sending them all at once would block the event loop, for
+// seconds on a busy machine, and a call that waited for them would raise the latency of its
+// cluster. The doctor would report both as separate faults.
 async function flood(topic: string, megabytes: number): Promise<void> {
   for (let sent = 0; sent < megabytes; sent++) {
     node.publish(topic, MESSAGE)
@@ -46,8 +47,8 @@ node.register(`flood.${name}`, (topic: string, megabytes: number) => {
   void flood(topic, megabytes)
 })
 await node.start()
-// A process that is killed leaves nothing in the compile cache otherwise, and the next one starts
-// as slowly.
+// Flush now. A process that is killed would otherwise write nothing to the compile cache, and the
+// next one would start just as slowly.
 flushCompileCache()
 const stop = () =>
   void node.stop().then(() => {

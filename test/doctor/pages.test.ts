@@ -1,5 +1,5 @@
 /**
- * The pages for operators: their commands exist, with the options they show, and nodes accept their
+ * Checks the operator guides: their commands and options must exist, and nodes must accept their
  * settings.
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -12,7 +12,7 @@ import { endLeftovers, mpreg } from '../support/run-mpreg.ts'
 
 const page = (name: string) => readFileSync(path.join(root, 'docs', name), 'utf8')
 
-/** The commands of the code blocks, each as words without what is piped into or after it. */
+/** The commands in the code blocks, without the other parts of their pipelines. */
 const commands = [
   ...new Set(
     [
@@ -30,8 +30,8 @@ const commands = [
 afterAll(() => endLeftovers())
 
 /**
- * The words that can name a command: those before the first that is no plain word, as deep as
- * commands are nested.
+ * Returns the leading words that can name a command. They end at the first token that is not a
+ * plain word, or at the maximum nesting depth of commands.
  */
 function plainWords(line: string): string[] {
   const words = line.split(' ').slice(1)
@@ -56,7 +56,7 @@ describe('the pages for operators', () => {
       const asked = plainWords(line).join(' ')
       const text = (await help.get(asked)) ?? ''
       const [usage = '', command = ''] = /^Usage: mpreg ([a-z -]*[a-z]).*$/m.exec(text) ?? []
-      // The rest are arguments, which a group of commands does not take.
+      // The remaining words are arguments, and a command group takes none.
       expect(
         `${asked} `.startsWith(`${command} `) && !usage.includes('[command]'),
         `${line}: ${usage}`,

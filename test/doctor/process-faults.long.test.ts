@@ -1,6 +1,6 @@
 /**
- * Faults of processes, links and machines: killed, frozen, cut off, too slow, out of time. One at a
- * time, in one fabric.
+ * Tests faults of processes, links and hosts: killed, frozen, cut off, too slow, or with a wrong
+ * clock. The faults are injected into one fabric, one at a time.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { FLAPS } from '../../src/telemetry/doctor/thresholds.ts'
@@ -16,15 +16,15 @@ import {
 } from './operator-fabric.ts'
 
 let fabric: OperatorFabric
-/** Between lab and both nodes of beta, whoever dials. */
+/** The proxy between lab and both nodes of beta, whichever side dials. */
 let proxy: CuttingProxy
 
 beforeAll(async () => {
   proxy = createCuttingProxy()
   fabric = await createOperatorFabric(async (portOf) => {
     const way = async (to: OperatorNode) => `ws://127.0.0.1:${await proxy.wayTo(portOf(to))}`
-    // A node that listens everywhere goes by what it advertises, so that the others know no way
-    // past the proxy.
+    // A node that listens on all interfaces is known by the URL that it advertises, so the other
+    // nodes cannot bypass the proxy.
     const everywhere = { host: '0.0.0.0', monitoring_host: '127.0.0.1' }
     return {
       lab: {
@@ -47,7 +47,7 @@ afterAll(async () => {
 const call = (at: OperatorNode, ...words: string[]) =>
   mpreg(['client', 'call', '--url', fabric.node(at).url, ...words])
 
-/** The nodes that one is linked to, as it reports them. */
+/** Returns the peers that a node reports being linked to. */
 async function linksOf(name: OperatorNode): Promise<readonly PeerFacts[]> {
   const { diagnosis } = (await (
     await fetch(`${fabric.node(name).monitoringUrl}/diagnosis`)
@@ -92,7 +92,8 @@ describe('mpreg doctor, of processes and links', () => {
         fabric.node('depot').process.kill('SIGSTOP')
         return performance.now()
       },
-      // It has been told of as standing still for five minutes; a new process has not.
+      // The stall of this process stays on record for five minutes, whereas a new process has a
+      // clean record.
       undo: () => fabric.restart('depot'),
       ask: 'front',
       code: 'event_loop_stalled',
@@ -114,7 +115,7 @@ describe('mpreg doctor, of processes and links', () => {
       async inject() {
         const now = performance.now()
         expect(await call('till', 'block.till', '2500')).toMatchObject({ code: 0 })
-        // A single time is soon over.
+        // A single stall soon counts as resolved, so the test keeps blocking.
         blocking = block()
         const explain = () =>
           mpreg(['explain', 'peer', 'till', '--url', fabric.node('front').monitoringUrl])
@@ -190,7 +191,8 @@ describe('mpreg doctor, of processes and links', () => {
           proxy.cut()
           reconnects = reconnectsOf(await whole((now) => sum(now) > before))
         }
-        // While it has no link, that is what is wrong with it.
+        // Waits for the link to return, because until then the doctor reports the missing link
+        // instead.
         await eventually(
           () => call('lab', 'at.alpha'),
           ({ code }) => code === 0,
@@ -206,8 +208,8 @@ describe('mpreg doctor, of processes and links', () => {
     await annotate(found)
   })
 
-  // The last one: its neighbours remember the restarts, and would name them beside the next fault
-  // of the same node.
+  // This test comes last because the neighbours remember the restarts, and would report them along
+  // with the next fault of the same node.
   it('names a process that is killed and started again and again', async ({ annotate }) => {
     const found = await prove(fabric, {
       async inject() {
@@ -224,14 +226,14 @@ describe('mpreg doctor, of processes and links', () => {
               ),
           )
         }
-        // A node that is back stays listed as gone until the next look.
+        // A node that has returned stays listed as vanished until the next check.
         await eventually(
           () => problemsOf('front'),
           (codes) => !codes.includes('peer_vanished'),
         )
         return performance.now()
       },
-      // With a goodbye: what ended before is over.
+      // A restart with a goodbye resolves the finding about the earlier crashes.
       undo: () => fabric.restart('depot'),
       ask: 'front',
       code: 'node_restarting',

@@ -1,6 +1,7 @@
 /**
- * What operators ask of a fabric, and the command or path that answers. Every answer is compared
- * with what is known of this fabric, which has five nodes in three clusters, by whoever started it.
+ * Tests the questions that operators ask about a fabric, each with the command or HTTP path that
+ * answers it. Every answer is compared with what the test knows about the fabric that it started,
+ * which has five nodes in three clusters.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connect } from '../../src/client-node.ts'
@@ -15,7 +16,7 @@ import {
   START_WITHIN_MS,
 } from './operator-fabric.ts'
 
-/** Of shop: who changes a node shows it. */
+/** The monitoring token of shop, which is required to change that node. */
 const TOKEN = 'shown-to-change'
 
 let fabric: OperatorFabric
@@ -25,7 +26,7 @@ beforeAll(async () => {
     shop: { settings: { monitoring_token: TOKEN } },
   }))
   await consultUntil(monitoring('front'), isHealthy(fabric), 60_000)
-  // What the fabric has done, for those who ask how much it does.
+  // Generates some traffic for the questions about load.
   expect(await call('front', 'at.gamma')).toMatchObject({ code: 0, stdout: '"gamma"\n' })
   for (let times = 0; times < 3; times++)
     expect(await call('shop', 'at.beta', '--version-constraint', '>=2.0.0')).toMatchObject({
@@ -43,7 +44,7 @@ const call = (at: OperatorNode, ...words: string[]) =>
   mpreg(['client', 'call', '--url', fabric.node(at).url, ...words])
 const ask = (at: OperatorNode, ...words: string[]) => mpreg([...words, '--url', monitoring(at)])
 
-/** What a command that must succeed prints, as JSON. */
+/** Parses the JSON output of a command that must succeed. */
 async function told(
   answer: Promise<{
     readonly code: number | null
@@ -94,7 +95,8 @@ describe('an operator asks', { concurrent: true }, () => {
   })
 
   it('what is unhealthy, and why?', async () => {
-    // A program that goes on to ask: what it has stopped asking for is over after some seconds.
+    // The client keeps calling, because the problem counts as resolved a few seconds after the
+    // calls stop.
     const client = await connect(fabric.node('shop').url)
     const ask = () => client.callWith({ versionConstraint: '>=2.0.0' }, 'at.beta').catch(() => {})
     const asking = setInterval(ask, 500)
@@ -148,7 +150,8 @@ describe('an operator asks', { concurrent: true }, () => {
             .status,
         ]),
     )
-    // Some want a parameter (400), some a subsystem that is off (503); none is unknown or fails.
+    // Some paths need a parameter (400) and some a subsystem that is off (503), but none is unknown
+    // or fails.
     expect(
       unanswered.filter(([, status]) => ![200, 400, 401, 403, 503].includes(status as number)),
     ).toEqual([])
@@ -184,11 +187,11 @@ describe('an operator asks', { concurrent: true }, () => {
   })
 
   it('which alerts fire, and how do I silence one?', async () => {
-    // So many calls without the argument they need that nobody takes it for a slip.
+    // Makes so many calls without their required argument that they cannot be dismissed as a typo.
     const client = await connect(fabric.node('shop').url)
     await Promise.allSettled(Array.from({ length: 30 }, () => client.call('echo')))
     await client.close()
-    // On a busy machine latency has an alert of its own.
+    // On a busy machine, latency triggers a separate alert.
     const firing = async (): Promise<readonly string[]> =>
       (await get('shop', '/alerts')).body.active_alerts
         .map(({ alert_id: id }: { readonly alert_id: string }) => id)
@@ -260,7 +263,7 @@ describe('an operator asks', { concurrent: true }, () => {
       verdict: 'runs_there',
       candidates: [{ id: fabric.node('lab').url, cluster_id: 'gamma', chosen: true }],
     })
-    // What it says to run next runs, and knows the function too.
+    // The suggested follow-up commands work, and they show the function too.
     const env = { MPREG_URL: fabric.node('front').url, MPREG_MONITORING_URL: monitoring('front') }
     const next = await Promise.all(
       (explanation.next as string[]).map((line) => mpreg(line.split(' ').slice(1), env)),
@@ -296,7 +299,7 @@ describe('an operator asks', { concurrent: true }, () => {
       expect.anything(),
     ])
     expect(JSON.stringify(explanation.candidates[0].reasons)).toContain("'gpu', 'cpu'")
-    // The same without the question is a function that runs.
+    // Without the constraints, the same function is reported as runnable.
     expect((await ask('till', 'explain', 'function', 'at.beta')).stdout).toMatch(
       /^function at\.beta: runs_here/,
     )
@@ -331,7 +334,7 @@ describe('an operator asks', { concurrent: true }, () => {
 
   it('are link-state areas misconfigured?', async () => {
     const { code, stderr } = await ask('front', 'monitor', 'link-state')
-    // Off by default, and the answer says so.
+    // Link-state routing is off by default, and the answer says so.
     expect({ code, stderr }).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('link-state'),

@@ -1,6 +1,6 @@
 /**
- * Faults that operators and callers make: what is asked for, allowed and configured does not fit
- * together. One at a time, in one fabric.
+ * Tests mistakes of operators and callers, where requests, policies and settings do not match. The
+ * faults are injected into one fabric, one at a time.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type CallOptions, connect } from '../../src/client-node.ts'
@@ -29,8 +29,8 @@ afterAll(async () => {
 const call = (at: OperatorNode, ...words: string[]) =>
   mpreg(['client', 'call', '--url', fabric.node(at).url, ...words])
 /**
- * A program that is wrong: one call would be taken for a slip, and what nobody asks for any more is
- * over.
+ * Simulates a faulty application. It keeps calling because a single call would be dismissed as a
+ * typo, and the problem counts as resolved once the calls stop.
  */
 async function keepAsking(at: OperatorNode, fun: string, options: CallOptions): Promise<void> {
   const client = await connect(fabric.node(at).url)

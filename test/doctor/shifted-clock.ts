@@ -1,6 +1,6 @@
 /**
- * Preloaded into a process (`--import`): its wall clock is wrong by SHIFTED_CLOCK_SECONDS, and runs
- * on from there. Durations stay right.
+ * Preload this file into a process (`--import`) to shift its wall clock by SHIFTED_CLOCK_SECONDS.
+ * The clock keeps running from there, so durations are not affected.
  */
 const shiftMs = Number(process.env.SHIFTED_CLOCK_SECONDS ?? 0) * 1000
 const rightNow = Date.now

@@ -1,4 +1,4 @@
-/** Runs the three processes of examples/shop by their start.sh, on free ports. */
+/** Runs the three processes of examples/shop with their start.sh, on free ports. */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -58,8 +58,8 @@ function query(sql: string) {
 }
 
 /**
- * What an operator waits for before the next restart: each process knows both nodes of each
- * function.
+ * Waits until each process knows both providers of each function, as an operator would before the
+ * next restart.
  */
 async function allJoined(): Promise<void> {
   for (const name of NAMES) {
@@ -145,7 +145,7 @@ describe('the shop', () => {
     const failures: string[] = []
     let isOver = false
     let round: Promise<PromiseSettledResult<Order>[]> | undefined
-    // As a load balancer does, it sends no request to a process that is taken out.
+    // Like a load balancer, this loop sends no requests to a process that is out of rotation.
     const load = (async () => {
       while (!isOver) {
         const item = accepted.length % 10 === 0 ? 'pear' : 'fig'

@@ -1,47 +1,52 @@
-/** Federations in virtual time: clusters of nodes, and bridges between some of them. */
+/**
+ * Builds federations in virtual time: clusters of nodes, with bridges between some of the clusters.
+ */
 
 import type { SettingsInput } from '../../src/node/index.ts'
 import { createTestFabric, type TestFabric } from '../../src/testing.ts'
 
 export interface ClusterPlan {
-  /** Number of nodes by cluster. */
+  /** The number of nodes in each cluster. */
   readonly nodes: Readonly<Record<string, number>>
   /**
-   * Pairs of clusters with a bridge between them: the last node of the one dials the first of the
-   * other.
+   * The pairs of clusters that are bridged. The last node of the first cluster dials the first node
+   * of the second.
    */
   readonly bridges: readonly (readonly [string, string])[]
-  /** Clusters whose nodes and traffic a cluster lets in; default: all. */
+  /**
+   * For each cluster, the other clusters whose nodes and traffic it admits. By default, it admits
+   * all of them.
+   */
   readonly admitted?: Readonly<Record<string, readonly string[]>>
   readonly seed?: number
   readonly settings?: SettingsInput
-  /** Of the nodes of a cluster. */
+  /** Returns additional settings for the nodes of a cluster. */
   readonly settingsOf?: (cluster: string) => SettingsInput
 }
 
 export interface Federation {
   readonly fabric: TestFabric
   readonly clusters: readonly string[]
-  /** Indices of the nodes of a cluster. */
+  /** Returns the indices of the nodes of a cluster. */
   members(cluster: string): readonly number[]
   /** Whether every node has a route to every other cluster. */
   routed(): boolean
   /**
-   * Calls the function of a cluster from a node; the name of the cluster if all is well, else the
-   * details of the error.
+   * Calls a cluster's function from a node. Resolves with the name of the cluster on success, and
+   * otherwise with the details of the error.
    */
   callFrom(index: number, cluster: string): Promise<unknown>
-  /** Ends the links between two clusters, and keeps them from coming back. */
+  /** Closes the links between two clusters, and prevents them from reconnecting. */
   sever(a: string, b: string): void
-  /** Sum over all nodes of a number of the snapshot. */
+  /** Sums a value from the snapshots of all live nodes. */
   sum(
     of: (snapshot: ReturnType<ReturnType<TestFabric['node']>['snapshot']>) => number | undefined,
   ): number
 }
 
 /**
- * Every cluster bridges to its neighbours only, whomever it admits; each node offers
- * `at.<cluster>`, which answers with the cluster's name.
+ * Creates the federation. Each cluster bridges only to its neighbours, regardless of which clusters
+ * it admits. Each node offers the function `at.<cluster>`, which returns the name of its cluster.
  */
 export async function createFederation({
   admitted = {},

@@ -1,6 +1,6 @@
 /**
- * Discovery between nodes, in virtual time: what they tell each other in summary, what a resolver
- * follows, what subscribers are shown.
+ * Tests discovery between nodes in virtual time: the summaries that they exchange, the changes that
+ * a resolver follows, and what subscribers see.
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { SettingsInput } from '../../src/node/index.ts'
@@ -38,7 +38,7 @@ async function services(fabric: TestFabric, index: number, request: Fields): Pro
   return items.map(({ service_id }) => service_id)
 }
 
-/** What a client of a node gets on topics. */
+/** Subscribes a client of a node to the patterns, and collects the messages that it receives. */
 async function listen(fabric: TestFabric, index: number, patterns: string[], backlogSeconds = 0) {
   const client = await fabric.client(index)
   const messages: { readonly topic: string; readonly payload: unknown }[] = []
@@ -248,8 +248,8 @@ describe('a resolver', () => {
       stats: { last_seed_at: expect.any(Number) },
     })
     expect(await services(fabric, 0, {})).toEqual(['svc.one', 'svc.two'])
-    // No entry is renewed, its node is: after many lifetimes it is still there, and gone with the
-    // node.
+    // Only the node is renewed, not each entry. An entry therefore outlives many lifetimes, and
+    // disappears with its node.
     await fabric.advance(400_000)
     expect(await services(fabric, 0, {})).toEqual(['svc.one', 'svc.two'])
     await fabric.stop(2)
@@ -290,7 +290,7 @@ describe('a resolver', () => {
       cluster_map_misses: 1,
       cluster_map_hits: 1,
     })
-    // A rule takes effect at once, whatever is kept.
+    // A rule takes effect at once, whatever is cached.
     await ask(fabric, 0, 'namespace_policy_apply', {
       enabled: true,
       rules: [{ namespace: 'svc', visibility: ['vault'] }],
@@ -410,7 +410,7 @@ describe('the stream of deltas', () => {
   })
 })
 
-/** Services of the last message. */
+/** Returns the services listed in the last message. */
 function told(messages: readonly { readonly payload: unknown }[]): unknown[] {
   const [last] = messages
     .slice(-1)

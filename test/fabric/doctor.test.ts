@@ -1,4 +1,7 @@
-/** The doctor on whole fabrics in virtual time: one fault at a time, and one finding for it. */
+/**
+ * Tests the doctor on complete fabrics in virtual time. Each test injects one fault and expects one
+ * finding.
+ */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { diagnose } from '../../src/telemetry/doctor/diagnose.ts'
 import { type Finding, nodesToAsk, type UnreachableNode } from '../../src/telemetry/index.ts'
@@ -57,7 +60,7 @@ describe('the doctor', () => {
       expect(brief(found)).toEqual([
         { code: 'peer_vanished', node: 'ws://n3:7000', subject: 'ws://n3:7000' },
       ])
-      // Another node has its function too.
+      // It is only a warning because another node provides the same function.
       expect(found[0]?.severity).toBe('warning')
       await federation.fabric.start(3)
       await federation.fabric.advance(10_000)
@@ -256,7 +259,7 @@ describe('the doctor', () => {
     const federation = await healthyFabric({ settings: { fabricRoutingMaxHops: 1 } })
     await federation.callFrom(0, 'gamma')
     const found = findings(federation)
-    // In the words of the node that lost a call by it.
+    // The finding comes from the node at which a call ran out of hops.
     expect(brief(found)).toEqual([
       { code: 'hop_budget_exhausted', node: 'ws://n2:7000', subject: 'fabric_routing_max_hops' },
     ])
@@ -309,7 +312,7 @@ describe('the doctor', () => {
     const federation = await healthyFabric({ settings: { sendBufferBytesMax: 20_000_000 } })
     const { fabric } = federation
     const client = await fabric.client(1)
-    // A line of 100 kB a second, as soon as the client hears anything.
+    // Throttles the link to 100 kB per second as soon as the client receives anything.
     fabric.network.tap((from, to) => {
       if (from.name === 'n1' && to.name.startsWith('c1.'))
         fabric.network.setConditions(from, to, { bytesPerSecond: 100_000 })
@@ -347,7 +350,8 @@ describe('the doctor', () => {
     }
     await pump(10)
     void client.subscribe('slow.#', () => {}, { backlogSeconds: 60 }).catch(() => {})
-    // The connection itself never has much to send: the rest lines up behind what was missed.
+    // The send buffer of the connection stays small, because new messages queue up behind the
+    // missed ones.
     await pump(50)
     expect(findings(federation)).toMatchObject([
       { code: 'slow_consumer', node: 'ws://n1:7000', summary: expect.stringContaining('waiting') },

@@ -1,4 +1,4 @@
-/** Explanations read off running nodes: what they say, and that it is what then happens. */
+/** Checks the explanations of running nodes, and that they match what then actually happens. */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createTestFabric, type TestFabric } from '../../src/testing.ts'
 import { createFederation } from './clusters.ts'

@@ -1,6 +1,6 @@
 /**
- * Whole fabrics of real nodes in virtual time: joining, leaving, dying, healing, and calls and
- * messages through it all.
+ * Tests complete fabrics of real nodes in virtual time. Nodes join, leave, crash and recover while
+ * calls and messages continue.
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { FabricOptions } from '../../src/sim/index.ts'
@@ -19,7 +19,7 @@ const peersOf = (fabric: TestFabric, index: number) =>
     .listPeers()
     .map(({ url }) => url)
 
-/** So many nodes that none is linked to all others. */
+/** Enough nodes that none is linked to all the others. */
 const PARTIAL_MESH = 26
 
 describe('a fabric', () => {
@@ -308,7 +308,7 @@ describe('a fabric', () => {
     await fabric.start(PARTIAL_MESH)
     await fabric.advance(10_000)
     expect(isKnown()).toBe(true)
-    // Nobody took it for failed on the way.
+    // No node considered the departed node failed in the meantime.
     for (const index of fabric.live)
       expect(fabric.node(index).snapshot().fabric?.membership.membership_stats.nodes_failed).toBe(0)
   })

@@ -1,6 +1,6 @@
 /**
- * What becomes of a function that fails, as the nodes of a fabric in virtual time see it: the one
- * that runs it, and the one that is asked.
+ * Tests, in virtual time, how a failing function appears to the node that runs it and to the node
+ * that receives the call.
  */
 import { expect, it, onTestFinished } from 'vitest'
 import { connectWith } from '../../src/client/index.ts'
@@ -16,7 +16,7 @@ async function calledFabric(run: () => unknown) {
   await fabric.until(() => fabric.converged(), 20_000, 500)
   await fabric.advance(2_000)
   const client = await fabric.client(0)
-  /** One a second. */
+  /** Makes one call per second. */
   const call = async (times: number) => {
     for (let time = 0; time < times; time++) {
       client.call('pay').catch(() => {})

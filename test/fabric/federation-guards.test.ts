@@ -1,4 +1,4 @@
-/** What a cluster keeps from others is kept from them, whatever way they ask. */
+/** Checks that what a cluster blocks for other clusters stays blocked, however they request it. */
 import { inspect } from 'node:util'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { NodeQueues } from '../../src/node/index.ts'

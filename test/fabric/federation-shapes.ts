@@ -1,6 +1,6 @@
 /**
- * Federations of many shapes: every cluster reaches every other, nothing goes in circles, and a
- * broken link is got around.
+ * Tests federations of many shapes. Every cluster must reach every other, no call may loop, and
+ * traffic must be routed around a broken link.
  */
 import { afterAll, describe, expect, it } from 'vitest'
 import { createSeededRandom } from '../../src/base/index.ts'
@@ -8,7 +8,7 @@ import { createFederation, type Federation } from './clusters.ts'
 
 type Bridge = readonly [string, string]
 
-/** One announcement interval of the default settings, ms. */
+/** The announcement interval of the default settings. */
 const ANNOUNCE_MS = 10_000
 const HOPS_MAX = 12
 const CALLS_MAX = 120
@@ -26,7 +26,7 @@ const mesh = (count: number): Bridge[] =>
     named(count - i - 1).map((_, j) => [from, name(i + j + 1, count)] as const),
   )
 
-/** Hubs that know one another, each with leaves of its own. */
+/** Returns the bridges of fully meshed hubs, each with its own leaf clusters. */
 function twoTiers(hubs: number, leaves: number): Bridge[] {
   const count = hubs * (leaves + 1)
   return [
@@ -35,7 +35,7 @@ function twoTiers(hubs: number, leaves: number): Bridge[] {
   ]
 }
 
-/** A random tree with as many random bridges again. */
+/** Returns a random tree, plus about the same number of additional random bridges. */
 function random(count: number, seed: number): Bridge[] {
   const chance = createSeededRandom(seed, () => 0)
   const pairs = new Map<string, Bridge>()
@@ -75,7 +75,7 @@ export const shapes = {
   }),
 }
 
-/** @param meshed clusters of the full mesh whose messages are counted */
+/** @param meshed The number of clusters in the full mesh whose messages are counted. */
 export function describeFederations(topologies: readonly FederationShape[], meshed: number): void {
   describe('a federation shaped as', () => {
     const table: string[] = []
@@ -178,7 +178,7 @@ export function describeFederations(topologies: readonly FederationShape[], mesh
   })
 }
 
-/** Route messages received by all nodes. */
+/** Returns the number of route messages that all nodes together have received. */
 function messages(federation: Federation): number {
   return federation.sum((snapshot) => {
     const { route_advertisement = 0, route_withdrawal = 0 } =

@@ -1,6 +1,6 @@
 /**
- * Traffic between clusters: which way it goes, what happens when a way is gone, and what is
- * refused.
+ * Tests traffic between clusters: which route it takes, what happens when a route is lost, and what
+ * is refused.
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createEd25519 } from '../../src/wire/index.ts'
@@ -67,7 +67,7 @@ describe('calls between clusters', () => {
         reason: 'no_fabric_path',
       })
     }
-    // Beta lost nothing but alpha.
+    // Beta has lost only its route to alpha.
     const beta = routing(federation, federation.members('beta')[0] as number)
     expect(Object.keys(beta?.routes.statistics.routes_per_destination ?? {})).toEqual(['gamma'])
     federation.fabric.heal()
@@ -280,7 +280,8 @@ describe('clusters that are not admitted', () => {
       verdict: 'not_permitted',
       reason: `it ${remedy}`,
     })
-    // What is merely passed on and not asked for leaves no trace where operators look for faults.
+    // Announcements that are only relayed, and that no caller asks for, do not appear in the
+    // diagnosis.
     expect(
       fabric
         .node(2)

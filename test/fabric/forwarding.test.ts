@@ -1,6 +1,6 @@
 /**
- * Calls between nodes under odd circumstances, in virtual time: detours, loops, answers too large,
- * callers that leave, nodes that stop.
+ * Tests calls between nodes in unusual situations, in virtual time: detours, loops, oversized
+ * replies, callers that disconnect, and nodes that stop.
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { FabricOptions } from '../../src/sim/index.ts'
@@ -23,7 +23,7 @@ const knows = (fabric: TestFabric, viewer: number, owner: number, name: string) 
 
 describe('calls between nodes', () => {
   it('go over a neighbour where no link can be made, and come back the same way, digits untouched', async () => {
-    // 0 and 2 never hear each other: what 0 wants of 2 goes through 1.
+    // Nodes 0 and 2 can never reach each other, so calls from 0 to 2 go through 1.
     const settings = (index: number) => ({
       gossipInterval: 0.5,
       peers: index === 1 ? [] : ['ws://n1:7000'],
@@ -38,8 +38,8 @@ describe('calls between nodes', () => {
       18446744073709551615n,
     )
     expect(reach(fabric, 1)?.relayed).toBe(2)
-    // The first one waited for a link that did not come; the next ones do not, though it is tried
-    // again.
+    // The first call waited in vain for a direct link. Later calls do not wait, although the link
+    // is retried.
     for (let second = 0; second < 10; second++) {
       await fabric.advance(1_000)
       const startedMs = fabric.nowMs
@@ -114,7 +114,7 @@ describe('calls between nodes', () => {
     expect(
       await fabric.until(() => knows(fabric, 0, 1, 'twin') && knows(fabric, 0, 2, 'twin'), 5_000),
     ).toBe(true)
-    // Nothing of it has reached node 0 when it calls.
+    // The change has not yet reached node 0 when it makes the calls.
     fabric.node(1).unregister('twin')
     const answers = [
       await fabric.settle(fabric.node(0).call('twin')),
@@ -196,7 +196,7 @@ describe('calls between nodes', () => {
     expect(await fabric.settle(during)).toEqual([2, 2, 2, 2])
     const ends = await fabric.settle(running)
     await fabric.settle(stopping)
-    // Two ran on the node that stayed; the other two were told, once, that they failed.
+    // Two calls ran on the remaining node. Each of the other two got exactly one failure.
     expect(ends.filter((end) => end.status === 'fulfilled' && end.value === 2)).toHaveLength(2)
     const told = ends.map((end) =>
       JSON.stringify(

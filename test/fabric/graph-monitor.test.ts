@@ -1,4 +1,6 @@
-/** What nodes measure of the clusters around them, and what they would suggest, in virtual time. */
+/**
+ * Tests, in virtual time, what nodes measure about the surrounding clusters and what they suggest.
+ */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { type ClusterPlan, createFederation, type Federation } from './clusters.ts'
 
@@ -9,7 +11,7 @@ const CHAIN: ClusterPlan = {
     ['beta', 'gamma'],
   ],
 }
-/** More than a round of the optimizer. */
+/** Longer than one round of the optimizer. */
 const WATCHED_MS = 70_000
 
 async function watched(plan: ClusterPlan): Promise<Federation> {
@@ -37,7 +39,7 @@ describe('the graph of clusters', () => {
       usable: true,
       packet_loss: 0,
     })
-    // Of a buffer of 32 MiB, in which a few frames wait for their turn.
+    // Utilization is relative to a buffer of 32 MiB, which holds only a few waiting frames.
     expect(graph.links[0]?.utilization).toBeLessThan(0.001)
     expect(graph.links[0]?.latency_ms).toBeGreaterThan(0)
     expect(graph.links[0]?.jitter_ms).not.toBeNull()
@@ -47,7 +49,7 @@ describe('the graph of clusters', () => {
     ])
     expect(status.metrics_collector.collection_status.is_collecting).toBe(true)
     expect(status.metrics_collector.metrics_statistics).toMatchObject({ collection_errors: 0 })
-    // What was assumed of the link before it was measured.
+    // The invalidations discard what was assumed about the link before it was measured.
     expect(status.cache_manager).toMatchObject({
       invalidation_strategy: 'adaptive',
       invalidations_by_reason: { edge_added: 2 },
@@ -57,7 +59,7 @@ describe('the graph of clusters', () => {
 
   it('yields no suggestion about clusters whose links are not all heard of', async () => {
     const federation = await watched(CHAIN)
-    // Another node of beta may well have links that this one does not hear of.
+    // Another node of beta may have links that this node does not know about.
     expect(seenFrom(federation, 'beta').suggestions).toEqual([])
   })
 

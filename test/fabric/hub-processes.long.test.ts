@@ -1,6 +1,6 @@
 /**
- * Hubs and the clusters that use them, in processes of their own: what becomes of calls when a hub
- * is killed, and when it stands still.
+ * Runs hubs and the clusters that use them in separate processes, and tests what happens to calls
+ * when a hub is killed or frozen.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { hubsInOrder } from '../../src/fabric/hubs/hub-role.ts'
@@ -11,7 +11,7 @@ const LEAVES = ['l0', 'l1', 'l2', 'l3']
 const CALL_EVERY_MS = 50
 
 interface Call {
-  /** When it began, after the fault. */
+  /** The time from the fault to the start of the call. */
   readonly afterMs: number
   readonly isAnswered: boolean
 }
@@ -56,8 +56,8 @@ describe('three hubs and four clusters that use them', () => {
   afterAll(() => fabric.stop())
 
   /**
-   * Calls from one cluster to the others, one after another whatever becomes of them, while
-   * something happens to a hub.
+   * Makes calls from one cluster to the others while a hub suffers a fault. The calls run one after
+   * another, whether or not they succeed.
    */
   async function callsDuring(fault: () => unknown, lastMs: number): Promise<readonly Call[]> {
     const calls: Call[] = []
@@ -86,7 +86,7 @@ describe('three hubs and four clusters that use them', () => {
     return calls
   }
 
-  /** How long after the fault the last call began that failed, ms. */
+  /** Returns the time from the fault to the start of the last failed call, in milliseconds. */
   const troubleMs = (calls: readonly Call[]) =>
     Math.max(0, ...calls.filter(({ isAnswered }) => !isAnswered).map(({ afterMs }) => afterMs))
 
@@ -109,7 +109,7 @@ describe('three hubs and four clusters that use them', () => {
 
   it('calls that begin ten seconds after a hub was stopped succeed', async () => {
     const [used = ''] = hubsInOrder('l0', hubs).filter((hub) => fabric.nodes.has(nameOf(hub)))
-    // Each has found the third hub by now.
+    // Waits until each cluster has found the third hub.
     await elapsedUntil(() => isComplete(2))
     const hub = fabric.nodes.get(nameOf(used)) as ProcessNode
     const calls = await callsDuring(() => hub.child.kill('SIGSTOP'), 14_000)

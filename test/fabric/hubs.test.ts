@@ -1,6 +1,6 @@
 /**
- * Clusters that reach one another by way of hubs, in virtual time: calls, messages, queues,
- * questions, and hubs that fail.
+ * Tests clusters that reach one another through hubs, in virtual time: calls, messages, queues,
+ * discovery queries and hub failures.
  */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { hubsInOrder } from '../../src/fabric/hubs/hub-role.ts'
@@ -8,14 +8,14 @@ import { systemDoctors } from '../../src/node/definitions.ts'
 import { diagnose } from '../../src/telemetry/doctor/diagnose.ts'
 import { createTestFabric, type TestFabric } from '../../src/testing.ts'
 
-/** Of each node. Three are hubs; `rome` has two nodes. */
+/** The cluster of each node. Three are hubs, and `rome` has two nodes. */
 const CLUSTERS = ['h0', 'h1', 'h2', 'oslo', 'rome', 'rome', 'bonn', 'kiel']
 const url = (index: number) => `ws://n${index}:7000`
 const HUBS = [0, 1, 2].map(url)
 const OSLO = 3
 const ROME = 4
 const BONN = 6
-/** The hubs that a cluster uses, the first one first, as indices. */
+/** Returns the indices of the hubs that a cluster uses, in order of preference. */
 const hubsOf = (cluster: string) => hubsInOrder(cluster, HUBS).map((hub) => HUBS.indexOf(hub))
 
 describe('clusters that use hubs', () => {
@@ -27,7 +27,7 @@ describe('clusters that use hubs', () => {
       seed: 1,
       settings: (index) => ({
         clusterId: CLUSTERS[index] as string,
-        // Nodes of one cluster find each other as ever.
+        // Nodes of the same cluster find each other in the usual way.
         peers: index === 5 ? [url(4)] : [],
         fabricHubs: HUBS,
         enableDefaultQueue: index === OSLO || index === BONN,
@@ -201,7 +201,7 @@ describe('clusters that use hubs', () => {
     fabric.crash(second)
     await fabric.advance(15_000)
     const found = findings()
-    // One finding for each hub, with what it brings about.
+    // There is one finding for each hub, which includes its consequences.
     expect(found.map(({ subject }) => subject).toSorted()).toEqual(
       [url(first), url(second)].toSorted(),
     )

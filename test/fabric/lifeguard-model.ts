@@ -1,12 +1,11 @@
 /**
- * A modelled network for the experiments of the Lifeguard paper (arXiv:1707.00788 §V): a full mesh
- * of members on one time line, some of which stand still again and again. While a member stands
- * still nothing of it runs: due timers and arriving messages wait, and when it goes on, timers run
- * first, then messages, as in an event loop. A member that stands still is one that is short of
- * CPU: handling a message takes it a while, so that it may have to stand still again before it has
- * caught up.
+ * A network model for the experiments of the Lifeguard paper (arXiv:1707.00788 §V). It is a full
+ * mesh of members on one timeline, some of which stall repeatedly. A stalled member runs nothing:
+ * its due timers and arriving messages wait. When it resumes, timers run first and messages second,
+ * as in an event loop. Stalling members model a shortage of CPU, so each message takes them some
+ * time to handle, and they may stall again before they have caught up.
  *
- * Synchronous, because the experiment takes tens of millions of steps.
+ * The model is synchronous, because an experiment takes tens of millions of steps.
  */
 import {
   type Cancel,
@@ -24,13 +23,17 @@ import type { SwimMessage } from '../../src/wire/index.ts'
 export interface ModelOptions {
   readonly nodes: number
   readonly seed: number | string
-  /** Links each member makes to random others, beside a ring through all; default: a full mesh. */
+  /**
+   * The number of links from each member to random other members, in addition to a ring through all
+   * of them. By default, the network is a full mesh.
+   */
   readonly chords?: number
   readonly membership: MembershipOptions
 }
 
 /**
- * The first `count` members stand still for `stallMs`, run for `runMs`, and so on, all together.
+ * The first `count` members all stall for `stallMs`, run for `runMs`, and then repeat this cycle
+ * together.
  */
 export interface Stalls {
   readonly count: number
@@ -40,21 +43,24 @@ export interface Stalls {
 }
 
 export interface StallOutcome {
-  /** Verdicts "failed" on members that never stood still, at any member. */
+  /** How often any member declared a member failed that had never stalled. */
   readonly falsePositives: number
-  /** Of these, at members that never stood still. */
+  /** The false positives that were declared by members that had never stalled themselves. */
   readonly falsePositivesAtHealthy: number
   readonly messages: number
 }
 
 export interface CrashOutcome {
-  /** For each crashed member, ms until the first other declared it failed, and until all had. */
+  /**
+   * For each crashed member, the time until the first other member declared it failed (`firstMs`),
+   * and until all of them had (`allMs`).
+   */
   readonly firstMs: readonly number[]
   readonly allMs: readonly number[]
 }
 
 const WARM_UP_MS = 15_000
-/** Time a member short of CPU takes for a message. */
+/** The time that a member short of CPU needs to handle one message. */
 const MESSAGE_MS = 1
 const LATENCY_MS_MIN = 0.5
 const LATENCY_MS_SPREAD = 1.5
@@ -77,7 +83,7 @@ export function runStalls(options: ModelOptions, stalls: Stalls): StallOutcome {
     for (let i = 0; i < stalls.count; i++)
       model.stall(i, WARM_UP_MS + at, Math.min(stalls.stallMs, stalls.forMs - at))
   }
-  // What was begun during the stalls comes to its end.
+  // Keep running, so that probes and suspicions that began during the stalls can finish.
   model.run(WARM_UP_MS + stalls.forMs + 30_000)
   return { falsePositives, falsePositivesAtHealthy, messages: model.messages - sentBefore }
 }
@@ -106,8 +112,9 @@ export function runCrashes(options: ModelOptions, count: number, limitMs = 180_0
 }
 
 /**
- * One member of a partial mesh crashes: which part of all pairs know each other before, and when
- * the last member that knew it has it as failed. NaN: never.
+ * Crashes one member of a partial mesh. `known` is the fraction of member pairs that knew each
+ * other before the crash. `detectedMs` is the time until every member that knew the crashed one has
+ * declared it failed, or NaN if that never happens.
  */
 export function runPartial(options: ModelOptions): {
   readonly known: number
@@ -142,7 +149,7 @@ export function runPartial(options: ModelOptions): {
 interface Step {
   readonly atMs: number
   readonly order: number
-  /** Undefined: cancelled. */
+  /** The callback, or undefined if the step was cancelled. */
   run: (() => void) | undefined
   readonly member: ModelMember
   readonly isMessage: boolean
@@ -152,11 +159,11 @@ interface ModelMember {
   readonly id: string
   readonly membership: Membership
   waitingTimers: Step[]
-  /** Arrived and not yet handled, from `handled` on. */
+  /** The messages that have arrived. Those from index `handled` onwards are not yet handled. */
   inbox: Step[]
   handled: number
   stalled: boolean
-  /** Handles one message every {@link MESSAGE_MS}. */
+  /** Whether the member handles only one message every {@link MESSAGE_MS}. */
   slow: boolean
   handling: boolean
 }
@@ -255,7 +262,8 @@ function createModel({ nodes, seed, chords, membership: options }: ModelOptions)
     member.handling = true
     worldSoon(MESSAGE_MS, () => {
       member.handling = false
-      // Stood still in the midst of it: then it is handled first thing when it goes on.
+      // If the member stalled while handling this message, it handles the message first when it
+      // resumes.
       if (member.stalled) member.handled--
       else {
         next.run?.()
@@ -338,13 +346,16 @@ function partialMesh(
   return new Map(Array.from(links, ([id, others]) => [id, [...others]]))
 }
 
-/** Never stands still: who stops and starts the others. */
+/** A pseudo-member that never stalls. It owns the steps that stall and resume the real members. */
 const world = { stalled: false } as ModelMember
 
 const before = (a: Step, b: Step): boolean =>
   a.atMs < b.atMs || (a.atMs === b.atMs && a.order < b.order)
 
-/** The value below which `part` of the values lie (nearest rank). NaN (never) counts as largest. */
+/**
+ * Returns the value below which the fraction `part` of the values lies (nearest rank). NaN, which
+ * means "never", counts as the largest value.
+ */
 export function quantile(values: readonly number[], part: number): number {
   const sorted = values
     .map((value) => (Number.isNaN(value) ? Number.POSITIVE_INFINITY : value))

@@ -1,8 +1,8 @@
 /**
- * The experiments of the Lifeguard paper (arXiv:1707.00788 §V) with 128 members: C of them stand
- * still for D at a time, all together, again and again for two minutes, with so short a run between
- * that they hardly catch up. Compared are SWIM, SWIM with the rule of the Python implementation
- * that two suspecters make a verdict, and Lifeguard.
+ * Repeats the experiments of the Lifeguard paper (arXiv:1707.00788 §V) with 128 members. C members
+ * freeze together for a duration D, repeatedly for two minutes, and run so briefly in between that
+ * they barely catch up. The test compares SWIM, Lifeguard, and SWIM with the rule of the Python
+ * implementation that two suspicions make a verdict.
  */
 import { describe, expect, it } from 'vitest'
 import type { MembershipOptions } from '../../src/fabric/index.ts'
@@ -65,8 +65,8 @@ describe('Lifeguard among 128 members', () => {
       `\nVerdicts on healthy members, at all members (at healthy ones)\n${[title, ...rows, ...foot].join('\n')}\n`,
     )
     expect(total.lifeguard.all * 20).toBeLessThanOrEqual(total.swim.all)
-    // News leaves so soon here that SWIM's wrong verdicts hardly convince anybody else; those of
-    // two suspecters do.
+    // Gossip is sent so promptly here that the false verdicts of SWIM rarely convince other
+    // members. Those of the two-suspicion rule do.
     expect(total.lifeguard.atHealthy).toBeLessThanOrEqual(total.swim.atHealthy)
     expect(total.lifeguard.atHealthy * 20).toBeLessThanOrEqual(total.consensus.atHealthy)
     expect(total.swim.all).toBeGreaterThan(1_000)

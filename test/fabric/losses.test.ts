@@ -1,6 +1,6 @@
 /**
- * Nodes that are lost in virtual time: what each side of the fabric says of it by itself, as its
- * page does.
+ * Tests the loss of nodes in virtual time, and what each side of the fabric reports on its own, as
+ * its dashboard would.
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { SettingsInput } from '../../src/node/index.ts'
@@ -25,7 +25,7 @@ async function fabricOfThree(settings: SettingsInput = {}): Promise<Federation> 
   return federation
 }
 
-/** By the facts of some nodes alone. */
+/** Returns the findings based only on the facts of the given nodes. */
 function seenFrom({ fabric }: Federation, ...nodes: readonly number[]): Finding[] {
   return diagnose(nodes.map((index) => fabric.node(index).diagnosis()))
 }
@@ -39,7 +39,7 @@ describe('a cluster that is cut off', () => {
     const federation = await fabricOfThree()
     const { fabric } = federation
     fabric.partition([3, 4])
-    // Each side names the fault within 15 s; how many are lost it knows a little later.
+    // Each side reports the fault within 15 s, and learns a little later how many nodes are lost.
     await fabric.advance(15_000)
     for (const node of fabric.live)
       expect([node, ...codes(seenFrom(federation, node))]).toHaveLength(2)

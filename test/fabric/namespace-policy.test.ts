@@ -1,6 +1,6 @@
 /**
- * What a namespace policy lets into a node's catalog, and whom it shows what, over clusters in
- * virtual time.
+ * Tests what a namespace policy admits to the catalog of a node, and what it shows to each viewer,
+ * across clusters in virtual time.
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { SettingsInput } from '../../src/node/index.ts'
@@ -8,7 +8,7 @@ import { diagnose } from '../../src/telemetry/doctor/diagnose.ts'
 import { createTestFabric, type TestFabric } from '../../src/testing.ts'
 import { createFederation, type Federation } from './clusters.ts'
 
-/** One node of each cluster; the first has the policy. */
+/** Starts two clusters of one node each. The first node has the policy. */
 async function twoClusters(policy: SettingsInput): Promise<Federation> {
   const federation = await createFederation({
     nodes: { moss: 1, zz: 1 },
@@ -67,7 +67,7 @@ describe('a namespace policy', () => {
       ],
       next: ['mpreg discovery policy status', 'mpreg doctor'],
     })
-    // And out of placement: nothing is sent there by name either.
+    // The function is also excluded from placement, so no call by name is sent there.
     expect(await fabric.call(0, 'svc.mine').catch((error: { code: string }) => error.code)).toBe(
       'command_not_found',
     )
@@ -98,7 +98,7 @@ describe('a namespace policy', () => {
     const elsewhere =
       "'bank.loan' is known elsewhere, and kept out here by the namespace rule for 'bank'"
     expect(await told('bank.loan')).toMatchObject({ summary: elsewhere, similar: [] })
-    // Nobody learns whether there is something where it may not look.
+    // A caller cannot learn whether a function exists in a namespace that it may not see.
     for (const name of ['bank.vault.key', 'bank.vault.kez']) {
       expect(await told(name)).toMatchObject({
         summary: `no function '${name}' can be called here`,
@@ -122,7 +122,7 @@ describe('a namespace policy', () => {
     await apply({ enabled: true, rules: { namespace: 'svc', owners: 'moss' } })
     expect(isKnown(fabric, 'svc.mine')).toBe(false)
     expect(fabric.node(0).explain.function('svc.mine').verdict).toBe('blocked')
-    // Not even a refresh brings it back.
+    // Not even a refresh brings the function back.
     await fabric.advance(20_000)
     expect(isKnown(fabric, 'svc.mine')).toBe(false)
 
@@ -143,7 +143,7 @@ describe('a namespace policy', () => {
     fabric.register(0, 'svc.secret.key', () => 1)
     expect(await listed(fabric, 0, 'moss', 'svc.secret')).toEqual([])
     expect(await listed(fabric, 1, 'moss', 'svc.secret')).toEqual(['svc.secret.key'])
-    // Nor does the list of peers tell.
+    // The list of peers does not reveal hidden functions either.
     fabric.register(1, 'svc.secret.abroad', () => 1)
     expect(await fabric.until(() => isKnown(fabric, 'svc.secret.abroad'), 10_000)).toBe(true)
     const [peer] = (await fabric.call(0, 'list_peers')) as [{ readonly funs: readonly string[] }]

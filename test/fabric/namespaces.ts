@@ -1,21 +1,24 @@
 /**
- * Hosts of their own on one machine: network namespaces, joined by a switch that can be pulled out.
- * Needs root and the `ip` command, as continuous integration has them.
+ * Simulates separate hosts ("islands") on one machine, using network namespaces joined by a switch
+ * that can be turned off. It requires root and the `ip` command, both of which are available in
+ * continuous integration.
  */
 import { spawnSync } from 'node:child_process'
 
 export interface Islands {
   /** Names of the namespaces, for `ip netns exec`. */
   readonly names: readonly string[]
-  /** IPv4 address of an island's host. */
+  /** Returns the IPv4 address of an island's host. */
   address(island: number): string
-  /** Packets between the islands vanish from now on. */
+  /** Starts dropping all packets between the islands. */
   cut(): void
   heal(): void
   remove(): void
 }
 
-/** Why there can be no namespaces here; undefined when there can. */
+/**
+ * Returns the reason why network namespaces are unavailable, or undefined if they are available.
+ */
 export function namespacesMissing(): string | undefined {
   if (process.platform !== 'linux') return 'network namespaces are a feature of Linux'
   if (process.getuid?.() !== 0) return 'network namespaces need root'
@@ -27,7 +30,7 @@ export function namespacesMissing(): string | undefined {
   return undefined
 }
 
-/** One namespace for each island and one for the switch between them. */
+/** Creates one namespace for each island, and one for the switch between them. */
 export function createIslands(count: number): Islands {
   // Interface names have at most 15 characters.
   const tag = process.pid.toString(36)
@@ -74,7 +77,7 @@ export function createIslands(count: number): Islands {
   return {
     names,
     address,
-    // The cables stay in: as when a switch between two others fails, nobody sees his own line go
+    // Only the switch goes down. As when an intermediate switch fails, no host sees its own link go
     // down.
     cut: () => ip('-n', hub, 'link', 'set', 'switch', 'down'),
     heal: () => ip('-n', hub, 'link', 'set', 'switch', 'up'),

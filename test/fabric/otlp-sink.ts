@@ -1,4 +1,4 @@
-/** A collector: takes OTLP over HTTP, as JSON, and keeps the spans. */
+/** A test collector that accepts OTLP over HTTP as JSON, and stores the spans. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -15,9 +15,9 @@ export interface SinkSpan {
   readonly attributes: Readonly<Record<string, unknown>>
   readonly links: readonly string[]
   readonly isFailed: boolean
-  /** Name of the node that sent it. */
+  /** The name of the node that sent the span. */
   readonly node: string
-  /** What the collector takes it for. */
+  /** The resource attributes, by which a collector identifies the sender. */
   readonly resource: Readonly<Record<string, unknown>>
 }
 
@@ -25,7 +25,7 @@ export interface OtlpSink extends AsyncDisposable {
   readonly url: string
   readonly spans: readonly SinkSpan[]
   readonly requests: readonly string[]
-  /** Resolves with the spans once there are so many. */
+  /** Resolves with the spans once at least `count` have arrived. */
   until(count: number): Promise<readonly SinkSpan[]>
 }
 
@@ -60,7 +60,7 @@ export async function startOtlpSink(): Promise<OtlpSink> {
   const watchers = new Set<() => void>()
   const server = createServer(async (request, response) => {
     requests.push(`${request.method} ${request.url} ${request.headers['content-type']}`)
-    // An exporter that stops may break off.
+    // An exporter that is stopping may abort its request.
     const body = (await json(request).catch(() => undefined)) as Body | undefined
     if (body === undefined) return
     spans.push(...spansOf(body))

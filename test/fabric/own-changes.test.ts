@@ -1,6 +1,6 @@
 /**
- * What a client has changed through one node is there for its next request, whichever linked node
- * that goes to.
+ * A change that a client makes through one node is visible to its next request, whichever linked
+ * node receives that request.
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createTestFabric, type TestFabric } from '../../src/testing.ts'

@@ -1,4 +1,4 @@
-/** Nodes in processes of their own. */
+/** Runs nodes in separate processes. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import type { SettingsInput } from '../../src/node/index.ts'
@@ -7,26 +7,29 @@ import type { Question } from './process-node.ts'
 export interface ProcessNode {
   readonly name: string
   readonly url: string
-  /** Null unless its settings switch monitoring on. */
+  /** The URL of the monitoring service, or null if the node's settings do not enable monitoring. */
   readonly monitoringUrl: string | null
   readonly child: ChildProcess
-  /** URLs of the peers it lists. */
+  /** Returns the URLs of the peers that the node lists. */
   peers(): Promise<string[]>
-  /** Names of functions it knows under a prefix. */
+  /** Returns the names of the functions that the node knows in a namespace. */
   functions(namespace: string): Promise<string[]>
-  /** Calls a function without arguments, wherever it is. */
+  /** Calls a function without arguments through this node. The function may run on any node. */
   call(name: string): Promise<unknown>
 }
 
 export interface ProcessFabric {
   readonly nodes: Map<string, ProcessNode>
-  /** @param namespace the network namespace it runs in; default: the one of the test */
+  /**
+   * @param namespace The network namespace in which the node runs. By default, it is that of the
+   *   test.
+   */
   start(name: string, settings?: SettingsInput, namespace?: string): Promise<ProcessNode>
   kill(name: string, signal?: NodeJS.Signals): Promise<void>
   stop(): Promise<void>
 }
 
-/** Each node runs it. */
+/** The script that each node process runs. */
 export const PROCESS_NODE = fileURLToPath(new URL('./process-node.ts', import.meta.url))
 
 export function createProcessFabric(
@@ -88,7 +91,7 @@ export function createProcessFabric(
   }
 }
 
-/** Milliseconds until the condition held. */
+/** Polls a condition, and returns the milliseconds until it became true. */
 export async function elapsedUntil(
   condition: () => Promise<boolean>,
   limitMs = 120_000,

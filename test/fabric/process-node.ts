@@ -1,12 +1,13 @@
 /**
- * One node in a process of its own, for tests that kill, stop and cut off processes: settings as
- * JSON in the first argument, told `{ url, monitoringUrl }` when it is up. What its node knows it
- * answers to the parent, who need not be able to reach it over the network.
+ * Runs one node in its own process, for tests that kill, freeze or partition processes. The first
+ * argument holds the settings as JSON, and the parent receives `{ url, monitoringUrl }` once the
+ * node is up. The parent queries the node over IPC, so it does not need to reach the node over the
+ * network.
  */
 import { flushCompileCache } from 'node:module'
 import { createNode, type SettingsInput } from '../../src/node/index.ts'
 
-/** What the parent asks, and what of. */
+/** A request from the parent process. `name` is the namespace or function that it refers to. */
 export interface Question {
   readonly id: number
   readonly ask: 'peers' | 'functions' | 'call'
@@ -25,8 +26,8 @@ node.register('compute', (ms: number) => {
   for (const endMs = performance.now() + ms; performance.now() < endMs; );
 })
 await node.start()
-// A process that is killed leaves nothing in the compile cache otherwise, and the next one starts
-// as slowly.
+// Flush now. A process that is killed would otherwise write nothing to the compile cache, and the
+// next one would start just as slowly.
 flushCompileCache()
 process.once(
   'SIGTERM',

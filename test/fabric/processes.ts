@@ -1,7 +1,7 @@
 /**
- * Nodes in processes of their own: cut off from one another, frozen and thawed, killed, sent away.
- * How soon the others know is held in virtual time (fabric.test.ts): here it depends on the
- * machine.
+ * Tests nodes in separate processes that are partitioned, frozen and resumed, killed, and shut down
+ * gracefully. How quickly the other nodes notice is checked in virtual time (fabric.test.ts),
+ * because here it depends on the machine.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createIslands, type Islands, namespacesMissing } from './namespaces.ts'
@@ -9,12 +9,15 @@ import { createProcessFabric, elapsedUntil, type ProcessNode } from './process-f
 
 const GOSSIP_SECONDS = 0.5
 
-/** @param count of processes, an even number from 4 on: each island has half of them */
+/**
+ * @param count The number of processes. It must be even and at least 4, because each island gets
+ *   half of them.
+ */
 export function describeProcesses(count: number): void {
   const missing = namespacesMissing()
   const place = missing === undefined ? 'on two islands' : `on one island (${missing})`
 
-  // Each test goes on with the processes that the one before leaves.
+  // Each test continues with the processes that the previous test left running.
   describe(`${count} processes ${place}`, { shuffle: false }, () => {
     const fabric = createProcessFabric({ gossipInterval: GOSSIP_SECONDS })
     const islandOf = (i: number) => (i < count / 2 ? 0 : 1)

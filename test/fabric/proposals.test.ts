@@ -1,5 +1,6 @@
 /**
- * Proposals and votes between nodes on sockets, and with a peer that speaks as a Python node does.
+ * Tests proposals and votes between nodes on real sockets, and with a peer that behaves like a
+ * Python node.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { NodeProposals, ProposalView } from '../../src/index.ts'
@@ -38,7 +39,7 @@ const view = (index: number, id: string): ProposalView | undefined =>
 const known = (id: string) =>
   waitUntil('all know it', () => all().every((index) => view(index, id) !== undefined))
 
-// The last tests look back on what the nodes have agreed before.
+// The tests run in order because the last ones rely on what the nodes agreed earlier.
 describe('a proposal among three nodes', { shuffle: false }, () => {
   it('with threshold 0.67 is committed everywhere after two votes, and a third one does not count', async () => {
     const { ended, id } = at(0).propose('quota', { max: 9 }, { threshold: 0.67 })
@@ -126,7 +127,7 @@ describe('a proposal among three nodes', { shuffle: false }, () => {
   })
 
   it('is known to a node again that was linked before and has restarted', async () => {
-    // Who was not linked to it yet takes it for a new one.
+    // A node that was not yet linked to the restarting node would treat it as a new node.
     await waitUntil('all were linked to it', () =>
       nodes.every(
         ({ node }) =>

@@ -1,4 +1,4 @@
-/** Many publications of one turn on their way through a fabric, in virtual time. */
+/** Follows many publications from one event loop turn through a fabric, in virtual time. */
 import { expect, it, onTestFinished } from 'vitest'
 import { clusters, createTestFabric, line } from '../../src/testing.ts'
 
@@ -39,7 +39,8 @@ it.each(Object.entries(SHAPES))(
         sent.map(({ headers, payload, topic }) => publisher.publish(topic, payload, headers)),
       ),
     )
-    // In a line, the first node tries to dial the last before it sends the copies by its neighbour.
+    // In a line, the first node tries to dial the last one before it sends the copies through its
+    // neighbour.
     await fabric.advance(15_000)
     expect(received).toEqual([sent, sent, sent])
     expect(fabric.node(1).explainTopic('reply.14').nodes).toContainEqual(

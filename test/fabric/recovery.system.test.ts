@@ -1,6 +1,6 @@
 /**
- * A node of cluster alpha beside three others: beta is slow, gamma refuses, delta dies. All are
- * nodes on sockets.
+ * Runs a node of cluster alpha with three other clusters: beta is slow, gamma refuses connections,
+ * and delta dies. All nodes use real sockets.
  */
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { createSocketFabric, type SocketFabric, waitUntil } from '../../src/testing.ts'
@@ -12,11 +12,11 @@ import { createFederation, type Federation } from './clusters.ts'
 const CLUSTERS = ['beta', 'gamma', 'delta'] as const
 const [BETA, GAMMA, DELTA] = [0, 1, 2]
 /**
- * A round trip then takes 400 ms: too long for a call that can go elsewhere, and short enough for
- * failure detection.
+ * With this delay a round trip takes 400 ms. That is too long for a call that can go elsewhere, but
+ * short enough not to trigger failure detection.
  */
 const DELAY_MS = 200
-/** For a busy machine. */
+/** A generous timeout, in case the machine is busy. */
 const PATIENCE_MS = 60_000
 
 let others: SocketFabric
@@ -29,7 +29,8 @@ beforeAll(async () => {
     nodes: { nodes: 3, seeds: () => [] },
     settings: (index) => ({
       clusterId: CLUSTERS[index] as string,
-      // Others admit alpha, and do not dial it: the slow way to beta stays the only one.
+      // The other clusters admit alpha but do not dial it, so the slow link to beta remains the
+      // only one.
       ...(index !== GAMMA && {
         federationConfig: {
           federationMode: 'explicit_bridging',
@@ -74,12 +75,12 @@ async function explain(name: string): Promise<string> {
   return stdout
 }
 
-// Each test goes on from the state in which the one before leaves the four clusters.
+// Each test continues from the state in which the previous one left the four clusters.
 describe('recovery', { shuffle: false }, () => {
   it('has calls avoid a slow cluster while a faster one has the function', async () => {
     await inTrouble('beta', 'graceful_degradation')
     expect(troubles().beta).toMatchObject({ condition: 'slow' })
-    // On a busy machine delta is slow as well for a while.
+    // On a busy machine, delta is also slow for a while.
     const fourAnswers = () => Promise.all(Array.from({ length: 4 }, () => alpha.node.call('where')))
     await waitUntil(
       'calls go to delta',
@@ -163,7 +164,7 @@ describe('recovery', { shuffle: false }, () => {
   })
 })
 
-/** Of the first node of alpha, about beta. */
+/** Returns the recovery state that the first node of alpha has for beta. */
 const aboutBeta = ({ fabric }: Federation) =>
   fabric
     .node(0)

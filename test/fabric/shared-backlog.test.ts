@@ -1,4 +1,6 @@
-/** What a new subscription has missed on other nodes, in virtual time. */
+/**
+ * Tests, in virtual time, that a new subscription gets the messages that it missed on other nodes.
+ */
 import { expect, it, onTestFinished } from 'vitest'
 import { createTestFabric } from '../../src/testing.ts'
 
@@ -19,7 +21,7 @@ it('a subscription with a backlog gets what was published on any node of the clu
   fabric.node(0).publish('news.today', 1)
   fabric.node(0).publish('sports.today', 'another topic')
   await fabric.advance(1_000)
-  // From here on node 2 keeps them too.
+  // From here on, node 2 also keeps the messages.
   const early = await subscribe(2, 0)
   fabric.node(1).publish('news.today', 2)
   await fabric.advance(1_000)

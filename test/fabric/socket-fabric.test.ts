@@ -1,4 +1,4 @@
-/** What `mpreg/testing` promises of fabrics on real sockets, and of topologies. */
+/** Tests what `mpreg/testing` promises about topologies and about fabrics on real sockets. */
 import { describe, expect, it } from 'vitest'
 import {
   clusters,
@@ -65,7 +65,7 @@ describe('a fabric on real sockets', () => {
   })
 })
 
-/** Nodes that a call from node 0 to the last one passes. */
+/** The topologies under test, each with the expected number of links per node. */
 const topologies: readonly {
   readonly shape: string
   readonly topology: Topology

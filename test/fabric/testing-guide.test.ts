@@ -1,4 +1,4 @@
-/** The samples of docs/testing.md run, and print what the page says. */
+/** Checks that the samples in docs/testing.md run and print what the guide says. */
 import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -22,7 +22,7 @@ describe('the guide to tests', () => {
   it('has samples', () => expect(samples).toHaveLength(3))
 
   it('prints what it says', async () => {
-    // In one process: most of what a sample costs is to load the package.
+    // All samples run in one process, because loading the package is most of the cost of a sample.
     const files = samples.map(({ source }, index) => {
       writeFileSync(path.join(folder, `sample-${index}.mts`), source)
       return `await import('./sample-${index}.mts')\n`

@@ -1,6 +1,6 @@
 import { describeFederations, shapes } from './federation-shapes.ts'
 
-/** Larger ones are in topologies.long.test.ts. */
+/** Larger topologies are tested in topologies.long.test.ts. */
 describeFederations(
   [
     shapes.chain(4),

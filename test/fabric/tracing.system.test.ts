@@ -23,7 +23,10 @@ afterEach(async () => {
   open = []
 })
 
-/** A call from one end to the other passes all. */
+/**
+ * Starts a collector and a chain of nodes. A call from one end to the other passes through every
+ * node.
+ */
 async function sinkAndChain(
   settings: SettingsInput = {},
 ): Promise<{ sink: OtlpSink; chain: SocketFabric }> {
@@ -45,7 +48,7 @@ async function sinkAndChain(
   return { sink, chain }
 }
 
-/** Until a node has heard of a function. */
+/** Waits until the node knows the function. */
 async function knows(node: Node, fun: string): Promise<void> {
   await waitUntil(`${fun} is known`, () => node.explain.function(fun).candidates.length > 0)
 }
@@ -95,11 +98,11 @@ describe('a trace of a call over three hops', () => {
         'mpreg.node.name': 'a',
       },
     })
-    // Everybody's parent is there.
+    // Every span except the root has its parent in the trace.
     const ids = new Set(spans.map((span) => span.spanId))
     for (const span of spans) if (span !== root) expect(ids).toContain(span.parentSpanId)
 
-    // For want of a link the first node tries to make one, in vain.
+    // The first node has no direct link, so it tries to dial one and fails.
     const dials = spans.filter((span) => span.name === 'dial')
     for (const { attributes, node } of dials)
       expect([node, attributes['mpreg.linked']]).toEqual(['a', false])
@@ -163,7 +166,7 @@ describe('a trace of a call over three hops', () => {
     await client.close()
     await chain[Symbol.asyncDispose]()
     expect(error?.message).toContain('no luck today')
-    // With a ratio of 0 only what comes with a context is traced.
+    // With a sampling ratio of 0, only calls that arrive with a trace context are traced.
     expect(new Set(sink.spans.map((span) => span.traceId))).toEqual(new Set([traceId]))
     const failed = sink.spans.filter((span) => span.isFailed)
     expect(failed.map(({ name, node }) => [name, node]).sort()).toEqual([
@@ -342,7 +345,7 @@ describe('mpreg trace call', () => {
     }
     expect(result).toBe(42)
     const [a, b, c, d] = chain.nodes.map(({ url }) => url)
-    // Whether a link is tried first depends on when that failed last.
+    // Whether the node first tries to dial depends on when dialling last failed.
     const onTheWay = timeline.filter(({ event }) => event !== 'dial')
     expect(onTheWay.map(({ event, hop, node }) => [hop, node, event])).toEqual([
       [0, 'client', 'call'],
@@ -352,7 +355,8 @@ describe('mpreg trace call', () => {
       [3, c, 'forward'],
       [4, d, 'execute'],
     ])
-    // Who waits for another takes longer than the other, each by its own clock.
+    // A step that waits for another step takes longer than that step, even though each is measured
+    // by its own clock.
     const took = onTheWay.map(({ took_ms }) => took_ms)
     expect(took.toSorted((x, y) => y - x)).toEqual(took)
   })

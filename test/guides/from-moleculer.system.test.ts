@@ -18,8 +18,8 @@ const broker = new ServiceBroker({ transporter: { type: 'Redis', options }, logg
 const node = await startNode(project)
 
 afterAll(async () => {
-  // Moleculer closes this connection without waiting for the answers to its last packets, and
-  // ioredis rejects those unhandled.
+  // Moleculer closes this connection without waiting for the replies to its last packets, which
+  // causes unhandled rejections in ioredis.
   const { clientPub } = (broker.transit as unknown as { tx: { clientPub: Redis } }).tx
   vi.spyOn(clientPub, 'disconnect').mockReturnValueOnce()
   await broker.stop()
@@ -57,7 +57,7 @@ describe('the bridge to Moleculer', () => {
 
   it('passes each event once in both directions', async () => {
     const expected: unknown[] = []
-    // An echo would arrive before the next event that takes its way.
+    // A duplicate would arrive before the next event that takes the same route.
     for (const round of [1, 2]) {
       await broker.emit('orders.eu', { old: round })
       expected.push({ old: round })

@@ -46,7 +46,7 @@ describe('the bridge to NATS', () => {
 
   it('passes each event once in both directions', async () => {
     const expected: unknown[] = []
-    // An echo would arrive before the next event that takes its way.
+    // A duplicate would arrive before the next event that takes the same route.
     for (const round of [1, 2]) {
       nats.publish('orders.eu', JSON.stringify(`old ${round}`))
       expected.push(`old ${round}`)

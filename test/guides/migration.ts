@@ -1,6 +1,6 @@
 /**
- * What the tests of the migration guides share: the servers that a page has running, and the check
- * of its two programs.
+ * Helpers shared by the tests of the migration guides. They start the servers that a guide needs,
+ * and check its "before" and "after" programs.
  */
 import { expect } from 'vitest'
 import { createNode } from '../../src/index.ts'
@@ -8,7 +8,7 @@ import type { PageProject } from './page-project.ts'
 
 export const [NODE_PORT, REDIS_PORT, NATS_PORT] = [7400, 6379, 4222]
 
-/** Returns its URL. */
+/** Starts a Redis server and returns its URL. */
 export async function startRedis(project: PageProject): Promise<string> {
   const port = `${project.port(REDIS_PORT)}`
   const redis = project.start('redis-server', '--bind', '127.0.0.1', '--port', port, '--save', '')
@@ -16,7 +16,7 @@ export async function startRedis(project: PageProject): Promise<string> {
   return `redis://127.0.0.1:${port}`
 }
 
-/** Returns its address. */
+/** Starts a NATS server and returns its address. */
 export async function startNats(project: PageProject): Promise<string> {
   const port = project.port(NATS_PORT)
   const nats = project.start('sh', '-c', `exec nats-server --addr 127.0.0.1 --port ${port} 2>&1`)
@@ -24,7 +24,7 @@ export async function startNats(project: PageProject): Promise<string> {
   return `127.0.0.1:${port}`
 }
 
-/** The node that a page starts with `mpreg server start`. */
+/** Starts the node that a guide tells the reader to start with `mpreg server start`. */
 export async function startNode(project: PageProject) {
   const node = await createNode({
     port: project.port(NODE_PORT),

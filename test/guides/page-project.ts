@@ -1,6 +1,6 @@
 /**
- * The folder of a reader who follows a page: the package is installed, and each file that the page
- * has saved is there.
+ * The project folder of a reader who follows a guide. The package is installed, and every file that
+ * the guide says to save is present.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -12,19 +12,22 @@ import { type Running, startCommand } from '../support/run-mpreg.ts'
 interface Block {
   readonly language: string
   readonly text: string
-  /** From the sentence before the block, which ends in "as `NAME`:". */
+  /**
+   * The file name under which to save the block. It comes from the preceding sentence, which ends
+   * in "as `NAME`:".
+   */
   readonly saved: string | undefined
 }
 
 export class PageProject {
   readonly folder: string
   readonly #base = mkdtempSync(path.join(tmpdir(), 'mpreg-page-'))
-  /** For each port that the page names, the free one that replaces it. */
+  /** Maps each port that the guide mentions to the free port that replaces it. */
   readonly #ports: ReadonlyMap<number, number>
   readonly #blocks: readonly Block[]
   readonly #started: Running[] = []
 
-  /** @param ports those that the page names */
+  /** @param ports The ports that the guide mentions. */
   static async open(page: string, ports: readonly number[]): Promise<PageProject> {
     const free = await freePorts(ports.length)
     return new PageProject(page, new Map(ports.map((port, at) => [port, free[at] as number])))
@@ -41,14 +44,14 @@ export class PageProject {
     }
   }
 
-  /** The port that stands for one of the page. */
+  /** Returns the free port that replaces a port mentioned in the guide. */
   port(named: number): number {
     const port = this.#ports.get(named)
     if (port === undefined) throw new Error(`port ${named} was not given to PageProject.open`)
     return port
   }
 
-  /** The first block of a language that contains `words`. */
+  /** Returns the first code block in the given language that contains `words`. */
   block(language: string, words = ''): string {
     const found = this.#blocks.find((one) => one.language === language && one.text.includes(words))
     if (found === undefined) throw new Error(`the page has no ${language} block with '${words}'`)
@@ -64,8 +67,8 @@ export class PageProject {
   }
 
   /**
-   * Runs a command to its end, and returns what it printed.
-   * @throws Error if it fails
+   * Runs a command to completion and returns its standard output.
+   * @throws Error If the command fails.
    */
   async run(command: string, ...args: readonly string[]): Promise<string> {
     const { code, stderr, stdout } = await this.start(command, ...args).finished
@@ -73,12 +76,12 @@ export class PageProject {
     return stdout
   }
 
-  /** Runs a script of the shell, up to the first command that fails. */
+  /** Runs a shell script, and stops at the first command that fails. */
   shell(script: string): Promise<string> {
     return this.run('sh', '-ec', script)
   }
 
-  /** Ends all that was started here. */
+  /** Kills all processes that this project started, and removes its folder. */
   async close(): Promise<void> {
     for (const running of this.#started) running.process.kill('SIGKILL')
     await Promise.all(this.#started.map(({ finished }) => finished))
@@ -86,8 +89,8 @@ export class PageProject {
   }
 
   /**
-   * Node.js finds the sources as `mpreg` in the project, and all other packages one folder further
-   * up.
+   * Links the sources into the project as the package `mpreg`. Node.js finds all other packages in
+   * the parent folder.
    */
   #install(): void {
     const installed = path.join(this.folder, 'node_modules', 'mpreg')

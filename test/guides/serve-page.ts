@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
-/** A web server of this machine that answers every request with one page. */
+/** Starts a local web server that answers every request with the same HTML page. */
 export async function servePage(html: string): Promise<AsyncDisposable & { url: string }> {
   const server = createServer((_request, response) => {
     response.writeHead(200, { 'content-type': 'text/html', connection: 'close' }).end(html)

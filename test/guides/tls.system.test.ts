@@ -36,7 +36,7 @@ describe('TLS from end to end', () => {
     const script = readFileSync(inProject('bundle.js'), 'utf8')
     await using browser = await startChromium()
     await using site = await servePage(`<body><script type="module">${script}</script>`)
-    // Stands for the import of ca.pem.
+    // Ignoring certificate errors stands in for importing ca.pem into the browser.
     const page = await browser.newPage({ ignoreHTTPSErrors: true })
     await page.goto(site.url)
     await expect.poll(() => page.innerText('body')).toBe('We are open')

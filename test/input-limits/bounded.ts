@@ -1,4 +1,4 @@
-/** Whether a node lets go of what it has refused. */
+/** Checks that a node releases the memory of the requests that it has rejected. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Border } from './exposed-node.ts'
 import type { WayIn } from './ways-in.ts'
@@ -6,9 +6,12 @@ import type { WayIn } from './ways-in.ts'
 export const REQUEST_CHARACTERS = 500_000
 
 /**
- * Bytes the node holds more after so many long requests by each of these ways. No two texts are
- * equal. What a node makes once, such as a part that it loads after a while, is no growth: it is
- * there the next time. A request that is kept is one more each time.
+ * Returns by how many bytes the node's memory grows after `requestsAWay` long requests through each
+ * of the given input paths. All texts are different.
+ *
+ * A one-time allocation, such as a module that is loaded lazily, does not count as growth, because
+ * it does not recur when the measurement is repeated. A leaked request adds to the memory every
+ * time.
  */
 export async function heldAfter(
   border: Border,
@@ -32,7 +35,10 @@ export async function heldAfter(
   return held
 }
 
-/** What is under way, such as the end of a connection, takes a busy machine a while. */
+/**
+ * Polls the memory growth, because pending work such as closing a connection takes a while on a
+ * busy machine.
+ */
 async function growthSince(before: number, border: Border): Promise<number> {
   for (let look = 1; ; look++) {
     const held = (await border.heapBytes()) - before

@@ -1,4 +1,4 @@
-/** One node in a process of its own, with a connection to each of its doors. */
+/** Runs one node in its own process, with a connection to each of its entry points. */
 import { type ChildProcess, fork } from 'node:child_process'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -15,26 +15,29 @@ export type Door = 'WebSocket' | 'TCP' | 'peer'
 
 export interface Border {
   /**
-   * Sends a frame; resolves when the node has answered it, or has dealt with it where there is no
-   * answer.
+   * Sends a frame. Resolves when the node has answered it or, if the frame gets no answer, has
+   * processed it.
    */
   frame(door: Door, text: string): Promise<void>
-  /** A recorded frame of another node, said by the peer that is linked. */
+  /** Returns a recorded frame of another node, rewritten as if the linked peer had sent it. */
   recorded(name: string): Json
   http(path: string, init?: RequestInit): Promise<void>
-  /** Has the node read a settings file with this text. */
+  /** Makes the node read a settings file with this text. */
   settings(extension: 'toml' | 'json', text: string): Promise<void>
   /** Another client of the same node. */
   readonly neighbour: Client
-  /** Processor time of the node so far, ms. */
+  /** Returns the processor time that the node has used so far. */
   cpuMs(): Promise<number>
-  /** Bytes the node holds after garbage collection. */
+  /** Returns the bytes that the node holds after garbage collection. */
   heapBytes(): Promise<number>
   readonly isAlive: boolean
   close(): Promise<void>
 }
 
-/** After so many frames a connection is replaced: a node answers only so many bad ones of one. */
+/**
+ * A connection is replaced after this many frames, because a node answers only a limited number of
+ * invalid frames per connection.
+ */
 const FRAMES_A_CONNECTION = 200
 
 export async function openBorder(execArgv: readonly string[] = []): Promise<Border> {
@@ -112,7 +115,7 @@ export async function openBorder(execArgv: readonly string[] = []): Promise<Bord
   }
 }
 
-/** A connection on which one frame at a time is dealt with. */
+/** A connection that sends one frame at a time and waits until the node has processed it. */
 class Wire {
   readonly connection: Connection
   sent = 0
@@ -142,8 +145,8 @@ class Wire {
   }
 
   /**
-   * The node reads the frames of a connection in their order, so that when it answers the second it
-   * has read the first.
+   * Sends a frame followed by a marker call. The node reads the frames of a connection in order, so
+   * the reply to the marker shows that it has read the frame.
    */
   async deal(text: string): Promise<void> {
     this.sent++

@@ -1,12 +1,15 @@
 /**
- * A node in a process of its own that its parent can weigh: it answers what it has cost so far,
- * what it holds, and how it reads a file.
+ * Runs a node in its own process, so that the parent can measure it. On request, it reports its
+ * processor time and its memory, or reads a settings file.
  */
 import { createNode, type SettingsInput, settingsOfOperator } from '../../src/node/index.ts'
 
 export interface Question {
   readonly id: number
-  /** `cpu`: processor time, ms. `heap`: reachable bytes. `settings`: reads the file at `path`. */
+  /**
+   * `cpu` returns the processor time in milliseconds, `heap` returns the reachable bytes, and
+   * `settings` reads the file at `path`.
+   */
   readonly ask: 'cpu' | 'heap' | 'settings'
   readonly path?: string
 }

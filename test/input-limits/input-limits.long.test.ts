@@ -5,7 +5,10 @@ import { growthProblem } from './linear.ts'
 import { SHAPES } from './shapes.ts'
 import { WAYS_IN } from './ways-in.ts'
 
-/** Ids, counters and short copies; far less than a hundredth of the requests. */
+/**
+ * The allowance for ids, counters and short excerpts. It is far less than a hundredth of the size
+ * of the requests.
+ */
 const GROWTH_BYTES_MAX = 8 * 1024 * 1024
 
 const border = await openBorder(['--max-old-space-size=256'])

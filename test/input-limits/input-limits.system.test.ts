@@ -1,6 +1,6 @@
 /**
- * No text that comes from outside stops, slows or fills a node. The long test sends every shape
- * into every way in.
+ * Checks that no external input stops a node, slows it down or fills its memory. The long test
+ * sends every shape of text to every entry point.
  */
 import { afterAll, expect, it } from 'vitest'
 import { createSeededRandom } from '../../src/base/index.ts'
@@ -22,7 +22,7 @@ it('a text costs time in proportion to its length, and neighbours are answered m
 }, async () => {
   const random = createSeededRandom(SEED, () => 0)
   const problems: (string | undefined)[] = []
-  // One shape a way, and each shape at least once.
+  // Each entry point gets one shape, and each shape is used at least once.
   const shapes = random.sample(SHAPES, SHAPES.length)
   for (const [index, way] of WAYS_IN.entries())
     problems.push(await growthProblem(border, way, shapes[index % shapes.length] as Shape, SEED))
@@ -33,7 +33,7 @@ it('long requests that are refused leave nothing behind, whichever way they come
   timeout: TIMEOUT_MS,
 }, async () => {
   const ways = WAYS_IN.filter((way) => way.isTaken !== true)
-  // A single way that keeps its requests exceeds this.
+  // This limit is exceeded if even one entry point retains its requests.
   expect(await heldAfter(border, ways, REQUESTS_A_WAY)).toBeLessThan(
     (REQUESTS_A_WAY - 1) * REQUEST_CHARACTERS,
   )

@@ -1,4 +1,4 @@
-/** Whether the time a node spends on a text grows with its length, and no faster. */
+/** Checks that the time a node spends on a text grows at most linearly with its length. */
 import { createSeededRandom } from '../../src/base/index.ts'
 import type { Border } from './exposed-node.ts'
 import type { Shape } from './shapes.ts'
@@ -9,16 +9,18 @@ const LONG = 800_000
 const SHORT_TIMES = 3
 const LONG_TIMES = 5
 /**
- * For eight times the text: a little more than eight times the processor time, and room for a
- * garbage collection.
+ * A text that is eight times as long may take a little more than eight times the processor time.
+ * The slack allows for a garbage collection.
  */
 const FACTOR_MAX = 12
 const SLACK_MS = 20
 
 /**
- * Undefined, or what grows too fast. Other work on the machine can slow the longer text more than
- * the shorter, so only what does so twice in a row counts. Nothing gets by: a cost that grows with
- * the square is 64 times as high for eight times the text, far beyond the limit, each time.
+ * Returns a description of the problem if the cost grows too fast, and otherwise undefined.
+ *
+ * Other load on the machine can slow down the longer text more than the shorter one, so only a
+ * result that occurs twice in a row counts. This hides no real problem: a quadratic cost is 64
+ * times as high for eight times the text, which is far beyond the limit on every attempt.
  */
 export async function growthProblem(
   border: Border,
@@ -41,12 +43,13 @@ async function growthSeen(
       length,
     )
   const long = jsonOf(LONG)
-  // Most are done within the slack; then there is no need to know what the short one costs.
+  // Most long texts are processed within the slack, in which case the short text does not need to
+  // be measured.
   const first = await costMs(border, way, long)
   if (first <= SLACK_MS) return undefined
   const short = jsonOf(SHORT)
-  // Whatever else the node does adds to a cost, so the least one is the nearest to that of the
-  // text.
+  // Any other work of the node adds to a measurement, so the minimum is closest to the cost of the
+  // text itself.
   let shortMs = Number.POSITIVE_INFINITY
   for (let times = 0; times < SHORT_TIMES; times++)
     shortMs = Math.min(shortMs, await costMs(border, way, short))
@@ -60,7 +63,10 @@ async function growthSeen(
   return undefined
 }
 
-/** Processor time the node spends; a neighbour's call is answered meanwhile. */
+/**
+ * Returns the processor time that the node spends on a text, and checks that it answers another
+ * client's call in the meantime.
+ */
 async function costMs(border: Border, way: WayIn, json: string): Promise<number> {
   const before = await border.cpuMs()
   const [sum] = await Promise.all([border.neighbour.call('add', 1, 2), way.send(border, json)])

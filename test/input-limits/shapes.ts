@@ -1,17 +1,20 @@
 /**
- * Texts that are easy to send and have been hard to read somewhere: runs of one character, brackets
- * without end, many of something small. Each comes as a JSON value too. Which characters it is made
- * of is drawn.
+ * Texts that are easy to send and are known to be expensive for some parsers: runs of one
+ * character, endless brackets, and large numbers of small items. Each shape is also available as a
+ * JSON value. Its characters are chosen at random.
  */
 import type { Random } from '../../src/base/index.ts'
 
 export interface Shape {
   readonly name: string
-  /** JSON text of about so many characters. */
+  /** Returns JSON text of about `length` characters. */
   json(random: Random, length: number): string
 }
 
-/** Where a text is wanted and the shape is a value, its JSON is the text. */
+/**
+ * Returns the shape as plain text. If the shape is not a JSON string, its JSON source serves as the
+ * text.
+ */
 export function textOf(json: string): string {
   return json.startsWith('"') ? (JSON.parse(json) as string) : json
 }
@@ -48,8 +51,8 @@ function textShape(name: string, units: readonly string[]): Shape {
     json(random, length) {
       const unit = units[random.int(units.length)] as string
       const run = unit.repeat(Math.ceil(length / (JSON.stringify(unit).length - 2)))
-      // A run that ends the text is often easy; one that something follows is what makes readers go
-      // back.
+      // A run at the very end of a text is often cheap. A run followed by another character is what
+      // makes parsers backtrack.
       return JSON.stringify(`a${run}${random.int(2) === 0 ? 'b' : ''}`)
     },
   }

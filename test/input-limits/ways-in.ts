@@ -1,15 +1,15 @@
-/** Every way in which text from outside gets into a node: one line each. */
+/** Lists every path by which external text enters a node, with one entry per path. */
 import type { Json } from '../interop/scripted-peer.ts'
 import type { Border, Door } from './exposed-node.ts'
 import { textOf } from './shapes.ts'
 
 export interface WayIn {
   readonly name: string
-  /** What it goes through: doors of the node, or a file. */
+  /** The channel that the text goes through: one of the node's entry points, or a settings file. */
   readonly by: Door | 'HTTP' | 'settings'
-  /** A long text is no reason to refuse it, and it may be kept for later subscribers. */
+  /** Whether the node accepts a long text on this path, and may keep it for later subscribers. */
   readonly isTaken?: boolean
-  /** @param json the text as a JSON value */
+  /** @param json The text as a JSON value. */
   send(border: Border, json: string): Promise<void>
 }
 
@@ -30,7 +30,7 @@ const publication = (payload: string, topic = '"t.a"', more = ''): string =>
 const subscription = (pattern: string, id = '"s"'): string =>
   `{"role":"pubsub-subscribe","subscription":{"subscription_id":${id},"patterns":[{"pattern":${pattern}}],"subscriber":"me","created_at":1},"u":"1"}`
 
-/** A recorded frame of a node with the text in place of one value. */
+/** Creates an input path that sends a recorded peer frame, with the text in place of one value. */
 function said(recording: string, ...path: readonly string[]): WayIn {
   return {
     name: `${recording} ${path.join('.')} (peer)`,
@@ -56,7 +56,10 @@ function asked(
   return { name: `${name} (${by})`, by, send: (border, json) => send(border, textOf(json)) }
 }
 
-/** More than a server takes in a line or a header is refused before the node sees it. */
+/**
+ * The HTTP server rejects an oversized request line or header before the node sees it, so URLs stay
+ * within this length.
+ */
 const LINE_MAX = 12_000
 const inUrl = (text: string): string =>
   encodeURIComponent(text.toWellFormed().slice(0, LINE_MAX / 9))

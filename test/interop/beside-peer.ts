@@ -1,5 +1,6 @@
 /**
- * A live node and a scripted peer on one modelled network, in virtual time; both end with the test.
+ * Runs a real node and a scripted peer on one simulated network, in virtual time. Both are stopped
+ * when the test finishes.
  */
 import { onTestFinished } from 'vitest'
 import { createVirtualEnv } from '../../src/base/index.ts'
@@ -10,7 +11,7 @@ import { ScriptedPeer, type ScriptedPeerOptions } from './scripted-peer.ts'
 const NODE_PORT = 21050
 export const PEER_PORT = 21040
 
-/** @param prepare the node before it starts */
+/** @param prepare Called with the node before it starts. */
 export async function startBesidePeer(
   settings: SettingsInput = {},
   peerOptions: Partial<ScriptedPeerOptions> = {},

@@ -1,7 +1,8 @@
 /**
- * Answers of the Python implementation about discovery, beside ours to the same questions: the same
- * members in the same order, of the same types down to the difference between `1` and `1.0`. What
- * is in a catalog differs from node to node, so lists are compared by their first item.
+ * Compares recorded discovery answers of the Python implementation with our answers to the same
+ * queries. They must have the same members in the same order and with the same types, down to the
+ * difference between `1` and `1.0`. Catalog contents differ from node to node, so lists are
+ * compared by their first item.
  */
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -60,7 +61,10 @@ async function ask(fun: string, args: readonly unknown[]): Promise<string> {
   return text
 }
 
-/** Members and types of a value, numbers told apart by how they are written. */
+/**
+ * Returns the members and types of a value. Integers and floats are distinguished by how they are
+ * written.
+ */
 function shapeOf(text: string): unknown {
   const marked: unknown = JSON.parse(text, ((
     _key,
@@ -81,7 +85,10 @@ function shape(value: unknown): unknown {
   return Object.entries(value).map(([key, member]) => [key, shape(member)])
 }
 
-/** Lists may be empty here and not there, and pages may be the last. */
+/**
+ * Removes differences that depend on the amount of data: a list may be empty on only one side, and
+ * a page may be the last one.
+ */
 function withoutCounts(told: unknown): unknown {
   return JSON.parse(
     JSON.stringify(told)
@@ -93,7 +100,7 @@ function withoutCounts(told: unknown): unknown {
   )
 }
 
-/** Part of a whole frame that a function answered. */
+/** Returns the shape of the part of a frame that holds the result of the function. */
 function answerIn(frame: string, fun: string): unknown {
   const whole = shapeOf(frame) as [string, unknown][]
   const results = whole.find(([key]) => key === 'r')?.[1] as [string, unknown][]
@@ -101,10 +108,10 @@ function answerIn(frame: string, fun: string): unknown {
 }
 
 const NAMES = recorded.map(({ name }) => name)
-/** Answered with an error. */
+/** The recorded query that is answered with an error. */
 const REFUSED = 'catalog_query_bad'
 
-// In the order in which they were recorded: some show what those before them have changed.
+// The queries run in their recorded order, because some show what earlier ones have changed.
 describe('an answer about discovery', { shuffle: false }, () => {
   it.each(NAMES.filter((name) => name !== REFUSED && name !== 'namespace_policy_audit'))(
     '%s has the recorded members',
@@ -171,7 +178,10 @@ describe('a delta', () => {
   })
 })
 
-/** Without what is in the lists, which is another change than the recorded one. */
+/**
+ * Returns the shape without the contents of the lists, because our change differs from the recorded
+ * one.
+ */
 function deltaShape(frame: string): unknown {
   return JSON.parse(JSON.stringify(shapeOf(emptied(frame))))
 }
@@ -189,7 +199,10 @@ function emptied(frame: string): string {
   return text
 }
 
-/** After the bracket that closes the list which opens at `at`; no text in it has brackets. */
+/**
+ * Returns the position after the bracket that closes the list that opens at `at`. It assumes that
+ * no string in the list contains brackets.
+ */
 function endOfList(text: string, at: number): number {
   let depth = 0
   for (let i = at; ; i++) {

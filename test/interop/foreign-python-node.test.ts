@@ -1,6 +1,4 @@
-/**
- * Two nodes of one cluster beside a node of the Python implementation in another, linked with both.
- */
+/** Tests two nodes of one cluster that are both linked to a Python node in another cluster. */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createVirtualEnv } from '../../src/base/index.ts'
 import { createNode, type Node, type NodeQueues } from '../../src/node/index.ts'
@@ -45,7 +43,7 @@ async function setUp() {
   const [first, second] = nodes as [Node, Node]
   expect(python.linked).toEqual([first.url, second.url])
 
-  /** The Python node has a queue `invoices`. */
+  /** Makes the Python node announce a queue named `invoices`. */
   async function announceQueue(): Promise<void> {
     const at = env.clock.wall()
     for (const { url } of nodes) {

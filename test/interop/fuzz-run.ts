@@ -1,6 +1,6 @@
 /**
- * Throws the fuzzer's frames at a live node over one protocol while a neighbour keeps calling, and
- * reports what happened.
+ * Sends the fuzzer's frames to a live node over one protocol while another client keeps making
+ * calls, and reports what happened.
  */
 
 import { connect as connectTcp, type Socket } from 'node:net'
@@ -13,9 +13,9 @@ import { createFuzzer, FUZZ_MESSAGE_BYTES_MAX } from './fuzzer.ts'
 
 export interface FuzzReport {
   readonly framesSent: number
-  /** Connections that ended although every frame on them was harmless. */
+  /** The connections that were closed although every frame on them was harmless. */
   readonly unexpectedCloses: readonly string[]
-  /** Connections that ended because of a frame that may end one. */
+  /** The number of connections that were closed because of a frame that justifies closing them. */
   readonly expectedCloses: number
   readonly neighbourCalls: number
   readonly neighbourFailures: number
@@ -24,12 +24,13 @@ export interface FuzzReport {
   readonly node: NodeSnapshot
 }
 
-/** Frames between two liveness probes of the attacked connection. */
+/** The number of frames between two liveness probes on the fuzzed connection. */
 const BATCH = 50
 const PROBE = '{"role":"rpc","u":"probe","cmds":[{"name":"x","fun":"echo","args":["alive"]}]}'
 
 /**
- * The attacker's side: sends bytes as messages, tells when the probe's answer or the end arrives.
+ * The fuzzing client. It sends bytes as messages, and reports whether a probe is answered or the
+ * connection closes.
  */
 interface Attacker {
   send(bytes: Buffer): void
@@ -71,8 +72,8 @@ export async function fuzz(
       attacker.send(frame.bytes)
     }
     if (!(await attacker.probe())) {
-      // A status that says it is of another cluster, or of this very node, is refused and the
-      // connection ends: the protocol wants it so.
+      // The protocol requires the node to reject a status that claims to come from another cluster
+      // or from the node itself, and to close the connection.
       const refused = refusals(node)
       if (fatal || refused > refusedBefore) expectedCloses++
       else unexpectedCloses.push(`before frame ${sent} of seed ${seed}: ${kinds.join(', ')}`)
@@ -189,7 +190,8 @@ function createProbes() {
   }
   return {
     see(data: Buffer) {
-      // An answer may be split over two chunks; its mark is shorter than what is kept.
+      // A reply may be split across two chunks, so keep a tail that is longer than the probe's
+      // marker.
       tail += data.toString('latin1')
       const isAlive = tail.includes('"x":"alive"')
       tail = isAlive ? '' : tail.slice(-64)

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { fuzz } from './fuzz-run.ts'
 
-/** Seeds are fixed so that a failure repeats; the long run takes others. */
+/** The seeds are fixed so that failures are reproducible. The long test uses other seeds. */
 describe('hostile frames', () => {
   it.each([
     ['ws', 20261],

@@ -1,20 +1,23 @@
 /**
- * Hostile frames, from a seed: what a broken, careless or malicious client may put on a connection.
+ * Generates hostile frames from a seed, like those that a broken, careless or malicious client
+ * might send.
  *
- * Every frame is either harmless to the connection (it must be answered or ignored, and the
- * connection must go on) or of a kind that ends the stream (too large a message, broken framing):
- * the generator says which.
+ * Each frame is marked as harmless or fatal. The node must answer or ignore a harmless frame and
+ * keep the connection open. A fatal frame (an oversized message or broken framing) ends the stream.
  */
 import { createVirtualEnv, type Random } from '../../src/base/index.ts'
 
 export interface HostileFrame {
   readonly kind: string
   readonly bytes: Buffer
-  /** The connection may be closed because of it. */
+  /** Whether the node may close the connection because of this frame. */
   readonly fatal: boolean
 }
 
-/** Largest message the node under test accepts; a little more is the "too large" of the fuzzer. */
+/**
+ * The largest message that the node under test accepts. The fuzzer's "too large" frame is slightly
+ * larger.
+ */
 export const FUZZ_MESSAGE_BYTES_MAX = 256 * 1024
 
 const SEEDS = [
@@ -50,7 +53,7 @@ const ODD_VALUES = [
   '{"2":1,"1":2,"0":3}',
 ]
 
-/** Kinds that a WebSocket peer can send inside well-formed messages. */
+/** Generates the kinds of frame that a WebSocket peer can send inside well-formed messages. */
 export function createFuzzer(seed: number): { next(): HostileFrame; readonly random: Random } {
   const { random } = createVirtualEnv({ seed })
   const seedFrame = () => random.pick(SEEDS) as string
@@ -104,7 +107,7 @@ export function createFuzzer(seed: number): { next(): HostileFrame; readonly ran
       bytes: Buffer.from(seedFrame().replace('{', '{"role":"zzz","u":1,')),
     }),
     () => {
-      // The last of a repeated key counts; the others may be anything.
+      // Only the last value of a repeated key counts, so the earlier values can be anything.
       const key = random.pick([
         '"args":',
         '"cmds":',
@@ -143,7 +146,7 @@ export function createFuzzer(seed: number): { next(): HostileFrame; readonly ran
   }
 }
 
-/** Replaces one JSON value of a valid frame, wherever it stands. */
+/** Replaces one randomly chosen JSON value in a valid frame. */
 function replaceValue(text: string, random: Random, value: string): string {
   const spots = [...text.matchAll(/(?<=[:[,])(?:"[^"]*"|-?[\d.]+|null|true|false)(?=[,\]}])/g)]
   const spot = random.pick(spots)

@@ -1,6 +1,6 @@
 /**
- * A neighbour that lies: about others, about itself, and without end. Two honest nodes must not
- * notice, and what it said is counted.
+ * Tests a neighbour that lies about other nodes and about itself, and that floods its peers. Two
+ * honest nodes must be unaffected, and the false messages must be counted.
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createVirtualEnv } from '../../src/base/index.ts'
@@ -10,7 +10,7 @@ import { type Json, ScriptedPeer } from './scripted-peer.ts'
 
 const NOW = 1_795_490_050
 const PORTS = { victim: 21050, honest: 21060, liar: 21040 }
-/** Of four times as many nodes as a catalog holds. */
+/** Entries for four times as many nodes as a catalog can hold. */
 const POISON_ENTRIES = 40_000
 const ENTRIES_PER_MESSAGE = 20_000
 
@@ -55,7 +55,7 @@ type World = Awaited<ReturnType<typeof setUp>>
 
 let serial = 0
 
-/** A catalog update of the liar with these tables. */
+/** Builds a catalog update from the liar that contains the given tables. */
 function update({ env, liar }: World, tables: Json, envelope: Json = {}): Json {
   const frame = liar.recorded('catalog-topic')
   const outer = frame.payload as Json
@@ -123,7 +123,7 @@ describe('a lying neighbour', () => {
     )
     liar.say(update(world, { functions: [endpoint(honest.url, 'ledger.read', now + 1)] }))
     liar.say(update(world, { functions: [endpoint(victim.url, 'backdoor', now + 1)] }))
-    // The same in the other's name.
+    // Sends the same removal while impersonating the honest node.
     liar.say(
       update(
         world,

@@ -1,11 +1,11 @@
-/** What a client of the wire protocol may rely on, checked frame by frame against a live node. */
+/** Tests what a client of the wire protocol can rely on, frame by frame against a running node. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createNode, type Node } from '../../src/node/index.ts'
 import { openSession, type WireSession } from './wire-session.ts'
 
 let node: Node
 const sessions: WireSession[] = []
-/** Ends of the calls of `hold` that are running. */
+/** Callbacks that finish the running calls of `hold`. */
 const held: (() => void)[] = []
 const letGo = () => held.splice(0).forEach((end) => void end())
 
@@ -296,7 +296,7 @@ describe('topics', () => {
     }
     expect(replayed).toEqual(['backlog_b1_sid24', 'backlog_b2_sid24', 'backlog_b3_sid24'])
     session.send('{"role":"pubsub-unsubscribe","subscription_id":"sid24","u":"end"}')
-    // Who subscribes to everything hears of its own subscription, too.
+    // A subscriber to all topics is also notified of its own subscription.
     while ((await read(session)).operation_id !== 'end');
     session.send(subscribe('s2', 'sid24b', [{ pattern: 'late.*' }], { get_backlog: false }))
     expect(await read(session)).toMatchObject({ operation_id: 's2' })

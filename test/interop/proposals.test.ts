@@ -1,4 +1,4 @@
-/** Proposals and votes as a Python node sends them, and as it gets them. */
+/** Tests proposals and votes in the format that a Python node sends and receives. */
 import { describe, expect, it } from 'vitest'
 import type { NodeProposals } from '../../src/index.ts'
 import { startBesidePeer } from './beside-peer.ts'

@@ -1,12 +1,13 @@
 /**
- * What a node of the Python implementation does with the messages of others: it answers a cluster
- * over the first link it has to it, whoever asked, enqueues every copy of a message, and passes
- * publications on to whoever is not in the path of its copy.
+ * Imitates how a node of the Python implementation handles messages from other nodes. It replies to
+ * a cluster over its first link to that cluster, regardless of which node asked. It enqueues every
+ * copy of a message, and it forwards a publication to every node that is not in the routing path of
+ * its copy.
  */
 import { type Json, ScriptedPeer, type ScriptedPeerOptions } from './scripted-peer.ts'
 
 export class PythonNode extends ScriptedPeer {
-  /** Requests it has enqueued, one entry a copy. */
+  /** The requests that this node has enqueued, with one entry per copy. */
   readonly enqueued: Json[] = []
   readonly #clusterId: string
 
@@ -15,7 +16,7 @@ export class PythonNode extends ScriptedPeer {
     this.#clusterId = options.clusterId
   }
 
-  /** Hands what its queues have to a subscriber in another cluster. */
+  /** Delivers a queue message to a subscriber in another cluster. */
   deliver(subscription: Json, payload: unknown): void {
     const request = {
       request_id: 'd-1',

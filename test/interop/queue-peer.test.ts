@@ -1,6 +1,6 @@
 /**
- * A live node with queues, and a peer of another cluster that says what the protocol's description
- * has it say about queues.
+ * Tests a running node with queues against a peer in another cluster that sends the queue messages
+ * given in the protocol description.
  */
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
@@ -27,7 +27,7 @@ async function setUp() {
   )
   await env.advance(1_000)
 
-  /** What the peer was told about queues, each with its envelope. */
+  /** Returns the queue messages that the peer has received, each with its envelope. */
   const heard = () =>
     peer.heard
       .map(({ frame, text }) => ({ text, message: frame.payload as Json | undefined }))
@@ -64,7 +64,7 @@ async function setUp() {
     peer.sayText(text)
   }
 
-  /** It has a queue of this name. */
+  /** Makes the peer announce a queue with this name. */
   async function announce(queue: string): Promise<void> {
     const gossip = peer.recorded('catalog-snapshot-functions', node.url)
     const message = gossip.payload as Json
@@ -95,7 +95,10 @@ async function setUp() {
   return { env, node, peer, queues: node.queues as NodeQueues, heard, say, announce }
 }
 
-/** The payload of a message as it was sent, with what differs each time replaced. */
+/**
+ * Returns the payload of a message as it was sent, with placeholders for the parts that differ each
+ * time.
+ */
 function shown({ message, payload, text }: { message: Json; payload: Json; text: string }): string {
   const start = text.indexOf('"payload":', text.indexOf('"delivery":')) + '"payload":'.length
   const body = text.slice(start, text.indexOf(',"headers":{"correlation_id"', start))
@@ -242,7 +245,8 @@ describe('a peer without this package', () => {
     const delivery = heard().at(-1)
     if (delivery === undefined) throw new Error('nothing was delivered')
     expect(shown(delivery)).toBe(vector('sent-delivery.txt'))
-    // It does not say what becomes of a message: one that has left counts as taken.
+    // The peer does not report the outcome of a message, so a message counts as acknowledged once
+    // it is sent.
     expect(queues.info('bills')?.statistics).toMatchObject({
       messages_acknowledged: 1,
       current_in_flight_count: 0,

@@ -1,4 +1,4 @@
-/** Raft messages as members of the Python implementation send them, and as they get them. */
+/** Tests Raft messages in the format that members of the Python implementation send and receive. */
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../src/base/index.ts'
@@ -32,7 +32,7 @@ const recorded = vector('frames.jsonl')
   .split('\n')
   .map((text) => ({ text, frame: JSON.parse(text) as Recorded }))
 
-/** A node without a link to any other but those given. */
+/** Starts a node that is linked only to the given nodes. */
 function startNode(nodeId: string, linked: readonly string[], members: readonly string[] = linked) {
   const env = createVirtualEnv({ seed: nodeId })
   const { router, sent } = createTestRouter({
@@ -65,7 +65,7 @@ function startNode(nodeId: string, linked: readonly string[], members: readonly 
   }
 }
 
-/** Without what is new in each message. */
+/** Masks the parts that differ in every message. */
 const comparable = (text: string) =>
   text
     .replaceAll(/raft_[0-9a-f]{16}/g, 'ID')
@@ -89,7 +89,7 @@ describe('a recorded Raft message', () => {
         expect([headers.correlation_id, payload.request_id]).toEqual([id, id])
         return
       }
-      // The answer goes to a request with the same id.
+      // A response belongs to the request with the same id.
       const question = recorded.find(
         ({ frame: { payload } }) =>
           payload.payload.kind === 'raft-rpc-request' &&
@@ -173,7 +173,7 @@ describe('a recorded Raft message', () => {
     const last = startNode(c, [b], [a, b])
     const received = last.receive(passed)
     expect(received).toMatchObject({ from: a, body: { request } })
-    // The answer goes back the same way.
+    // The response returns along the same route.
     last.send({
       to: a,
       ticket: received?.body.ticket ?? 0,

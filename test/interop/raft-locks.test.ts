@@ -1,4 +1,4 @@
-/** A group with locks can not have a Python member. */
+/** A Raft group with locks cannot have a Python member. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

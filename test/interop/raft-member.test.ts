@@ -1,6 +1,6 @@
 /**
- * The scripted Python member does what the recorded ones did, and members of this implementation
- * get along with it.
+ * Checks that the scripted Python member behaves like the recorded ones, and that members of this
+ * implementation work with it.
  */
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
@@ -46,7 +46,7 @@ const entry = (index: number, term: number): PythonEntry => ({
   },
 })
 
-/** Logs and terms of the members before a recording. */
+/** The logs and terms of the members at the start of a recording. */
 type Before = Readonly<Record<string, { readonly term: number; readonly terms: readonly number[] }>>
 
 function members(messages: readonly Message[], before: Before = {}): Map<string, PythonRaftMember> {
@@ -71,8 +71,8 @@ describe('the scripted Python member', () => {
     for (const { from, id, kind, payload, rpc, to } of messages) {
       if (kind === 'raft-rpc-request') {
         const sender = all.get(from) as PythonRaftMember
-        // What it has itself: a candidate has voted for itself, and a leader has the entries that
-        // it sends.
+        // Brings the sender's own state in line: a candidate has voted for itself, and a leader has
+        // the entries that it sends.
         if (rpc === 'request_vote' && sender.term < (payload.term as number)) sender.campaign()
         for (const sent of (payload.entries ?? []) as PythonEntry[])
           sender.log[sent.index - 1] = sent
@@ -128,7 +128,7 @@ describe('the scripted Python member', () => {
 const [SELF, PYTHON] = ['ws://a:1', 'ws://b:1'] as const
 const LEADER_LOG = [...Array(10).fill(1), 2] as number[]
 
-/** Member `ws://a:1` of this implementation, with entries of these terms. */
+/** Starts member `ws://a:1` of this implementation, with log entries of the given terms. */
 function startMember(terms: readonly number[], term: number): Member {
   const entries = terms.map((of, at) => ({
     ...({
@@ -162,8 +162,8 @@ function startMember(terms: readonly number[], term: number): Member {
 }
 
 /**
- * A leader of this implementation in virtual time, with a Python member that has every entry and
- * one that has none.
+ * Starts a leader of this implementation in virtual time, with one Python member that has every
+ * entry and one that has none.
  */
 async function startLeader(log: { readonly from: number }) {
   const env = createVirtualEnv({ seed: 1 })

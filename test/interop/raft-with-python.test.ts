@@ -1,4 +1,4 @@
-/** Groups of which some members are Python servers, on real sockets. */
+/** Tests Raft groups in which some members are Python servers, on real sockets. */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { RaftJoinOptions } from '../../src/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
@@ -6,7 +6,7 @@ import { waitUntil } from '../../src/testing.ts'
 import { atLeader, createProgramNodes, PATIENT_TIMES } from '../raft/program-nodes.ts'
 import { PythonRaftNode } from '../support/python-raft-node.ts'
 
-/** For those who shall not lead. */
+/** The timeouts for members that must not become leader. */
 const FOLLOWER_TIMES: RaftJoinOptions = {
   ...PATIENT_TIMES,
   electionTimeoutMinSeconds: 20,

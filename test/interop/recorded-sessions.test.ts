@@ -1,8 +1,9 @@
 /**
- * Sessions recorded between a client and a node of the Python implementation, replayed against a
- * live node of ours: what the client sent is sent again, and every answer must be the same, field
- * for field. Identifiers come from the client, so they match too; clocks, durations and the place a
- * function ran at do not. Where we answer differently on purpose, the test says what and why.
+ * Replays sessions that were recorded between a client and a node of the Python implementation
+ * against a running node of ours. The requests of the client are sent again, and every answer must
+ * match field for field. Identifiers come from the client, so they match too. Timestamps, durations
+ * and the node on which a function ran do not. Where we deliberately answer differently, the test
+ * says how and why.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -76,7 +77,7 @@ beforeAll(async () => {
 
 afterAll(() => node.stop())
 
-/** Clocks and durations are never equal; everything else is. */
+/** Timestamps and durations always differ. All other fields must be equal. */
 const CLOCKS = new Set([
   'timestamp',
   'execution_time_ms',
@@ -104,7 +105,7 @@ const failed = (details: string) => ({
 })
 const done = (r: unknown) => ({ r, error: null, intermediate_results: [], execution_summary: null })
 
-/** Answers that differ on purpose: scenario, number of the answer, ours. */
+/** Our answers that differ on purpose, by scenario and number of the answer. */
 const DIFFERENT: Record<
   string,
   Record<number, { why: string; answer: Record<string, unknown> }>
@@ -135,8 +136,8 @@ const DIFFERENT: Record<
 }
 
 /**
- * Scenarios in which the recorded node closed the connection on a bad frame; ours answers and
- * stays.
+ * Scenarios in which the recorded node closed the connection on a bad frame. Our node answers and
+ * keeps the connection open.
  */
 const ANSWERED_INSTEAD: Record<string, Record<string, unknown>> = {
   'raw-bad-json': { u: 'unknown', ...failed('ValidationError: the frame is not JSON') },
@@ -153,9 +154,7 @@ const ANSWERED_INSTEAD: Record<string, Record<string, unknown>> = {
   },
 }
 
-/**
- * Scenarios whose answer describes the node or several nodes: compared by their own tests below.
- */
+/** Scenarios whose answer describes one or more nodes. Separate tests below compare them. */
 const DESCRIBES_A_NODE = new Set([
   'cluster-map',
   'list-peers',
@@ -188,14 +187,15 @@ describe('recorded sessions', () => {
         })
         answers += expected.length
         expected = []
-        // Subscriptions are served in no particular order; the acknowledgement comes last.
+        // Subscriptions are served in no particular order, but the acknowledgement comes last.
         expect(byText(received.slice(0, -1))).toEqual(byText(wanted.slice(0, -1)))
         expect(received.at(-1)).toEqual(wanted.at(-1))
       }
       for (const step of rest) {
         if (step.send !== undefined) {
           await settle()
-          // The recorded node never sent what was published before a subscription.
+          // The backlog is turned off because the recorded node never sent messages that were
+          // published before a subscription.
           session.send(
             step.send.replaceAll(/(\\?"get_backlog\\?": ?)true/g, '$1false'),
             step.opcode,
@@ -232,7 +232,7 @@ function byText(frames: unknown[]): unknown[] {
   return [...frames].sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1))
 }
 
-/** Answer of the node to the recorded question, and the recorded answer. */
+/** Returns our node's answer to the recorded request, along with the recorded answer. */
 async function both(name: string): Promise<{ ours: unknown; recorded: unknown }> {
   const session = await openSession(node.url)
   const all = steps(name)
@@ -251,7 +251,7 @@ async function both(name: string): Promise<{ ours: unknown; recorded: unknown }>
   }
 }
 
-/** Keys in order and types of values, all the way down; null fits any type. */
+/** Returns the keys in order and the types of the values, recursively. `null` matches any type. */
 function shape(value: unknown): unknown {
   if (Array.isArray(value)) return value.slice(0, 1).map(shape)
   if (typeof value !== 'object' || value === null) return value === null ? 'any' : typeof value

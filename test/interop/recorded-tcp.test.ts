@@ -1,4 +1,4 @@
-/** Bytes recorded on a TCP connection of the Python implementation: ours are the same. */
+/** Checks that our bytes match those recorded on a TCP connection of the Python implementation. */
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
@@ -12,7 +12,7 @@ const { echo, pingAndStream } = JSON.parse(
   readFileSync(new URL('../vectors/tcp-bytes.json', import.meta.url), 'utf8'),
 ) as Record<string, Bytes[]>
 
-/** Reads exactly so many bytes. */
+/** Reads exactly the given number of bytes. */
 async function take(socket: ReturnType<typeof connect>, bytes: number): Promise<string> {
   for (;;) {
     const chunk = socket.read(bytes) as Buffer | null
@@ -68,7 +68,7 @@ describe('recorded TCP bytes', () => {
     connection.send('re:hello')
     expect(await take(socket, helloAnswer.hex.length / 2)).toBe(helloAnswer.hex)
     socket.write(Buffer.from(ping.hex, 'hex'))
-    // The recorded server left a ping to its application; here the transport answers.
+    // The recorded server passed pings on to its application. Here the transport answers them.
     expect(await take(socket, 8)).toBe('00000004504f4e47')
     socket.write(Buffer.from(stream.hex, 'hex'))
     await expect
@@ -76,8 +76,8 @@ describe('recorded TCP bytes', () => {
       .toEqual(['hello', '0123456789012345678901234567890123456789'.slice(0, 30)])
     await connection.sendStream(['abcd', 'efgh', 'ij'])
     const sent = await take(socket, streamAnswer.hex.length / 2)
-    // Pieces of unknown number end with an empty chunk; the recording, which knew its end, marked
-    // the last one.
+    // A stream of unknown length ends with an empty chunk. The recorded sender knew the length, so
+    // it marked the last chunk instead.
     expect(sent.slice(0, 56)).toBe(streamAnswer.hex.slice(0, 56))
     socket.destroy()
     await listener.close()

@@ -1,10 +1,10 @@
 /**
- * What a frame between nodes looks like: the shapes of the recorded frames, and a judge that
- * compares a frame with them.
+ * Derives the shapes of frames between nodes from the recorded frames, and checks other frames
+ * against them.
  *
- * Nodes of the Python implementation drop the link over a member they do not know, an enum word
- * they do not know, or one that is missing. So a frame is judged strictly: the same members, of the
- * same JSON types, as in the recordings of its kind.
+ * A node of the Python implementation drops the link if a frame has an unknown member or an unknown
+ * enum value, or lacks a member. The check is therefore strict: a frame must have the same members,
+ * with the same JSON types, as the recordings of its kind.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -13,19 +13,20 @@ const VECTORS = fileURLToPath(new URL('../vectors/peer-frames/', import.meta.url
 
 type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json }
 
-/** Types seen at a path, with what is inside of objects and arrays. */
+/** The JSON types seen at one path, including the shapes of object members and array elements. */
 interface Shape {
   readonly types: Set<string>
   members?: Map<string, Shape>
   /**
-   * Times the object was seen, and how often with each member: a member missing once is optional.
+   * How often the object was seen (`seen`), and how often each member was present (`present`). A
+   * member that was missing even once is optional.
    */
   seen: number
   readonly present: Map<string, number>
   element?: Shape
 }
 
-/** Objects whose keys are data, by path. */
+/** The paths of objects whose keys are data, and therefore are not checked. */
 const FREE = [
   /\.vector_clock$/,
   /\.metadata$/,
@@ -37,19 +38,22 @@ const FREE = [
   /\.payload\.payload\.headers$/,
   /\.(?:rejection_reasons|routes_per_destination)$/,
 ]
-/** Members that have no recording, or are left out at will. */
+/** Members that appear in no recording, or that a sender may omit. */
 const OPTIONAL = [/\.rpc_summary/, /\.rpc_spec/, /\.spec_digest$/, /\.region$/, /\.metrics\.\w+$/]
 /** Members that only this implementation writes, and the Python one ignores. */
 const ADDITIVE = [
   /^server:STATUS\.server\.(?:extensions|monitoring_url)$/,
   /\.payload\.error\.(?:code|message|details)$/,
 ]
-/** Null in some recordings, text in others, whatever happened to be recorded. */
+/** Members that may be null or have a value, regardless of which case happened to be recorded. */
 const NULLABLE = [
   /\.(?:function_id|version_constraint|target_cluster|target_node|reply_cluster|source_cluster|error|result|federation_remaining_hops|return_type)$/,
 ]
 
-/** `fabric-gossip:catalog_update`, `server:STATUS`, `response`... */
+/**
+ * Returns the kind of a frame, such as `fabric-gossip:catalog_update`, `server:STATUS` or
+ * `response`.
+ */
 export function kindOf(frame: Json): string {
   const { role, server, payload, r } = frame as Record<string, Record<string, Json> & Json>
   if (typeof role !== 'string') return r === undefined ? 'unknown' : 'response'
@@ -95,7 +99,10 @@ function typeOf(value: Json): string {
   return value === null ? 'null' : Array.isArray(value) ? 'array' : typeof value
 }
 
-/** What a node of the Python implementation would stumble over in the frame; empty when nothing. */
+/**
+ * Returns the reasons why a node of the Python implementation would reject the frame. The list is
+ * empty if there are none.
+ */
 export function problemsOf(text: string): string[] {
   const frame = JSON.parse(text) as Json
   const kind = kindOf(frame)

@@ -1,6 +1,6 @@
 /**
- * A node that comes and goes beside a node of the Python implementation, which calls it before it
- * says who it is.
+ * Tests a node that stops and restarts next to a Python node, which sends it calls before
+ * identifying itself.
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createVirtualEnv, type VirtualEnv } from '../../src/base/index.ts'
@@ -86,7 +86,7 @@ describe('a call that comes before any STATUS', () => {
 
   it('is refused within a second when its node can not be linked', async () => {
     const { env, peer, start, stop } = setUp()
-    // It does not listen.
+    // The peer does not listen for connections.
     const node = await start()
     expect(await settled(env, peer.call(node.url, 'whoami'), 1_000)).toMatchObject({
       success: false,

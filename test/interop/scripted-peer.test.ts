@@ -1,6 +1,6 @@
 /**
- * One live node and a scripted peer that says what a node of the Python implementation was recorded
- * saying. Both link directions, virtual time.
+ * Tests one running node against a scripted peer that replays recorded messages of a Python node.
+ * The tests cover both link directions, in virtual time.
  */
 import { describe, expect, it } from 'vitest'
 import { encodeJson } from '../../src/wire/index.ts'
@@ -12,7 +12,7 @@ const kinds = (heard: readonly Heard[]) => heard.map(({ frame }) => kindOf(frame
 const payload = (heard: Heard | undefined) =>
   (heard?.frame.payload as Json | undefined)?.payload as Json
 
-/** What the peer was told last. */
+/** Returns the last STATUS that the peer received. */
 function lastStatus(peer: ScriptedPeer): {
   readonly metrics: Json
   readonly monitoring_url?: string
@@ -172,7 +172,8 @@ describe('a peer that speaks as recorded', () => {
     )
     const { metrics, monitoring_url } = lastStatus(peer)
     expect(monitoring_url).toBe('http://127.0.0.1:50001')
-    // It has answered each but the last, said its own twice, and two things besides.
+    // The peer has answered every STATUS except the last, and has sent two of its own plus two
+    // other messages.
     const answers = told.length - 1
     expect(metrics).toEqual({
       messages_processed: answers + 4,
@@ -289,7 +290,7 @@ describe('a peer that speaks as recorded', () => {
     await env.advance(1_000)
     expect(node.listPeers().map(({ url }) => url)).toEqual([peer.url])
 
-    // It calls a function of the node, over the link it dialed.
+    // The peer calls a function of the node over the link that the peer dialled.
     peer.say(peer.recorded('rpc-request'))
     await env.advance(100)
     const response = peer.heard.find(
@@ -297,7 +298,7 @@ describe('a peer that speaks as recorded', () => {
     )
     expect(payload(response)).toMatchObject({ success: true, result: 'q', responder: node.url })
 
-    // It is called: a function it announced runs there.
+    // The node calls a function that the peer announced, and the peer runs it.
     const calling = node.call('whoami_p')
     await env.advance(100)
     const request = peer.heard.find(
@@ -323,7 +324,8 @@ describe('a peer that speaks as recorded', () => {
     await env.advance(100)
     expect(await calling).toBe('p')
 
-    // Publications reach it once it has subscribed, and it reaches subscribers here.
+    // Publications reach the peer once it has subscribed, and its own publications reach
+    // subscribers on the node.
     const got: string[] = []
     node.subscribe(['p2p.#'], (message) => void got.push(message.text))
     peer.say(peer.recorded('catalog-topic'))
@@ -337,7 +339,7 @@ describe('a peer that speaks as recorded', () => {
     )
     expect(publications).toHaveLength(1)
 
-    // It leaves, and is refused until its grace is over.
+    // The peer leaves, and is refused until its grace period is over.
     peer.say(peer.recorded('goodbye'))
     await env.advance(500)
     expect(
@@ -357,7 +359,7 @@ describe('a peer that speaks as recorded', () => {
     peer.say(peer.status())
     await env.advance(2_000)
     const linksBefore = peer.links
-    // The Python implementation keeps its own dialled links busy with STATUS.
+    // The Python implementation keeps the links that it dialled alive by sending STATUS.
     const stop = env.timers.every(5_000, () => peer.say(peer.status(), 'dialed'))
     await env.advance(300_000)
     stop()

@@ -1,7 +1,8 @@
 /**
- * A node of the Python implementation, as far as its recorded frames tell: it dials and is dialled,
- * says what was recorded, keeps what it is told, and holds to the recorded rules (a frame over 1
- * MiB on a link it dialled, or 60 s without a frame, ends the link).
+ * Imitates a node of the Python implementation, as far as its recorded frames describe it. It dials
+ * and accepts connections, sends recorded frames, and stores the frames that it receives. It also
+ * follows the recorded rules: it closes a link that it dialled if a frame exceeds 1 MiB, and any
+ * link after 60 s without a frame.
  */
 import { readFileSync } from 'node:fs'
 import type { Env } from '../../src/base/index.ts'
@@ -19,7 +20,7 @@ export type Json = Record<string, unknown>
 export interface Heard {
   readonly text: string
   readonly frame: Json
-  /** True when it came on a link the peer dialled. */
+  /** True if the frame arrived on a link that the peer dialled. */
   readonly onDialed: boolean
 }
 
@@ -30,11 +31,11 @@ export interface ScriptedPeerOptions {
   readonly clusterId?: string
   readonly instanceId?: string
   /**
-   * Answer STATUS on accepted links, close idle links: what the Python implementation does by
-   * itself. Default true.
+   * Whether the peer answers STATUS on accepted links and closes idle links, as the Python
+   * implementation does automatically. The default is true.
    */
   readonly alive?: boolean
-  /** Told of every frame that comes in. */
+  /** Called for every incoming frame. */
   readonly onMessage?: (frame: Json) => void
 }
 
@@ -50,9 +51,9 @@ export class ScriptedPeer {
   #other = ''
   #u = 0
   readonly #stops = new Set<() => void>()
-  /** Accepted connections that were told the own STATUS. */
+  /** The accepted connections on which this peer has already sent its own STATUS. */
   readonly #greeted = new WeakSet<Connection>()
-  /** A link to each node that has said who it is, in the order they did. */
+  /** One link to each node that has identified itself, in the order in which the nodes did so. */
   readonly #nodes = new Map<string, Connection>()
   readonly #calls = new Map<string, (answer: Json) => void>()
 
@@ -67,7 +68,7 @@ export class ScriptedPeer {
     this.url = `ws://127.0.0.1:${options.port}`
   }
 
-  /** Nodes it is linked with, the one it has known longest first. */
+  /** The URLs of the linked nodes, starting with the one that the peer has known longest. */
   get linked(): string[] {
     return [...this.#nodes].filter(([, connection]) => connection.isOpen).map(([url]) => url)
   }
@@ -94,8 +95,8 @@ export class ScriptedPeer {
   }
 
   /**
-   * A recorded frame as this peer would say it now: its own URL, the other's, the cluster and the
-   * time put in.
+   * Returns a recorded frame as this peer would send it now, with both URLs, the cluster and the
+   * timestamps replaced.
    */
   recorded(name: string, other = this.#other): Json {
     const text = readFileSync(
@@ -121,7 +122,10 @@ export class ScriptedPeer {
     ) as Json
   }
 
-  /** On the link this peer dialled, or else on the one it accepted. */
+  /**
+   * Sends a frame. By default, it uses the link that this peer dialled if that is open, and
+   * otherwise the accepted link.
+   */
   say(frame: Json, on: 'dialed' | 'accepted' = this.#dialed?.isOpen ? 'dialed' : 'accepted'): void {
     const link = on === 'dialed' ? this.#dialed : this.#accepted
     if (link === undefined) throw new Error(`the scripted peer has no ${on} link`)
@@ -129,9 +133,9 @@ export class ScriptedPeer {
   }
 
   /**
-   * Calls a function of the other node as a Python node does that finds its own link gone: over a
-   * new connection, on which the call comes first and the STATUS seconds later or never. Resolves
-   * with the payload of the answer, whichever link that takes.
+   * Calls a function on the other node in the way that a Python node does after losing its own
+   * link. It opens a new connection and sends the call first, while the STATUS follows seconds
+   * later or never. Resolves with the payload of the reply, whichever link it arrives on.
    */
   async call(url: string, command: string, args: readonly unknown[] = []): Promise<Json> {
     if (this.#dialed?.isOpen !== true) await this.dial(url)
@@ -152,12 +156,12 @@ export class ScriptedPeer {
     return answer
   }
 
-  /** To a certain node, over the first link it made with it. */
+  /** Sends a frame to a specific node, over the first link established with that node. */
   sayTo(url: string, frame: Json): void {
     this.#nodes.get(url)?.send(JSON.stringify(frame))
   }
 
-  /** A frame whose numbers are to stay as they are written. */
+  /** Sends a frame as raw text, so that its numbers keep their exact spelling. */
   sayText(text: string): void {
     const link = this.#dialed?.isOpen ? this.#dialed : this.#accepted
     link?.send(text)

@@ -1,12 +1,12 @@
-/** A bare WebSocket session for tests: frames in, frames out, no client library in between. */
+/** A raw WebSocket session for tests. It sends and receives frames without a client library. */
 import { once } from 'node:events'
 import { WebSocket } from 'ws'
 
 export interface WireSession {
   send(text: string, opcode?: 'text' | 'binary'): void
-  /** The next frame, in order of arrival. Rejects when the connection closes first. */
+  /** Resolves with the next frame, in order of arrival. Rejects if the connection closes first. */
   next(): Promise<string>
-  /** Frames that have arrived and were not taken. */
+  /** The number of frames that have arrived but have not been read with `next`. */
   readonly waiting: number
   /** Whether every frame so far came as a binary message. */
   readonly allBinary: boolean

@@ -1,4 +1,4 @@
-/** The example of the guide runs, and prints what the guide says it prints. */
+/** Checks that the example in the guide runs and prints what the guide says. */
 import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -38,7 +38,7 @@ describe('the guide of the ledger', () => {
   afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
   /**
-   * The program gives its nodes two seconds to know one another. On a busy machine they take
+   * The example gives its nodes two seconds to discover one another. On a busy machine they need
    * longer.
    */
   const PAUSE = /await new Promise\(.*\) \/\/ until they know one another/

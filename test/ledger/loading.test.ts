@@ -1,4 +1,4 @@
-/** Who does not use the ledger does not load it. */
+/** An application that does not use the ledger does not load it. */
 import { execFile } from 'node:child_process'
 import path from 'node:path'
 import { promisify } from 'node:util'
@@ -8,8 +8,8 @@ import { root } from '../../scripts/bootstrap.mjs'
 const run = promisify(execFile)
 
 /**
- * Prints the modules of the ledger that are loaded after a node without one has run, and after a
- * node with one.
+ * A script that prints the loaded ledger modules after running a node without a ledger, and again
+ * after running a node with one.
  */
 const program = `
 import { registerHooks } from 'node:module'

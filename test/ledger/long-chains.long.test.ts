@@ -1,6 +1,6 @@
 /**
- * What a ledger costs grows with the work, not with its length. Measured in a process of its own,
- * as programs run it.
+ * Checks that the cost of a ledger grows with the work done, not with the length of the chain. It
+ * is measured in a separate process, as applications would run it.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Role, startRole } from '../../bench/role.ts'
@@ -43,7 +43,7 @@ describe('a chain of 100,000 blocks', () => {
     await role.ask('prepareSigned', { blocks: BLOCKS })
     const before = await role.ask('verifySignatures', undefined)
     const { rate, reports } = await role.ask('verifyBlocks', undefined)
-    // The machine may change its pace meanwhile.
+    // Measures the baseline again, because the speed of the machine may have changed.
     const after = await role.ask('verifySignatures', undefined)
     expect(reports).toBe(BLOCKS / 1_000)
     expect(rate / ((before + after) / 2)).toBeGreaterThan(0.7)

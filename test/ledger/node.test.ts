@@ -1,6 +1,6 @@
 /**
- * The ledger of a node: kept over restarts, read and verified by others, and refused once somebody
- * has changed it.
+ * Tests the ledger of a node: it survives restarts, others can read and verify it, and it is
+ * rejected once it has been tampered with.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -21,7 +21,7 @@ import { RawJson } from '../../src/wire/index.ts'
 import { type MonitoredNode, startMonitored } from '../support/monitored-node.ts'
 import { endLeftovers, mpreg } from '../support/run-mpreg.ts'
 
-// Each test goes on with the file that the one before has left.
+// Each test continues with the file that the previous one left behind.
 describe('a node with a ledger', { shuffle: false }, () => {
   let folder: string
   let file: string
@@ -72,7 +72,8 @@ describe('a node with a ledger', { shuffle: false }, () => {
     const ledger = await start()
     await using client = await connect((running as MonitoredNode).node.url)
     const signer = createSigner('07'.repeat(32))
-    // A whole second: as a number, it would arrive as an integer.
+    // The timestamp is a whole second, which would arrive as an integer if it were sent as a
+    // number.
     const made = createTransaction({
       sender: 'ada',
       receiver: 'kasse',
@@ -155,7 +156,8 @@ describe('a node with a ledger', { shuffle: false }, () => {
       })
       const shown = await mpreg(['ledger', 'show', ...place, '--last', '2'], env)
       expect(shown).toMatchObject({ code: 0, stdout: expect.stringContaining(hash.slice(0, 16)) })
-      // As lists show it, and as somebody may have written it down.
+      // The hash is shortened as in lists, and the values are in upper case, as a user might have
+      // noted them.
       const short = [
         '--expect',
         hash.slice(0, 16).toUpperCase(),

@@ -1,6 +1,6 @@
 /**
- * Organisations and queues of the Python implementation, step by step: the same blocks, decisions
- * and refusals come out.
+ * Replays organisations and queues of the Python implementation step by step, and expects the same
+ * blocks, decisions and refusals.
  */
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
@@ -33,7 +33,7 @@ import { createLedgerWorld, type LedgerWorld } from '../support/ledger-world.ts'
 const recorded = (name: string) =>
   JSON.parse(readFileSync(path.join(root, 'test', 'vectors', 'ledger', name), 'utf8'))
 
-/** The ids of what a step has made. */
+/** Returns the ids of the blocks and transactions that a step created. */
 function idsOf(blocks: readonly Block[]): string[] {
   return blocks.flatMap(({ block_id, transactions }) => [
     ...transactions.map(({ transaction_id: id }) => id),

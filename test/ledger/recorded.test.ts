@@ -1,4 +1,4 @@
-/** Chains, trees and databases of the Python implementation, as it wrote them. */
+/** Tests chains, trees and databases exactly as the Python implementation wrote them. */
 import { copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -29,7 +29,7 @@ beforeAll(() => {
 })
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-/** The text of one member of a document, with its numbers as they stand there. */
+/** Returns the text of one member of a document, with its numbers exactly as written. */
 function memberText(text: string, name: string): string {
   const start = text.indexOf(`\n "${name}": `) + `\n "${name}": `.length
   return text.slice(start, text.lastIndexOf('\n}'))
@@ -123,7 +123,8 @@ describe('a stored chain', () => {
 
   beforeAll(async () => {
     file = path.join(folder, 'sealed.sqlite')
-    // Few blocks: for each changed byte, the signatures of all blocks before it are verified again.
+    // The chain is short because, for each changed byte, the signatures of all preceding blocks are
+    // verified again.
     chain = await storeSealedChain(file, 3)
   })
 

@@ -1,4 +1,4 @@
-/** The check of recorded.test.ts for changed bytes, on a longer chain. */
+/** Runs the changed-byte check of recorded.test.ts on a longer chain. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'

@@ -1,4 +1,6 @@
-/** A sealed chain in a file, and the check that none of its bytes can be changed unnoticed. */
+/**
+ * Stores a sealed chain in a file, and checks that no byte of it can be changed without detection.
+ */
 import { DatabaseSync } from 'node:sqlite'
 import fc from 'fast-check'
 import { expect } from 'vitest'
@@ -14,7 +16,9 @@ import {
 } from '../../src/ledger.ts'
 import type { BlockRow, ChainRow, ChainRows } from '../../src/storage/index.ts'
 
-/** @param blocks after the genesis block, each with a signed transaction */
+/**
+ * @param blocks The number of blocks after the genesis block. Each contains one signed transaction.
+ */
 export async function storeSealedChain(file: string, blocks: number): Promise<Chain> {
   const signer = createSigner('07'.repeat(32))
   const genesis = createGenesis({ miner: 'oak', isSealed: true })
@@ -36,7 +40,8 @@ export async function storeSealedChain(file: string, blocks: number): Promise<Ch
 }
 
 /**
- * Changes each byte of the first, the second and the last block in turn. The file stays as it is.
+ * Changes each byte of the first, the second and the last block in turn, and expects verification
+ * to fail. The file itself is not modified.
  */
 export async function expectChangedBytesRefused(file: string): Promise<void> {
   const db = new DatabaseSync(file, { readOnly: true })
@@ -57,7 +62,7 @@ export async function expectChangedBytesRefused(file: string): Promise<void> {
     const { block_json: text } = block
     const printable = fc.sample(fc.integer({ min: 32, max: 126 }), text.length)
     const changes = printable.map((code, at) => [at, code] as const)
-    // A backslash makes another character of the next one.
+    // Also try backslashes, because a backslash changes the meaning of the next character.
     for (let at = 0; at < text.length; at += 10) changes.push([at, 92])
     for (const [at, code] of changes) {
       const other = String.fromCharCode(text.charCodeAt(at) === code ? code ^ 1 : code)

@@ -1,10 +1,10 @@
-/** A problem that only one of three nodes sees, acknowledged at another one. */
+/** Tests a problem that only one of three nodes sees and that is acknowledged on another node. */
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { type MonitoredNode, startMonitored } from '../support/monitored-node.ts'
 import { unreachable } from './unreachable.ts'
 
-/** Nodes look at their facts every five seconds, and ask each other as often. */
+/** Nodes evaluate their facts every five seconds, and query each other just as often. */
 const PATIENCE = { timeout: 60_000, interval: 250 }
 
 let nodes: readonly [MonitoredNode, MonitoredNode, MonitoredNode]
@@ -41,7 +41,7 @@ it('shows at every node who has acknowledged a problem, and when that is taken b
       })
   }
 
-  // Taken back at a node that does not see the problem itself.
+  // The acknowledgement is undone on a node that does not see the problem itself.
   expect((await lab.json(acknowledge, { method: 'DELETE' })).status).toBe(200)
   for (const node of nodes) {
     await expect.poll(() => unreachable(node), PATIENCE).toMatchObject({ acknowledged: null })

@@ -1,6 +1,6 @@
 /**
- * What operators do to queues, on real nodes: always asked of another node than the one that has
- * the queue.
+ * Tests operator actions on queues with real nodes. Each request goes to a node other than the one
+ * that has the queue.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -33,7 +33,7 @@ function folder(): string {
   return created
 }
 
-/** Where queues are kept. */
+/** The kinds of queue storage under test. */
 const PLACES: Readonly<Record<string, () => Promise<SettingsInput>>> = {
   'in memory': async () => ({}),
   'in a file': async () => ({ persistenceConfig: { mode: 'sqlite', dataDir: folder() } }),
@@ -49,7 +49,7 @@ const PLACES: Readonly<Record<string, () => Promise<SettingsInput>>> = {
 
 const queuesOf = ({ node }: MonitoredNode) => node.queues as NonNullable<Node['queues']>
 
-/** Sends messages, and gives each up with its error. */
+/** Sends messages, and dead-letters one with each of the errors. */
 async function fill(at: MonitoredNode, errors: readonly string[], waiting: number): Promise<void> {
   const { durable } = queuesOf(at)
   await durable.create('mails', { dead_letter_max_receives: 1 })
@@ -113,7 +113,7 @@ describe.each(Object.entries(PLACES))('a queue %s', (_place, settingsOf) => {
     expect(paused.undo).toMatchObject({ command: `mpreg act queue resume ${cluster}/mails` })
     await vi.waitFor(async () => expect((await counts()).paused).toBe(true), WAIT)
 
-    // A paused queue gives its messages all the same.
+    // Messages can be moved out of a queue even while it is paused.
     const moved = await act('mails', 'move', { to: 'letters' })
     expect(moved).toMatchObject({ summary: '5 messages went from mails to letters' })
     expect((await act(`${cluster}%2Fletters`, 'move', moved.undo.input)).summary).toBe(
@@ -121,7 +121,8 @@ describe.each(Object.entries(PLACES))('a queue %s', (_place, settingsOf) => {
     )
     await act('mails', 'resume')
 
-    // A dead letter can be tried elsewhere, and is one again when that is taken back.
+    // A dead letter can be retried in another queue, and becomes a dead letter again if that is
+    // undone.
     const tried = await act('mails', 'move', { to: 'letters', dead_letters: true })
     expect(tried).toMatchObject({ summary: '1 message went from mails to letters' })
     expect((await act(`${cluster}%2Fletters`, 'move', tried.undo.input)).summary).toBe(

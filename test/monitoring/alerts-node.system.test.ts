@@ -1,5 +1,6 @@
 /**
- * An alert's whole life on a running node, from the load that collapses to the load that is back.
+ * Follows the whole life cycle of an alert on a running node, from the collapse of the load to its
+ * return.
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { Env } from '../../src/base/index.ts'
@@ -12,7 +13,7 @@ import { httpSink } from './http-sink.ts'
 import { createTimeLapse } from './time-lapse.ts'
 
 const TOKEN = 'operator-token'
-/** Throughput is measured over minutes: here a minute takes two seconds. */
+/** Throughput is measured over minutes, so time is sped up until a minute takes two seconds. */
 const SPEED = 30
 const FIRST_ALERTS_MS = 6 * 60_000
 
@@ -59,7 +60,7 @@ describe('a node whose throughput collapses', () => {
       )
 
     load.start()
-    // Until then no throughput is normal.
+    // Until this time has passed, the node has no baseline for normal throughput.
     await new Promise<void>((resolve) => env.timers.after(FIRST_ALERTS_MS, resolve))
     expect(await throughputAlert()).toBeUndefined()
 
@@ -90,8 +91,8 @@ describe('a node whose throughput collapses', () => {
       cluster_id: 'oak',
     })
 
-    // In time-lapse a short delay of a loaded machine is a long stall, which would explain the
-    // alert.
+    // With time sped up, a short delay on a loaded machine looks like a long stall, which the
+    // doctor would take as the cause of the alert.
     const toldByDoctor = () => {
       const facts = node.diagnosis()
       return diagnose([{ ...facts, process: { ...facts.process, stalls: [] } }]).filter(
@@ -100,7 +101,7 @@ describe('a node whose throughput collapses', () => {
     }
     const finding = await waitUntil('a finding of the doctor', async () => toldByDoctor()[0])
     expect(finding).toMatchObject({
-      // Programs may have less to do.
+      // The severity is low because applications may simply have less to do.
       severity: 'info',
       summary: expect.stringContaining('Critical low throughput in cluster oak: '),
       command: `mpreg monitor alerts --url ${node.monitoringUrl}`,
@@ -153,14 +154,14 @@ describe('a node whose throughput collapses', () => {
   })
 })
 
-/** What a line says became of an alert. */
+/** Returns the alert outcome that a log line reports. */
 function outcomeOf(line: string): string {
   return line.replace(/^.* - Alert \S+ (\w+).*$/, '$1')
 }
 
 /**
- * Calls a node a few times a second of its own time while it is started: below five a second, no
- * drop would be judged.
+ * Creates a load that, while started, calls the node several times per second of the node's time.
+ * Below five calls per second, the node would not evaluate a drop.
  */
 async function createLoad(url: string, { timers }: Env) {
   const client = await connect(url)

@@ -1,4 +1,4 @@
-/** Who changed what: on real nodes, with the command and after a restart. */
+/** Tests the audit log on real nodes, through the command line and across a restart. */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -200,7 +200,7 @@ describe('who changed what', () => {
       stderr: expect.stringContaining('There is no record 9'),
     })
 
-    // Others may put on record what looks like a seal, and not in the name of the node.
+    // Other senders may record something that looks like a seal, but not in the name of the node.
     const client = await connect({ url: yew.node.url })
     running.push({ stop: async () => client.close() })
     const submit = (sender: string) => {

@@ -1,21 +1,25 @@
 /**
- * Compares the shape of two JSON bodies: the members of every object, in their order, and the kind
- * of every value. What a recorded body of the Python implementation has, ours must have too; ours
- * may have more.
+ * Compares the shapes of two JSON bodies: the members of every object, their order, and the type of
+ * every value. Our body must contain everything in the recorded body of the Python implementation,
+ * and may contain more.
  */
 
 export interface ShapeOptions {
   /**
-   * Paths whose members are named by data, not by the protocol: their recorded keys may be missing.
-   * `*` stands for any one step.
+   * The paths of objects whose keys are data rather than part of the protocol, so their recorded
+   * keys may be missing. `*` matches any one path segment.
    */
   readonly maps?: readonly string[]
-  /** Paths that may be null on our side where the recording has a value that nobody measured. */
+  /**
+   * Paths that may be null in our body because the value in the recording was not actually
+   * measured.
+   */
   readonly unmeasured?: readonly string[]
 }
 
 /**
- * One line for each difference, empty when there is none. An integer and a float are the same kind.
+ * Returns one line for each difference, or an empty list if there are none. Integers and floats
+ * count as the same type.
  */
 export function shapeDifferences(
   recorded: unknown,
@@ -29,8 +33,8 @@ export function shapeDifferences(
   function compare(path: string, expected: unknown, actual: unknown): void {
     const name = path === '' ? '(body)' : path
     if (actual === null && expected !== null && matches(options.unmeasured, path)) return
-    // What is null in one node's recording has a value in another's, and the reverse: a null tells
-    // nothing of the shape.
+    // A member can be null on one node and have a value on another, so null says nothing about the
+    // shape.
     if (expected === null || actual === null) {
       if (actual === undefined) differences.push(`${name}: missing`)
       return
@@ -96,7 +100,10 @@ function matches(patterns: readonly string[] | undefined, path: string): boolean
   })
 }
 
-/** Members named by clusters, endpoints or kinds, in the bodies of the monitoring service. */
+/**
+ * The objects in the responses of the monitoring service whose keys are clusters, endpoints or
+ * kinds.
+ */
 export const MONITORING_MAPS = [
   'clusters',
   'health_summary.cluster_details',
@@ -111,7 +118,8 @@ export const MONITORING_MAPS = [
 ] as const
 
 /**
- * Numbers the Python implementation makes up; null is the honest answer where nothing was measured.
+ * Numbers that the Python implementation reports without measuring them. This implementation
+ * returns null when it has no measurement.
  */
 export const MONITORING_UNMEASURED = [
   'connections.average_connection_latency_ms',

@@ -1,7 +1,8 @@
 /**
- * Monitoring for ten minutes without anything to do, and ten under load (BOUNDS_MINUTES for another
- * time each; from four on the history of events is full in time): no store of telemetry grows
- * beyond its bound, and the memory of the node stays flat. The node has a process of its own.
+ * Monitors a node for ten idle minutes and ten minutes under load. No telemetry store may grow
+ * beyond its bound, and the memory of the node must stay flat. The node runs in its own process.
+ * BOUNDS_MINUTES changes the length of each phase; with four minutes or more, the event history
+ * fills up in time.
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { startRole } from '../../bench/role.ts'
@@ -12,18 +13,21 @@ import { parseExposition } from './exposition-parser.ts'
 const MINUTES = Number(process.env.BOUNDS_MINUTES ?? 10)
 const SAMPLES = 20
 /**
- * Of each stretch: the process still grows to its working size, and stores fill up to their bounds.
+ * The share of each phase that is warm-up, during which the process grows to its working size and
+ * the stores fill up to their bounds.
  */
 const WARM_UP_SHARE = 0.4
 /**
- * Of what can be reached. Several hundred thousand operations must not leave more than this behind.
+ * The limit on the growth of reachable memory. Several hundred thousand operations must not leave
+ * more than this behind.
  */
 const GROWTH_BYTES_MAX = 3_000_000
 /**
- * An event with its ids and metadata, for stores that are not full yet when the run is a short one.
+ * The allowance for one event with its ids and metadata. It applies in short runs, in which the
+ * stores are not full yet.
  */
 const ENTRY_BYTES_MAX = 2_000
-/** The resident set also holds what V8 keeps in reserve. */
+/** The resident set also includes the memory that V8 keeps in reserve. */
 const RSS_GROWTH_SHARE_MAX = 0.1
 const IN_FLIGHT = 16
 
@@ -98,8 +102,8 @@ describe('telemetry', () => {
       )
       const roomForEvents = ENTRY_BYTES_MAX * Math.max(0, entriesOf(last) - entriesOf(first))
       expect(growth, `reachable, ${what}`).toBeLessThan(GROWTH_BYTES_MAX + roomForEvents)
-      // While stores fill up, in a run that is too short for them, V8 widens its heap by several
-      // times what they take.
+      // In a run that is too short to fill the stores, V8 grows its heap by several times the size
+      // of the entries being added.
       if (roomForEvents === 0 || what === 'idle') {
         expect(rssGrowth, `resident, ${what}`).toBeLessThan(RSS_GROWTH_SHARE_MAX * first.rssBytes)
       }
@@ -128,7 +132,7 @@ describe('telemetry', () => {
   })
 })
 
-/** Chains and timelines only point at these. */
+/** Counts the stored events. Chains and timelines only hold references to them. */
 function entriesOf({ stores }: Sample): number {
   return (stores.get('events')?.entries ?? 0) + (stores.get('upkeep_events')?.entries ?? 0)
 }

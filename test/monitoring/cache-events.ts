@@ -1,6 +1,6 @@
 /**
- * What can happen to the cache of a node, in the order of the scene. Metrics declare which of it
- * moves them.
+ * The events that can happen to a node's cache, in the order of the test scenario. Each metric
+ * declares which event changes it.
  */
 export const CACHE_EVENTS = [
   'cache operations',

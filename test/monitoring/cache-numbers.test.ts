@@ -1,4 +1,4 @@
-/** The numbers that a node shows of its cache: each moves with an event of its own. */
+/** Checks that each cache metric of a node changes when its own event occurs. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { NodeCache } from '../../src/systems/cache/index.ts'
 import { cacheSystem } from '../../src/systems/cache/system.ts'
@@ -50,7 +50,8 @@ describe('the numbers a node shows of its cache', () => {
         .catch(() => {})
     },
     async 'load of a peer'() {
-      // Where the peer coordinates the key, or this node, the value is there when it is needed.
+      // Whether the peer or this node coordinates the key, the value is available when it is
+      // needed.
       for (let n = 0; n < 8; n++) {
         const load = async () => {
           await new Promise((resolve) => setTimeout(resolve, 100))
@@ -59,7 +60,7 @@ describe('the numbers a node shows of its cache', () => {
         const first = far().fetch(`shared:${n}`, load)
         await Promise.all([first, cache().fetch(`shared:${n}`, load)])
       }
-      // The peer may have loaded all of them, and then this node has sent nothing yet.
+      // The peer may have loaded all the keys, in which case this node has not sent anything yet.
       await cache().put('shared:own', 1)
     },
     async 'old value'() {

@@ -434,11 +434,12 @@ describe('the mail channel', () => {
       const { certPem: cert, keyPem: key } = mintCertificate({
         ...{ name: 'localhost', issuer: ca, dnsNames: ['localhost'] },
       })
-      // An address of this process, so that runs side by side do not meet.
+      // A loopback address that is unique to this process, so that concurrent runs do not collide.
       const host = `127.${(process.pid >> 16) & 255}.${(process.pid >> 8) & 255}.${process.pid & 255}`
       await using sink = await smtpSink({ secure: true, cert, key }, { host, port: 465 })
       const config = { ...addresses, smtp_server: host, smtp_port: 465, timeout: 5 }
-      // It gets as far as the certificate, which a conversation in the clear never does.
+      // The client gets as far as checking the certificate, which never happens in a plaintext
+      // session.
       expect(await send('email', config)).toMatchObject({
         ...{ success: false, message: expect.stringContaining('certificate') },
       })

@@ -1,6 +1,6 @@
 /**
- * Who is connected, and how an operator frees what a consumer that hangs has: on real nodes, asked
- * of another node than the one of the client.
+ * Tests listing the connected clients, and how an operator frees the messages that a hung consumer
+ * holds. It uses real nodes, and sends the requests to a node other than the client's.
  */
 import { afterEach, expect, it, vi } from 'vitest'
 import { createRealEnv, type LogScope, silentLog } from '../../src/base/index.ts'

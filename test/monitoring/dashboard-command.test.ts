@@ -1,5 +1,6 @@
 /**
- * `mpreg dashboard` against a real node; the browser is a program that notes the address it gets.
+ * Tests `mpreg dashboard` against a real node. The browser is replaced by a script that records the
+ * URL it is given.
  */
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,4 @@
-/** Taking a node out of service, as an operator does it: with the command, on real nodes. */
+/** Tests draining a node as an operator does it: with the command line, on real nodes. */
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -31,7 +31,7 @@ async function start(
   return one
 }
 
-/** Nodes of one cluster that know each other. */
+/** Starts two nodes of one cluster that know each other. */
 async function startPair(settings: SettingsInput = {}, prepare?: (node: Node) => void) {
   const oak = await start('oak', settings, prepare)
   const elm = await start('elm', { ...settings, peers: [oak.node.url] }, prepare)
@@ -44,7 +44,7 @@ async function startPair(settings: SettingsInput = {}, prepare?: (node: Node) =>
 }
 
 const WAIT = { timeout: 60_000, interval: 50 }
-/** A busy machine makes a node degraded for a while. */
+/** On a busy machine, a node can be degraded for a while. */
 const AT_WORK = expect.stringMatching(/healthy|degraded/)
 
 async function statuses(at: MonitoredNode): Promise<Record<string, string>> {
@@ -100,7 +100,7 @@ describe('a drained node', () => {
     const { elm, oak } = await startPair({
       federationConfig: { federationMode: 'permissive_bridging' },
     })
-    // A neighbour that takes no work of this cluster.
+    // A neighbour that accepts no work from this cluster.
     const far = await start('far', {
       clusterId: 'elsewhere',
       peers: [oak.node.url],
@@ -129,7 +129,7 @@ describe('a drained node', () => {
       async () => expect(await statuses(oak)).toEqual({ ...all, elm: 'drained' }),
       WAIT,
     )
-    // Now oak is the last one.
+    // Now oak is the last node in service.
     expect(await command(elm, 'drain', 'oak')).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('the last healthy node of cluster'),
@@ -180,7 +180,7 @@ describe('a drained node', () => {
     expect(await again.node.queues?.get('orders')?.receive({ subscriberId: 'till' })).toHaveLength(
       1,
     )
-    // Who did it is still known.
+    // The history still records the drain.
     const { changes } = (await again.json('/mgmt/v1/events/history', OPERATOR)).body
     expect(changes).toContainEqual(
       expect.objectContaining({ text: 'oak was taken out of service' }),
@@ -213,7 +213,7 @@ describe('a drained node', () => {
         .get('orders')
         ?.receive({ subscriberId: 'at oak', waitSeconds: 60 })
       expect(await command(oak, 'drain')).toMatchObject({ code: 0 })
-      // It may ask another node at once.
+      // The waiting receive returns empty, so that the consumer can try another node at once.
       expect(await waiting).toEqual([])
       await queuesOf(oak).durable.send('orders', 'orders', { order: 1 })
       expect(await queuesOf(oak).get('orders')?.receive({ subscriberId: 'at oak' })).toEqual([])

@@ -1,8 +1,8 @@
 /**
- * Every action that a node offers, on a real fabric, asked of another node than the one concerned:
- * by the API, `mpreg act`, `mpreg console` and the dashboard; each with its record and its undo.
- * The list is the table of actions itself, so a new action fails here until {@link EXAMPLES} has
- * it.
+ * Runs every action that a node offers on a real fabric, always through a node other than the
+ * affected one. Each action is run through the API, `mpreg act`, `mpreg console` and the dashboard,
+ * and its audit record and undo are checked. The list comes from the table of actions itself, so a
+ * new action fails here until it is added to {@link EXAMPLES}.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -23,28 +23,32 @@ import { type Supervised, supervise } from '../support/supervise.ts'
 
 interface Example {
   /**
-   * Makes something to act on.
-   * @returns its id
+   * Creates something to act on.
+   * @returns The id of the subject.
    */
   subject(): Promise<string>
   readonly input?: Readonly<Record<string, string | number | boolean | readonly string[]>>
   /**
-   * How it is taken back: others can not reach the node any more, or it can be taken back for a
-   * moment only. Default: by the same means.
+   * How the action is undone. Use 'by the printed command' if other nodes can no longer reach the
+   * node, and 'too late' if the action can be undone only for a moment. By default, it is undone
+   * through the same interface that ran it.
    */
   readonly undo?: 'by the printed command' | 'too late'
 }
 
 type Call = Pick<ActionCall, 'action' | 'id' | 'input' | 'subject'>
 
-/** By which means an operator acts. */
+/** An interface through which an operator runs actions. */
 interface Means {
   act(call: Call, reason: string): Promise<unknown>
   undo(record: string, call: ActionCall): Promise<unknown>
 }
 
 const TOKEN = 'operators-only'
-/** Everybody may change only so much in a minute. */
+/**
+ * The test needs many admin tokens because each may make only a limited number of changes per
+ * minute.
+ */
 const ADMINS = Array.from({ length: 200 }, (_, number) => `admin-${number}`)
 let token = ADMINS[0] ?? ''
 const WAIT = { timeout: 60_000, interval: 50 }
@@ -57,13 +61,13 @@ const file = join(folder, 'elm.json')
 const cluster = 'emea'
 let changes = 0
 
-/** Is asked. */
+/** The node that receives the requests. */
 let oak: MonitoredNode
-/** Has queues and clients. */
+/** The node that has the queues and clients. */
 let ash: MonitoredNode
-/** Is another cluster. */
+/** A node of another cluster. */
 let fir: MonitoredNode
-/** A process of its own, which can be restarted. */
+/** A node in its own process, so that it can be restarted. */
 let elm: Supervised
 let port = 0
 let monitoringPort = 0
@@ -109,7 +113,7 @@ function start(name: string, settings: SettingsInput): Promise<MonitoredNode> {
   return startMonitored({ ...given, ...settings })
 }
 
-/** With something new each time. */
+/** Writes the settings file of elm, with a different value each time. */
 function writeSettings(): void {
   const settings = {
     name: 'elm',
@@ -134,7 +138,10 @@ function writeSettings(): void {
   writeFileSync(file, JSON.stringify(settings))
 }
 
-/** @returns `elm`, as soon as it is well */
+/**
+ * Waits until elm is healthy.
+ * @returns The name `elm`.
+ */
 async function node(): Promise<string> {
   await vi.waitFor(async () => {
     const { nodes } = (await oak.json('/mgmt/v1/nodes')).body
@@ -154,7 +161,7 @@ async function queueBesideAnother(): Promise<string> {
   return queue()
 }
 
-/** A queue of ash with two messages that wait and one dead letter. */
+/** Creates a queue on ash with two waiting messages and one dead letter. */
 async function queue(): Promise<string> {
   const name = `mails-${crypto.randomUUID()}`
   const queues = ash.node.queues as NonNullable<Node['queues']>
@@ -227,11 +234,11 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   'queue.resume': { subject: queue },
   'token.create': { subject: async () => 'ada' },
   'token.revoke': { subject: tokenOfAda },
-  // Last: it is away for a moment.
+  // This action comes last because it makes the node unreachable for a moment.
   'node.restart': { subject: node, input: { seconds: 1 }, undo: 'too late' },
 }
 
-/** These examples find the thing in that state already. */
+/** In these examples, the subject is already in the requested state. */
 const UNCHANGED = ['node.undrain', 'queue.resume']
 
 const byApi = {
@@ -262,7 +269,7 @@ const byCommand: Means = {
   },
 }
 
-/** On the page of a node or queue. */
+/** Runs actions on the dashboard page of a node or queue. */
 const byPage: Means = {
   async act({ action, id, input, subject }, reason) {
     const before = OFFERED_AFTER[`${subject}.${action}`]
@@ -289,7 +296,7 @@ const byPage: Means = {
     await dialog.waitFor({ state: 'detached' })
   },
   async undo(record, { action, subject }) {
-    // What it was before the first of both actions.
+    // Restores the state from before the first of the two actions.
     if (Object.values(OFFERED_AFTER).includes(action) && subject === 'node') return
     await visitor?.page.getByRole('button', { name: 'Take back', exact: true }).click()
     await vi.waitFor(async () => {
@@ -300,17 +307,20 @@ const byPage: Means = {
   },
 }
 
-/** Offered only once the other action was done. */
+/** Actions that the dashboard offers only after another action has been run. */
 const OFFERED_AFTER: Readonly<Record<string, string>> = {
   'node.restore-log': 'log',
   'node.undrain': 'drain',
   'node.unsilence': 'silence',
   'queue.resume': 'pause',
 }
-/** A detached node can not be seen from others, and messages are ticked first. */
+/**
+ * Actions that are not tested on the dashboard: other nodes cannot see a detached node, and
+ * messages must be selected before they can be deleted.
+ */
 const NOT_ON_PAGE = ['node.attach', 'queue.delete-messages']
 
-/** Of the page of a node: its title. */
+/** The title of the section of a node's page that offers the action. */
 const PART_OF: Readonly<Record<string, RegExp>> = {
   'reload-settings': /^Settings/,
   'restore-log': /^Latest log lines/,
@@ -361,14 +371,14 @@ function pairsOf(input: Call['input']): string[] {
   )
 }
 
-/** As a shell reads a command that was printed. */
+/** Splits a printed command into words, as a shell does. */
 function wordsOf(command: string): string[] {
   return [...command.matchAll(/'([^']*)'|(\S+)/g)].map(([, quoted, plain]) => quoted ?? plain ?? '')
 }
 
 it('has an example of each action', () => {
   const names = offered.map(({ name, subject }) => `${subject}.${name}`)
-  // A problem has to exist: see acknowledge.test.ts.
+  // Actions on problems need an existing problem, so acknowledge.test.ts covers them.
   const others = names.filter((name) => !name.startsWith('problem.'))
   expect(others.toSorted()).toEqual(Object.keys(EXAMPLES).toSorted())
 })
@@ -389,7 +399,7 @@ it.each(each)('%s by %s is done at the other node, recorded, and taken back', as
   const reason = `tried by ${by} ${crypto.randomUUID()}`
   token = ADMINS.pop() ?? ''
   const id = await make()
-  // What is known of other nodes and clusters arrives by and by.
+  // Information about other nodes and clusters arrives gradually.
   await vi.waitFor(async () => {
     const plan = await post(`${pathOf({ subject, id, action })}?dry_run=true`, { ...input, reason })
     expect(plan.body).toMatchObject({ status: 'dry_run' })
@@ -408,7 +418,7 @@ it.each(each)('%s by %s is done at the other node, recorded, and taken back', as
     await undo(record.id, record.undo_call)
     return
   }
-  // The one token that all nodes know.
+  // This is the only token that all nodes know.
   token = TOKEN
   await byCommand.undo(record.id, record.undo_call)
 })

@@ -55,8 +55,8 @@ describe('a processor profile over HTTP', () => {
         isOver = true
       },
     )
-    // Not before: what the compiler has made part of its caller by then, the profiler does not tell
-    // apart from it.
+    // Calls start only after profiling has begun, because the profiler cannot distinguish a
+    // function that is already inlined from its caller.
     await begun
     while (!isOver) {
       await node.call('sheep')
@@ -68,7 +68,7 @@ describe('a processor profile over HTTP', () => {
     expect(profile.endTime - profile.startTime).toBeGreaterThan(500_000)
     const called = new Map(profile.nodes.map(({ callFrame, id }) => [id, callFrame.functionName]))
     const names = profile.samples.map((id) => called.get(id) as string)
-    // Between the calls the process waits.
+    // The process is idle between the calls.
     const busy = names.filter((name) => !['(idle)', '(program)'].includes(name))
     const sheep = busy.filter((name) => name === 'countSheepBusily')
     expect(sheep.length / busy.length, 'most of the time is spent there').toBeGreaterThan(0.3)
@@ -114,14 +114,15 @@ describe('a processor profile over HTTP', () => {
 
 describe('a heap snapshot over HTTP', () => {
   it('is a snapshot as DevTools reads it', async () => {
-    // In a process of its own: the heap of this one holds what all earlier tests have loaded.
+    // The node runs in its own process, because the heap of this one holds everything that earlier
+    // tests have loaded.
     const ports = ['--port', '0', '--monitoring-port', '0']
     const server = startMpreg(['server', 'start', ...ports, '--monitoring-token', TOKEN])
     onTestFinished(() => void server.process.kill('SIGKILL'))
     const [monitoringUrl] = await server.printed(/http:\/\/127\.0\.0\.1:\d+(?=\s)/)
     const response = await fetch(`${monitoringUrl}/debug/heap`, authorized)
     expect(response.status).toBe(200)
-    // As one text it would take as long again.
+    // Decoding the snapshot into one string would double the time.
     const snapshot = Buffer.from(await response.arrayBuffer())
     expect(snapshot.toString('latin1', 0, 100)).toMatch(/^\{"snapshot":\{"meta":\{"node_fields":\[/)
     expect(snapshot.toString('latin1', snapshot.length - 100).trimEnd()).toMatch(/\}$/)
@@ -154,7 +155,7 @@ describe('pictures of the process', () => {
   })
 })
 
-/** Asks until there is an answer. */
+/** Polls until the callback returns a value. */
 async function expectSoon<T>(look: () => Promise<T | undefined>): Promise<T> {
   const deadline = performance.now() + 60_000
   for (;;) {

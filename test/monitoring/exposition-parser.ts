@@ -1,7 +1,7 @@
 /**
- * Reads Prometheus text and OpenMetrics, character by character and by the grammar of their
- * specifications. It shares nothing with the renderer it is there to check, and refuses whatever
- * the grammar does not allow.
+ * Parses the Prometheus text format and OpenMetrics character by character, following the grammars
+ * in their specifications. It shares no code with the renderer that it checks, and rejects anything
+ * that the grammar does not allow.
  */
 
 export interface Family {
@@ -18,7 +18,7 @@ export interface ParsedSample {
   readonly value: number
 }
 
-/** @throws Error naming the line */
+/** @throws Error If the text is invalid. The message names the offending line. */
 export function parseExposition(text: string, format: 'prometheus' | 'openmetrics'): Family[] {
   const families: {
     name: string

@@ -1,6 +1,6 @@
 /**
- * A node that exists only as the views the monitoring service reads: two nodes of one cluster, a
- * little of everything measured.
+ * A fake node that consists only of the views that the monitoring service reads. They describe two
+ * nodes in one cluster, with a small sample of every measurement.
  */
 import type { GraphView, MonitorViews, NodeFigures } from '../../src/http-api/index.ts'
 import type {

@@ -19,7 +19,10 @@ interface Recording {
   readonly text: string
 }
 
-/** Answers that are meant to differ: plain text, and wrong questions that got an answer. */
+/**
+ * Responses that differ on purpose: plain-text bodies, and invalid requests that the Python node
+ * answered anyway.
+ */
 const BETTER = new Set([
   'err_404.json',
   'err_405.json',
@@ -49,8 +52,8 @@ const recordings = ['node-a', 'node-b'].flatMap((node) =>
 )
 
 /**
- * Views with every optional part filled in from what node-a recorded, and a node without any of
- * them, as node-b.
+ * Returns the views for a node. For node-a, every optional part is filled in from its recording.
+ * For node-b, all optional parts are absent.
  */
 function viewsOf(node: string) {
   if (node === 'node-b') return fakeViews()
@@ -76,8 +79,8 @@ function recordedBody(node: string, file: string): any {
 }
 
 /**
- * What a node-b without discovery answers in its own words: the short form, where the Python node
- * gives the long one.
+ * Responses in which our node-b, which has no discovery, uses the short form while the Python node
+ * uses the long form.
  */
 const SHORT_FORMS = new Set([
   'discovery_summary.json',

@@ -1,4 +1,4 @@
-/** A web server that keeps what is posted to it and answers as it is told. */
+/** A web server that records the requests posted to it, and responds as the test instructs. */
 import { once } from 'node:events'
 import { createServer, type IncomingHttpHeaders } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -20,7 +20,10 @@ export interface SinkAnswer {
 export interface HttpSink extends AsyncDisposable {
   readonly url: string
   readonly posted: readonly Posted[]
-  /** Answers to the next posts; once they are used up, 200. `never`: no answer at all. */
+  /**
+   * Queues the responses to the next requests. Once they are used up, the server responds with 200.
+   * `never` sends no response at all.
+   */
   answerWith(...answers: (SinkAnswer | 'never')[]): void
 }
 

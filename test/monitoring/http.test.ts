@@ -49,7 +49,7 @@ describe('monitoring service', () => {
       if (method !== 'GET') continue
       const asked = path.replace('{cluster_id}', 'golden').replace('{id}', 'u-1')
       const response = await get(`${asked}${neededQuery(path, 'golden')}`)
-      // Pictures of the process are for the token alone.
+      // Profiles and heap snapshots always require the token.
       expect(path.startsWith('/debug/') ? [403] : [200, 404, 503], asked).toContain(response.status)
       expect(response.headers.get('x-monitoring-system'), asked).toBe('MPREG-Federation-Monitor')
     }
@@ -528,7 +528,7 @@ describe('listening', () => {
     const { service } = await runMonitor()
     const half = connect(service.port, '127.0.0.1')
     half.write('GET /health HTTP/1.1\r\n')
-    // It may be cut with or without an error.
+    // The connection may be closed with or without an error.
     half.on('error', () => {})
     const ended = new Promise((resolve) => half.on('close', resolve))
     await once(half, 'connect')

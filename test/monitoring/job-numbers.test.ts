@@ -1,4 +1,4 @@
-/** The metrics of jobs, keys and presence, as Prometheus reads them from a node. */
+/** Tests the metrics for jobs, keys and presence, as Prometheus reads them from a node. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Client, connect } from '../../src/client-node.ts'
 import { type MonitoredNode, startMonitored } from '../support/monitored-node.ts'
@@ -16,7 +16,7 @@ afterAll(async () => {
   await node?.stop()
 })
 
-/** By name. Of metrics by queue, those of the given one. */
+/** Returns the metrics by name. For per-queue metrics, it returns those of the given queue. */
 async function metrics(queue?: string): Promise<Record<string, number>> {
   const text = await (await node.get('/metrics/prometheus')).text()
   const samples = parseExposition(text, 'prometheus').flatMap((family) => family.samples)

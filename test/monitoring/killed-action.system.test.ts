@@ -1,4 +1,4 @@
-/** A node that is killed while it does what an operator asked for. */
+/** Tests a node that is killed while it runs an operator action. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -14,12 +14,12 @@ interface Answer {
 const SOURCES = new URL('../../src/index.ts', import.meta.url).href
 const TOKEN = 'operators-only'
 /**
- * Elm keeps dialling the port of the killed node, which a node of another test may get: that one
- * must not join.
+ * The cluster name is unique because elm keeps dialling the port of the killed node. A node of
+ * another test may get that port, and must not join.
  */
 const CLUSTER = `killed-action-${process.pid}`
 const MESSAGES = 300
-/** That the other queue takes before the node is killed. */
+/** The number of messages that the other queue accepts before the node is killed. */
 const ACCEPTED = 50
 const WAIT = { timeout: 60_000, interval: 50 }
 const stops: (() => Promise<unknown>)[] = []
@@ -77,12 +77,12 @@ it('has done it once when it is back, which the record says, and so does the fir
   for (let number = 0; number < MESSAGES; number++)
     void node.ask('queues', 'send', 'mails', 'mails', { number })
   await vi.waitFor(async () => expect(await waiting(node)).toBe(MESSAGES), WAIT)
-  // A move to a queue that the node does not know yet is refused.
+  // A move is refused if the node does not know the target queue yet.
   const found = () => node.ask('queues', 'discover', 'letters')
   await vi.waitFor(async () => expect(await found()).toHaveLength(1), WAIT)
 
-  // The other queue takes some of the messages, and answers to no other one: the move can not end
-  // before the node is killed.
+  // The other queue accepts some of the messages and never answers for the rest, so the move cannot
+  // finish before the node is killed.
   const { promise: isInTheMiddle, resolve } = Promise.withResolvers<void>()
   const { send } = letters.durably
   let sent = 0

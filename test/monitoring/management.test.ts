@@ -1,4 +1,4 @@
-/** The management API over a modelled fabric: what it answers, and whom. */
+/** Tests the management API on a modelled fabric: what it answers, and who may call it. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { request as httpRequest } from 'node:http'
 import { tmpdir } from 'node:os'
@@ -18,7 +18,7 @@ interface Reply {
   readonly body: any
 }
 
-/** @param size of the fabric */
+/** @param size The number of nodes in the fabric. */
 async function run(
   options: Partial<MonitorServiceOptions> = {},
   { size = 5, ...changes }: { size?: number } & Parameters<typeof modelViews>[1] = {},
@@ -38,7 +38,7 @@ async function answered({ get }: RunningMonitor, where: string, init?: RequestIn
 }
 
 const bearer = (token: string) => ({ headers: { Authorization: `Bearer ${token}` } })
-/** Beyond this machine, as far as the service can know. */
+/** With these options, the service must assume that it is reachable from other hosts. */
 const OPEN = { host: '0.0.0.0', token: 'operators-only', readToken: 'to-look-only' }
 
 describe('the management API', () => {
@@ -164,7 +164,7 @@ describe('the management API', () => {
         where.endsWith('/enter')
       )
         continue
-      // Each answers, if only with what it needs to know.
+      // Each path answers, if only to say which input it needs.
       expect([where, (await ask(where.slice(MANAGEMENT_ROOT.length))).status]).toEqual([
         where,
         expect.toSatisfy((status) => status < 500),
@@ -178,7 +178,7 @@ describe('the management API', () => {
     expect((await ask('/topology?level=cluster&limit=1000')).body.clusters.length).toBeGreaterThan(
       100,
     )
-    // Of the processor: how long it takes on a busy machine says nothing.
+    // This measures CPU time, because elapsed time is meaningless on a busy machine.
     expect(process.cpuUsage(before).user / 1000).toBeLessThan(500)
     const [bytes, text] = await compressed(
       `${monitor.url}${MANAGEMENT_ROOT}/nodes?as=columns&limit=10000`,
@@ -188,7 +188,7 @@ describe('the management API', () => {
   })
 })
 
-/** Node.js's fetch hides how many bytes came. */
+/** This does not use `fetch`, because in Node.js it hides the number of bytes received. */
 function compressed(url: string): Promise<readonly [number, string]> {
   return new Promise((resolve, reject) => {
     const asking = httpRequest(url, { headers: { 'Accept-Encoding': 'gzip' } }, (response) => {
@@ -522,7 +522,7 @@ interface Sent {
   readonly payload: unknown
 }
 
-/** Reads one event after the other. */
+/** Opens the event stream and reads it one event at a time. */
 async function follow({ url }: RunningMonitor, query = '', headers: Record<string, string> = {}) {
   const stop = new AbortController()
   onTestFinished(() => stop.abort())

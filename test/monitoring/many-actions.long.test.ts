@@ -1,6 +1,6 @@
 /**
- * A thousand actions of twenty people at once, some of whom lose their connection and ask again:
- * none is lost, and none is done twice.
+ * Twenty users run a thousand actions concurrently, and some lose their connection and retry. No
+ * action may be lost or run twice.
  */
 import { request } from 'node:http'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
@@ -9,9 +9,12 @@ import { type MonitoredNode, startMonitored } from '../support/monitored-node.ts
 
 const ACTIONS = 1_000
 const PEOPLE = 20
-/** In so many actions, one is asked for by somebody who is gone before the answer. */
+/** One in this many actions is requested by a client that disconnects before the response. */
 const CUT_EVERY = 3
-/** Everybody may change only so much in a minute. */
+/**
+ * The test needs many admin tokens because each may make only a limited number of changes per
+ * minute.
+ */
 const ADMINS = Array.from({ length: ACTIONS }, (_, number) => `admin-${number}`)
 
 let oak: MonitoredNode

@@ -1,6 +1,6 @@
 /**
- * The event that moves each metric, or one event for each value of its label. `nothing`: it stays
- * as it is while the node runs.
+ * Maps each metric to the event that changes it, or to one event per value of its label. `nothing`
+ * means that the metric stays constant while the node runs.
  */
 export const METRIC_EVENTS: Readonly<Record<string, string | Readonly<Record<string, string>>>> = {
   node_info: 'nothing',

@@ -1,4 +1,4 @@
-/** A modelled fabric behind the real management API. */
+/** Serves a model fabric through the real management API. */
 
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import type { ManagementServing, ManagementViews } from '../../src/http-api/index.ts'
@@ -13,12 +13,12 @@ export interface ModelViews {
   readonly views: ManagementViews
 }
 
-/** @param size of the fabric */
+/** @param size The number of nodes in the fabric. */
 export function modelViews(size: number, changes: Partial<ManagementViews> = {}): ModelViews {
   const fabric = modelFabric({ nodes: size, now: Date.now() / 1000 })
   const events = createEventRing(createRealEnv({ log: silentLog }))
   const problems = new Map<string, Problem>(fabric.problems.map((problem) => [problem.id, problem]))
-  // Nodes round times to seconds.
+  // Real nodes round timestamps to whole seconds.
   const rounded = (time: number | null): number | null => time && Math.round(time)
   const nodes = fabric.nodes
     .map((row) => ({

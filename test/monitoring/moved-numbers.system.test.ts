@@ -13,7 +13,9 @@ import { pathsOf, unmovedAfter, untilSeen } from './number-watch.ts'
 import { QUEUE_EVENTS } from './queue-sources.ts'
 
 const SCENE_MS = 600_000
-/** Events between two looks at all numbers: each takes as long as most events. */
+/**
+ * The number of events between two reads of all metrics. Such a read takes as long as most events.
+ */
 const ALL_EVERY = 4
 
 const declared = declaredNumbers([
@@ -50,7 +52,7 @@ describe('the numbers a node shows', () => {
     }
 
     /**
-     * What a node concludes from how quickly it is answered: on a busy machine it may have done so
+     * A node derives these values from response times. On a busy machine, they may have changed
      * before the event.
      */
     const wasConcludedBefore = (name: string) =>
@@ -67,11 +69,11 @@ describe('the numbers a node shows', () => {
         const unmovedNow = await unmovedAfter(before, due, metrics, look)
         const left = unmovedNow.filter((name) => !wasConcludedBefore(name))
         if (left.length > 0) unmoved[event] = left
-        // Numbers that nobody expects are found by asking for all.
+        // Reading all metrics finds those that no test expects.
         if (index % ALL_EVERY === ALL_EVERY - 1) await look()
       }
       await look()
-      // Some are there once a link has been measured several times.
+      // Some metrics appear only after a link has been measured several times.
       await untilSeen(unseen, look)
     } finally {
       await scene.stop()
@@ -119,7 +121,7 @@ describe('the numbers a node shows', () => {
   })
 })
 
-/** When the answer was made: every answer ends with it. */
+/** Every response ends with a timestamp that says when it was produced. */
 function isTimestamp(name: string): boolean {
   return name.endsWith(' timestamp')
 }

@@ -1,6 +1,6 @@
 /**
- * What operators do to the links, routes and announcements of a node, on real nodes: always asked
- * of another node of its cluster.
+ * Tests operator actions on the links, routes and announcements of a node, with real nodes. Each
+ * request goes to another node of the same cluster.
  */
 import { afterEach, expect, it, vi } from 'vitest'
 import type { SettingsInput } from '../../src/node/index.ts'
@@ -18,7 +18,7 @@ afterEach(async () => {
 
 async function start(name: string, settings: SettingsInput): Promise<MonitoredNode> {
   const given = { name, mgmtEnabled: true, monitoringToken: TOKEN }
-  // Others admit it again soon.
+  // The short grace period lets other nodes readmit this node quickly.
   const one = await startMonitored({ ...given, goodbyeReconnectGraceSeconds: 0.2, ...settings })
   running.push(one)
   return one
@@ -41,13 +41,14 @@ it('is done by the node that it is about, whichever node is asked', async () => 
   await vi.waitFor(() => expect(routesAtElm()).toHaveLength(1), WAIT)
   await vi.waitFor(async () => expect(await statusOfOak()).toMatch(/healthy|degraded/), WAIT)
 
-  // It can be asked a moment after it is known.
+  // A node can be queried only a moment after it becomes known.
   const isRefreshed = { summary: expect.stringMatching(/^oak announced \d+ things again/) }
   await vi.waitFor(
     async () => expect(await act(elm, 'node/oak/refresh-catalog')).toMatchObject(isRefreshed),
     WAIT,
   )
-  // The shorter path concerns the node that is asked, unless the body names another one.
+  // The shorter path applies to the node that receives the request, unless the body names another
+  // node.
   expect(await act(elm, 'catalog/refresh', { node_id: 'oak' })).toMatchObject(isRefreshed)
 
   await act(elm, 'node/oak/withdraw-routes', { destination_cluster: 'beta' })
@@ -67,7 +68,7 @@ it('is done by the node that it is about, whichever node is asked', async () => 
   expect(closed).toMatchObject({ details: { links: 1 }, undo: { action: 'dial' } })
   await act(elm, 'node/oak/dial', closed.undo.input)
 
-  // It has the only link to the other cluster.
+  // Oak has the only link to the other cluster.
   expect((await act(elm, 'node/oak/detach')).error).toMatchObject({
     code: 'conflict',
     reason: 'force_needed',

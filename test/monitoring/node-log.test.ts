@@ -1,4 +1,4 @@
-/** The log of a node, changed and read through another one. */
+/** Tests changing and reading the log of a node through another node. */
 import { afterEach, expect, it, vi } from 'vitest'
 import type { SettingsInput } from '../../src/node/index.ts'
 import { type MonitoredNode, startMonitored } from '../support/monitored-node.ts'
@@ -46,7 +46,7 @@ it('a node logs more for a time, and another node shows its lines', async () => 
     expect(log.lines[0]).toMatchObject({ level: 'DEBUG', scope: 'fabric.membership' })
   }, WAIT)
   expect(await read('?level=loud')).toMatchObject({ status: 400 })
-  // Programs of this machine may read the log of oak, and not that of elm.
+  // Without a token, local applications may read the log of oak, but not that of elm.
   expect((await oak.json('/mgmt/v1/nodes/oak/log')).status).toBe(200)
   expect(await read('', {})).toMatchObject({ status: 403 })
 

@@ -1,11 +1,11 @@
-/** The numbers of metrics by the event that moves each. */
+/** Pairs the values of metrics with the event that changes each of them. */
 import type { MetricSection } from '../../src/telemetry/index.ts'
 import { METRIC_EVENTS } from './metric-events.ts'
 import type { Numbers } from './number-leaves.ts'
 
 export interface DeclaredNumber {
   readonly event: string
-  /** Whether a name of number-leaves.ts is of this number. */
+  /** Returns whether a name from number-leaves.ts refers to this number. */
   matches(name: string): boolean
 }
 
@@ -28,7 +28,10 @@ export function declaredNumbers(sections: readonly MetricSection<never>[]): Decl
   })
 }
 
-/** Of the declared numbers those that are not shown, or have not all moved. */
+/**
+ * Lists the declared numbers that are not exposed, and the exposed series of them that have not
+ * changed.
+ */
 export function unmovedAmong(
   declared: readonly DeclaredNumber[],
   shown: Numbers,

@@ -1,7 +1,7 @@
 /**
- * What can happen to a node, one thing after another: a node of the cluster `oak` that others join,
- * call, fail and leave. Each event is made to happen for real; which numbers it must move is said
- * in number-sources.ts.
+ * A scenario of events that happen to a node in sequence. The node belongs to the cluster `oak`,
+ * and other nodes join it, call it, fail and leave. Each event is triggered for real.
+ * number-sources.ts lists the numbers that each event must change.
  */
 import { type Client, connect } from '../../src/client-node.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
@@ -11,11 +11,11 @@ import { openSession, type WireSession } from '../interop/wire-session.ts'
 import { type MonitoredNode, startMonitored } from '../support/monitored-node.ts'
 
 export interface Scene {
-  /** The node whose numbers are looked at. */
+  /** The node whose numbers are checked. */
   readonly node: MonitoredNode
-  /** In the order in which they must happen. */
+  /** The events, in the order in which they must happen. */
   readonly events: Readonly<Record<NumberEvent, () => Promise<void>>>
-  /** What to ask on paths that need a question. */
+  /** The concrete requests for the paths that need parameters. */
   readonly questions: Readonly<Record<string, readonly string[]>>
   stop(): Promise<void>
 }
@@ -52,13 +52,13 @@ export const NUMBER_EVENTS = [
 ] as const
 export type NumberEvent = (typeof NUMBER_EVENTS)[number]
 
-/** Id of the request in steps. */
+/** The id of the multi-step request. */
 const STEPS = 'story-of-steps'
-/** So many that the cluster, and the link to it, are taken for broken. */
+/** Enough hanging calls for the remote cluster, and the link to it, to be considered broken. */
 const HANGING_FAR = 80
-/** So many that the own cluster is taken for degraded. */
+/** Enough hanging calls for the node's own cluster to be considered degraded. */
 const HANGING_NEAR = 12
-/** So few that the link is taken for degraded. */
+/** Few enough hanging calls for the link to be considered only degraded. */
 const HANGING_SELDOM = 4
 const CALLS = 40
 
@@ -129,8 +129,8 @@ export async function createScene(): Promise<Scene> {
 
   const peer = (name: string) => peers.get(name) as MonitoredNode
   const bad = async (times: number) => {
-    // Of a second so many requests are kept, and the share of correlations that succeed is that of
-    // the kept ones: a new second has room.
+    // Wait for a new second. Only a limited number of requests per second is retained, and the
+    // correlation success rate is computed from those.
     await sleep(1_000)
     for (let i = 0; i < times; i++) await client.call('bad').catch(() => {})
   }
@@ -184,8 +184,8 @@ export async function createScene(): Promise<Scene> {
       },
       async calls() {
         for (let i = 0; i < CALLS; i++) await client.call('good', i)
-        // One call in ten, and longer than any before, so that every percentile above the median
-        // sees them.
+        // Make one call in ten slower than any earlier call, so that every percentile above the
+        // median changes.
         const { metrics } = (await node.json('/metrics/rpc')).body as {
           metrics: { p99_latency_ms: number }
         }
@@ -193,7 +193,7 @@ export async function createScene(): Promise<Scene> {
           await client.call('slow', 40 + 2 * metrics.p99_latency_ms)
       },
       async 'discovery queries'() {
-        // Between the two rounds the resolver begins anew, which makes the kept answers stale.
+        // The resolver resynchronizes between the two rounds, which makes the cached answers stale.
         for (let round = 0; round < 2; round++) {
           if (round > 0) await sleep(1_100)
           for (let i = 0; i < 2; i++) {
@@ -208,7 +208,8 @@ export async function createScene(): Promise<Scene> {
         }
       },
       async 'failing calls'() {
-        // Fewer than one in twenty, and more than the four nobody would be told of.
+        // Fewer than one call in twenty fails, but there are more than four failures, because up to
+        // four raise no alert.
         for (let i = 0; i < 3 * CALLS; i++) await client.call('good', i)
         await bad(5)
       },
@@ -314,7 +315,9 @@ export async function createScene(): Promise<Scene> {
     },
   }
 
-  /** Talks to the node as no client library would, until so many answers have come. */
+  /**
+   * Sends raw frames that no client library would send, and waits for the given number of replies.
+   */
   async function session(talk: (wire: WireSession) => void, answers: number): Promise<void> {
     const wire = await openSession(node.node.url)
     talk(wire)
@@ -323,7 +326,7 @@ export async function createScene(): Promise<Scene> {
   }
 }
 
-/** Longer than any turn of a healthy event loop. */
+/** A stall that is longer than any turn of a healthy event loop. */
 const STALL_MS = 1_200
 
 function succeeds({ node }: MonitoredNode, fun: string): Promise<boolean> {
@@ -337,9 +340,7 @@ function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms))
 }
 
-/**
- * Holds up the event loop without using the processor, as a synchronous read of a slow disk does.
- */
+/** Blocks the event loop without using the processor, like a synchronous read from a slow disk. */
 function block(ms: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
 }

@@ -1,6 +1,6 @@
 /**
- * Numbers that no event of the scene moves: those that nothing moves while a node runs, and those
- * that take rarer or rougher events.
+ * Lists the numbers that no event of the scenario changes. Some are constant while a node runs, and
+ * others need rarer or more disruptive events.
  */
 
 const on = (path: string, prefix: string, ...fields: readonly string[]) =>
@@ -10,12 +10,12 @@ const graphMonitor = (part: string, ...fields: readonly string[]) =>
   on('/topology/analysis', `analysis.graph_monitor.${part}.`, ...fields)
 const resolver = (...fields: readonly string[]) =>
   on('/discovery/cache', 'resolver_cache.', ...fields)
-/** Of catalog entries. */
+/** The kinds of catalog entry that do not occur in the scenario. */
 const ABSENT_KINDS = ['cache_profiles', 'caches', 'queues', 'services']
 
 /**
- * By the reason. They may appear in the course of the scene; once there, they must stay as they
- * are.
+ * The constant numbers, grouped by the reason why they are constant. They may first appear during
+ * the scenario, but must not change after that.
  */
 export const CONSTANT: Readonly<Record<string, readonly string[]>> = {
   'where the node listens, since it started': [
@@ -103,11 +103,14 @@ export const CONSTANT: Readonly<Record<string, readonly string[]>> = {
     resolver('stats.deltas_invalid'),
 }
 
-/** A test that makes it move, by file and by what stands in it. */
+/**
+ * Refers to another test that changes these numbers, by its file and by a text that the file
+ * contains.
+ */
 export interface Elsewhere {
   readonly names: readonly string[]
   readonly file: string
-  /** The title of the test, or the member it looks at. */
+  /** The title of the test, or the member that it checks. */
   readonly text: string
 }
 
@@ -137,7 +140,7 @@ export const ELSEWHERE: readonly Elsewhere[] = [
     text: 'last_attempt_at: 1_700_000_000',
   },
   {
-    // It may have its final value before anybody looks.
+    // This number may reach its final value before the test first reads it.
     names: graphMonitor('metrics_collector.metrics_statistics', 'success_rate'),
     file: 'src/fabric/routing/graph/metric-collector.test.ts',
     text: 'update_successes: 0, success_rate: 0',
@@ -287,12 +290,13 @@ export const ELSEWHERE: readonly Elsewhere[] = [
 ]
 
 /**
- * There only sometimes. Bottlenecks while the machine is busy enough: the processor time and memory
- * they are taken from move with their own events. Suggestions for the moment in which a cluster has
- * been heard of, and its link has not. Denials once somebody has been turned away.
+ * Numbers that are present only sometimes. Bottlenecks appear while the machine is busy enough, and
+ * the processor time and memory behind them are covered by their own events. Suggestions appear
+ * briefly when a cluster is already known but its link is not. Denials appear once a caller has
+ * been refused.
  */
 export const NOT_ALWAYS_THERE: readonly string[] = [
-  // Where no function has half of a figure.
+  // This number appears when no single function accounts for half of a metric.
   ...on('/diagnosis', 'diagnosis.alerts[].contributor.', 'shares[].share'),
   ...['cpu', 'memory'].flatMap((what) =>
     on(
@@ -309,15 +313,15 @@ export const NOT_ALWAYS_THERE: readonly string[] = [
     'implementation_cost',
     'priority',
   ),
-  // After a full garbage collection.
+  // These numbers appear after a full garbage collection.
   ...on('/diagnosis', 'diagnosis.process.', 'heap_kept_bytes', 'heap_limit_bytes'),
-  // On a busy machine, pings take long.
+  // These numbers appear when pings are slow on a busy machine.
   ...on('/diagnosis', 'diagnosis.slow_clusters[].', 'limit_ms', 'round_trip_ms', 'since'),
 ]
 
 /**
- * Events that metrics declare, and that are too rare or too rough for the scene: the test that
- * makes each happen.
+ * Events that metrics declare, but that are too rare or too disruptive for the scenario. Each one
+ * maps to the test that triggers it.
  */
 export const RARE_EVENTS: Readonly<Record<string, Omit<Elsewhere, 'names'>>> = {
   'a cluster in trouble': {

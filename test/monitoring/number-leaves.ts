@@ -1,22 +1,22 @@
 /**
- * Every number a node shows over HTTP, by where it stands: `/metrics/rpc metrics.p95_latency_ms`.
- * Indices of lists become `[]` and keys that data names (clusters, urls, ids) become `*`, so that
- * one name stands for all numbers of a kind.
+ * Collects every number that a node exposes over HTTP, named by its location, such as `/metrics/rpc
+ * metrics.p95_latency_ms`. List indices become `[]`, and keys that are data (clusters, URLs, ids)
+ * become `*`, so that one name covers all numbers of a kind.
  */
 
 import { get } from 'node:http'
 import type { MonitoredNode } from '../support/monitored-node.ts'
 import { parseExposition } from './exposition-parser.ts'
 
-/** The numbers that stand under one name, in their order. */
+/** Maps each name to the numbers found under it, in order. */
 export type Numbers = ReadonlyMap<string, readonly number[]>
 
-/** What to ask on a path that needs to be asked something: one or several questions. */
+/** For each path that needs parameters, one or more concrete requests. */
 export type Questions = Readonly<Record<string, readonly string[]>>
 
 /**
- * Answers that are not numbers to look at: pictures of the process, the contract, and the index,
- * whose only numbers are elsewhere too.
+ * Paths that are skipped because their responses contain no metrics: the profile, the heap snapshot
+ * and the OpenAPI document.
  */
 const NOT_ASKED = new Set(['/debug/profile', '/debug/heap', '/openapi.json'])
 
@@ -25,13 +25,15 @@ interface Endpoint {
   readonly path: string
 }
 
-/** The paths of a node do not change while it runs. */
+/** Caches the endpoints of each node, which do not change while it runs. */
 const endpointsOf = new WeakMap<MonitoredNode, readonly Endpoint[]>()
 
 /**
- * @param questions a path's own paths with query, for those that can not be asked as they are
- * @param paths asks these only; default: all
- * @throws Error naming a path that answers neither 200 nor what its question is known to give
+ * @param questions Concrete URLs, including the query, for paths that cannot be requested as they
+ *   are.
+ * @param paths Requests only these paths. By default, all paths are requested.
+ * @throws Error If a path responds with a status other than 200, 404 or 503. The message names the
+ *   path.
  */
 export async function numbersOf(
   node: MonitoredNode,
@@ -43,7 +45,7 @@ export async function numbersOf(
   const numbers = new Map<string, number[]>()
   for (const { method, path } of endpoints as readonly Endpoint[]) {
     if (method !== 'GET' || NOT_ASKED.has(path) || paths?.has(path) === false) continue
-    // An explanation is always about something.
+    // An explanation always needs a subject.
     const standard = path.startsWith('/explain/') ? `${path}?name=nobody` : path
     for (const asked of questions[path] ?? [standard]) {
       const { status, text } = await answerTo(node.url + asked)
@@ -62,7 +64,10 @@ export async function numbersOf(
   }
 }
 
-/** A test asks thousands of times, and `fetch` costs more than the node spends on most answers. */
+/**
+ * Uses `http.get` because a test makes thousands of requests, and `fetch` costs more than the node
+ * spends on most responses.
+ */
 function answerTo(url: string): Promise<{ readonly status: number; readonly text: string }> {
   return new Promise((resolve, reject) => {
     get(url, (response) => {
@@ -75,17 +80,20 @@ function answerTo(url: string): Promise<{ readonly status: number; readonly text
   })
 }
 
-/** On which path a number stands. */
+/** Returns the HTTP path at which a number is exposed. */
 export function pathOf(name: string): string {
   return name.slice(0, name.indexOf(' '))
 }
 
-/** The numbers of an earlier look, with new ones for the paths that were asked again. */
+/** Returns an earlier reading, with new numbers for the paths that were requested again. */
 export function updated(before: Numbers, paths: ReadonlySet<string>, latest: Numbers): Numbers {
   return new Map([...[...before].filter(([name]) => !paths.has(pathOf(name))), ...latest])
 }
 
-/** The names whose numbers differ between two looks, those that only one of them has included. */
+/**
+ * Returns the names whose numbers differ between two readings, including names that occur in only
+ * one of them.
+ */
 export function movedBetween(before: Numbers, after: Numbers): Set<string> {
   const names = new Set([...before.keys(), ...after.keys()])
   return new Set([...names].filter((name) => String(before.get(name)) !== String(after.get(name))))
@@ -105,7 +113,7 @@ function walk(value: unknown, path: string, found: (name: string, value: number)
   }
 }
 
-/** Members of these are named by data whose names look like any other. */
+/** The keys of these objects are data, even though they look like ordinary member names. */
 const KEYED_BY_DATA = [
   /^clusters$/,
   /cluster_details$/,
@@ -126,7 +134,7 @@ function readExposition(text: string, found: (name: string, value: number) => vo
   }
 }
 
-/** Labels whose values the code names, so that each is a number of its own. */
+/** Labels whose values are fixed in the code, so that each value counts as a separate number. */
 const NAMED_LABELS = new Set([
   'system',
   'state',

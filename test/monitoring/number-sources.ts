@@ -1,8 +1,8 @@
 /**
- * Which event moves each number that a node shows as JSON. Those of metrics are in
- * metric-events.ts. A number without a source in any of the lists makes the test fail. Names are
- * those of number-leaves.ts. A number that several events move stands with the one that says most
- * about it.
+ * Lists which event changes each number that a node exposes as JSON. The events for Prometheus
+ * metrics are in metric-events.ts. The test fails for any number that is in none of the lists. The
+ * names are those from number-leaves.ts. A number that several events change is listed under the
+ * most relevant one.
  */
 import type { NumberEvent } from './number-events.ts'
 
@@ -10,7 +10,7 @@ const on = (path: string, prefix: string, ...fields: readonly string[]) =>
   fields.map((field) => `${path} ${prefix}${field}`)
 const unified = (...fields: readonly string[]) =>
   on('/metrics/unified', 'unified_metrics.', ...fields)
-/** Of a system: where it stands alone, and among all. */
+/** Returns the names of a system's fields, both at its own endpoint and in the unified metrics. */
 const system = (name: string, ...fields: readonly string[]) => [
   ...on(`/metrics/${name}`, 'metrics.', ...fields),
   ...unified(...fields.map((field) => `${name}.${field}`)),
@@ -79,12 +79,12 @@ const METRICS = [
 const ROUTE = [...METRICS, 'tiebreakers[].value']
 
 export const MOVED_BY: Readonly<Partial<Record<NumberEvent, readonly string[]>>> = {
-  // Besides every answer's own timestamp.
+  // These numbers change with time, in addition to the timestamp of every response.
   'time passes': [
     ...clusters('last_heartbeat'),
     ...nodes('last_seen'),
     ...['rpc', 'pubsub', 'federation'].flatMap((name) => system(name, 'last_updated')),
-    // While the pauses between dials of a seed that is down are short.
+    // This number changes as long as the back-off between dials of a seed that is down is short.
     '/diagnosis diagnosis.peers[].dial.next_at',
     ...on(
       '/diagnosis',
@@ -128,12 +128,12 @@ export const MOVED_BY: Readonly<Partial<Record<NumberEvent, readonly string[]>>>
     '/health federation_health.last_updated',
     ...on('/metrics', 'collection_info.', 'collection_duration_ms', 'collection_timestamp'),
     ...unified('collection_info.collection_duration_ms', 'collection_info.collection_timestamp'),
-    // The first point of every series; the next one comes with the next minute.
+    // Every series gets its first point. The next point is added a minute later.
     '/metrics/timeseries data_points',
     '/routing/trace trace.evaluated_at',
     '/topology topology.snapshot_timestamp',
     '/topology/graph graph_data.timestamp',
-    // Of the own cluster.
+    // These numbers describe the node's own cluster.
     ...graphMonitor('metrics_collector.collection_status', 'last_collection'),
     ...graphMonitor(
       'metrics_collector.metrics_statistics',
@@ -283,7 +283,7 @@ export const MOVED_BY: Readonly<Partial<Record<NumberEvent, readonly string[]>>>
       'evidence[].at',
       'candidates[].facts.successes_total',
     ),
-    // Of what was refused.
+    // These numbers describe refusals.
     ...on('/explain/peer', 'explanation.candidates[].facts.', 'count', 'first_at', 'last_at'),
     ...on('/explain/route', 'explanation.candidates[].facts.', ...ROUTE),
     ...on('/routing/trace', 'trace.candidates[].', ...ROUTE),
@@ -324,7 +324,7 @@ export const MOVED_BY: Readonly<Partial<Record<NumberEvent, readonly string[]>>>
       'total_connections',
     ),
     '/metrics/connections connections.connections_by_cluster.*',
-    // Of the first call to the other cluster.
+    // The first call to the other cluster changes these averages.
     '/performance performance_summary.cross_cluster_hops_average',
     '/metrics/performance performance.topology.cross_cluster_hops_average',
     ...system('federation', 'active_connections'),

@@ -1,20 +1,20 @@
 /**
- * Waits until everything that an event must move has moved. Each look asks only what is still
- * missing: to ask for all numbers takes long.
+ * Waits until every number that an event must change has changed. Each poll requests only the
+ * numbers that are still missing, because requesting all of them is slow.
  */
 import { type DeclaredNumber, unmovedAmong } from './number-declared.ts'
 import { movedBetween, type Numbers, pathOf, updated } from './number-leaves.ts'
 
 /**
- * How long a number may take to show what happened: records are made every five seconds, and later
- * on a busy machine.
+ * How long a number may take to reflect an event. Measurements are recorded every five seconds, or
+ * less often on a busy machine.
  */
 const SHOWN_WITHIN_MS = 60_000
-/** Between two looks, ms. */
+/** The pause between two polls. */
 const PAUSE_MS = 300
 const METRICS = '/metrics/prometheus'
 
-/** Where these numbers stand. */
+/** Returns the HTTP paths at which these numbers are exposed. */
 export function pathsOf(
   names: Iterable<string>,
   metrics: readonly DeclaredNumber[],
@@ -23,11 +23,12 @@ export function pathsOf(
 }
 
 /**
- * @param before the numbers before the event, at least of {@link pathsOf} what must move
- * @param names what must move, of JSON answers
- * @param metrics what must move, of metrics
- * @param look asks these paths
- * @returns what has not moved
+ * @param before The numbers before the event. They must cover at least the paths that
+ *   {@link pathsOf} returns for the expected changes.
+ * @param names The numbers in JSON responses that must change.
+ * @param metrics The Prometheus metrics that must change.
+ * @param look Reads the numbers at the given paths.
+ * @returns The numbers that have not changed.
  */
 export async function unmovedAfter(
   before: Numbers,
@@ -53,7 +54,7 @@ export async function unmovedAfter(
   return [...due, ...left].sort()
 }
 
-/** Waits until each of the names has been seen, or for as long as a number may take. */
+/** Waits until each of the names has been seen, or until the time limit for a number has passed. */
 export async function untilSeen(
   missing: () => readonly string[],
   look: (paths: ReadonlySet<string>) => Promise<Numbers>,

@@ -1,7 +1,7 @@
 /**
- * A real Prometheus server beside a fabric of three processes. For two undisturbed minutes
- * (PROMETHEUS_SECONDS for another time) every scrape succeeds and every rule can be evaluated; then
- * a node is lost, and that is an alert.
+ * Runs a real Prometheus server against a fabric of three processes. For two undisturbed minutes
+ * (configurable with PROMETHEUS_SECONDS), every scrape must succeed and every rule must evaluate.
+ * Then a node is killed, which must trigger an alert.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -86,7 +86,7 @@ describe.skipIf(prometheusVersion === undefined)('a real Prometheus server', () 
         },
       ],
     }
-    // YAML that is JSON.
+    // JSON is valid YAML.
     await writeFile(join(folder, 'prometheus.yml'), JSON.stringify(config))
     const [port] = await freePorts(1)
     url = `http://127.0.0.1:${port}`

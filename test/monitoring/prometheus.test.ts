@@ -19,7 +19,7 @@ import { renderMetrics } from './render-metrics.ts'
 const root = join(import.meta.dirname, '..', '..')
 const formats: readonly ExpositionFormat[] = ['prometheus', 'openmetrics']
 
-/** For metrics of a test's own, which read nothing. */
+/** A placeholder for metrics that a test defines itself and that read no sources. */
 const nothing = undefined as unknown as MetricSources
 
 function sources(): MetricSources {

@@ -75,8 +75,8 @@ describe('the alerting rules', () => {
 })
 
 /**
- * Tests of promtool, in YAML that is JSON: what a node shows now stays as it is for an hour, and no
- * rule may fire at the end.
+ * Builds a promtool test, as JSON because that is valid YAML. The current metrics of the node stay
+ * constant for an hour, and no rule may fire at the end.
  */
 function quietHour(exposition: string): object {
   const target = 'instance="alone", job="mpreg"'

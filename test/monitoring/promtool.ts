@@ -1,4 +1,4 @@
-/** The tools of Prometheus, where they are installed. */
+/** Wrappers for the Prometheus tools, if they are installed. */
 import { spawnSync } from 'node:child_process'
 
 export interface ToolOutcome {
@@ -15,7 +15,7 @@ export function promtool(args: readonly string[], input = ''): ToolOutcome {
   return { code: status, output: `${stdout}${stderr}`.trim() }
 }
 
-/** Undefined when it is not installed. */
+/** Returns the version line of a command, or undefined if it is not installed. */
 function versionOf(command: string): string | undefined {
   const { status, stderr, stdout } = spawnSync(command, ['--version'], { encoding: 'utf8' })
   return status === 0 ? (`${stdout}${stderr}`.split('\n')[0] ?? '') : undefined

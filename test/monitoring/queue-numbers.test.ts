@@ -1,6 +1,6 @@
 /**
- * The numbers that a node shows of its queues: each moves with an event of its own, and none is
- * without one.
+ * Checks that each queue metric of a node has an event of its own, and changes when that event
+ * occurs.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { metricSections } from '../../src/http-api/prometheus/catalogue.ts'
@@ -16,15 +16,15 @@ import { MOVED_BY, QUEUE_EVENTS, type QueueEvent } from './queue-sources.ts'
 
 const declared = declaredNumbers([...metricSections, ...(queueSystem.metrics ?? [])])
 
-/** They have "queue" in their name and are about something else. */
+/** Metrics that have "queue" in their name but are about something else. */
 const OF_OTHERS =
   /store_forward_queued|queue_to_cache_events|resolver_cache|\/explain\/queue timestamp|\/metrics\/queue timestamp/
 
 const kindsOfSystems = definitions.flatMap(({ explains = [] }) => explains.map(({ kind }) => kind))
 
 /**
- * No event of the scene moves them: the doctor sees them once a message has waited, or was with a
- * consumer, for seconds.
+ * Metrics that no event of the scenario changes. The doctor sees them only after a message has
+ * waited, or been with a consumer, for several seconds.
  */
 const COMES_WITH_TIME =
   /diagnosis\.queues\[\]\.(?:stalled\.|blocked\.|delayed$|failing\.(?:acknowledged|(?:latest_)?seconds)$)/
@@ -95,7 +95,7 @@ describe('the numbers a node shows of its queues', () => {
     async failures() {
       const jobs = queues().get('jobs')
       await node.node.call('queue_dead_letters', 'jobs')
-      // The one in flight, and then the other: each twice.
+      // Rejects the message in flight and then the other one, each twice.
       const inFlight = async () => ((await take())[0] ?? { message_id: '' }).message_id
       for (const id of flown) jobs?.reject(id, 'w', {})
       for (let i = 0; i < 3; i++) jobs?.reject(await inFlight(), 'w', {})

@@ -1,13 +1,13 @@
 /**
- * Which event moves each number that a node shows of its queues as JSON, in the order of the scene.
- * Those of metrics are in metric-events.ts.
+ * Lists which event changes each queue number that a node exposes as JSON, in the order of the
+ * scenario. The events for Prometheus metrics are in metric-events.ts.
  */
 const system = (...fields: readonly string[]) =>
   fields.flatMap((field) => [
     `/metrics/queue metrics.${field}`,
     `/metrics/unified unified_metrics.queue.${field}`,
   ])
-/** The doctor sees a queue while messages wait in it. */
+/** A queue appears in the doctor's diagnosis while messages are waiting in it. */
 const row = (...fields: readonly string[]) =>
   fields.map((field) => `/diagnosis diagnosis.queues[].${field}`)
 const correlation = (field: string) =>

@@ -1,9 +1,9 @@
-/** What a node with little to do logs as alerts, in virtual time. */
+/** Tests, in virtual time, which alerts a node with little traffic logs. */
 import { describe, expect, it } from 'vitest'
 import { RpcError } from '../../src/index.ts'
 import { createTestFabric } from '../../src/testing.ts'
 
-/** The alerts after so many calls of each function. */
+/** Returns the alerts after calling each function the given number of times. */
 async function alertsAfter(calls: Readonly<Record<string, number>>): Promise<string[]> {
   using fabric = await createTestFabric({ nodes: 1, seed: 1, monitored: true })
   const { timers } = fabric.env(0)

@@ -17,8 +17,8 @@ const knows = (fabric: TestFabric, viewer: number, owner: number, name: string) 
   fabric.view(viewer)?.catalog.get(fabric.url(owner))?.includes(`functions ${name}@1.0.0`) ?? false
 
 /**
- * What only broken links, detours and departures move, and a scene of healthy nodes therefore does
- * not.
+ * These metrics change only with broken links, detours and departures, so a scenario with healthy
+ * nodes does not cover them.
  */
 describe('rare numbers of calls between nodes', () => {
   it('calls_lost: the node that runs a call dies', async () => {

@@ -7,7 +7,10 @@ import { MONITORING_MAPS, MONITORING_UNMEASURED, shapeDifferences } from './body
 
 const vectors = join(import.meta.dirname, '..', 'vectors', 'monitoring')
 
-/** Answers that are meant to differ: plain text, and wrong questions that got an answer. */
+/**
+ * Responses that differ on purpose: plain-text bodies, and invalid requests that the Python node
+ * answered anyway.
+ */
 const BETTER = new Set([
   'err_404.json',
   'err_405.json',
@@ -18,7 +21,7 @@ const BETTER = new Set([
   'alerts_acknowledge_badjson.json',
 ])
 
-/** What a node answers of parts it does not have, in the protocol's own words for that. */
+/** The responses that the protocol prescribes for subsystems that a node does not have. */
 const ABSENT: Readonly<Record<string, object>> = {
   'metrics_cache.json': { system: 'cache', metrics: null },
   'metrics_persistence.json': { persistence_snapshots: { enabled: false } },
@@ -120,8 +123,8 @@ describe.each([
           ),
         )
       }
-      // Who dialled a link measures it, and here that is the peers; of links among the peers a node
-      // knows nothing.
+      // A link is measured by the side that dialled it, which here is the peers. A node also knows
+      // nothing about the links between its peers.
       const unknown = [
         '/metrics/connections.connections.average_connection_latency_ms',
         '/topology.topology.summary.graph_diameter',
@@ -139,7 +142,10 @@ describe.each([
   },
 )
 
-/** Cross-cluster figures of a node that has never called another cluster. */
+/**
+ * Returns the paths of the cross-cluster figures that are still null because the node has never
+ * called another cluster.
+ */
 async function lateOnes({ json }: MonitoredNode): Promise<string[]> {
   const { p99_latency_ms: p99 } = (await json('/performance')).body.performance_summary
   return p99 === null
@@ -150,7 +156,7 @@ async function lateOnes({ json }: MonitoredNode): Promise<string[]> {
     : []
 }
 
-/** Where the recording has a number and we have null. */
+/** Returns the paths at which the recording has a number and we have null. */
 function numbersLost(path: string, expected: unknown, actual: unknown): string[] {
   if (actual === null && expected !== null) return [path]
   if (

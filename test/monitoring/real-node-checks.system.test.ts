@@ -15,11 +15,11 @@ const CORS = [
   'access-control-allow-headers',
 ]
 
-/** Nodes look at themselves every few seconds: that is less than one here. */
+/** Nodes check themselves every few seconds. At this speed, that is less than one real second. */
 const SPEED = 5
-/** By then a node has checked its health, which it does by itself, at least once. */
+/** The time by which a node has run its automatic health check at least once. */
 const HEALTH_CHECKED_MS = 11_000
-/** Of all nodes of a test: they compare their clocks. */
+/** All nodes of a test share this environment, because they compare their clocks. */
 let env: Env
 beforeEach(() => {
   env = createTimeLapse(SPEED)
@@ -31,7 +31,7 @@ async function started(settings: Start[0] = {}, prepare?: Start[1]): Promise<Mon
   return node
 }
 
-/** A node of `oak`, a second one, and one of `elm`, all linked. */
+/** Starts two nodes of `oak` and one of `elm`, all linked. */
 async function fabric(
   settings: Start[0] = {},
 ): Promise<readonly [MonitoredNode, MonitoredNode, MonitoredNode]> {
@@ -156,7 +156,7 @@ describe('a real node', () => {
   it('takes a node to which there is no link for as healthy as failure detection does, and has no score for it', async () => {
     const a = await started(bridgedTo('oak', ['elm', 'fir']))
     const b = await started({ ...bridgedTo('elm', ['oak', 'fir']), peers: [a.node.url] })
-    // It lets elm in, and not oak.
+    // Fir admits elm, but not oak.
     const c = await started({ ...bridgedTo('fir', ['elm']), peers: [b.node.url] })
     const drawn = async () => {
       const { clusters, nodes } = (await a.json('/topology')).body.topology

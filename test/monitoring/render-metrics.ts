@@ -1,7 +1,7 @@
 import { type ExpositionFormat, renderReadings } from '../../src/http-api/prometheus/render.ts'
 import type { Metric } from '../../src/telemetry/index.ts'
 
-/** What a scraper would get of some metrics. */
+/** Renders the given metrics as a scraper would receive them. */
 export function renderMetrics<Source>(
   metrics: readonly Metric<Source>[],
   sources: Source,

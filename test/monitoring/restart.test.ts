@@ -1,4 +1,4 @@
-/** An operator restarts a node that a supervisor runs, from another node. */
+/** An operator restarts a supervised node through another node. */
 import { afterEach, expect, it, vi } from 'vitest'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { startMonitored } from '../support/monitored-node.ts'
@@ -44,7 +44,7 @@ it('drains it, ends it with a failure, and sees it come back', async () => {
     code: 1,
     stderr: expect.stringContaining('nothing is known that would start it again'),
   })
-  // Until elm has heard that oak is well, it takes itself for the last node.
+  // Until elm has learned that oak is healthy, it considers itself the last node.
   await vi.waitFor(
     async () => expect((await ask('act', 'node', 'restart', 'elm', '--dry-run')).code).toBe(0),
     WAIT,

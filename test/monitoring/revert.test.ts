@@ -1,4 +1,4 @@
-/** Taking back what somebody did, from a node that has nothing to do with it. */
+/** Tests undoing a change through a node that had nothing to do with it. */
 import { afterEach, expect, it, vi } from 'vitest'
 import type { SettingsInput } from '../../src/node/index.ts'
 import { type MonitoredNode, startMonitored } from '../support/monitored-node.ts'
@@ -68,9 +68,9 @@ it('is done at the node that has the thing, once, and the record says so', async
       taken_back: expect.objectContaining({ actor: 'monitoring_token' }),
     }),
   )
-  // Programs pause queues by a function: that is taken back alike.
+  // Applications pause queues by calling a function. That can be undone in the same way.
   await elm.node.call('queue_pause', 'mails')
-  // For a moment, oak repeats what elm answered before.
+  // For a moment, oak serves the previous answer of elm from its cache.
   const called = await vi.waitFor(async () => {
     const [latest] = await listed()
     expect(latest).toMatchObject({ action: 'queue.pause', undo: 'mpreg queue resume mails' })

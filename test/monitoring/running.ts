@@ -1,6 +1,6 @@
 /**
- * A monitoring service on a port of the operating system's choice, over views of a node that does
- * not exist.
+ * Runs a monitoring service on a port that the operating system chooses, backed by the views of a
+ * fake node.
  */
 import { onTestFinished } from 'vitest'
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
@@ -22,7 +22,7 @@ export interface RunningMonitor {
   ): Promise<{ readonly status: number; readonly body: Readonly<Record<string, unknown>> }>
 }
 
-/** Stopped at the end of the test. */
+/** Starts the service. It is stopped when the test finishes. */
 export async function runMonitor(
   views: Partial<MonitorViews> = {},
   options: Partial<MonitorServiceOptions> = {},
@@ -52,7 +52,7 @@ export async function runMonitor(
   }
 }
 
-/** What a path can not be asked without. */
+/** Returns the query string that a path requires, if any. */
 export function neededQuery(path: string, cluster: string): string {
   if (path === '/routing/trace') return `?destination=${cluster}`
   return path.startsWith('/explain/') ? '?name=echo' : ''

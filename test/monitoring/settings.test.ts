@@ -1,6 +1,6 @@
 /**
- * The settings of running nodes, as an operator reads them and has them read again from any node of
- * the cluster.
+ * Tests how an operator reads and reloads the settings of running nodes from any node of the
+ * cluster.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -20,7 +20,10 @@ afterEach(async () => {
   for (const end of ends.splice(0).reverse()) await end()
 })
 
-/** A node of a program that is asked, and one with a settings file that it is about. */
+/**
+ * Starts an embedded node that receives the requests, and a node with a settings file that the
+ * requests are about.
+ */
 async function startPair() {
   const oak = await startMonitored({ name: 'oak', mgmtEnabled: true, monitoringToken: TOKEN })
   ends.push(oak.stop)
@@ -91,7 +94,7 @@ describe('the settings of a node', () => {
     expect((await reload('--dry-run')).stdout).toContain(`elm takes up ${text}`)
     expect(await shown('fabric_route_tags')).toMatchObject({ value: [] })
     expect((await reload()).stdout).toContain(`elm took up ${text}`)
-    // An answer stands for a moment.
+    // Answers are cached for a moment.
     await vi.waitFor(
       async () => expect(await shown('fabric_route_tags')).toMatchObject({ value: ['fast'] }),
       WAIT,
@@ -99,7 +102,7 @@ describe('the settings of a node', () => {
     expect(await shown('log_level')).toMatchObject({ value: 'ERROR' })
     expect(await shown('cache_region')).toMatchObject({ value: 'local' })
 
-    // What an operator has changed by hand meanwhile goes back to what the file says.
+    // A reload resets what an operator has changed by hand to the values in the file.
     await ask('act', 'node', 'route-policy', 'elm', '--yes', ...POLICY)
     await vi.waitFor(
       async () =>

@@ -1,4 +1,4 @@
-/** Problems that are acknowledged or silenced, at other nodes than those that see them. */
+/** Tests acknowledging and silencing problems on nodes other than those that see them. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,7 +9,7 @@ import { mpreg } from '../support/run-mpreg.ts'
 import { httpSink } from './http-sink.ts'
 import { unreachable } from './unreachable.ts'
 
-/** Nodes look at their facts every five seconds, and ask each other as often. */
+/** Nodes evaluate their facts every five seconds, and query each other just as often. */
 const PATIENCE = { timeout: 60_000, interval: 250 }
 const running: MonitoredNode[] = []
 
@@ -60,7 +60,8 @@ it('is marked at all nodes by API and command, with an end, until that is taken 
   expect(silenced.stdout).toBe('Problems of front notify nobody for 1 hour.\n')
   expect(silenced.stderr).toContain('mpreg act node unsilence ws://')
   await shown({ silenced: { by: 'the machine of till', reason: 'new disk', subject: 'node' } })
-  // On a busy machine, a node that got no processor is another problem for some seconds.
+  // On a busy machine, a node that was starved of CPU shows up as another problem for a few
+  // seconds.
   await expect
     .poll(() => mpreg(['doctor', '--url', till.url]), PATIENCE)
     .toMatchObject({
@@ -109,7 +110,7 @@ it('of a cluster notifies nobody while that is silenced, and does so afterwards 
   await expect
     .poll(async () => (await node.json('/mgmt/v1/problems')).body.problems, PATIENCE)
     .toContainEqual(expect.objectContaining({ silenced: expect.anything() }))
-  // Every alert is held for up to 15 s: an earlier look would prove nothing.
+  // Every alert is held back for up to 15 s, so an earlier check would prove nothing.
   const ageOfAlert = async () => Date.now() / 1000 - ((await alerts())[0]?.timestamp ?? Number.NaN)
   await expect.poll(ageOfAlert, PATIENCE).toBeGreaterThan(16)
   expect(sink.posted).toEqual([])

@@ -1,4 +1,4 @@
-/** A mail server that keeps the mails it gets. */
+/** A mail server that stores the mails that it receives. */
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
@@ -42,7 +42,7 @@ export async function smtpSink(
     },
     ...options,
   })
-  // Clients that break off are part of the tests.
+  // Ignore errors, because some tests make clients abort the connection.
   server.on('error', () => {})
   server.listen(port, host)
   await once(server.server, 'listening')

@@ -1,11 +1,11 @@
 /**
- * Time-lapse: the real world, with every second taking a fraction of one. A node lives in it as it
- * does anywhere, on real sockets; what it does every few seconds, or judges over minutes, can be
- * seen in a test.
+ * A real environment with accelerated time, in which each second takes only a fraction of a second.
+ * A node runs in it as usual, on real sockets. This lets a test observe what the node does every
+ * few seconds or evaluates over minutes.
  *
- * Time waits for a busy machine: a pause of the process counts as {@link PAUSE_MS_MAX}, however
- * long it was. Otherwise each would be many times as long for the nodes, and they would take their
- * peers for dead.
+ * Time slows down on a busy machine: a pause of the process counts as at most {@link PAUSE_MS_MAX},
+ * however long it really was. Otherwise each pause would be multiplied for the nodes, and they
+ * would consider their peers dead.
  */
 import {
   type Cancel,

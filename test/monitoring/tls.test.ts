@@ -1,4 +1,4 @@
-/** The monitoring service over HTTPS, and persons who show a certificate. */
+/** Tests the monitoring service over HTTPS, including users who present a client certificate. */
 import { type RequestOptions, request } from 'node:https'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createNode, type Node } from '../../src/node/index.ts'
@@ -39,8 +39,8 @@ afterAll(async () => {
 })
 
 /**
- * Of the answer, with its body.
- * @param shown certificate
+ * Resolves with the status and body of the response.
+ * @param shown The client certificate to present.
  */
 function ask(path: string, shown?: Minted, options: RequestOptions = {}) {
   const { promise, reject, resolve } = Promise.withResolvers<{ status?: number; body: unknown }>()

@@ -1,4 +1,4 @@
-/** Signed tokens from their creation to their end, by command. */
+/** Tests signed tokens from creation to expiry or revocation, through the command line. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -27,8 +27,8 @@ afterAll(async () => {
 })
 
 /**
- * The output of a command that succeeds.
- * @param token of whoever runs it
+ * Runs a command that must succeed, and returns its output.
+ * @param token The token of the user who runs the command.
  */
 async function said(token: string, ...words: string[]): Promise<string> {
   const env = { MPREG_MONITORING_URL: monitored.url, MPREG_MONITORING_TOKEN: token }

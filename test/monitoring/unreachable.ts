@@ -1,5 +1,5 @@
 /**
- * The problem of a node whose settings name a peer that is not there, as its dashboard shows it.
+ * Returns the problem that the dashboard shows for a node whose settings name an unreachable peer.
  */
 import type { Problem } from '../../src/wire/index.ts'
 import type { MonitoredNode } from '../support/monitored-node.ts'

@@ -1,4 +1,4 @@
-/** The ways between clusters, as operators read them from one node. */
+/** Tests the routes between clusters, as operators read them from one node. */
 import { afterEach, expect, it, vi } from 'vitest'
 import { type MonitoredNode, startMonitored } from '../support/monitored-node.ts'
 
@@ -24,7 +24,7 @@ it('lists the way to each cluster, and who reports which links', async () => {
   await vi.waitFor(
     async () => {
       const { routes } = await ask('routes')
-      // Over another cluster, or by a link that was made meanwhile.
+      // The route may lead through another cluster, or over a link that was made in the meantime.
       expect(
         routes.map(({ path, to }: { path: readonly string[]; to: string }) => [to, path.at(-1)]),
       ).toEqual([

@@ -1,7 +1,7 @@
 /**
- * Who may ask for what: every path of the monitoring service with every kind of credential. Paths
- * and the permission that each needs are those that the node documents, so a new path is in here by
- * itself. {@link mayAsk} is the rule.
+ * Tests access control for every path of the monitoring service with every kind of credential. The
+ * paths and their required permissions come from the node's own documentation, so new paths are
+ * included automatically. {@link mayAsk} states the expected rule.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { Agent, request } from 'node:http'
@@ -16,7 +16,7 @@ import { TokenKeys } from '../../src/node/tokens/token-keys.ts'
 import { MANAGEMENT_ROLES, MANAGEMENT_ROOT, type ManagementRole } from '../../src/wire/index.ts'
 import { type MonitoredNode, startMonitored } from '../support/monitored-node.ts'
 
-/** What each role may. */
+/** The permissions of each role. */
 const READER = ['read']
 const OPERATOR = [...READER, 'read_changes', 'acknowledge', 'drain', 'operate']
 const PERMISSIONS: Readonly<Record<ManagementRole, readonly string[]>> = {
@@ -24,30 +24,36 @@ const PERMISSIONS: Readonly<Record<ManagementRole, readonly string[]>> = {
   operator: OPERATOR,
   admin: [...OPERATOR, 'administer'],
 }
-/** What programs of the machine of the node may without a token. */
+/** The permissions of applications on the node's own host that have no token. */
 const LOCAL = ['read', 'read_changes', 'acknowledge']
 
 interface Route {
   readonly method: string
   readonly path: string
-  /** Null: everybody may. */
+  /** The required permission, or null if the path is open to all callers. */
   readonly permission: string | null
 }
 
 interface Credential {
   readonly name: string
   readonly headers: Readonly<Record<string, string>>
-  /** Of whom the node knows by it; undefined: nobody. */
+  /**
+   * The role of the caller that the credential identifies. It is undefined if the node does not
+   * recognize the credential.
+   */
   readonly role?: ManagementRole
-  /** A page of another origin asks. */
+  /** Set if the request comes from a web page of another origin. */
   readonly isForeign?: true
-  /** A cookie: only the management API knows it, and only its own page may use it. */
+  /**
+   * Set for a session cookie. Only the management API recognizes it, and only the dashboard itself
+   * may use it.
+   */
   readonly isSession?: true
-  /** It may read alone. */
+  /** Set for a session without a CSRF token, which may only read. */
   readonly hasNoCsrfToken?: true
 }
 
-/** @param localAccess `monitoring_local_access` */
+/** @param localAccess The value of `monitoring_local_access`. */
 function mayAsk(
   { method, path, permission }: Route,
   { hasNoCsrfToken, headers, isForeign, isSession, role }: Credential,
@@ -59,12 +65,13 @@ function mayAsk(
   if (role !== undefined && isSeen && !(isSession && isForeign)) {
     if (PERMISSIONS[role].includes(permission))
       return method === 'GET' || hasNoCsrfToken === undefined
-    // The management API takes a holder for what he is. Elsewhere he may what anybody may.
+    // The management API holds a caller to the role of its credential. On other paths, the caller
+    // may also do what anonymous callers may.
     if (isManagement) return false
   }
   const isWrong = isManagement && ('Authorization' in headers || 'X-API-Key' in headers)
   if (isForeign || isWrong || !localAccess) return false
-  // Where the node has a token, an alert is acknowledged with it.
+  // If the node has a token, acknowledging an alert requires it.
   return LOCAL.includes(permission) && (isManagement || permission !== 'acknowledge')
 }
 
@@ -75,7 +82,7 @@ const otherKeyFile = join(directory, 'other.key')
 writeFileSync(otherKeyFile, 'the key of a node that is none of this fabric')
 afterAll(() => rmSync(directory, { recursive: true }))
 
-/** Requests that are under way. */
+/** The number of concurrent requests. */
 const AT_ONCE = 8
 const FOREIGN = { Origin: 'https://elsewhere.example' }
 const bearer = (token: string) => ({ Authorization: `Bearer ${token}` })
@@ -98,8 +105,7 @@ const SETTINGS: SettingsInput = {
 }
 
 /**
- * A clock that goes on by seconds with each request, so that none comes too soon after the one
- * before.
+ * Creates a clock that advances by seconds with each request, so that no request is rate-limited.
  */
 function hastyEnv(): { readonly env: Env; hasten(): void } {
   const env = createRealEnv({ log: silentLog })
@@ -162,7 +168,7 @@ async function signedTokens(tokens: NodeTokens): Promise<readonly Credential[]> 
   ]
 }
 
-/** Of a browser that has signed in as an admin. */
+/** Returns the credentials of a browser that has signed in as an admin. */
 async function sessions({ get, url }: MonitoredNode): Promise<readonly Credential[]> {
   const answer = await get(`${MANAGEMENT_ROOT}/session`, {
     method: 'POST',
@@ -209,7 +215,10 @@ const credentials: readonly Credential[] = [
   ]),
 ]
 
-/** Asks with a parameter that no path has: whoever may ask is told so, and nothing is done. */
+/**
+ * Sends a request with a parameter that no path accepts. An authorized caller gets an error about
+ * the parameter, so nothing is changed.
+ */
 function statusOf(agent: Agent, url: string, { method, path }: Route, { headers }: Credential) {
   const { promise, reject, resolve } = Promise.withResolvers<number>()
   const place = `${url}${path.replaceAll(/\{\w+\}/g, 'x')}?no_such_parameter=1`

@@ -1,4 +1,4 @@
-/** Kills a process under load, and accounts for every call. */
+/** Kills a process under load, and checks the outcome of every call. */
 import { expect } from 'vitest'
 import { Load } from './load.ts'
 import { isAlive, type RunningMachine } from './running-machine.ts'
@@ -10,7 +10,7 @@ export async function killUnderLoad(
   victim: number,
 ): Promise<unknown[]> {
   const load = new Load(client)
-  // Calls from before the first answer are not numbered yet.
+  // Wait for some replies, because calls sent before the first reply have no sequence numbers yet.
   await expect.poll(() => load.pids.size >= 2 && load.answered.length > 100).toBe(true)
   load.victim = victim
   await expect.poll(() => isAlive(victim)).toBe(false)
@@ -22,8 +22,8 @@ export async function killUnderLoad(
   const answered = new Set(load.answered.map(({ id }) => id))
   const ranUnanswered = ran.filter(({ id, pid }) => pid === victim && !answered.has(id))
   const ascending = (ids: Iterable<number>) => [...ids].sort((a, b) => a - b)
-  // Each call ran exactly once, also those that waited in the victim or had only entered through
-  // it.
+  // Each call ran exactly once, including calls that were queued in the killed process or had only
+  // been forwarded by it.
   expect(ascending(ran.map(({ id }) => id))).toEqual(
     Array.from({ length: load.sent }, (_, id) => id),
   )

@@ -61,7 +61,7 @@ describe('the processes of a machine', () => {
     await using page = await connect({ url: `ws://127.0.0.1:${machine.webPort}/mpreg` })
     const work = (count: number) =>
       Promise.all(Array.from({ length: count }, (_, id) => page.call('work', id)))
-    // The process learns what the function costs.
+    // These calls teach the process what the function costs.
     await work(50)
 
     const [answers] = await Promise.all([work(400), page.call('closeWeb')])
@@ -145,7 +145,7 @@ describe('a killed process', () => {
     }
     const restarts = async () =>
       (await metrics()).match(/(?<=^mpreg_machine_restarts_total.* )\d+$/gm)?.toSorted()
-    // The others learn a moment later where a new process can be asked.
+    // The other processes learn the address of a new process a moment later.
     await expect.poll(restarts, { interval: 500 }).toEqual(['0', '1', '1'])
     expect(await metrics()).toMatch(/^mpreg_machine_calls_total.*"rescued".* [1-9]\d*$/m)
   })
@@ -189,7 +189,8 @@ describe('a killed process', () => {
       const { stdout } = await mpreg(['node', 'processes', '--format', 'json'], env)
       return Date.now() / 1000 - JSON.parse(stdout).processes[0].since
     }
-    // A machine that has never worked gives up instead.
+    // Waits for some uptime first, because a machine that has never worked gives up instead of
+    // restarting the process.
     await expect.poll(secondsUp, { interval: 2_000, timeout: 240_000 }).toBeGreaterThan(30)
     machine.write('broken', 'early')
 
@@ -257,7 +258,7 @@ describe('a reload', () => {
     expect(old.filter(isAlive)).toEqual([])
     expect(machine.pids.filter(isAlive)).toHaveLength(2)
     const { stdout } = await mpreg(['doctor', '--format', 'json'], { MPREG_URL: machine.url })
-    // A busy machine causes findings of its own.
+    // A busy host causes unrelated findings.
     const { findings } = JSON.parse(stdout) as { findings: { code: string }[] }
     expect(findings.filter(({ code }) => !/^(?:cpu|event_loop|alert)_/.test(code))).toEqual([])
   })

@@ -1,4 +1,4 @@
-/** Calls of `work` in program.ts, a fixed number at a time, each with an id of its own. */
+/** Keeps a fixed number of calls to `work` in program.ts in flight, each with a unique id. */
 export interface Worked {
   readonly id: number
   readonly pid: number
@@ -9,7 +9,7 @@ const IN_FLIGHT = 32
 export class Load {
   readonly answered: Worked[] = []
   readonly failed = new Map<number, unknown>()
-  /** The process that dies in the next call that it runs. */
+  /** The id of the process that kills itself during the next call that it runs. */
   victim: number | undefined
   sent = 0
   #isStopped = false
@@ -27,7 +27,7 @@ export class Load {
     })
   }
 
-  /** The processes that have answered. */
+  /** The ids of the processes that have answered a call. */
   get pids(): Set<number> {
     return new Set(this.answered.map(({ pid }) => pid))
   }

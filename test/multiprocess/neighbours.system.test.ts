@@ -22,7 +22,7 @@ describe('a machine among other nodes', () => {
     await expect.poll(() => outside.listPeers()).toHaveLength(2)
     const { stdout } = await mpreg(['doctor', '--format', 'json'], { MPREG_URL: outside.url })
     const { findings } = JSON.parse(stdout) as { findings: { code: string }[] }
-    // A busy machine causes findings of its own.
+    // A busy host causes unrelated findings.
     expect(findings.filter(({ code }) => !/^(?:cpu|event_loop|alert)_/.test(code))).toEqual([])
     const listed = await mpreg(['node', 'processes'], { MPREG_URL: outside.url })
     expect(listed.stdout).toContain('2 of 2 serve')

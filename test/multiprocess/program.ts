@@ -1,8 +1,12 @@
 /**
- * A program that knows nothing of processes, for `mpreg run`. Its folder has `settings.json`, and
- * gets a line in `ran` for each call of `work`. A file `early-queue` names a queue to create before
- * the start. A file `broken` there makes it fail: before it starts its node, after, or by living on
- * without one.
+ * An application for `mpreg run` that is unaware of running in several processes. Files in its
+ * folder control it:
+ *
+ * - `settings.json` holds its settings.
+ * - `ran` receives one line for each call of `work`.
+ * - `early-queue` names a queue to create before the node starts.
+ * - `broken` makes it fail before starting its node, fail afterwards, or keep running
+ *   without a node.
  */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -14,7 +18,7 @@ const [, , folder = ''] = process.argv
 const read = (name: string): string =>
   existsSync(join(folder, name)) ? readFileSync(join(folder, name), 'utf8') : ''
 
-/** Keeps the thread from everything else, at no cost for other tests. */
+/** Blocks the thread without using processor time that other tests need. */
 function block(ms: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
 }

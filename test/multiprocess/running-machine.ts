@@ -1,4 +1,4 @@
-/** Runs program.ts under `mpreg run`, in a folder of its own. */
+/** Runs program.ts under `mpreg run`, in its own folder. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -24,7 +24,7 @@ export class RunningMachine {
     this.write('settings.json', JSON.stringify(settings))
     this.command = startMpreg(['run', PROGRAM, '--processes', `${count}`, folder])
     onTestFinished(async () => {
-      // The second one kills its processes.
+      // The second signal makes the supervisor kill its processes.
       this.command.process.kill('SIGTERM')
       this.command.process.kill('SIGINT')
       await this.command.finished
@@ -36,7 +36,7 @@ export class RunningMachine {
     return /machine started url=(\S+)/.exec(this.command.stderr)?.[1] ?? ''
   }
 
-  /** The own address of the first process. */
+  /** The individual address of the first process. */
   get firstUrl(): string {
     return /process 1 is ready .* id=(\S+)/.exec(this.command.stderr)?.[1] ?? ''
   }
@@ -45,12 +45,12 @@ export class RunningMachine {
     return Number(/^web (\d+)/m.exec(this.command.stdout)?.[1])
   }
 
-  /** Of all processes that have served, in that order. */
+  /** The ids of all processes that have started serving, in that order. */
   get pids(): number[] {
     return [...this.command.stdout.matchAll(/^web \d+ (\d+)/gm)].map(([, pid]) => Number(pid))
   }
 
-  /** Each run of `work`. */
+  /** One entry for each execution of `work`. */
   get ran(): { id: number; pid: number }[] {
     const lines = readFileSync(join(this.folder, 'ran'), 'utf8').trim().split('\n')
     return lines.map((line) => {
@@ -59,7 +59,7 @@ export class RunningMachine {
     })
   }
 
-  /** Of the first process that had this number. */
+  /** Returns the id of the first process that had this process number. */
   pidOf(number: number): number {
     return Number(
       new RegExp(`process ${number} is ready pid=(\\d+)`).exec(this.command.stderr)?.[1],
@@ -74,7 +74,7 @@ export class RunningMachine {
     await expect.poll(() => this.command.stderr, { timeout: 240_000 }).toContain(text)
   }
 
-  /** Resolves when so many processes have served since the start. */
+  /** Resolves when `count` processes have started serving since the start. */
   async served(count: number): Promise<this> {
     await this.command.printed(new RegExp(`(?:^web [^]*?){${count}}\\n`, 'm'))
     await this.logged('machine started')
@@ -85,7 +85,7 @@ export class RunningMachine {
 export function isAlive(pid: number): boolean {
   try {
     process.kill(pid, 0)
-    // Without an init process that collects it, one that has ended stays a zombie.
+    // A process that has exited stays a zombie if there is no init process to reap it.
     return process.platform !== 'linux' || !/\) Z /.test(readFileSync(`/proc/${pid}/stat`, 'utf8'))
   } catch {
     return false

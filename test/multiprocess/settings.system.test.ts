@@ -6,7 +6,7 @@ import { startMpreg } from '../support/run-mpreg.ts'
 import { CertificateDirectory, mintCertificate } from '../transport/mint-certificate.ts'
 import { machineFolder, RunningMachine } from './running-machine.ts'
 
-/** The first of so many free ports in a row. */
+/** Finds the given number of consecutive free ports, and returns the first. */
 async function consecutivePorts(count: number): Promise<number> {
   const allocator = createPortAllocator()
   onTestFinished(() => allocator.close())

@@ -28,7 +28,10 @@ async function start(settings: SettingsInput, lines: string[] = []): Promise<Nod
   return node
 }
 
-/** An address of this test, should a node dial what calls itself one. */
+/**
+ * Returns an address that this test owns, in case a node dials the address that the fake peer
+ * claims.
+ */
 async function ownAddress(): Promise<string> {
   const server: Server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
   await once(server, 'listening')
@@ -47,7 +50,7 @@ async function statusFrame(cluster = 'default-cluster'): Promise<string> {
   return JSON.stringify({ role: 'server', server, u: 's' })
 }
 
-/** What the first answer to a STATUS is: the node's own status, or a refusal. */
+/** Returns the first answer to a STATUS, which is either the node's own status or a refusal. */
 async function joining(node: Node, token: string): Promise<string> {
   const session = await openSession(node.url, { authorization: `Bearer ${token}` })
   ends.push(() => session.close())
@@ -126,9 +129,9 @@ describe('the largest message of a client', () => {
       code: 'MESSAGE_TOO_LARGE',
       message: expect.stringMatching(/> 50000: .* client_message_bytes_max$/),
     })
-    // An answer has a limit, too.
+    // Replies have a size limit too.
     await expect(client.call('repeated', 'x', 60_000)).rejects.toThrow('ask for less')
-    // It may have run.
+    // The small call may have run, so it must not be reported as too large.
     expect(await small.catch(({ code }) => code)).not.toBe('MESSAGE_TOO_LARGE')
     await client.close()
   })

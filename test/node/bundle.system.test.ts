@@ -1,4 +1,7 @@
-/** A program with a node in it, made into one file that lies far from any package. */
+/**
+ * Bundles an application with an embedded node into one file, and runs it in a directory without
+ * any packages.
+ */
 import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,6 +1,6 @@
 /**
- * Discovery as clients of a real node meet it: who may ask what, how often, and what the operator
- * can see of that.
+ * Tests discovery as clients of a real node experience it: who may query what, how often, and what
+ * the operator can see of that.
  */
 import { afterEach, describe, expect, it } from 'vitest'
 import { createNode, type Node, type SettingsInput } from '../../src/node/index.ts'
@@ -34,7 +34,7 @@ interface Failure {
   readonly details: string
 }
 
-/** One connection that asks. */
+/** Opens one connection for sending queries. */
 async function asking(node: Node, headers: Record<string, string> = {}) {
   const session = await openSession(node.url, headers)
   async function answer(
@@ -153,7 +153,7 @@ describe('discovery', () => {
         policy_version: 'r7',
       },
     })
-    // Hidden, not locked.
+    // The function is hidden, but it can still be called.
     expect(await ask('svc.secret.key')).toBe('opened')
     const { entries } = await ask('discovery_access_audit', { limit: 1 })
     const denial = {

@@ -1,6 +1,6 @@
 /**
- * A node with many functions or subscriptions takes one more as easily as a node with few.
- * Processor time is compared, not the clock.
+ * Checks that adding a function or subscription is as cheap on a node that has many as on a node
+ * that has few. The tests compare CPU time, not elapsed time.
  */
 import { setTimeout } from 'node:timers/promises'
 import { beforeAll, describe, expect, it } from 'vitest'
@@ -9,15 +9,18 @@ import { createNode, type Node } from '../../src/node/index.ts'
 const FEW = 1000
 const MANY = 16_000
 const TIMES = 9
-/** Room for a garbage collection. To look at each of the many takes several times as long. */
+/**
+ * The allowance for a garbage collection. Scanning all existing entries would take several times as
+ * long.
+ */
 const SLACK_MS = 15
 
 type Add = (node: Node, index: number) => unknown
 
 interface Costs {
-  /** Of adding so many, and starting. */
+  /** The time to add the initial entries and start the node. */
   readonly startMs: number
-  /** The median of adding one more, in a turn of its own. */
+  /** The median time to add one more entry, in its own event loop turn. */
   readonly oneMoreMs: number
 }
 
@@ -62,7 +65,7 @@ async function measure(count: number, add: Add): Promise<Costs> {
     for (let i = 0; i < TIMES; i++) {
       const from = usedMs()
       add(node, count + i)
-      // Runs after the timer of the same length with which the node ends its turn.
+      // This timer fires after the timer of the same length with which the node ends its turn.
       await setTimeout(1)
       costs.push(usedMs() - from)
     }

@@ -1,4 +1,4 @@
-/** Every scope of the table, at work: who switches one on must get to see something. */
+/** Exercises every log scope in the table. A user who enables a scope must see some output. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -18,7 +18,7 @@ import {
 } from '../../src/transport/index.ts'
 import { createFederation } from '../fabric/clusters.ts'
 
-/** The root is named by nobody but stands for all. */
+/** The root scope is left out: no component logs under it, and it stands for all scopes. */
 const expected = Object.keys(
   createLogScopes(...definitions.map(({ logScopes = {} }) => logScopes)).components,
 ).filter((scope) => scope !== 'mpreg')
@@ -53,7 +53,7 @@ describe('log scopes at DEBUG', () => {
   })
 })
 
-/** Those of the operator's guide of the Python implementation, besides `mpreg`. */
+/** The scopes in the operator's guide of the Python implementation, apart from `mpreg`. */
 const GUIDE_SCOPES = [
   ...[
     'server',
@@ -119,7 +119,7 @@ const GUIDE_SCOPES = [
     'transport.circuit_breaker',
   ].map((name) => `core.${name}`),
 ]
-/** Not there yet; whoever adds one takes it off this list. */
+/** Scopes that are not implemented yet. Remove a scope from this list when you add it. */
 const AWAITED = ['fabric.auto_discovery']
 
 describe('a node with all 49 scopes of the guide as debug scopes', () => {
@@ -149,7 +149,7 @@ describe('the log of a running node', () => {
       const { lines } = (await (await fetch(`${url}/lines?${query}`)).json()) as {
         lines: { scope: string; level: string; message: string }[]
       }
-      // A busy machine holds up any event loop.
+      // Timer warnings are ignored, because a busy machine delays any event loop.
       return lines.filter(({ scope }) => scope !== 'core.timer')
     }
     await node.call('echo', 1)
@@ -177,10 +177,7 @@ describe('the log of a running node', () => {
   })
 })
 
-/**
- * Two clusters with a bridge: calls, publications, a goodbye, a crash, and a node that stands
- * still.
- */
+/** Runs two bridged clusters with calls, publications, a goodbye, a crash and a frozen node. */
 async function nodesInVirtualTime(heard: Heard): Promise<void> {
   const federation = await createFederation({
     nodes: { alpha: 2, beta: 2 },
@@ -248,10 +245,10 @@ async function hubInVirtualTime(heard: Heard): Promise<void> {
   for (const index of [0, 1]) for (const record of fabric.records(index)) heard.add(record)
 }
 
-/** What needs sockets, threads or the real clock. */
+/** Exercises the scopes that need sockets, threads or the real clock. */
 async function nodeOnSockets(heard: Heard): Promise<void> {
   const node = await startNode(
-    // Nothing listens at port 9: of the spans, none will be taken.
+    // Nothing listens on port 9, so no span can be exported.
     {
       logLevel: 'DEBUG',
       logFormat: 'json',
@@ -281,7 +278,7 @@ async function nodeOnSockets(heard: Heard): Promise<void> {
   await node.stop()
 }
 
-/** Two members of a coordination group. */
+/** Runs two members of a coordination group. */
 async function groupOnDisk(heard: Heard): Promise<void> {
   const base = mkdtempSync(join(tmpdir(), 'mpreg-scopes-'))
   onTestFinished(() => rmSync(base, { recursive: true, force: true }))
@@ -308,7 +305,7 @@ async function groupOnDisk(heard: Heard): Promise<void> {
   await (await nodes[1]?.coordination?.lock('nightly'))?.release()
 }
 
-/** The libraries of applications: clients, and adapters of transports. */
+/** Exercises the libraries that applications use: clients and transport adapters. */
 async function clientsAndAdapters(heard: Heard): Promise<void> {
   const env = createRealEnv({ log: createScopeLog(heard).root })
   const { url } = await startNode({ monitoringEnabled: false })
@@ -356,7 +353,7 @@ async function startNode(
   return node
 }
 
-/** As a web page of a foreign origin would try. */
+/** Tries to connect as a web page of a foreign origin would. */
 function refusedConnection({ url }: Node): Promise<void> {
   const socket = new WebSocket(url, { headers: { origin: 'https://elsewhere.example' } })
   return new Promise((resolve) => socket.once('error', () => resolve()))

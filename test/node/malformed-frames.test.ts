@@ -28,7 +28,7 @@ describe('malformed frames of one connection', () => {
           close: () => heard.push('closed'),
         })
         return {
-          /** The answers to so many frames. */
+          /** Sends the frame the given number of times, and returns the answers. */
           async send(text: string, times: number): Promise<string[]> {
             for (let i = 0; i < times; i++) connection.send(text)
             await env.advance(0)
@@ -43,7 +43,7 @@ describe('malformed frames of one connection', () => {
       const later = (await one.send(frame, 500)).length
       expect(later).toBeGreaterThanOrEqual(99)
       expect(later).toBeLessThanOrEqual(102)
-      // Neither its own calls nor other connections suffer.
+      // Neither valid calls on this connection nor other connections are affected.
       expect(await one.send(CALL, 1)).toEqual([expect.stringContaining('"a":3')])
       expect(await other.send(frame, 1)).toHaveLength(1)
     },

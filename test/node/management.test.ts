@@ -1,4 +1,4 @@
-/** What real nodes know of each other, as one of them answers it. */
+/** Tests what real nodes know about each other, as one of them reports it. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { createNode } from '../../src/node/index.ts'
 import { waitUntil } from '../../src/testing.ts'
@@ -55,7 +55,7 @@ describe('a node that is asked about the fabric', () => {
         return nodes.find(
           (node: Record<string, unknown>) => node.name === 'shop' && node.memory_bytes !== null,
         )
-        // It measures every five seconds, and reports about as often.
+        // A node measures every five seconds, and reports about as often.
       },
       40_000,
     )

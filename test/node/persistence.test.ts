@@ -1,4 +1,4 @@
-/** A node that keeps its state, over restarts. */
+/** Tests a node that keeps its state across restarts. */
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

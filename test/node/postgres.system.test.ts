@@ -1,4 +1,6 @@
-/** Nodes that keep their state in PostgreSQL, and serve the queues of their cluster together. */
+/**
+ * Tests nodes that keep their state in PostgreSQL and jointly serve the queues of their cluster.
+ */
 import { setTimeout as pause } from 'node:timers/promises'
 import { Pool } from 'pg'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
@@ -14,7 +16,10 @@ import {
   type PostgresServer,
 } from '../storage/postgres-server.ts'
 
-/** Before a program asks again that was refused while the server was away. */
+/**
+ * How long the application waits before it retries a request that was refused while the server was
+ * down.
+ */
 const RETRY_MS = 20
 
 describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
@@ -55,7 +60,7 @@ describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
     return node as Node & { readonly queues: NodeQueues }
   }
 
-  /** What a client gets. */
+  /** Returns the queue information as a client gets it. */
   async function infoOf(node: Node): Promise<{ readonly statistics: object }> {
     return (await node.call('queue_info', 'jobs')) as { readonly statistics: object }
   }
@@ -70,7 +75,7 @@ describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
     expect(answers.map(({ message_id, success }) => [message_id, success])).toEqual(
       Array(4).fill(['report', true]),
     )
-    // Five minutes later.
+    // Simulates the passing of five minutes.
     const client = new Pool({ connectionString: server.url })
     await client.query('UPDATE mpreg.fingerprint SET ends = now()')
     await client.end()
@@ -328,7 +333,7 @@ describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
       { payload: 'too' },
       { payload: 'after' },
     ])
-    // What was acknowledged meanwhile is done with.
+    // Messages that were acknowledged during the outage end up settled.
     await expect
       .poll(
         async () =>
@@ -346,7 +351,10 @@ describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
     const refusals = new Set<string>()
     const handled: number[] = []
     const acknowledged = new Set<number>()
-    /** Their consumer got an error for an answer: they are done, or come again. */
+    /**
+     * Messages whose consumer got an error instead of a confirmation. They are either settled or
+     * redelivered.
+     */
     const uncertain = new Set<number>()
 
     const produce = async ({ queues }: typeof ada, first: number): Promise<void> => {
@@ -394,7 +402,7 @@ describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
     expect(new Set(handled).size).toBe(200)
     const again = handled.filter((n, index) => handled.indexOf(n) !== index)
     expect(again.filter((n) => settled.has(n))).toEqual([])
-    // What consumers acknowledged while it was away is done with.
+    // Messages that consumers acknowledged during the outage end up settled.
     await expect
       .poll(async () => (await infoOf(ada)).statistics)
       .toMatchObject({ current_queue_size: 0, current_in_flight_count: 0 })
@@ -409,14 +417,15 @@ describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
       const [toAda, toBob] = await Promise.all([connect(ada.url), connect(bob.url)])
       clients.push(toAda, toBob)
       await toAda.call('queue_create', 'jobs', { default_visibility_timeout_seconds: 2 })
-      // Until the other node has the queue too, it passes on what it is asked.
+      // Until the other node has the queue too, it forwards the requests that it gets.
       const nodesWithIt = async () =>
         ((await toBob.call('queue_list', 'jobs')) as { nodes?: string[] }[])[0]?.nodes?.length
       await expect.poll(nodesWithIt).toBe(2)
       const handled: number[] = []
       const acknowledged = new Set<number>()
       /**
-       * Acknowledged at a node that was killed before it answered: they are done, or come again.
+       * Messages that were acknowledged on a node that was killed before it answered. They are
+       * either settled or redelivered.
        */
       const unanswered = new Set<number>()
       const underWay = Promise.withResolvers<void>()
@@ -452,7 +461,10 @@ describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
         const kwargs = { queue_name: 'jobs', payload: n, message_id: `job-${n}` }
         return ((await client.callWith({ kwargs }, 'queue_send')) as { success: boolean }).success
       }
-      /** What the killed node did not answer is sent again under the same id, to the other one. */
+      /**
+       * Messages that the killed node did not confirm are resent to the other node with the same
+       * id.
+       */
       const produce = async (client: Client, first: number): Promise<void> => {
         for (let n = first; n < 300; n += 2) {
           const isSent = await sendTo(client, n).catch(() => false)

@@ -2,10 +2,7 @@ import { setImmediate, setTimeout } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { createProcessProbe } from '../../src/node/runtime/process-probe.ts'
 
-/**
- * Keeps the event loop from turning until so much processor time is used, however busy the machine
- * is.
- */
+/** Blocks the event loop until the given CPU time has been used, however busy the machine is. */
 function block(cpuMs: number): void {
   const usedMs = () => (process.cpuUsage().user + process.cpuUsage().system) / 1000
   const end = usedMs() + cpuMs
@@ -13,7 +10,7 @@ function block(cpuMs: number): void {
 }
 
 /**
- * Lets the probe take a sample. On a busy machine a timeout alone may end within the same pass of
+ * Lets the probe take a sample. On a busy machine, a timeout alone may fire in the same pass over
  * the timers.
  */
 async function turn(): Promise<void> {
@@ -42,7 +39,7 @@ describe('process probe', () => {
     const idle = probe.read()
     const idleMs = performance.now() - startMs
     expect(idle.cpu_usage_percent).toBeLessThan(busy.cpu_usage_percent as number)
-    // What was before is not told again.
+    // The earlier delay is not reported again.
     expect(idle.event_loop_p99_ms).toBeLessThan(idleMs)
     probe.stop()
   })

@@ -1,7 +1,7 @@
 /**
- * A page has a token that its visitors can read. It may do what the settings list, and nothing
- * else, at its own node, at another one and in another cluster; the functions there decide by the
- * same name.
+ * A browser has a token that visitors can read. It may do only what the settings list, whether on
+ * its own node, on another node or in another cluster. The functions there authorize it by the same
+ * token name.
  */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { type Client, connect, connectCluster } from '../../src/client-node.ts'
@@ -24,7 +24,7 @@ const secretOfNodes = {
 }
 
 const nodes = new Map<Place, Node>()
-/** Functions that ran although the page may not call them. */
+/** Functions that ran although the browser may not call them. */
 const ran: string[] = []
 let page: Client
 let service: Client
@@ -127,7 +127,7 @@ afterAll(async () => {
 
 const inCluster = (place: Place) => ({ targetCluster: place === 'desk' ? 'apac' : 'emea' })
 
-/** The page hears what the program of a node publishes. */
+/** Checks that the browser receives what the application on a node publishes. */
 async function hears(pattern: string, topic: string, from: Place): Promise<unknown> {
   const heard: unknown[] = []
   const subscription = await page.subscribe(pattern, ({ payload }) => heard.push(payload))
@@ -252,7 +252,7 @@ describe('what is forbidden', () => {
     await expect(client.call('rules.not.shop')).rejects.toMatchObject(refused)
     await expect(client.call('queue_purge', 'work.shop')).rejects.toMatchObject(refused)
     expect(ran).toEqual([])
-    // The program of a node has no name and no limits.
+    // The application that embeds a node has no caller name and no limits.
     expect(await lax.call('refund.shop')).toBe(null)
     await client.close()
     await lax.stop()

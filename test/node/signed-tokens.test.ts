@@ -1,6 +1,6 @@
 /**
- * Signed tokens of clients: nodes check them alone, and a revoked one is of no use anywhere in the
- * fabric.
+ * Tests signed client tokens. Each node verifies them on its own, and a revoked token is rejected
+ * everywhere in the fabric.
  */
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -50,7 +50,7 @@ const tokensOf = (node: Node) => node.system(tokensSystem) as NodeTokens
 const create = (node: Node, name: string, role: 'reader' | 'admin' = 'reader') =>
   tokensOf(node).create({ name, role, days: 1, by: 'eve' })
 
-/** An open connection, or why there is none. */
+/** Returns an open connection, or the reason why it was refused. */
 async function dial({ url }: Node, token: string): Promise<WebSocket | string> {
   const socket = new WebSocket(url, { headers: { Authorization: `Bearer ${token}` } })
   const refused = new Promise<string>((resolve) => {
@@ -78,7 +78,7 @@ describe('a signed token', () => {
 
   it('is of no use at any linked node once it is revoked, and what it has opened is closed', async () => {
     const first = await start()
-    // Nodes without keys pass it on.
+    // Nodes without keys still forward the revocation.
     const second = await start({ peers: first.url, tokenKeyFiles: [] })
     const third = await start({ peers: second.url })
     await isLinked(third)

@@ -1,10 +1,12 @@
 /**
- * The node under a soak test, in a process of its own: tells its memory when asked, and what is
- * left of it after it stopped.
+ * Runs the node of the soak test in its own process. It reports its memory on request, and the
+ * resources that are still active after it has stopped.
  */
 import { createNode } from '../../src/node/index.ts'
 
-/** `reachable`: memory after a full collection, which stops the node for a moment. */
+/**
+ * `reachable` asks for the memory after a full garbage collection, which pauses the node briefly.
+ */
 export type SoakQuestion = 'usage' | 'reachable' | 'stop'
 export type SoakAnswer =
   | { readonly kind: 'ready'; readonly url: string }
@@ -29,7 +31,8 @@ answer({ kind: 'ready', url: node.url })
 
 async function stop(): Promise<void> {
   await node.stop()
-  // What ends with the turn may end; what is left after it keeps the process alive.
+  // Wait for one turn of the event loop. Any resource that is still active after it would keep the
+  // process alive.
   await new Promise((resolve) => setImmediate(resolve))
   const standing = new Set(['PipeWrap', 'TTYWrap', 'Immediate'])
   answer({

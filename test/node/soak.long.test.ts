@@ -1,10 +1,9 @@
 /**
- * Ten minutes at half of what the node can do (SOAK_MINUTES for another time): memory stays flat,
- * the slowest answers stay as slow as they were, and nothing is left when the node has stopped.
- *
- * What the node holds on to is its heap after a full collection. The resident set is many times
- * that: V8 widens its young generation under load and keeps creeping by some pages, so it only gets
- * a bound.
+ * Runs a node at half of its peak rate for ten minutes (configurable with SOAK_MINUTES). Memory
+ * must stay flat, the slowest answers must not get slower, and nothing may be left open after the
+ * node has stopped. Retained memory is measured as the heap after a full collection. The resident
+ * set is many times larger, because V8 grows its young generation under load and keeps creeping up
+ * by a few pages, so it is only checked against a bound.
  */
 import { type ChildProcess, fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -14,14 +13,14 @@ import { type Client, connect } from '../../src/client-node.ts'
 import type { SoakAnswer, SoakQuestion } from './soak-server.ts'
 
 const MINUTES = Number(process.env.SOAK_MINUTES ?? 10)
-/** One sample of memory and latency. */
+/** The period covered by one sample of memory and latency. */
 const WINDOW_MS = 5_000
 /** Early samples show the process growing to its working size. */
 const WARM_UP_SHARE = 0.3
 const TICK_MS = 10
 /**
- * A client waits rather than run into the node's limit of requests in flight, which a stall of
- * either process could otherwise reach.
+ * A client waits rather than hit the node's limit on requests in flight, which a stall of either
+ * process could otherwise cause.
  */
 const IN_FLIGHT_MAX = 2_000
 /** Several million operations must not leave more than this behind. */
@@ -78,7 +77,7 @@ interface Sample {
   readonly failures: number
 }
 
-/** Calls a second with as many in flight as help. */
+/** Measures the peak calls per second, with as many calls in flight as improve the rate. */
 async function peakRate(clients: readonly Client[]): Promise<number> {
   const until = performance.now() + 3_000
   let calls = 0
@@ -92,7 +91,9 @@ async function peakRate(clients: readonly Client[]): Promise<number> {
   return calls / 3
 }
 
-/** A steady rate: mostly calls, some asynchronous, some publications. */
+/**
+ * Generates load at a steady rate: mostly calls, some of them asynchronous, and some publications.
+ */
 async function load(
   clients: readonly Client[],
   rate: number,
@@ -111,8 +112,8 @@ async function load(
   while (performance.now() - started < durationMs) {
     await new Promise((resolve) => setTimeout(resolve, TICK_MS))
     const due = ((performance.now() - started) / 1000) * rate
-    // After a stall of this process the load goes on at its rate: catching up in one burst would be
-    // another test.
+    // After a stall of this process, the load continues at its normal rate. Catching up in one
+    // burst would test something else.
     issued = Math.max(issued, Math.floor(due - burstMax))
     for (; issued < due && inFlight < IN_FLIGHT_MAX; issued++) {
       inFlight++
@@ -184,7 +185,7 @@ function halves(values: readonly number[]): number[][] {
   return [values.slice(0, middle), values.slice(middle)]
 }
 
-/** Least-squares slope per sample. */
+/** Returns the least-squares slope per sample. */
 function slope(values: readonly number[]): number {
   const x = (values.length - 1) / 2
   const y = mean(values)

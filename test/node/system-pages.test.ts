@@ -1,4 +1,6 @@
-/** What systems show on the dashboard, as a node answers that has none of them itself. */
+/**
+ * Tests the dashboard pages of systems, as served by a node that has none of those systems itself.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -14,7 +16,7 @@ const read = async (node: MonitoredNode, path: string) =>
   (await node.json(MANAGEMENT_ROOT + path)).body
 const rowsOf = async (node: MonitoredNode, type: string): Promise<readonly SystemRow[]> =>
   (await read(node, `/catalog?type=${type}`))[type]
-/** As soon as there are so many that are like that. */
+/** Returns the matching rows as soon as there are `count` of them. */
 const shown = (
   node: MonitoredNode,
   type: string,
@@ -113,7 +115,7 @@ describe('a node that is asked what the systems of others show', () => {
       targets: [`127.0.0.1:${port}`],
       node_id: back.node.url,
     })
-    // As soon as the front has heard of the problem.
+    // Waits until the front node has learned of the problem.
     const [out] = await shown(front, 'services', 1, ({ mark }) => mark === 'warning')
     expect(out).toMatchObject({
       name: 'search.shop',
@@ -255,7 +257,7 @@ describe('a cluster that uses a hub', () => {
       node_id: hub.node.url,
       nodes: 1,
     })
-    // A slow machine may have had trouble with the hub as well.
+    // On a slow machine, the hub may also have been in trouble.
     const silent = `ws://127.0.0.1:${silentPort}`
     const [trouble] = await shown(leaf, 'recoveries', 1, ({ name }) => name === silent)
     expect(trouble).toMatchObject({

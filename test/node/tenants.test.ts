@@ -1,4 +1,4 @@
-/** Tenants that show their credential to one node, and ask for what is on another. */
+/** Tests tenants that present their credential to one node and ask about functions on another. */
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/client-node.ts'
 import { createNode, type Node, type SettingsInput } from '../../src/node/index.ts'

@@ -51,7 +51,7 @@ describe('a node with tls_only', () => {
 
   it('does not dial a plain address that it learns from others', async () => {
     const oak = await start({ ...secure, listen: ['ws://127.0.0.1:0'] })
-    // Without the authority, this one cannot link to elm either.
+    // This node lacks the CA certificate, so it cannot link to elm either.
     const plain = await start({ peers: [oak.endpoints[1] as string] })
     const elm = await start({ ...secure, peers: [oak.url] })
     await expect.poll(() => JSON.stringify(elm.explainPeer(plain.url))).toContain('has tls_only')

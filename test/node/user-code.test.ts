@@ -1,6 +1,6 @@
 /**
- * What belongs to the user runs in the node's process: functions, hooks, subscribers, consumers.
- * Whatever they throw or return, the node goes on.
+ * User code runs in the node's process: functions, hooks, subscribers and consumers. The node must
+ * keep running whatever that code throws or returns.
  */
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type Client, connect, type Message } from '../../src/client-node.ts'
@@ -15,7 +15,7 @@ const revoked = () => {
   return proxy
 }
 
-/** Each made anew: some are changed by being thrown. */
+/** Each value is created anew, because throwing changes some of them. */
 const thrown: Readonly<Record<string, () => unknown>> = {
   'an error': () => new RangeError('out of stock'),
   'a text': () => 'out of stock',

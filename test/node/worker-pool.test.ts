@@ -25,7 +25,7 @@ function open(options: Partial<WorkerPoolOptions> = {}): WorkerPool {
   return pool
 }
 
-/** What a call fails with. */
+/** Returns the error with which a call fails. */
 function failure(pool: WorkerPool, exported: string, ...args: unknown[]): Promise<Error> {
   return pool.run({ module, export: exported }, args, never).then(
     (value) => expect.unreachable(`returned ${JSON.stringify(value)}`),

@@ -1,14 +1,14 @@
 /**
- * Programs that tests start again and again: in one folder, without the compiler, they start many
- * times as fast as from the sources.
+ * Bundles programs that tests start repeatedly. A bundle in one folder needs no compiler, and
+ * starts many times faster than the sources.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { rolldown } from 'rolldown'
 
 /**
- * @param program path of its source.
- * @returns path of the script, beside the worker that keeps its storage
+ * @param program The path of the program's source file.
+ * @returns The path of the bundled script. Its storage worker is in the same folder.
  */
 export async function bundle(program: string, folder: string): Promise<string> {
   const worker = join(import.meta.dirname, '../../src/storage/sqlite/worker.ts')

@@ -1,6 +1,6 @@
 /**
- * Consuming a queue with a client: each message is handled, acknowledged or given back, whatever
- * happens to the function and the connection.
+ * Tests consuming a queue with a client. Each message is handled and then acknowledged or returned
+ * to the queue, whatever happens to the handler and the connection.
  */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import {
@@ -44,8 +44,8 @@ function queueOf(...payloads: readonly unknown[]) {
 }
 
 /**
- * Resolves when so many messages have been handed over, of which none has returned before
- * `release`.
+ * Creates a handler that blocks until `release` is called, and a promise that resolves once it has
+ * received `count` messages.
  */
 function held(count: number) {
   const all = Promise.withResolvers<void>()

@@ -1,6 +1,6 @@
 /**
- * What queues can do besides sending and receiving, wherever their messages are kept, and at
- * whichever node a client asks.
+ * Tests the queue features beyond sending and receiving, for every kind of storage and through
+ * either node.
  */
 import { expect, it } from 'vitest'
 import type { Node } from '../../src/node/index.ts'
@@ -11,9 +11,7 @@ type Received = readonly {
   readonly payload: unknown
 }[]
 
-/** As long as a test may take. */
-
-/** @param nodes two that have the queues, or the same one twice */
+/** @param nodes Returns two nodes that have the queues, or the same node twice. */
 export function queueFeatures(nodes: () => readonly [Node, Node]): void {
   let queues = 0
 
@@ -25,7 +23,7 @@ export function queueFeatures(nodes: () => readonly [Node, Node]): void {
     ask(nodes()[1], fun, name, more) as Promise<T>
   const payloads = (messages: Received): unknown[] => messages.map(({ payload }) => payload)
 
-  /** @returns its name; both nodes have it */
+  /** @returns The name of the new queue, once both nodes have it. */
   async function create(config: object = {}): Promise<string> {
     const name = `queue-${++queues}`
     await here('queue_create', name, {
@@ -116,7 +114,8 @@ export function queueFeatures(nodes: () => readonly [Node, Node]): void {
     }
     await Promise.all([consume(here), consume(there)])
     expect(seen.toSorted()).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8])
-    // Eight intervals of 50 ms, and 20 ms that are made up for.
+    // The deliveries take eight intervals of 50 ms, minus the 20 ms that the rate limiter may catch
+    // up.
     expect(performance.now() - startedMs).toBeGreaterThan(370)
   })
 
@@ -153,7 +152,7 @@ export function queueFeatures(nodes: () => readonly [Node, Node]): void {
   it.each([
     ['round_robin', [{ weight: 1 }, { weight: 2 }], [2, 4]],
     ['priority_weighted', [{ priority: 1 }, { priority: 2 }], [0, 6]],
-    // Nine messages wait in the first one.
+    // The first queue already has nine waiting messages.
     ['load_balanced', [{ weight: 1 }, { weight: 1 }], [9, 6]],
   ] as const)('queues share what is published: %s', async (strategy, shares, counts) => {
     const names = [await create(), await create()] as const

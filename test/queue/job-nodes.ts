@@ -1,4 +1,4 @@
-/** Nodes with queues for the tests of jobs. */
+/** Starts nodes with queues for the job tests. */
 import { createNode, type Node, type SettingsInput } from '../../src/index.ts'
 
 export async function start(name: string, more: SettingsInput = {}): Promise<Node> {
@@ -8,7 +8,7 @@ export async function start(name: string, more: SettingsInput = {}): Promise<Nod
   return node
 }
 
-/** Two nodes that know each other's queues, `of-ada` and `of-bob`. */
+/** Starts two nodes that know each other's queues, `of-ada` and `of-bob`. */
 export async function startPair(
   settingsOf: (name: string) => SettingsInput,
 ): Promise<[Node, Node]> {

@@ -1,5 +1,6 @@
 /**
- * Jobs where nodes are cut off, have queues of one name, or run for a long time: in virtual time.
+ * Tests jobs in virtual time, on nodes that are cut off, have queues of the same name, or run for a
+ * long time.
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { JobNotFoundError, type NodeQueues, type SettingsInput } from '../../src/index.ts'

@@ -1,4 +1,4 @@
-/** Jobs on the command line, and in a database whose nodes come and go. */
+/** Tests jobs on the command line, and in a database whose nodes come and go. */
 import { Pool } from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import type { Node, SettingsInput } from '../../src/index.ts'

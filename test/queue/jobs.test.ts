@@ -1,6 +1,6 @@
 /**
- * Jobs in queues in memory and in SQLite, each asked at two nodes. features.test.ts asks the same
- * of PostgreSQL.
+ * Tests jobs in queues in memory and in SQLite, each through two nodes. features.system.test.ts
+ * runs the same tests for PostgreSQL.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

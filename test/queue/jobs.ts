@@ -1,4 +1,4 @@
-/** What jobs promise, wherever their queue is kept. */
+/** Tests the guarantees of jobs, for every kind of queue storage. */
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import {
   type Client,
@@ -16,7 +16,10 @@ import {
 
 const QUIET = { onError() {} }
 
-/** Resolves when a handler has begun, which then runs until its job is cancelled. */
+/**
+ * Creates a handler that runs until its job is cancelled. `begun` resolves when the handler has
+ * started.
+ */
 export function hangingHandler() {
   const begun = Promise.withResolvers<void>()
   const aborted = Promise.withResolvers<unknown>()
@@ -47,7 +50,10 @@ async function progressOf(job: Job): Promise<string[]> {
 
 let queues = 0
 
-/** @param nodes the sender asks the first, and the worker the second, where the queues are made */
+/**
+ * @param nodes Returns two nodes. The sender connects to the first. The worker connects to the
+ *   second, where the queues are created.
+ */
 export function jobPromises(nodes: () => readonly [Node, Node]): void {
   let sender: Client
   let worker: Client

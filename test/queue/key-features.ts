@@ -1,6 +1,6 @@
 /**
- * What `replaceKey` and `fairKey` promise, wherever the messages are kept, and at whichever node a
- * program asks.
+ * Tests the guarantees of `replaceKey` and `fairKey`, for every kind of storage and through either
+ * node.
  */
 import { expect, it } from 'vitest'
 import { JobRemovedError, type SendOptions } from '../../src/client-node.ts'
@@ -16,13 +16,15 @@ export interface Received {
 let queues = 0
 
 /**
- * A new queue that both nodes have: messages are sent at the first one, and received at the second.
+ * Creates a queue that both nodes have. Messages are sent at the first node and received at the
+ * second.
  */
 export async function queueAt([here, there]: readonly [Node, Node], config: object = {}) {
   const name = `keys-${++queues}`
   const ask = <T>(fun: string, more: object = {}, node = there) =>
     node.callWith({ kwargs: { queue_name: name, ...more } }, fun) as Promise<T>
-  // The second node finds that it exists, without waiting for its next look.
+  // Creating the queue at the second node too makes that node find it without waiting for its next
+  // poll.
   for (const node of [here, there]) await node.queues?.durable.create(name, config)
   const receive = (max_messages = 100, wait_seconds = 0, node = there) =>
     ask<Received[]>('queue_receive', { max_messages, wait_seconds }, node)
@@ -36,7 +38,7 @@ export async function queueAt([here, there]: readonly [Node, Node], config: obje
   }
 }
 
-/** @param nodes two that have the queues, or the same one twice */
+/** @param nodes Returns two nodes that have the queues, or the same node twice. */
 export function keyFeatures(nodes: () => readonly [Node, Node]): void {
   it('replaces the message that waits, and neither one in flight nor one that comes back', async () => {
     const { ask, payloads, receive, send } = await queueAt(nodes())
@@ -63,7 +65,7 @@ export function keyFeatures(nodes: () => readonly [Node, Node]): void {
     const { ask, payloads, send } = await queueAt(nodes(), { max_size: 2 })
     await send('old', { replaceKey: 'a' })
     await send('other')
-    // A node that shares the queue counts its messages anew.
+    // This call makes a node that shares the queue recount its messages.
     await ask('queue_info', {}, nodes()[0])
     const rejected = expect(send('more', { replaceKey: 'b', messageId: 'b' })).rejects.toThrow(
       /^Queue at maximum capacity/,
@@ -97,7 +99,7 @@ export function keyFeatures(nodes: () => readonly [Node, Node]): void {
   it('serves keys in turn, however many messages one of them has sent before', async () => {
     const { ask, name, payloads, send } = await queueAt(nodes(), { fair_share: true })
     const long = (n: number) => `${n}`.padEnd(300)
-    // Messages without a key share one.
+    // Messages without a `fairKey` all count as having the same key.
     await Promise.all(Array.from({ length: 1_100 }, (_, n) => nodes()[0].send(name, long(n))))
     for (const n of [2_000, 2_001]) await send(long(n), { fairKey: 'b' })
     await send(long(3_000), { fairKey: 'c' })
@@ -137,7 +139,7 @@ export function keyFeatures(nodes: () => readonly [Node, Node]): void {
     const taken: unknown[] = []
     while (taken.length < 3) taken.push(...(await receive(9, 20)).map(({ payload }) => payload))
     expect(taken).toEqual(['a1', 'b1', 'a2'])
-    // 100 ms, of which 20 are made up for.
+    // The interval is 100 ms, minus the 20 ms that the rate limiter may catch up.
     expect(performance.now() - startedMs).toBeGreaterThan(75)
   })
 

@@ -1,5 +1,5 @@
 /**
- * Keys of messages in a SQLite file: most messages are on the disk only, and the node starts again.
+ * Tests message keys in a SQLite file, when most messages are only on disk and the node restarts.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,11 +9,13 @@ import { JobRemovedError } from '../../src/client-node.ts'
 import { createNode } from '../../src/node/index.ts'
 import type { QueueConfig } from '../../src/wire/index.ts'
 
-/** More than a queue keeps in memory. */
+/** More messages than a queue keeps in memory. */
 const MANY = 1_300
 const long = (text: unknown): string => `${text}`.padEnd(300)
 
-/** Starts a node with the queue `jobs`; each further call stops it and starts it again. */
+/**
+ * Returns a function that starts a node with the queue `jobs`. Each further call restarts the node.
+ */
 function restarter(config: Partial<QueueConfig> = {}) {
   const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-keys-'))
   let stop = async (): Promise<void> => {}

@@ -1,6 +1,6 @@
 /**
- * Queues in a directory, as a node has them, for processes that are killed and for who looks
- * afterwards.
+ * Opens queues in a directory in the same way as a node. It is used by the processes that are
+ * killed, and by the check that runs afterwards.
  */
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import { TopicExchange } from '../../src/pubsub/index.ts'
@@ -8,9 +8,12 @@ import type { SqliteOptions, Storage } from '../../src/storage/index.ts'
 import { QUEUES_PRESETS } from '../../src/systems/queue/core/config.ts'
 import { createQueues, type Queues } from '../../src/systems/queue/local/queues.ts'
 
-/** Consumers get one message of a key at a time from `keyed`. */
+/** The queue `keyed` delivers only one message per key at a time. */
 export const QUEUES = ['fifo', 'priority', 'keyed'] as const
-/** Its consumer waits for each message, and gets it while it is being stored. */
+/**
+ * The consumer of this queue is already waiting for each message, and receives it while it is still
+ * being stored.
+ */
 export const DIRECT = 'direct'
 
 export function optionsIn(

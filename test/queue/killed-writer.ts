@@ -1,11 +1,11 @@
 /**
- * A node's queues under load, until it is killed. Each line that it writes to a file says what a
- * client was answered, or is about to ask.
+ * Runs a node's queues under load until the process is killed. Each line that it writes to FILE
+ * records a reply that a client received, or a request that a client is about to make.
  *
  *     node killed-writer.ts DIRECTORY SYNCHRONOUS FILE FIRST
  *
- * Each message has a number of its own, the first one FIRST. It prints `started`, and `working`
- * once some messages are acknowledged.
+ * Messages are numbered consecutively, starting at FIRST. The program prints `started`, and then
+ * `working` once some messages have been acknowledged.
  */
 import { openSync, writeSync } from 'node:fs'
 import { openSqliteStorage, type SqliteOptions } from '../../src/storage/index.ts'
@@ -13,7 +13,7 @@ import type { Queue } from '../../src/systems/queue/core/queue.ts'
 import { RawJson, type ReceivedQueueMessage } from '../../src/wire/index.ts'
 import { DIRECT, openQueues, optionsIn, QUEUES } from './killed-queues.ts'
 
-/** Acknowledged messages after which it prints that it is working. */
+/** The number of acknowledged messages after which the program prints `working`. */
 const WORKING_MIN = 10
 
 const [directory = '', synchronous = 'FULL', path = '', first = '1'] = process.argv.slice(2)
@@ -45,7 +45,7 @@ async function send(lane: number): Promise<void> {
   }
 }
 
-/** As clients do that have many messages at once. */
+/** Sends messages in batches, like a client that has many messages at once. */
 async function sendTogether(): Promise<void> {
   const queue = queues.get('fifo') as Queue
   for (;;) {
@@ -74,7 +74,7 @@ async function consumeDirectly(): Promise<void> {
   for (;;) {
     const messages = await queue.receive({ subscriberId: 'w', waitSeconds: 1, takesUnstored: true })
     if (Math.random() < 0.1) await queue.durably.reject(messages[0]?.message_id ?? '', 'w', {})
-    // The next one comes before the answer.
+    // Do not await the acknowledgement, so that the next message arrives before the reply.
     else void acknowledgeTogether(queue, messages)
   }
 }

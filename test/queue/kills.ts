@@ -1,6 +1,6 @@
 /**
- * Kills a node's queues at random moments, and holds what is there afterwards against what their
- * clients had been answered.
+ * Kills a process with queues at random moments, and compares the stored messages with the replies
+ * that its clients had received.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -16,12 +16,15 @@ import { DIRECT, openQueues, optionsIn, QUEUES } from './killed-queues.ts'
 export interface Verdict {
   accepted: number
   acknowledged: number
-  /** Each with its key. */
+  /** The violations, each with the key of its message. */
   readonly wrong: string[]
 }
 
 const LIFETIME_MS_MAX = 150
-/** More than one run sends. */
+/**
+ * The range of message numbers for each run. It is larger than the number of messages that a run
+ * sends.
+ */
 const NUMBERS_PER_RUN = 1_000_000
 
 export async function killRepeatedly(times: number): Promise<Verdict> {
@@ -67,9 +70,9 @@ export async function killRepeatedly(times: number): Promise<Verdict> {
 }
 
 /**
- * Kills the process a little after it has printed that word.
+ * Runs the writer, and kills it shortly after it has printed `word`.
  *
- * @returns complete lines only: the last one may have been cut short
+ * @returns The complete lines of its log. The last line is dropped, because it may be truncated.
  */
 async function killedOutput(
   script: string,
@@ -94,7 +97,9 @@ async function killedOutput(
   return readFileSync(file, 'utf8').split('\n').slice(0, -1)
 }
 
-/** Keys of all messages there, each of which must be there once and in its place. */
+/**
+ * Returns the keys of all stored messages, and checks that each occurs once and in the right order.
+ */
 async function left(directory: string, wrong: string[]): Promise<Set<string>> {
   const storage = openInThread(optionsIn(directory, 'FULL'))
   const there = new Set<string>()
@@ -115,7 +120,7 @@ async function left(directory: string, wrong: string[]): Promise<Set<string>> {
         const key = payload.parse() as string
         find(key)
         const [, lane, priority] = key.split('/')
-        // What came back goes first.
+        // Redelivered messages come first, so their order is checked separately.
         order.next(`${lane}/${priority}/${attempt > 1}`, key)
       }
     }
@@ -125,7 +130,10 @@ async function left(directory: string, wrong: string[]): Promise<Set<string>> {
   return there
 }
 
-/** A consumer would get the first of each key only. */
+/**
+ * Reads the keyed queue directly from storage, because a consumer would receive only the first
+ * message of each key.
+ */
 function keyedMessages(storage: Storage): string[] {
   if (!storage.now.queues.queues().some(({ name }) => name === 'keyed')) return []
   const keys: string[] = []
@@ -136,7 +144,10 @@ function keyedMessages(storage: Storage): string[] {
   }
 }
 
-/** Notes keys whose number is lower than that of one before in the same line. */
+/**
+ * Creates an order check. It reports a key whose number is lower than that of the previous key in
+ * the same sequence (`line`).
+ */
 function createOrder(wrong: string[]): { next(line: string, key: string): void } {
   const last = new Map<string, number>()
   return {

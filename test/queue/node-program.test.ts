@@ -1,6 +1,6 @@
 /**
- * A program that is a node sends, consumes and manages queues as a client does, without a
- * connection.
+ * An application that embeds a node sends, consumes and manages queues as a client does, but
+ * without a connection.
  */
 import { describe, expect, it } from 'vitest'
 import { ClientClosedError, createNode, type QueueManagement } from '../../src/index.ts'

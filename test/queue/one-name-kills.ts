@@ -1,20 +1,21 @@
 /**
- * Three programs, each at a node of its own, create one queue at the same moment, send to it and
- * consume from it, while their nodes are killed and started again. Messages are sent again under
- * their ids until they are accepted.
+ * Three applications, each connected to its own node, create the same queue at the same moment,
+ * send to it and consume from it, while their nodes are killed and restarted. A message is resent
+ * with the same id until it is accepted.
  *
  *     node test/queue/one-name-kills.ts [ROUNDS] [FABRICS]
  *
- * prints what became of the messages. A round is one queue, from its creation until it is empty.
- * Several rounds begin at random moments in a fabric, so that each kill meets queues at every
- * stage. A round counts if a node was killed during it. After a wrong round its fabric ends, and
- * its directory stays.
+ * This command prints what happened to the messages. A round covers one queue, from its creation
+ * until it is empty. Several rounds start at random moments in the same fabric, so that each kill
+ * hits queues at every stage. A round counts only if a node was killed during it. After a failed
+ * round, its fabric is stopped and its directory is kept.
  *
- * A message that comes again because no acknowledgement of it was confirmed is right, and counted.
- * One that comes again after a confirmed acknowledgement is wrong: the queue has either forgotten
- * the acknowledgement, or accepted a repeated message twice. Each sending has its number in the
- * payload, which tells the two apart. An answer with messages may be late, so the second
- * acknowledgement decides: the queue confirms it only if it had the message again.
+ * A redelivery is correct if no acknowledgement of the message was confirmed, and it is only
+ * counted. A redelivery after a confirmed acknowledgement is an error: the queue has either lost
+ * the acknowledgement or accepted a resent message twice. The payload holds the number of the send
+ * attempt, which distinguishes the two cases. Because a reply that carries messages may be delayed,
+ * the second acknowledgement decides: the queue confirms it only if it really held the message
+ * again.
  */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
@@ -30,7 +31,7 @@ export interface KillsVerdict {
   kills: number
   accepted: number
   acknowledged: number
-  /** Deliveries after one whose acknowledgement was not confirmed. */
+  /** The number of redeliveries of messages whose acknowledgement had not been confirmed. */
   redelivered: number
   wrongRounds: number
   readonly wrong: string[]
@@ -39,7 +40,7 @@ export interface KillsVerdict {
 interface Received {
   readonly message_id: string
   readonly attempt: number
-  /** Which sending of the message it is. */
+  /** The number of the send attempt that produced this message. */
   readonly payload: number
 }
 
@@ -50,26 +51,31 @@ interface ListedPlace {
 
 const NODES = [0, 1, 2]
 const MESSAGES = 20
-/** Rounds that share their kills. */
+/** The number of rounds that run concurrently and are hit by the same kills. */
 const ROUNDS_AT_ONCE = 5
 /**
- * Within this time rounds that share their kills begin, and a node is killed, ms: while queues are
- * made, merged and used.
+ * Concurrent rounds start, and each kill happens, at a random moment within this time. That is
+ * while queues are being created, merged and used.
  */
 const KILL_MS_MAX = 3_000
-/** For a round that has its kill to itself: a quiet machine needs no longer for all of it. */
+/**
+ * The time within which a node is killed if only one round runs. An idle machine completes a whole
+ * round in this time.
+ */
 const ONLY_KILL_MS_MAX = 500
-/** So long a round that hangs goes on: much longer than any takes on a busy machine. */
+/** The timeout for a round that hangs. It is much longer than any round takes on a busy machine. */
 const ROUND_MS_MAX = 600_000
 const OPTIONS = { max_retries: 1_000, default_visibility_timeout_seconds: 5 }
 const RETRY_MS = 200
-/** While the rounds of a fabric last: they have to come to an end. */
+/** The maximum number of kills while one group of rounds runs, so that the rounds can finish. */
 const KILLS_MAX = 3
 
 interface KillsOptions {
-  /** That run rounds side by side. Default: 1. */
+  /** The number of fabrics that run rounds in parallel. The default is 1. */
   readonly fabrics?: number
-  /** For the rounds that run at once in a fabric. Default: 3. */
+  /**
+   * The maximum number of kills for the rounds that run concurrently in a fabric. The default is 3.
+   */
   readonly killsMax?: number
   readonly onRound?: (verdict: KillsVerdict, events: readonly string[]) => void
 }
@@ -77,8 +83,8 @@ interface KillsOptions {
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
 /**
- * Outside the ranges from which systems and nodes choose: it must still be free when a node comes
- * back.
+ * Picks a port outside the ranges from which operating systems and nodes allocate, because it must
+ * still be free when a node restarts.
  */
 async function freePort(): Promise<number> {
   for (;;) {
@@ -92,7 +98,7 @@ async function freePort(): Promise<number> {
   }
 }
 
-/** Three nodes, and a program at each. */
+/** Three nodes, each with one client application. */
 class KilledFabric {
   readonly directory: string
   readonly #fabric: ProcessFabric
@@ -124,7 +130,7 @@ class KilledFabric {
     return this.#clients
   }
 
-  /** Runs a round, which begins within this time. */
+  /** Runs a round, starting it after a random delay of up to `beginMsMax`. */
   async run(round: Round, beginMsMax: number): Promise<void> {
     await pause(Math.random() * beginMsMax)
     this.#rounds.add(round)
@@ -132,7 +138,10 @@ class KilledFabric {
     this.#rounds.delete(round)
   }
 
-  /** Kills one node after another at random moments, until all rounds are over. */
+  /**
+   * Kills and restarts one node at a time at random moments, until all rounds have finished or
+   * `killsMax` is reached.
+   */
   async killWhile(running: Promise<unknown>, killsMax: number, killMsMax: number): Promise<number> {
     let isOver = false
     const over = running.finally(() => {
@@ -170,12 +179,12 @@ class KilledFabric {
   }
 }
 
-/** One queue, from its creation until nothing is left in it. */
+/** One round, which covers a queue from its creation until it is empty. */
 class Round {
   readonly accepted = new Set<string>()
   readonly acknowledged = new Map<string, number>()
   readonly wrong: string[] = []
-  /** What happened when, for the report of a wrong round. */
+  /** The timeline of events, for the report of a failed round. */
   readonly events: string[] = []
   kills = 0
   redelivered = 0
@@ -200,7 +209,8 @@ class Round {
     await Promise.race([senders, tooLate.promise])
     clearTimeout(timer)
     this.note('sending has ended')
-    // An acknowledgement whose answer was lost counts for the queue: it must be empty.
+    // The queue must become empty, because an acknowledgement takes effect even if its reply was
+    // lost.
     let left = await this.#left()
     while (left !== undefined && performance.now() < endMs) {
       await pause(RETRY_MS)
@@ -249,7 +259,8 @@ class Round {
   }
 
   async #consume(client: Client, index: number): Promise<void> {
-    // A late acknowledgement must not count for the delivery to another consumer.
+    // Each consumer has its own id, so that a late acknowledgement cannot apply to a delivery to
+    // another consumer.
     const worker = `worker-${index}`
     while (!this.#isOver) {
       const messages = (await client
@@ -284,7 +295,10 @@ class Round {
     this.note(what)
   }
 
-  /** What is not as it should be in the end: one queue at all nodes, and nothing in it. */
+  /**
+   * Describes what is wrong with the final state, if anything. All nodes must list the same single
+   * queue, and it must be empty.
+   */
   async #left(): Promise<string | undefined> {
     const { clients } = this.#fabric
     const listed = await Promise.all(
@@ -303,23 +317,24 @@ class Round {
     const { current_in_flight_count, current_queue_size, dead_letters } = info.statistics
     if (current_in_flight_count || current_queue_size || dead_letters)
       return `${current_queue_size} wait, ${current_in_flight_count} are in flight, ${dead_letters} are dead`
-    // They may be on their way from a queue that is being merged, which no list shows.
+    // Missing messages may still be in transit from a queue that is being merged, which no list
+    // shows.
     const missing = [...this.accepted].filter((id) => !this.#delivered.has(id))
     return missing.length > 0 ? `accepted and never delivered: ${missing.join(', ')}` : undefined
   }
 }
 
-/** @param rounds at least so many */
+/** @param rounds The minimum number of rounds. */
 export async function killNodesOfQueues(
   rounds: number,
   { fabrics = 1, killsMax = KILLS_MAX, onRound = () => {} }: KillsOptions = {},
 ): Promise<KillsVerdict> {
   const directory = mkdtempSync(join(tmpdir(), 'mpreg-names-'))
-  // `npm test` has joined the sources already, for all processes that tests start.
+  // `npm test` has already bundled the sources for all processes that tests start.
   const program = process.env.SOURCES_BUNDLE
     ? PROCESS_NODE
     : await bundle(PROCESS_NODE, join(directory, 'code'))
-  // Nodes that start again read their compiled code.
+  // Restarted nodes load their code from the compile cache.
   process.env.NODE_COMPILE_CACHE ??= join(directory, 'compiled')
   const verdict: KillsVerdict = {
     rounds: 0,
@@ -356,7 +371,9 @@ export async function killNodesOfQueues(
     return (await running).every(Boolean)
   }
 
-  /** A wrong round ends its fabric. */
+  /**
+   * Runs rounds until there are enough. After a failed round, the fabric is replaced by a new one.
+   */
   async function runFabrics(place: number): Promise<void> {
     for (let n = 0; verdict.rounds < rounds; n++) {
       const fabric = await KilledFabric.start(join(directory, `fabric-${place}-${n}`), program)

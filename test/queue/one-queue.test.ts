@@ -1,4 +1,6 @@
-/** One name is one queue of a cluster, whichever nodes made it, in virtual time. */
+/**
+ * Checks, in virtual time, that a name refers to one queue per cluster, whichever nodes created it.
+ */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { NodeQueues } from '../../src/node/index.ts'
 import { createTestFabric } from '../../src/testing.ts'
@@ -9,7 +11,7 @@ async function setUp(nodes = 3, isStored = false) {
   const fabric = await createTestFabric({
     nodes,
     seed: 1,
-    // Only monitored nodes have a modelled disk.
+    // Only monitored nodes have a simulated disk.
     monitored: isStored,
     settings: {
       gossipInterval: 0.5,
@@ -24,7 +26,7 @@ async function setUp(nodes = 3, isStored = false) {
     fabric.settle(fabric.call(index, fun, ...args)) as Promise<Answer>
   const holders = (name: string) =>
     fabric.live.filter((index) => queues(index).get(name) !== undefined)
-  /** Takes and acknowledges all that one node gives. */
+  /** Receives and acknowledges all messages that one node delivers. */
   async function consumed(index: number, name: string): Promise<unknown[]> {
     const out: unknown[] = []
     for (;;) {
@@ -86,7 +88,7 @@ describe('queues that arose while the network was cut', () => {
         60_000,
       ),
     ).toBe(true)
-    // Its consumer acknowledges at whichever node.
+    // The consumer may acknowledge the message on any node.
     expect(await call(0, 'queue_ack', 'jobs', held?.message_id)).toEqual({ acknowledged: true })
     expect(await fabric.until(() => holders('jobs').length === 1, 10_000)).toBe(true)
     expect(queues(0).info('jobs')).toMatchObject({
@@ -102,8 +104,8 @@ describe('queues that arose while the network was cut', () => {
 })
 
 /**
- * Two nodes have queue `jobs` each, and a consumer of node 1 has a message: that queue leaves until
- * it is acknowledged.
+ * Gives two nodes a queue `jobs` each, while a consumer on node 1 holds a message. The queue of
+ * node 1 keeps moving to the other node until that message is acknowledged.
  */
 async function setUpMove() {
   const scene = await setUp(2)
@@ -176,7 +178,7 @@ describe('a queue whose node is away', () => {
     const { call, fabric, queues } = await setUp()
     await call(0, 'queue_create', 'bills')
     fabric.partition([0], [1, 2])
-    // It is on its way when the node is lost.
+    // The message is in flight when the node is lost.
     const sending = fabric.call(1, 'queue_send', 'bills', 1)
     const startedMs = fabric.nowMs
     expect(await fabric.settle(sending)).toMatchObject({
@@ -230,8 +232,8 @@ describe('a queue whose node is away', () => {
 
 describe('a queue that waits for the node of an older one', () => {
   /**
-   * Node 1 has moved one of its messages to node 0 and waits for the acknowledgement of another one
-   * when node 0 is lost.
+   * Node 0 is lost after node 1 has moved one message to it, while node 1 is still waiting for a
+   * consumer to acknowledge another.
    */
   async function setUpHeld() {
     const made = await setUp()
@@ -249,7 +251,7 @@ describe('a queue that waits for the node of an older one', () => {
     fabric.heal()
     const isMoved = () => queues(0).get('jobs')?.statistics().current_queue_size === 1
     expect(await fabric.until(isMoved, 60_000)).toBe(true)
-    // Node 1 hears that it has arrived.
+    // Node 1 receives the confirmation that the message has arrived.
     await fabric.advance(100)
     fabric.partition([0], [1, 2])
     await fabric.advance(20_000)
@@ -268,7 +270,7 @@ describe('a queue that waits for the node of an older one', () => {
     await call(2, 'queue_send', 'jobs', 'new')
     expect(await call(2, 'queue_receive', 'jobs')).toMatchObject([{ payload: 'new' }])
     fabric.heal()
-    // Consumers have two messages, which come back.
+    // Consumers hold two messages, which return to the queue.
     expect(await fabric.until(() => holders('jobs').length === 1, 600_000)).toBe(true)
     expect(queues(0).get('jobs')?.statistics().current_queue_size).toBe(3)
   })

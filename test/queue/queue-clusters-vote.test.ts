@@ -1,6 +1,6 @@
 /**
- * Messages for the queues of several clusters, in virtual time: three clusters that vote, and links
- * that break.
+ * Tests messages for the queues of several clusters in virtual time, with three clusters that vote
+ * and links that break.
  */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { NodeQueues } from '../../src/node/index.ts'
@@ -8,7 +8,7 @@ import { createFederation } from '../fabric/clusters.ts'
 
 const CLUSTERS = ['lyon', 'oslo', 'rome']
 
-/** Lyon has two nodes, and its queue is on the second one, which no other cluster is linked to. */
+/** Lyon has two nodes. Its queue is on the second one, to which no other cluster is linked. */
 async function setUp() {
   const federation = await createFederation({
     nodes: { lyon: 2, oslo: 1, rome: 1 },

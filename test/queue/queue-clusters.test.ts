@@ -1,4 +1,4 @@
-/** Two clusters on real sockets, a client, and the `mpreg` command. */
+/** Tests two clusters on real sockets, with a client and the `mpreg` command. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connect } from '../../src/client-node.ts'
 import type { Node, NodeQueues } from '../../src/node/index.ts'

@@ -1,4 +1,4 @@
-/** Queues across nodes and clusters, in virtual time. */
+/** Tests queues across nodes and clusters, in virtual time. */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { NodeQueues } from '../../src/node/index.ts'
 import { RawJson, type ReceivedQueueMessage } from '../../src/wire/index.ts'
@@ -25,7 +25,7 @@ async function setUp(
   }
   const waiting = (index: number, name: string) =>
     queues(index).get(name)?.statistics().current_queue_size
-  /** Until the node has heard of so many queues elsewhere. */
+  /** Waits until the node knows of the given number of remote queues. */
   const heard = (index: number, count: number) =>
     fabric.until(() => federated(index).known_remote_queues === count, 30_000)
   expect(await fabric.until(() => federation.routed() && fabric.converged(), 60_000)).toBe(true)
@@ -62,7 +62,7 @@ describe('a message for a queue elsewhere', () => {
       acknowledgments_received: 1,
       sends_pending: 0,
     })
-    // Nobody made a queue because a message came by.
+    // No node created a queue just because a message passed through it.
     expect([0, 1, 2].map((index) => queues(index).list().length)).toEqual([0, 0, 0])
   })
 
@@ -144,7 +144,7 @@ describe('a message for a queue elsewhere', () => {
     await fabric.until(() => waiting(1, 'jobs') === 1, 1_000)
     fabric.crash(1)
     fabric.heal()
-    // Only it has a bridge; it comes back without its queue.
+    // Node 1 is restarted because it has the only bridge. It comes back without its queue.
     await fabric.restart(1)
     expect(await fabric.settle(sending)).toMatchObject({ success: true })
     expect(federated(0).sends_repeated).toBeGreaterThanOrEqual(1)
@@ -258,7 +258,7 @@ describe('a subscription to queues wherever they are', () => {
       current_in_flight_count: 0,
     })
 
-    // A queue that comes later is part of it.
+    // The subscription also covers a queue that is created later.
     queues(1).create('ev3')
     queues(1).send('ev3', 'late', 3)
     await fabric.advance(1_000)

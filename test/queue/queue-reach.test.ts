@@ -1,4 +1,4 @@
-/** Which queue is meant, and whether its node can be reached, in virtual time. */
+/** Tests, in virtual time, which queue a name refers to and whether its node is reachable. */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { NodeQueues } from '../../src/node/index.ts'
 import { type ClusterPlan, createFederation } from '../fabric/clusters.ts'
@@ -69,7 +69,7 @@ describe('a queue whose node has failed', () => {
         `QueueUnreachableError: queue jobs is on ${fabric.url(1)}, which can not be asked: its node has failed`,
       ),
     })
-    // A queue of that name is not made beside it.
+    // No second queue of that name is created.
     expect(await fabric.call(0, 'queue_send', 'jobs', 1)).toMatchObject({
       success: false,
       error_message: expect.stringContaining('its node has failed'),

@@ -1,4 +1,4 @@
-/** Messages as large as links carry, on real sockets. */
+/** Tests messages of the largest size that links can carry, on real sockets. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Client, connect } from '../../src/client-node.ts'
 import { createNode, type Node, type NodeQueues } from '../../src/node/index.ts'
@@ -74,7 +74,7 @@ describe('large messages', () => {
         current_queue_size: waiting,
         dead_letters: dead = 0,
       } = queuesOf(keeper).get('big')?.statistics() ?? {}
-      // On a busy machine, some have been out for too long by now.
+      // On a busy machine, some messages have exceeded their visibility timeout by now.
       expect([inFlight + dead, waiting]).toEqual([3, 2])
       while (queuesOf(keeper).get('big')?.statistics().dead_letters !== 3)
         await new Promise((resolve) => setTimeout(resolve, 20))

@@ -1,4 +1,4 @@
-/** Sending within a PostgreSQL transaction of the program. */
+/** Tests sending messages within a PostgreSQL transaction of the application. */
 import { Pool, type PoolClient } from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
 import {
@@ -10,7 +10,7 @@ import {
 import { createNode, type Node } from '../../src/node/index.ts'
 import { queueAt } from './key-features.ts'
 
-/** @param nodes two that share their queues in the database at `url` */
+/** @param nodes Returns two nodes that share their queues in the database at `url`. */
 export function transactionFeatures(nodes: () => readonly [Node, Node], url: () => string): void {
   async function begin(connectionString = url()): Promise<PoolClient> {
     const pool = new Pool({ connectionString })

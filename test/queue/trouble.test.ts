@@ -1,4 +1,7 @@
-/** What nodes say of queues in trouble, in virtual time: the cause first, with its name. */
+/**
+ * Tests, in virtual time, what nodes report about queues in trouble. The cause must come first, and
+ * by name.
+ */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { clusters, createTestFabric } from '../../src/testing.ts'
 

@@ -1,4 +1,4 @@
-/** Three real nodes that agree on locks, leaders and settings. */
+/** Tests three real nodes that agree on locks, leaders and settings. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -30,7 +30,9 @@ async function start(index: number): Promise<Node> {
 }
 
 const at = (index: number) => nodes[index]?.coordination as Coordination
-/** Its index. A member knows none while a new one is elected. */
+/**
+ * Returns the index of the leader. It polls because a member knows no leader during an election.
+ */
 const leader = async (client: Client) => {
   let index = -1
   const look = async () => {
@@ -132,7 +134,7 @@ describe('three nodes', () => {
     const { values } = await readBackup({
       async call(...request: Parameters<Client['call']>) {
         const page = await client.call(...request)
-        // What was read already changes, and what comes next goes.
+        // Changes a key that was already read, and deletes the key that comes next.
         if (++pages === 1) await at(0).write({ set: { 'large/a': 1 }, delete: ['large/c'] })
         return page
       },

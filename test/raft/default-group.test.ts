@@ -1,4 +1,4 @@
-/** Programs of three real nodes with one state. */
+/** Tests applications on three real nodes that share one replicated state. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -101,7 +101,7 @@ describe('programs with one state', () => {
     await expect(group.propose({ key: 'c', value: { price: Number.NaN } })).rejects.toThrow(
       'command.value.price is NaN',
     )
-    // An election adds an entry, a refused command none.
+    // An election adds a log entry, but a rejected command does not.
     expect(group.status().log_size - before).toBeLessThan(unfit.length)
   })
 

@@ -1,4 +1,4 @@
-/** Prints the first seed whose history shows a fault, and the fault. */
+/** Prints the first seed whose history contains a violation, together with that violation. */
 import { faultsOf } from './histories.ts'
 
 const SEEDS = 200

@@ -1,4 +1,4 @@
-/** Members whose processes compute for long leave their leader in place. */
+/** Checks that long computations in the processes of members do not unseat the leader. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { faultsOf } from './histories.ts'
 import { SimulatedGroup } from './simulated-group.ts'
 
-/** histories.long.test.ts has more. */
+/** histories.long.test.ts runs more seeds. */
 const SEEDS = 12
 
 describe('a group under faults', () => {
@@ -25,7 +25,7 @@ describe('a leader at rest', () => {
     await group.advance(2_000)
     const before = leader?.woken ?? 0
     await group.advance(10_000)
-    // Ten heartbeats a second, and their answers.
+    // The limit allows for ten heartbeats a second and their replies.
     expect((leader?.woken ?? 0) - before).toBeLessThan(600)
   })
 })

@@ -1,4 +1,4 @@
-/** A group under load and faults, by a seed. */
+/** Runs a Raft group under load, with faults derived from a seed. */
 import { createSeededRandom } from '../../src/base/index.ts'
 import { TIMING, type Timing } from '../../src/systems/coordination/raft/timing.ts'
 import { SimulatedClients } from './simulated-clients.ts'
@@ -6,7 +6,7 @@ import { type Machine, SimulatedGroup } from './simulated-group.ts'
 
 const KEYS = 3
 const FAULT_WITHIN_MS = 20
-/** Members that stand for election often, and at the same time. */
+/** Timing that makes members start elections often, and at the same time. */
 const RESTLESS: Timing = {
   ...TIMING,
   heartbeatMs: 20,
@@ -17,15 +17,18 @@ const RESTLESS: Timing = {
   voteTimeoutMs: 60,
   snapshotPartMax: 500,
   answerTimeoutMs: () => 40,
-  // So that two of them lead for a while, in different terms.
+  // This timeout is long, so that two members act as leader for a while, in different terms.
   quorumTimeoutMs: () => 400,
 }
-/** One stable leader and equal logs have to be there again after this. */
+/**
+ * Within this time after the faults end, the group must have one stable leader and identical logs
+ * again.
+ */
 const HEALED_MS = 5_000
-/** With one member away, the others go on at once. */
+/** With one member down, the remaining members must complete a write within this time. */
 const WITHOUT_ONE_MS = 2_000
 
-/** What went wrong; empty: nothing. */
+/** Runs one history and returns the violations found. The list is empty if there are none. */
 export async function faultsOf(seed: number, steps = 120): Promise<string[]> {
   const random = createSeededRandom(`load ${seed}`, () => 0)
   const size = random.pick([3, 3, 3, 5, 5, 1, 4]) ?? 3
@@ -75,7 +78,7 @@ export async function faultsOf(seed: number, steps = 120): Promise<string[]> {
   void clients.lockAtTheLastMoment('late')
   if (kind === 'changing') {
     if (size === 4) await changeOnBothSides(group)
-    // New leaders are asked at once, before they know what is committed.
+    // Ask each new leader for a change immediately, before it knows what is committed.
     group.onElected = () => void group.time.timers.after(random.int(4), change)
   }
   for (let step = 0; step < steps; step++) {
@@ -86,7 +89,7 @@ export async function faultsOf(seed: number, steps = 120): Promise<string[]> {
     else void clients.read(key)
     if (random.next() < (isRestless ? 0.2 : 0.08))
       group.time.timers.after(random.int(FAULT_WITHIN_MS), disturb)
-    // A second change has to wait for the first.
+    // Request several changes in a row, to check that a second change waits for the first.
     if (kind !== 'mixed' && random.next() < (kind === 'changing' ? 0.15 : 0.04))
       for (let times = random.int(3); times >= 0; times--) change()
     if (random.next() < 0.05) random.pick(group.up)?.compact()
@@ -100,11 +103,11 @@ export async function faultsOf(seed: number, steps = 120): Promise<string[]> {
   }
   clients.isOver = true
   group.onElected = () => {}
-  // Faults that are still to come.
+  // Let the faults that are still scheduled happen.
   await group.advance(FAULT_WITHIN_MS)
   group.loss = 0
   group.heal()
-  // Their impatience is a fault, too.
+  // The short timeouts count as a fault too, so restore the normal timing.
   Object.assign(timing, TIMING)
   await group.advance(HEALED_MS)
   return [
@@ -115,9 +118,9 @@ export async function faultsOf(seed: number, steps = 120): Promise<string[]> {
 }
 
 /**
- * Two leaders change the members at the same time: one that is cut off with a member that joins,
- * and one that others have just elected. Then the first is elected again, by votes of those who
- * know nothing of the second change (Ongaro, raft-dev, 2015).
+ * Makes two leaders change the membership concurrently. The first is partitioned together with a
+ * joining member, and the second has just been elected by the others. The first leader is then
+ * elected again by members that know nothing of the second change (Ongaro, raft-dev, 2015).
  */
 async function changeOnBothSides(group: SimulatedGroup): Promise<void> {
   const first = group.leader()
@@ -158,7 +161,8 @@ async function afterwards(
     )
       faults.push(`the log of ${id} is another one than that of ${leader.id}`)
   }
-  // Two restless members lose one another as soon as a disk is slow.
+  // Skip the next check with the short timeouts, because two such members lose contact as soon as a
+  // disk is slow.
   if (faults.length > 0 || voters.length < 3 || isRestless) return faults
   group.machines.get(voters.find((id) => id !== leader.id) ?? '')?.crash()
   clients.isOver = false

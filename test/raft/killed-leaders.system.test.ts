@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { killLeaders } from './killed-leaders.ts'
 
-/** One is killed, the others are stopped for a while. */
+/** One leader is killed, and the others are suspended for a while. */
 const KILLS = 3
 
 it('a group keeps what it has acknowledged when leaders are killed or stopped, and writes go on', async () => {

@@ -1,6 +1,6 @@
 /**
- * Three members in processes of their own, with writers at each of them; the leader is killed, or
- * stopped for a while, again and again.
+ * Runs three members in separate processes, with a writer at each of them, and repeatedly kills the
+ * leader or freezes it for a while.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -11,17 +11,19 @@ import { createProcessFabric, type ProcessNode } from '../fabric/process-fabric.
 
 export interface KillReport {
   readonly written: number
-  /** Keys whose write was acknowledged, and that are not there. */
+  /** The keys that are missing although their write was acknowledged. */
   readonly lost: readonly string[]
-  /** Reads at leaders that woke up, and did not show what was acknowledged before. */
+  /**
+   * The keys for which a resumed leader returned a stale read that missed an acknowledged write.
+   */
   readonly stale: readonly string[]
-  /** From each kill until a write that began after it was acknowledged. */
+  /** For each kill, the time until a write that began after the kill was acknowledged. */
   readonly resumedMs: readonly number[]
 }
 
-/** The others are stopped: that takes a fifth of the time. */
+/** Only every fifth leader is killed. The others are frozen, which takes a fifth of the time. */
 const KILLED_EVERY = 5
-/** Between two writes of one writer. */
+/** The pause between two writes of one writer. */
 const PAUSE_MS = 15
 
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
@@ -38,7 +40,7 @@ export async function killLeaders(kills: number): Promise<KillReport> {
   const written: string[] = []
   const stale: string[] = []
   const clients: Client[] = []
-  /** When the last acknowledged write of each writer began. */
+  /** The start time of each writer's most recent acknowledged write. */
   const begunMs = new Map<string, number>()
   let isOver = false
 
@@ -46,7 +48,7 @@ export async function killLeaders(kills: number): Promise<KillReport> {
     for (let number = 0; !isOver; number++) {
       const key = `kept/${new URL(url).port}/${number}`
       const nowMs = performance.now()
-      // What failed may be there or not: only what was acknowledged has to be.
+      // A failed write may or may not be stored. Only acknowledged writes must be present.
       await client.coordination.set(key, number).then(
         () => {
           written.push(key)
@@ -59,8 +61,8 @@ export async function killLeaders(kills: number): Promise<KillReport> {
   }
 
   /**
-   * The leader sleeps until the others have gone on without it, and is asked before it can know
-   * that.
+   * Freezes the leader until the other members have moved on without it, and sends it a read before
+   * it can find that out.
    */
   async function stop(leader: string): Promise<number> {
     const { child } = fabric.nodes.get(leader) as ProcessNode
@@ -74,7 +76,7 @@ export async function killLeaders(kills: number): Promise<KillReport> {
       .at(-1) as string
     const read = (clients[urls.indexOf(leader)] as Client).coordination.get(last)
     child.kill('SIGCONT')
-    // It may also fail to answer.
+    // A failed read is acceptable. Only a stale result is an error.
     if ((await read.catch(() => true)) === undefined) stale.push(last)
     return resumedMs
   }

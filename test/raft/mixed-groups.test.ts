@@ -1,4 +1,4 @@
-/** Groups with the times of the Python implementation, in virtual time. */
+/** Tests groups with the timeouts of the Python implementation, in virtual time. */
 import { describe, expect, it } from 'vitest'
 import { SupersededError } from '../../src/systems/coordination/index.ts'
 import { RAFT_TIMES } from '../../src/systems/coordination/raft/mixed-timing.ts'
@@ -16,7 +16,7 @@ async function startGroup(
   return { group, clients: new SimulatedClients(group), leader: group.leader() as Machine }
 }
 
-/** Lets time pass until an answer is there. */
+/** Advances time until the answer is available. */
 async function answered<T>(group: SimulatedGroup, answer: Promise<T>): Promise<T | undefined> {
   let found: T | undefined
   let isThere = false

@@ -1,4 +1,4 @@
-/** What a node loads of Raft that has no member of any group. */
+/** Checks which Raft modules a node loads if it is not a member of any group. */
 import { execFileSync } from 'node:child_process'
 import { pathToFileURL } from 'node:url'
 import { expect, it } from 'vitest'

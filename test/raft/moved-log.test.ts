@@ -1,6 +1,6 @@
 /**
- * A member whose log an earlier release has put into the database goes on with a journal, and that
- * release can not go on without it.
+ * Tests a member whose log an earlier release stored in the database. The member continues with a
+ * journal, after which the earlier release can no longer use the log.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -12,7 +12,7 @@ import { openSqliteStorage, type StateStorage, type Storage } from '../../src/st
 import { createStoredForm } from '../../src/systems/coordination/default-group/stored-form.ts'
 import { MemberStore } from '../../src/systems/coordination/storage/member-store.ts'
 
-/** Written by the last release that kept logs there: commit 1ce36f8. */
+/** A database written by the last release that kept logs in the database (commit 1ce36f8). */
 const BEFORE = gunzipSync(readFileSync(join(import.meta.dirname, 'log-in-database.sqlite.gz')))
 const FORM = createStoredForm({
   clock: { wall: () => 0 },
@@ -40,7 +40,7 @@ async function close(): Promise<void> {
 }
 const coordination = (storage: StateStorage): MemberStore =>
   new MemberStore(storage, 'coordination', silentLog)
-/** As the release before finds it. */
+/** Opens the storage as the earlier release would, without the journal. */
 const earlier = ({ journal: _, ...storage }: StateStorage): MemberStore => coordination(storage)
 
 beforeEach(() => {
@@ -155,7 +155,7 @@ describe('a log that an earlier release has stored', () => {
     expect(await coordination(open()).load()).toMatchObject({ ...STATE, term: 9, votedFor: SELF })
     await close()
 
-    // The earlier release was started with the copy.
+    // Simulates starting the earlier release with the copy.
     writeFileSync(join(directory, 'mpreg.sqlite'), BEFORE)
     const storage = open()
     const copy = earlier(storage)
@@ -189,7 +189,7 @@ describe('a log that an earlier release has stored', () => {
   })
 })
 
-/** Changes something so many times, and then no more. */
+/** Wraps the storage so that only the given number of changes succeed. */
 function killedAfter(calls: number, storage: Storage): StateStorage {
   let left = calls
   const limited = <Store extends object>(store: Store): Store =>

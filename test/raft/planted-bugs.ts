@@ -1,4 +1,4 @@
-/** Bugs to plant in the sources of a group. Histories must show each of them. */
+/** Bugs to plant in the Raft sources. The simulated histories must detect each of them. */
 import type { Mutation } from '../simulator/mutations.ts'
 
 type PlantedBug = Pick<Mutation, 'bug' | 'file' | 'original' | 'planted'>
@@ -8,7 +8,7 @@ const member = 'src/systems/coordination/raft/member.ts'
 const followers = 'src/systems/coordination/raft/follower-progress.ts'
 const leadership = 'src/systems/coordination/raft/leadership.ts'
 
-/** What the Python implementation is known to do, in the order of the protocol's description. */
+/** The known defects of the Python implementation, in the order of the protocol description. */
 const knownDefects: readonly PlantedBug[] = [
   {
     bug: 'a leader that was replaced reports success for a command that others have overwritten',
@@ -75,7 +75,7 @@ const knownDefects: readonly PlantedBug[] = [
   },
 ]
 
-/** What has to wait for something else, and does not. */
+/** Bugs in which a step fails to wait for something that it depends on. */
 const missingWaits: readonly PlantedBug[] = [
   {
     bug: 'the leader counts an entry that it has not stored',

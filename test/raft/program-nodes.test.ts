@@ -1,4 +1,4 @@
-/** How a node gets a member of a group, and what keeps it from having one. */
+/** Tests how a node becomes a member of a group, and what prevents that. */
 import { readFileSync } from 'node:fs'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { freePorts } from '../../src/testing/free-ports.ts'
@@ -57,7 +57,7 @@ describe('a node whose program has not joined yet', () => {
     )
     await waitUntil('it is on all', () => before.every(({ applied }) => applied.length === 1))
     await Promise.all(before.map(({ node }) => node.stop()))
-    // The third node stays away.
+    // The third node stays down.
     const [first, second] = urls as [string, string]
     const join = await nodes.startAlone(second)
     const { applied, group } = await nodes.start(first, PATIENT_TIMES)

@@ -1,4 +1,4 @@
-/** Nodes whose programs share a list of commands. */
+/** Runs nodes whose applications replicate a list of commands through Raft. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -13,7 +13,7 @@ import {
 } from '../../src/index.ts'
 import { waitUntil } from '../../src/testing.ts'
 
-/** Four times those of a quiet machine: tests run beside others. */
+/** These times are four times those for an idle machine, because tests run concurrently. */
 export const PATIENT_TIMES = {
   electionTimeoutMinSeconds: 0.8,
   electionTimeoutMaxSeconds: 1.4,
@@ -21,7 +21,9 @@ export const PATIENT_TIMES = {
   rpcTimeoutSeconds: 0.48,
 }
 
-/** Whoever leads carries something out, also when that is another one by then. */
+/**
+ * Runs an operation on the current leader, and retries if the leader has changed in the meantime.
+ */
 export async function atLeader<Group extends Pick<RaftGroup, 'isLeader'>, T>(
   groups: readonly Group[],
   run: (group: Group) => Promise<T>,
@@ -39,13 +41,13 @@ export async function atLeader<Group extends Pick<RaftGroup, 'isLeader'>, T>(
 export interface ProgramNode {
   readonly node: Node
   readonly group: RaftGroup<unknown, number>
-  /** What it has applied. */
+  /** The commands that this node has applied. */
   readonly applied: unknown[]
 }
 
 export interface ProgramNodes {
   start(url: string, options?: RaftJoinOptions, settings?: SettingsInput): Promise<ProgramNode>
-  /** Starts a node whose program joins later, by the function returned. */
+  /** Starts a node that is not yet in the group. Call the returned function to make it join. */
   startAlone(url: string): Promise<() => ProgramNode>
   /** Stops all nodes. */
   stop(): Promise<void>

@@ -1,6 +1,6 @@
 /**
- * A group that has lost its majority for good, one that begins anew from a backup, and a member
- * whose stored state is damaged.
+ * Tests a group that has permanently lost its majority, a group that starts afresh from a backup,
+ * and a member whose stored state is damaged.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -58,7 +58,7 @@ it('one member that is left goes on with all settings, greater tokens, and new m
   const [{ coordination }] = (await Promise.all(urls.map((url) => start(url)))) as [
     Node & { readonly coordination: Coordination },
   ]
-  // On a busy machine it takes the group a while to elect its first leader.
+  // On a busy machine, the group takes a while to elect its first leader.
   await vi.waitFor(() => coordination.set('shop/limit', 100), { timeout: 200_000 })
   const token = await tokenOf(coordination)
   const early = await mpreg(['raft', 'recover', ...lost], { MPREG_URL: left })
@@ -82,7 +82,7 @@ it('one member that is left goes on with all settings, greater tokens, and new m
     })
   // On a busy machine a node may answer late.
   for (const url of lost) await vi.waitFor(() => replace(url), { timeout: 200_000 })
-  // Now the others suffice.
+  // Now the other members form a majority without it.
   await nodes.get(left)?.stop()
   nodes.delete(left)
   expect((await nodes.get(lost[0])?.coordination?.get('shop/limit'))?.value).toBe(100)
@@ -97,7 +97,7 @@ it('a new group has the settings of a backup, and greater tokens than the old on
   await before.write({ set: { 'shop/limit': 100, 'shop/open': true } })
   const token = await tokenOf(before)
   expect(await mpreg(['raft', 'backup', file], { MPREG_URL: old })).toMatchObject({ code: 0 })
-  // Given after the backup.
+  // This token is issued after the backup was taken.
   const later = await tokenOf(before)
   expect(later).toBeGreaterThan(token)
 

@@ -1,4 +1,4 @@
-/** Tokens of clients, and what they may do with shared settings and locks. */
+/** Tests what client tokens may do with shared settings and locks. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,6 +1,6 @@
 /**
- * Programs that use a simulated group, ask again when they get no answer, and check what they were
- * promised.
+ * Simulated clients of a Raft group. They retry when they get no reply, and check the guarantees
+ * that the group gives them.
  */
 import type {
   CoordinationAnswers,
@@ -8,19 +8,19 @@ import type {
 } from '../../src/systems/coordination/requests/requests.ts'
 import type { Machine, SimulatedGroup } from './simulated-group.ts'
 
-/** Of one key. */
+/** An operation on one key. */
 interface Operation {
   readonly startMs: number
   readonly endMs: number
-  /** The last command that it has seen, or its own. */
+  /** For a read, the index of the last command that it saw. For a write, its own index. */
   readonly index: number
-  /** What a read has found. */
+  /** The result of a read. */
   readonly found?: { readonly key: string; readonly value: string | undefined }
 }
 
 type Write = Extract<CoordinationRequest, { ask: 'write' }>
 
-/** What a program believes of a lock, until it hears otherwise. */
+/** A client's belief that it holds a lock, which lasts until it learns otherwise. */
 interface Belief {
   readonly holder: string
   readonly token: number
@@ -36,7 +36,7 @@ export class SimulatedClients {
   readonly #operations: Operation[] = []
   readonly #beliefs = new Map<string, Belief>()
   #ids = 0
-  /** They ask for nothing more. */
+  /** Set this to stop the clients from making further requests. */
   isOver = false
 
   constructor(group: SimulatedGroup) {
@@ -60,7 +60,10 @@ export class SimulatedClients {
     this.#operations.push({ startMs, endMs: this.#group.nowMs, index: answer.revision, found })
   }
 
-  /** Asks for a lock, holds it for a while, and sometimes is silent for longer than it may be. */
+  /**
+   * Acquires a lock and holds it for a while. Sometimes the client stays silent for longer than its
+   * lease allows.
+   */
   async lock(name: string): Promise<void> {
     const { random } = this.#group
     const holder = `h${this.#ids++}`
@@ -76,8 +79,8 @@ export class SimulatedClients {
         waitMs: LEASE_MS / 4,
       })
       if (answer !== undefined && answer.token > 0) this.#holds(name, holder, answer.token, sentMs)
-      // Just too late is worse than much too late: the log may not say yet that the lease has
-      // ended.
+      // Renewing slightly too late is the harder case, because the log may not yet record that the
+      // lease has expired.
       await this.#pause(
         random.next() < 0.4
           ? LEASE_MS * (1 + 0.1 * random.next())
@@ -90,8 +93,8 @@ export class SimulatedClients {
   }
 
   /**
-   * One waits in silence until its lease ends, and asks again when the lock is released at that
-   * moment; another one waits behind it.
+   * One waiter stays silent until its lease expires, and asks again just as the lock is released.
+   * Another waiter is queued behind it.
    */
   async lockAtTheLastMoment(name: string): Promise<void> {
     const [first, late, next] = ['first', 'late', 'next'] as const
@@ -125,7 +128,10 @@ export class SimulatedClients {
     }
   }
 
-  /** The program works until 80 % of its lease are over, counted from its last answered request. */
+  /**
+   * Records that a client holds the lock. It uses the lock for 80 % of the lease, counted from its
+   * last answered request.
+   */
   #holds(name: string, holder: string, token: number, sentMs: number): void {
     const { nowMs } = this.#group
     const untilMs = sentMs + 0.8 * LEASE_MS
@@ -138,14 +144,14 @@ export class SimulatedClients {
     this.#beliefs.set(name, { holder, token, untilMs })
   }
 
-  /** Undefined: nobody has answered. */
+  /** Sends a request with retries. Returns undefined if no member answered. */
   async #ask<Ask extends CoordinationRequest['ask']>(
     request: Extract<CoordinationRequest, { ask: Ask }>,
   ): Promise<CoordinationAnswers[Ask] | undefined> {
     const { random } = this.#group
     const endMs = this.#group.nowMs + GIVE_UP_MS
     do {
-      // Some ask a leader that was replaced and does not know it yet.
+      // Some requests go to a leader that has been replaced but does not know it yet.
       const leaders = this.#group.up.filter(({ member }) => member?.role === 'leader')
       const machine = random.next() < 0.5 ? this.#group.leader() : random.pick(leaders)
       const answer = machine?.leading && (await this.#attempt(machine, request))
@@ -162,7 +168,7 @@ export class SimulatedClients {
         cancel()
         resolve(answer)
       }
-      // An answer can get lost, too, and the same is asked again.
+      // A reply can be lost too, in which case the client repeats the same request.
       const isLost = this.#group.random.next() < this.#group.loss
       machine.leading?.answer(request, ATTEMPT_MS).then(
         (answer) => settled(isLost ? undefined : answer),
@@ -176,8 +182,9 @@ export class SimulatedClients {
   }
 
   /**
-   * The log is the order of all operations. It is the order in time too if none stands before one
-   * that had ended when it began; and each read has to find what the log says.
+   * Checks linearizability. The log defines the order of all operations. That order agrees with
+   * real time if no operation precedes one that had already ended when it began. In addition, each
+   * read must return the value that the log implies.
    */
   outOfOrder(): string[] {
     const faults: string[] = []
@@ -218,7 +225,7 @@ export class SimulatedClients {
           )
         reads.pop()
       }
-      // A command that was sent again counts once.
+      // A command that was resent counts only once.
       if (command.writes === undefined || known.has(command.id as string)) continue
       known.add(command.id as string)
       for (const { key, value } of command.writes) values.set(key, value as string)

@@ -1,7 +1,7 @@
 /**
- * The disk of a simulated member: a call is done after a while, one after the other. A machine that
- * loses its power loses the calls that were not done, or the last of them: each is there as a
- * whole, or not at all.
+ * The disk of a simulated member. Calls complete sequentially, each after a delay. A power loss
+ * discards the pending calls, or only the most recent of them. Each call is atomic: it is stored
+ * completely or not at all.
  */
 import type { Random, Timers } from '../../src/base/index.ts'
 import {
@@ -19,7 +19,7 @@ interface Call {
 
 export class SimulatedDisk {
   readonly #data = createMemoryData()
-  /** Undefined: it has none. */
+  /** The data of the separate journal, or undefined if this disk has none. */
   readonly #journal: ReturnType<typeof createMemoryData> | undefined
   #calls: Call[] = []
   #isBusy = false
@@ -28,7 +28,7 @@ export class SimulatedDisk {
     this.#journal = hasJournal ? createMemoryData() : undefined
   }
 
-  /** @param takesMs how long the next call takes */
+  /** @param takesMs Returns the duration of the next call. */
   open(timers: Pick<Timers, 'after'>, takesMs: () => number): StateStorage {
     const { keys, logs } = openMemoryStorage(this.#data).now
 
@@ -74,7 +74,10 @@ export class SimulatedDisk {
     }
   }
 
-  /** Nobody hears of the calls under way any more. */
+  /**
+   * Simulates a power loss. A random prefix of the pending calls takes effect, and none of them
+   * ever settles.
+   */
   losePower(random: Random): void {
     const calls = this.#calls
     this.#calls = []

@@ -1,7 +1,8 @@
 /**
- * Members of a Raft group in virtual time, each with its disk and a clock that runs at a speed of
- * its own. Messages are lost, late or repeated, members are cut off, crash, and lose what was not
- * on their disk. What members apply is compared all the time.
+ * Simulates the members of a Raft group in virtual time. Each has its own disk, and a clock that
+ * runs at its own speed. Messages are lost, delayed or duplicated. Members are partitioned, crash,
+ * and lose whatever was not on their disk. The commands that members apply are compared
+ * continuously.
  */
 import {
   createSeededRandom,
@@ -22,18 +23,18 @@ import { CoordinationMachine, type Result } from '../../src/systems/coordination
 import { MemberStore } from '../../src/systems/coordination/storage/member-store.ts'
 import { SimulatedDisk } from './simulated-disk.ts'
 
-/** One member of the group, through all its restarts. */
+/** One member of the group, across all its restarts. */
 export class Machine {
   readonly id: string
   readonly group: SimulatedGroup
   readonly disk: SimulatedDisk
   island = 0
-  /** How often it had something to do. */
+  /** How often a timer or a message has woken this member. */
   woken = 0
   leading: LeaderService | undefined
   machine: CoordinationMachine | undefined
   readonly #founders: Members
-  /** How fast its clock runs. */
+  /** The speed of this member's clock, relative to virtual time. */
   readonly #rate: number
   #raft: Group<readonly Result[]> | undefined
   #run = 0
@@ -47,7 +48,7 @@ export class Machine {
     this.start()
   }
 
-  /** Undefined: it is down, or reads its disk. */
+  /** The Raft member, or undefined while the machine is down or loading its state from disk. */
   get member(): Member | undefined {
     return this.#raft?.member
   }
@@ -149,12 +150,12 @@ export class Machine {
     raft.start(false)
   }
 
-  /** A snapshot takes the place of what was applied, as it does after many entries. */
+  /** Replaces the applied entries with a snapshot, as a real member does after many entries. */
   compact(): void {
     const { appliedIndex: index, machine, member } = this
     const term = member?.log.termAt(index)
     if (member === undefined || machine === undefined || term === undefined || index === 0) return
-    // Changes of members that are not applied yet stay in the log.
+    // Membership changes that are not yet applied stay in the log.
     member.compact({ index, term, members: member.membersAt(index), state: machine.save() })
   }
 }
@@ -162,14 +163,17 @@ export class Machine {
 export interface GroupOptions {
   readonly seed: number
   readonly size?: number
-  /** Share of the messages. */
+  /** The fraction of messages that are lost. */
   readonly loss?: number
   readonly timing?: Timing
-  /** It has the times of the Python implementation, and its limits. */
+  /** Whether the group uses the timing and the limits of the Python implementation. */
   readonly isMixed?: boolean
-  /** How long a message takes at least, and how much longer at most. */
+  /** The minimum delay of a message. A normal message takes up to 2 ms longer. */
   readonly delayMs?: number
-  /** How long a call of the disk takes at most, most of the time. 0: it never takes longer. */
+  /**
+   * The usual maximum duration of a disk call. An occasional call takes longer, unless this value
+   * is 0.
+   */
   readonly storedWithinMs?: number
 }
 
@@ -179,12 +183,12 @@ export class SimulatedGroup {
   readonly timing: Timing
   readonly isMixed: boolean
   readonly size: number
-  /** Members keep their logs in files of their own. */
+  /** Whether members store their logs in separate journal files. */
   readonly hasJournals: boolean
   readonly storedWithinMs: number
   readonly machines = new Map<string, Machine>()
   readonly faults: string[] = []
-  /** What members have applied, by index: each a list of commands. */
+  /** The entries that members have applied, by index. Each entry is a list of commands. */
   readonly commands = new Map<number, string>()
   loss: number
   onElected: (leader: Machine) => void = () => {}
@@ -263,7 +267,10 @@ export class SimulatedGroup {
     else if (known !== text) this.fault(`${id} applies another command ${index} than others`)
   }
 
-  /** In its term, a leader never counts more as stored than there is. */
+  /**
+   * Checks that a leader never counts more entries as stored than a follower in the same term
+   * actually has.
+   */
   checkCounted(): void {
     for (const { id, member: leader } of this.up) {
       if (leader?.leadership === undefined) continue

@@ -1,6 +1,5 @@
 /**
- * Nodes that are named by another spelling of their URLs than the normal form, by which members of
- * groups go.
+ * Tests nodes whose URLs are not written in the normal form that identifies the members of groups.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,6 +1,6 @@
 /**
- * A member without a majority keeps asking for a leader. That must end with the node, or its timers
- * keep the process alive.
+ * A member without a majority keeps looking for a leader. That must stop with the node, or its
+ * timers keep the process alive.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,6 +1,6 @@
 /**
- * Nodes of the last release show who has acknowledged a problem, wherever that was done, and tell
- * the nodes of this one.
+ * Nodes of the last release show who has acknowledged a problem, wherever that was done, and pass
+ * that on to nodes of this release.
  */
 import { afterAll, expect, it } from 'vitest'
 import { freePorts } from '../../src/testing/free-ports.ts'
@@ -19,7 +19,7 @@ async function start(actor: Actor, name: string, peers: readonly string[]): Prom
   return actor
 }
 
-/** The peer that is not there. */
+/** Returns the problem about the missing peer on the given port. */
 async function problemAt({ monitoringUrl }: Actor, port: number): Promise<Problem | undefined> {
   const answer = await fetch(`${monitoringUrl}/mgmt/v1/problems`)
   const { problems } = (await answer.json()) as { readonly problems: readonly Problem[] }

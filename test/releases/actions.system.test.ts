@@ -1,6 +1,6 @@
 /**
- * Actions beside a node of an earlier release: it is drained as ever, and anything else is refused
- * with the reason.
+ * Tests actions on a node of an earlier release. Draining works as before, and any other action is
+ * refused with the reason.
  */
 
 import semver from 'semver'
@@ -81,7 +81,7 @@ it.for(RELEASES)('a node of %s works or says why not', async (version) => {
     })
     return
   }
-  // Until it has heard that the other node is well, it takes itself for the last one.
+  // Until the node has learned that the other node is healthy, it considers itself the last one.
   await vi.waitFor(
     async () =>
       expect(await drain()).toMatchObject({ status: 200, body: { details: { node_id: elm.url } } }),

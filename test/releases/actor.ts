@@ -1,6 +1,6 @@
 /**
- * Nodes and clients of a release of our choice: each in a process of its own, or those of this
- * release in the test's own.
+ * Runs nodes and clients of a chosen release. Each runs in its own process, except that the current
+ * release can also run in the test's process.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -12,9 +12,9 @@ const PROGRAM = fileURLToPath(new URL('./program-process.ts', import.meta.url))
 
 type Ask = (of: Request['of'], method: string, ...args: readonly unknown[]) => Promise<unknown>
 
-/** A program that has loaded the package of one release. */
+/** An application that has loaded the package of one release. */
 export interface Actor {
-  /** Of the node that was started last. */
+  /** The URL of the most recently started node. */
   readonly url: string
   readonly monitoringUrl: string
   start(settings: SettingsInput): Promise<void>
@@ -22,7 +22,7 @@ export interface Actor {
   end(signal?: NodeJS.Signals): Promise<void>
 }
 
-/** @param entry URL of the module that `import 'mpreg'` stands for */
+/** @param entry The URL of the module that `import 'mpreg'` resolves to. */
 export async function startActor(entry: string): Promise<Actor> {
   const child = spawn(process.execPath, [PROGRAM, entry], {
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
@@ -39,12 +39,15 @@ export async function startActor(entry: string): Promise<Actor> {
   })
 }
 
-/** A node of this release needs no process of its own, unless it is killed. */
+/**
+ * Starts an actor in this process. A node of the current release needs its own process only if the
+ * test kills it.
+ */
 export async function startActorHere(): Promise<Actor> {
   const perform = createProgram(await import('../../src/index.ts'))
   const ask: Ask = async (of, method, ...args) => {
     const value = await perform({ of, method, args })
-    // What a process would send.
+    // Round-trip through JSON, so that the value equals what a child process would send.
     return value === undefined ? undefined : JSON.parse(JSON.stringify(value))
   }
   return actorOf(ask, async () => void (await ask('program', 'end')))

@@ -1,7 +1,7 @@
 /**
- * Runs commands of an earlier release one after another in one process, since most of what a short
- * command costs is to load its modules. Its arguments are the URL of the release's `cli/main.js`
- * and a list of commands as JSON. After the output of each command comes a line with its exit code.
+ * Runs commands of an earlier release sequentially in one process, because a short command spends
+ * most of its time loading modules. The arguments are the URL of the release's `cli/main.js` and a
+ * JSON list of commands. The output of each command is followed by a line with its exit code.
  */
 const [entry, list = '[]'] = process.argv.slice(2)
 const commands = (JSON.parse(list) as string[][]).entries()
@@ -14,11 +14,11 @@ function startNext(): void {
   if (value === undefined) return
   const [index, args] = value
   process.argv = [process.execPath, 'mpreg', ...args]
-  // Under a name of its own the module runs again.
+  // A unique query string makes Node.js evaluate the module again.
   void import(`${entry}?command=${index}`)
 }
 
-// A command has ended when nothing of it is left to do.
+// A command has finished when the event loop has no more work.
 process.on('beforeExit', () => {
   if (!isRunning) return
   process.stdout.write(`exit code ${process.exitCode ?? 0}\n`)

@@ -1,6 +1,6 @@
 /**
- * The program of docs/production.md on a release of our choice: a node with a function, which ends
- * on SIGTERM. It reports when it knows its peers.
+ * Runs the program from docs/production.md on a chosen release: a node with one function that stops
+ * on SIGTERM. It notifies its parent once it knows its peers.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type * as Package from '../../src/index.ts'
@@ -14,5 +14,5 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => 
 process.once('disconnect', () => process.exit(0))
 while (node.listPeers().length < Number(peers)) await sleep(20)
 process.send?.('ready')
-// The node alone keeps the process running.
+// Only the node should keep the process running.
 process.channel?.unref()

@@ -1,7 +1,7 @@
 /**
- * A node of each earlier release and nodes of this checkout form one fabric and serve each other's
- * clients. Each earlier release shares a cluster with this one: in the first the old node joins the
- * new one, in the others the new node joins the old one.
+ * One node of each earlier release and nodes of this checkout form one fabric and serve each
+ * other's clients. Each earlier release shares a cluster with this one. In the first cluster the
+ * old node joins the new one, and in the others the new node joins the old one.
  */
 import { fileURLToPath } from 'node:url'
 import semver from 'semver'
@@ -18,7 +18,7 @@ const COMMANDS = fileURLToPath(new URL('./commands.ts', import.meta.url))
 interface Cluster {
   readonly id: string
   readonly release: Release
-  /** Names of its nodes. */
+  /** The names of the cluster's nodes. */
   readonly older: string
   readonly newer: string
 }
@@ -33,7 +33,7 @@ const SINCE_0_3 = CLUSTERS.filter((cluster) => !BEFORE_0_3.includes(cluster))
 const [FIRST, ...OTHERS] = CLUSTERS as [Cluster, ...Cluster[]]
 const NAMES = CLUSTERS.flatMap(({ newer, older }) => [newer, older])
 const pairs = NAMES.flatMap((from) => NAMES.filter((to) => to !== from).map((to) => ({ from, to })))
-/** Each release asks the other one, in the cluster of its own. */
+/** Within each cluster, each release sends requests to the other. */
 const visits = CLUSTERS.flatMap(({ newer, older }) => [
   { from: newer, to: older },
   { from: older, to: newer },
@@ -95,7 +95,7 @@ describe(`a fabric of ${RELEASES.join(', ')} and this release`, () => {
 
   it.for(pairs)('$from calls $to, and hears why a call fails', async ({ from, to }) => {
     expect(await call(from, `add.${to}`, 40, 2)).toBe(42)
-    // A failure elsewhere is a value for the one release, and an error for the other.
+    // A remote failure is returned as a value by one release, and thrown as an error by the other.
     const failure = await call(from, `fail.${to}`).catch((error: Error) => error.message)
     expect(JSON.stringify(failure)).toContain(`${to} is out of figs`)
   })
@@ -156,7 +156,7 @@ describe(`a fabric of ${RELEASES.join(', ')} and this release`, () => {
   it.for(CLUSTERS)(
     'partial results pass $older; where a node that knows none is at an end, the call has its result',
     async ({ id, newer, older }) => {
-      // Release 0.1.0 sends no partial results, and its calls wait for nothing.
+      // Release 0.1.0 sends no partial results, and does not support calls that wait.
       const streams = id !== 'v0-1-0'
       const elsewhere = CLUSTERS.find((other) => other.id !== id)?.newer
       const rows = async (from: string, at: string, of = '') => {
@@ -325,7 +325,7 @@ describe(`a fabric of ${RELEASES.join(', ')} and this release`, () => {
   )
 })
 
-/** What successful commands print, by the release of that node. */
+/** Runs commands that must succeed with the release of the named node, and returns their output. */
 async function outputsOf(
   name: string,
   commands: readonly (readonly string[])[],

@@ -1,4 +1,7 @@
-/** A program in a process of its own. Its argument is the URL of the package's entry. */
+/**
+ * Runs the application from program.ts in its own process. The argument is the URL of the package's
+ * entry point.
+ */
 import type * as Package from '../../src/index.ts'
 import { createProgram, type Request } from './program.ts'
 

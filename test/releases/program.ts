@@ -1,11 +1,12 @@
 /**
- * A program on whichever release it is given: it runs a node, a client or both, and does what a
- * test asks.
+ * An application that works with any release. It runs a node, a client or both, and executes the
+ * requests of a test.
  */
 import type * as Package from '../../src/index.ts'
 
 /**
- * What a test asks: a method of the node, of its queues or of the client, or one of those below.
+ * A request from a test. It names a method of the node, of the node's queues, of the client, or of
+ * the `program` object below.
  */
 export interface Request {
   readonly of: 'node' | 'queues' | 'client' | 'program'
@@ -21,7 +22,7 @@ export function createProgram({
 }: typeof Package): (request: Request) => Promise<unknown> {
   const heard: Record<'node' | 'client', unknown[]> = { node: [], client: [] }
   const nodes: Package.Node[] = []
-  /** The one that was started last. */
+  /** The most recently started node. */
   let node: Package.Node | undefined
   let client: Package.Client | undefined
 
@@ -53,7 +54,7 @@ export function createProgram({
       })
     },
     heard: () => heard,
-    /** What a loop over a call gets, and its result. */
+    /** Iterates over a streaming call, and returns its parts and its result. */
     async stream(fun: string) {
       const stream = (client as Package.Client).stream(fun)
       const parts: unknown[] = []

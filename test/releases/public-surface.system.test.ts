@@ -1,6 +1,6 @@
 /**
- * Programs, scripts and dashboards of each release find what they use: nothing that it offered has
- * gone.
+ * Checks that nothing that an earlier release offered has been removed, so its applications,
+ * scripts and dashboards still find what they use.
  */
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
@@ -58,22 +58,23 @@ describe.for(RELEASES)('what %s offered is still there', (version) => {
   })
 })
 
-/** What this release offers, asked once for all that it is compared with. */
+/** What this release offers. It is collected once and reused for all comparisons. */
 const present = {
   commands: once(() => commandsOf(mpreg(COMPLETION))),
   http: once(() => httpSurface(startActorHere())),
 }
 
 /**
- * What a release offers never changes: its processes are asked once, and the answer stays beside
- * the unpacked package.
+ * What a release offers never changes, so its processes are queried once and the result is cached
+ * next to the unpacked package.
  */
 async function kept(
   release: Release,
   name: string,
   ask: () => Promise<string[]>,
 ): Promise<readonly string[]> {
-  // A changed test may read more from a release.
+  // The cache key includes a hash of this file, because a changed test may read more from a
+  // release.
   const reader = createHash('sha256')
     .update(readFileSync(import.meta.filename))
     .digest('hex')
@@ -94,7 +95,10 @@ function once<T>(ask: () => Promise<T>): () => Promise<T> {
   }
 }
 
-/** What is in the old list and not in the new one; an empty old list would prove nothing. */
+/**
+ * Returns the entries of the old list that are missing from the new one. The old list must not be
+ * empty, because that would prove nothing.
+ */
 function missing(old: Iterable<string>, now: Iterable<string>): string[] {
   const gone = new Set(old)
   expect(gone.size).toBeGreaterThan(3)
@@ -109,8 +113,8 @@ async function commandsOf(completion: Promise<Finished>): Promise<string[]> {
 }
 
 /**
- * Names that a module exports, by its text: its own, and those of the modules beside it that it
- * passes on as a whole.
+ * Finds the exported names of a module by reading its text. They include the names of sibling
+ * modules that it re-exports as a whole.
  */
 function exportedNames(file: string): Set<string> {
   const text = readFileSync(file, 'utf8').replace(/\/\*[\s\S]*?\*\//g, '')
@@ -139,8 +143,8 @@ function exportedNames(file: string): Set<string> {
 }
 
 /**
- * First cells of the tables of a page, each under its heading where that names a group: `[group]
- * name`.
+ * Returns the first cells of the tables in a page. If the heading above a table names a group, the
+ * result is `[group] name`.
  */
 function tableKeys(text: string): string[] {
   let group = ''
@@ -152,8 +156,8 @@ function tableKeys(text: string): string[] {
 }
 
 /**
- * Commands, and options with their command, as a completion script lists them: `' client call')
- * commands=''; options='--url --help' ;;`.
+ * Returns the commands, and the options with their command, from a completion script with lines
+ * such as `' client call') commands=''; options='--url --help' ;;`.
  */
 function completed(script: string): string[] {
   return [...script.matchAll(/^ *'([^':]*)'\) commands='([^']*)'; options='([^']*)'/gm)].flatMap(
@@ -162,7 +166,7 @@ function completed(script: string): string[] {
   )
 }
 
-/** What the node of a release says of its own HTTP interface. */
+/** Returns the HTTP interface of a release, as its own node describes it. */
 async function httpSurface(starting: Promise<Actor>): Promise<string[]> {
   const actor = await starting
   try {

@@ -19,7 +19,9 @@ const shared = {
   monitoringEnabled: false,
   logLevel: 'CRITICAL',
 } as const satisfies SettingsInput
-/** The way from `door` to `desk` leads over the old node: it alone has a bridge. */
+/**
+ * The route from `door` to `desk` leads through the old node, because only that node has a bridge.
+ */
 const admitted = (remoteClusterId: string) => ({
   federationMode: 'explicit_bridging' as const,
   allowedForeignClusterIds: [remoteClusterId],
@@ -128,7 +130,7 @@ it('a client whose calls pass an old node on their way is not taken for somebody
   const rules = ['rules.not-pages.desk', 'rules.not-foreign-pages.desk', 'rules.nobody.desk']
   expect(await refusals(page, [...rules, 'refund.desk'])).toEqual([403, 403, 403, 403])
   expect(await refusals(service, rules)).toEqual([403, 403, 403])
-  // Nothing there asks who calls.
+  // This function has no rule that checks the caller.
   await service.call('refund.desk')
   expect(ran).toEqual(['refund'])
 })

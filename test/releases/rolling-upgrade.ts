@@ -1,4 +1,6 @@
-/** Three nodes of one cluster under load, each of which can be replaced by another release. */
+/**
+ * Runs three nodes of one cluster under load. Each node can be replaced by one of another release.
+ */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
@@ -17,8 +19,8 @@ export type Name = (typeof NAMES)[number]
 export interface Trio {
   readonly urls: readonly string[]
   /**
-   * Ends the node as a service manager does, and starts the other release in its place. Resolves
-   * when the cluster has it back.
+   * Stops a node as a service manager would, and starts another release in its place. Resolves when
+   * the node has rejoined the cluster.
    */
   replace(name: Name, entry: string, settings?: SettingsInput): Promise<void>
   end(): Promise<void>
@@ -79,22 +81,22 @@ export async function startTrio(
   }
 }
 
-/** What went wrong, and how much was done. */
+/** A running load, with its errors and counters. */
 export interface Load {
-  /** Of calls. */
+  /** The errors of failed calls. */
   readonly failures: readonly string[]
-  /** Of senders and consumers of the queue. A message that is refused is sent again. */
+  /** The errors of the queue's senders and consumers. A refused message is sent again. */
   readonly refusals: readonly string[]
   readonly calls: number
-  /** Messages that the queue has accepted. */
+  /** The number of messages that the queue has accepted. */
   readonly sent: number
   sendTo(queue: string): void
-  /** Ends the calls and sends, and waits until every message was consumed. */
+  /** Stops calling and sending, and waits until every message has been consumed. */
   end(): Promise<void>
 }
 
 const CALLERS = 4
-/** Between two calls of one caller, ms. */
+/** The pause between two calls of one caller. */
 const PAUSE_MS = 5
 
 export async function startLoad(urls: readonly string[]): Promise<Load> {

@@ -1,6 +1,6 @@
 /**
- * What a node reports of itself with its beat came with 0.2.0: nodes of 0.1.0 read the beat and
- * skip the report.
+ * Version 0.2.0 added a self-report to the heartbeat of a node. Nodes of 0.1.0 read the heartbeat
+ * and skip the report.
  */
 import { describe, expect, it } from 'vitest'
 import {

@@ -1,6 +1,7 @@
 /**
- * docs/storage.md promises that this release opens what the last one has stored, and that the last
- * one can open it again. So one node is replaced twice on the same storage, and killed each time.
+ * docs/storage.md promises that this release can open what the last release stored, and that the
+ * last release can then open it again. The test therefore replaces one node twice on the same
+ * storage, killing it each time.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -25,7 +26,7 @@ type Queued = readonly { readonly message_id: string; readonly payload: unknown 
 
 const keys = ['users:1:v1.0.0', `users:${'long'.repeat(200)}:v1.0.0`]
 
-/** Some of everything that a node keeps. */
+/** Stores a sample of everything that a node keeps. */
 async function store(client: Client): Promise<void> {
   await client.call('queue_create', 'orders', { queue_type: 'priority', max_retries: 0 })
   await client.call('queue_create', 'plain', { enable_deduplication: true })
@@ -55,11 +56,11 @@ async function store(client: Client): Promise<void> {
 const sendWith = (client: Client, options: object, payload: unknown) =>
   client.callWith({ kwargs: { options } }, 'queue_send', 'plain', payload)
 
-/** All of that, as programs see it. */
+/** Reads all of the stored data, as applications see it. */
 async function contents(client: Client) {
   const payloads = async (fun: string, queue: string) =>
-    // One that is delayed is only counted, at the end: after a restart, some releases do not list
-    // it.
+    // The delayed message is only counted, at the end, because some releases do not list it after a
+    // restart.
     ((await client.call(fun, queue, 1_000)) as Queued)
       .map(({ payload }) => payload)
       .filter((payload) => payload !== 'later')
@@ -82,7 +83,7 @@ async function contents(client: Client) {
 
 interface Stored {
   readonly settings: SettingsInput
-  /** What only this storage keeps: it is put there, and read. */
+  /** Writes and reads data that only this kind of storage keeps. */
   readonly more?: (client: Client, round: number) => Promise<unknown>
 }
 
@@ -99,7 +100,7 @@ function sqlite(port: number): Stored {
     },
     async more(client, round) {
       const { coordination } = client
-      // The group elects its leader first.
+      // The group must elect its leader first.
       const lock = await vi.waitFor(() => coordination.lock('nightly'), { timeout: 60_000 })
       expect(lock.token).toBeGreaterThan(token)
       token = lock.token
@@ -124,7 +125,7 @@ it(`a SQLite file${isPostgresNeeded ? ' and a PostgreSQL database' : ''} of the 
   let actor: Actor | undefined
   ends.push(() => actor?.end())
 
-  /** One process has a node for each storage, and is killed when the work is done. */
+  /** Runs one process with a node for each storage, and kills it when the work is done. */
   async function run<T>(
     release: string,
     work: (client: Client, more: () => Promise<unknown>, index: number) => Promise<T>,

@@ -1,5 +1,5 @@
 /**
- * A cluster is upgraded from the last release, and then once more, while programs call its
+ * Upgrades a cluster from the last release, and then once more, while applications call its
  * functions and use a queue that survives restarts.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -19,7 +19,7 @@ afterEach(async () => {
   for (const end of ends.splice(0).reverse()) await end()
 })
 
-/** @param storageOf where a node of this release keeps its queues */
+/** @param storageOf Returns where a node of this release keeps its queues. */
 async function upgradeTwice(storageOf: (name: Name) => SettingsInput['persistenceConfig']) {
   const settingsOf = (name: Name): SettingsInput => ({
     enableDefaultQueue: true,
@@ -30,7 +30,7 @@ async function upgradeTwice(storageOf: (name: Name) => SettingsInput['persistenc
   const trio = await startTrio(() => last)
   ends.push(() => trio.end())
   const load = await startLoad(trio.urls)
-  // The last release keeps queues in memory, so the queue begins with the first new node.
+  // The last release keeps queues in memory, so the queue is created on the first upgraded node.
   await trio.replace('oak', PRESENT, settingsOf('oak'))
   const operator = await connect(trio.urls[0] as string)
   await operator.call('queue_create', 'orders')

@@ -1,4 +1,6 @@
-/** What hundreds of clusters cost each other in a mesh, and when they use hubs. */
+/**
+ * Measures the overhead that hundreds of clusters cause each other, both in a mesh and with hubs.
+ */
 import { describe, expect, it } from 'vitest'
 import {
   type FederationCost,

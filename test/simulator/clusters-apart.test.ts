@@ -1,6 +1,5 @@
 /**
- * Small federations, for every run of the tests; clusters-apart.long.test.ts has hundreds of
- * clusters.
+ * Tests small federations in every test run. clusters-apart.long.test.ts uses hundreds of clusters.
  */
 import { describe, expect, it } from 'vitest'
 import { measureFederation } from './clusters-apart.ts'

@@ -1,19 +1,19 @@
 /**
- * Many clusters of one node each, in virtual time: every cluster linked to others directly (a
- * mesh), or by way of hubs. What it costs them to know one another, and how soon they do.
+ * Simulates many single-node clusters in virtual time, linked either directly (a mesh) or through
+ * hubs. It measures how much traffic and time they need to discover each other.
  */
 import { connectWith } from '../../src/client/index.ts'
 import type { SettingsInput } from '../../src/node/index.ts'
 import { createFabric, type Fabric } from '../../src/sim/index.ts'
 
-/** Hubs of a federation that has some. */
+/** The number of hubs in a federation that uses hubs. */
 const HUBS = 4
 const SEEDS = 3
-/** Before something changes, and before rest is measured, ms. */
+/** The settling time before a change is made, and before idle traffic is measured. */
 const SETTLE_MS = 4_000
-/** One interval of route announcements, ms. */
+/** The interval of route announcements. */
 const ANNOUNCE_MS = 10_000
-/** One interval of STATUS frames, which show only where there is little else, ms. */
+/** The interval of STATUS frames. They are noticeable only when there is little other traffic. */
 const STATUS_MS = 60_000
 const LIMIT_MS = 120_000
 const CALLS = 40
@@ -27,20 +27,20 @@ export interface Traffic {
 
 export interface FederationCost {
   readonly shape: Shape
-  /** Hubs are clusters too. */
+  /** The number of clusters, including the hubs. */
   readonly clusters: number
   readonly links: number
-  /** Links of the node with most. */
+  /** The highest number of links of any node. */
   readonly linksMax: number
-  /** From the start of all until each can call the functions of all others. */
+  /** The time from starting all nodes until each can call the functions of all others. */
   readonly startSeconds: number
-  /** From a new function in one cluster until all others can call it. */
+  /** The time from registering a function in one cluster until all others can call it. */
   readonly changeSeconds: number
-  /** Received within ten seconds at rest, by a node of the mesh or a leaf on average. */
+  /** The average traffic that a mesh node or a leaf receives in ten idle seconds. */
   readonly heard: Traffic
-  /** Received and sent within these ten seconds: by a node of the mesh, or a hub, on average. */
+  /** The average traffic that a mesh node or a hub receives and sends in the same ten seconds. */
   readonly handled: Traffic
-  /** By the busiest node. */
+  /** The traffic that the busiest node receives and sends. */
   readonly busiest: Traffic
   readonly callsAnswered: number
 }
@@ -61,7 +61,7 @@ function settingsOf(shape: Shape, index: number, clusters: number): SettingsInpu
   }
 }
 
-/** @param onMessages called with the fabric before rest is measured */
+/** @param onRest Called with the fabric before idle traffic is measured. */
 export async function measureFederation(
   shape: Shape,
   clusters: number,
@@ -74,8 +74,8 @@ export async function measureFederation(
       seed: 1,
       start: false,
       settings: (index) => settingsOf(shape, index, clusters),
-      // Frames for leaves are small, and those between hubs large: a size of their kind would say
-      // little.
+      // Frames to leaves are small and frames between hubs are large, so a typical size per kind of
+      // frame would be misleading.
       network: { exactBytes: shape === 'hubs' },
     },
   )
@@ -83,7 +83,9 @@ export async function measureFederation(
     fabric.register(i, `at.c${i}`, () => i)
     fabric.starting(i).catch((error: Error) => fabric.fault('start_failed', `n${i}`, error.message))
   }
-  /** Where it is decided who runs a call. */
+  /**
+   * The number of nodes that decide where a call runs: all nodes in a mesh, and otherwise the hubs.
+   */
   const deciding = shape === 'mesh' ? clusters : HUBS
   const known = (index: number) => fabric.node(index).snapshot().fabric?.catalog.functions ?? 0
   const ways = (index: number) =>

@@ -1,4 +1,4 @@
-/** How agreement and its cost grow with the number of nodes. */
+/** Measures how the time and cost of convergence grow with the number of nodes. */
 import { describe, expect, it } from 'vitest'
 import { type Convergence, measureConvergence } from './convergence.ts'
 

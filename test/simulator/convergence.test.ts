@@ -10,7 +10,7 @@ describe('a fabric of 21 nodes that start together', () => {
       expect(startCopies).toBeLessThanOrEqual(1.5)
       expect(changeCopies).toBeLessThanOrEqual(1.5)
     }
-    // Three times the nodes, not three times the messages of each.
+    // Three times as many nodes must not mean three times as many messages per node.
     expect(larger.messagesPerSecond).toBeLessThan(1.5 * small.messagesPerSecond)
   })
 })

@@ -1,16 +1,16 @@
 /**
- * How a fabric comes to agree, and what it costs to stay so: measured in virtual time, the same for
- * the same seed.
+ * Measures how a fabric converges, and how much traffic it needs to stay converged. It runs in
+ * virtual time, so the same seed gives the same result.
  */
 import { connectWith } from '../../src/client/index.ts'
 import { createFabric, type Fabric } from '../../src/sim/index.ts'
 
-/** Length of a gossip round, s. */
+/** The length of a gossip round. */
 const ROUND_SECONDS = 1
 const SEEDS = 3
 /**
- * Links, probes and pace of a fabric that has just come together settle before rest is measured,
- * ms.
+ * The time for the links, probes and gossip rate of a newly formed fabric to settle before idle
+ * traffic is measured.
  */
 const SETTLE_MS = 30_000
 const REST_MS = 60_000
@@ -18,24 +18,24 @@ const LIMIT_MS = 120_000
 
 export interface Convergence {
   readonly nodes: number
-  /** From the start of all nodes at once until each knows every other and every function. */
+  /**
+   * The time from starting all nodes at once until each knows every other node and every function.
+   */
   readonly startSeconds: number
   readonly startRounds: number
-  /** From a new function on one node until all know it. */
+  /** The time from registering a function on one node until all nodes know it. */
   readonly changeSeconds: number
-  /**
-   * How often a node received the changed entry, on average over the nodes that had to learn it.
-   */
+  /** How often a node received the changed entry, averaged over the nodes that had to learn it. */
   readonly changeCopies: number
-  /** How often a node received an entry while the fabric came together, on average. */
+  /** How often a node received each entry while the fabric was forming, on average. */
   readonly startCopies: number
-  /** Of a node at rest, sent. */
+  /** The messages per second that an idle node sends. */
   readonly messagesPerSecond: number
   readonly bytesPerSecond: number
   readonly linksPerNode: number
 }
 
-/** Starts the nodes together, each with a function of its own. */
+/** Starts all nodes at once, each with its own function. */
 async function startFabric(nodes: number, seed: number): Promise<Fabric> {
   const fabric = await createFabric(
     { connect: connectWith },
@@ -59,8 +59,8 @@ async function startFabric(nodes: number, seed: number): Promise<Fabric> {
 }
 
 /**
- * @param onPhase called while the fabric is there, at the end of each phase
- * @throws Error when the nodes do not come to agree within two virtual minutes
+ * @param onPhase Called at the end of each phase, while the fabric is still running.
+ * @throws Error If the nodes do not converge within two virtual minutes.
  */
 export async function measureConvergence(
   nodes: number,

@@ -1,6 +1,6 @@
 /**
- * The explorer: the same seed gives the same run, invariants hold, what it does can be saved, and
- * what fails is cut down.
+ * Tests the explorer: the same seed gives the same run, invariants hold, plans can be saved, and
+ * failing plans are minimised.
  */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'

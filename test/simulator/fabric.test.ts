@@ -1,4 +1,4 @@
-/** What `mpreg/testing` promises to the tests of others. */
+/** Tests what `mpreg/testing` promises to the test suites of its users. */
 import { setTimeout } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { createTestFabric, SimulationFaultError } from '../../src/testing.ts'

@@ -1,6 +1,6 @@
 /**
- * How nodes find each other while the gossip interval is an hour: whatever waits for it would never
- * come.
+ * Tests how nodes find each other with a gossip interval of one hour, so that nothing can rely on
+ * the next gossip round.
  */
 import { describe, expect, it } from 'vitest'
 import { connectWith } from '../../src/client/index.ts'
@@ -8,7 +8,7 @@ import { createFabric, type Fabric, type FabricOptions, simUrl } from '../../src
 
 const HOUR_SECONDS = 3_600
 
-/** Every node is given the first one. */
+/** Every node gets the first node as its peer. */
 function fabricOf(nodes: number, options: Partial<FabricOptions> = {}): Promise<Fabric> {
   return createFabric(
     { connect: connectWith },

@@ -1,20 +1,20 @@
 /**
- * Bugs to plant: each is one edit of the sources, of the kind a hurried change makes. The explorer
- * must find every one of them.
+ * Bugs to plant. Each is a single edit of the sources, like a mistake in a hurried change. The
+ * explorer must find every one of them.
  */
 export interface Mutation {
   readonly component: string
-  /** What is then wrong. */
+  /** A description of the resulting bug. */
   readonly bug: string
-  /** Violations it may show as. */
+  /** The kinds of violation by which the bug may be detected. */
   readonly kinds: readonly string[]
   readonly file: string
-  /** Must stand in the file exactly once. */
+  /** The source text to replace. It must occur exactly once in the file. */
   readonly original: string
   readonly planted: string
   /**
-   * The first seed that brings it to light, with six nodes. A change of the sources may move it:
-   * then later ones are tried.
+   * The first seed that exposes the bug with six nodes. A change of the sources may shift it, in
+   * which case later seeds are tried.
    */
   readonly seed: number
 }

@@ -1,4 +1,4 @@
-/** The modelled network and the hosts on it, without nodes. */
+/** Tests the simulated network and its hosts, without nodes. */
 import { describe, expect, it } from 'vitest'
 import { watchRealIo } from '../../src/sim/real-io.ts'
 import { type Incarnation, SimHost } from '../../src/sim/sim-host.ts'
@@ -13,7 +13,7 @@ interface End {
   closed?: CloseInfo
 }
 
-/** Hosts `a` and `b`, a listener on `b`, and a connection from `a` to it. */
+/** Creates hosts `a` and `b`, a listener on `b`, and a connection from `a` to that listener. */
 async function twoHosts(options: SimNetworkOptions = {}) {
   const world = new World(1)
   const network = new ModelledNetwork(world, options)
@@ -198,7 +198,7 @@ describe('the modelled network', () => {
     const frame = new OutboundFrame({ role: 'server', n: 1 }, (value) => JSON.stringify(value))
     near_.sendObject?.(frame)
     await world.time.advance(10)
-    // The first of a kind is always printed, to know its size.
+    // The first frame of each kind is always encoded, to learn its size.
     expect(far.got).toEqual(['{"role":"server","n":1}'])
     const second = new OutboundFrame({ role: 'server', n: 2 }, () => '{"role":"server"}')
     near_.sendObject?.(second)

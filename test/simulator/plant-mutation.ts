@@ -1,6 +1,6 @@
 /**
- * Preloaded: the sources are loaded with the bug in them that `PLANTED_MUTATION` holds. The file
- * itself stays as it is.
+ * Preload this file to load the sources with the bug in `PLANTED_MUTATION` applied. The source file
+ * on disk is not modified.
  */
 import { registerHooks } from 'node:module'
 import type { Mutation } from './mutations.ts'

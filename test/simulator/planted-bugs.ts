@@ -1,6 +1,6 @@
 /**
- * The explorer is worth what it finds: with one bug planted in the sources, some seed must bring it
- * to light. The seeds that did so find nothing wrong in the sources as they are.
+ * Tests the explorer itself. With one bug planted in the sources, some seed must expose it. The
+ * same seeds must find nothing wrong in the unmodified sources.
  */
 
 import { spawnSync } from 'node:child_process'
@@ -12,7 +12,7 @@ import { root } from '../../scripts/bootstrap.mjs'
 import { declareSimCommands } from '../../src/cli/sim.ts'
 import type { Mutation } from './mutations.ts'
 
-/** Tried at most for one bug. */
+/** The maximum number of seeds tried for one bug. */
 const SEEDS_MAX = 40
 const NODES = 6
 
@@ -56,8 +56,8 @@ function commandOf(seed: number, runs: number): string[] {
 }
 
 /**
- * Runs the command in this thread, where other tests have had the simulator compiled.
- * @throws CommandFailure where the command would exit with 1
+ * Runs the command in this thread, where other tests have already had the simulator compiled.
+ * @throws CommandFailure If the command would exit with code 1.
  */
 async function exploreHere(seed: number) {
   const program = new Command().exitOverride()

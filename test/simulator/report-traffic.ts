@@ -1,19 +1,19 @@
 /**
- * What it costs that nodes report of themselves: beats in a simulated fabric at rest, with the
- * reports and without them.
+ * Measures the cost of the status reports that nodes publish about themselves. It compares the
+ * heartbeat traffic of an idle simulated fabric with and without the reports.
  */
 import { reportIntervalMs } from '../../src/node/diagnosis/self-report.ts'
 import { packVitals, type SyncFrame } from '../../src/wire/index.ts'
 import { fabric, LEASE_SECONDS, type Member, mesh, seeded } from '../support/synced-catalogs.ts'
 
 export interface ReportTraffic {
-  /** Sent by a node, of all that keeps catalogs in step. */
+  /** The bytes per second that one node sends for all catalog synchronization. */
   readonly bytesPerSecond: number
-  /** How often a node receives each beat. */
+  /** How often a node receives each heartbeat. */
   readonly copies: number
   /**
-   * Share of the reports that a node has at most half a minute after they were made, and three
-   * seconds for their way.
+   * The fraction of reports that a node has received and that are at most half a minute old, plus
+   * three seconds for propagation.
    */
   readonly fresh: number
 }
@@ -21,7 +21,7 @@ export interface ReportTraffic {
 const SETTLE_MS = 70_000
 const MEASURED_SECONDS = 60
 
-/** @param links of a node, on average */
+/** @param links The average number of links per node. */
 export async function measureReports(
   nodes: number,
   links: number,
@@ -53,7 +53,7 @@ export async function measureReports(
   const usual = LEASE_SECONDS / 4
   const beatSeconds = isReporting ? Math.min(usual, reportIntervalMs(nodes) / 1_000) : usual
   for (let i = 0; i < nodes; i++) {
-    // Nodes do not start in the same moment, and neither do their beats.
+    // Stagger the starts, because real nodes and their heartbeats do not start at the same moment.
     await net.time.advance((beatSeconds * 1_000) / nodes)
     net.add(`ws://10.0.${Math.floor(i / 250)}.${i % 250}:9000`, {
       beatSeconds,

@@ -1,6 +1,6 @@
 /**
- * What nodes report of themselves reaches all others in time, and costs little. The figures are in
- * bench/README.md.
+ * Checks that the self-reports of nodes reach all other nodes in time and at little cost. The
+ * figures are in bench/README.md.
  */
 import { describe, expect, it } from 'vitest'
 import { measureReports } from './report-traffic.ts'

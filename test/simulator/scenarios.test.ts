@@ -1,6 +1,6 @@
 /**
- * Every file under test/simulator/scenarios has the output it claims. After a wanted change: `mpreg
- * sim run test/simulator/scenarios/*.txt --update`.
+ * Checks that every file under test/simulator/scenarios produces the output that it contains. After
+ * an intended change, run `mpreg sim run test/simulator/scenarios/*.txt --update`.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'

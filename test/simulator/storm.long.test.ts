@@ -1,6 +1,6 @@
 /**
- * A large fabric through a long storm. How long that takes is printed, and not judged: it depends
- * on the machine.
+ * Runs a large fabric through a long storm. The duration is printed but not checked, because it
+ * depends on the machine.
  */
 import { describe, expect, it } from 'vitest'
 import { connectWith } from '../../src/client/index.ts'

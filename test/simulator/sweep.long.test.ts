@@ -3,7 +3,7 @@ import { endLeftovers } from '../support/run-mpreg.ts'
 import { sweep } from './sweep.ts'
 
 const SEEDS = 2_000
-/** Seeds after which it says how far it is. */
+/** The number of seeds between progress reports. */
 const PART = 200
 
 afterAll(endLeftovers)

@@ -3,8 +3,9 @@ import { connectWith } from '../../src/client/index.ts'
 import { explore } from '../../src/sim/index.ts'
 
 /**
- * A sample: sweep.long.test.ts tries thousands of seeds and larger fabrics. mutations.test.ts shows
- * that such storms find a planted bug, and nothing in the sources as they are.
+ * This is only a sample. sweep.long.test.ts tries thousands of seeds and larger fabrics.
+ * mutations.test.ts shows that such storms find a planted bug, and find nothing in the unmodified
+ * sources.
  */
 it('the explorer finds nothing wrong with 6 nodes of 3 clusters in a storm', async () => {
   const { counters, violation } = await explore(
@@ -12,7 +13,7 @@ it('the explorer finds nothing wrong with 6 nodes of 3 clusters in a storm', asy
     { seed: 1, stormMs: 10_000, nodes: 6, clusters: 3 },
   )
   expect(violation).toBeUndefined()
-  // That nothing is wrong says something only where something was done.
+  // Finding no fault is meaningful only if the run did some work.
   expect(counters.values).toBeGreaterThan(10)
   expect(counters.delivered).toBeGreaterThan(0)
 })

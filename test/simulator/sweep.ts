@@ -1,4 +1,6 @@
-/** Many seeds of the explorer, side by side in processes of their own, as a user runs them. */
+/**
+ * Runs many seeds of the explorer in parallel processes, through the command line as a user would.
+ */
 import { availableParallelism } from 'node:os'
 import type { Finished } from '../support/command-thread.ts'
 import { startMpreg } from '../support/run-mpreg.ts'
@@ -6,14 +8,14 @@ import { startMpreg } from '../support/run-mpreg.ts'
 export interface SweepOptions {
   readonly nodes: number
   readonly clusters?: number
-  /** Length of each storm. */
+  /** The length of each fault storm. */
   readonly storm?: number
 }
 
 export interface Sweep {
-  /** Processes that ended with a violation or in another bad way. */
+  /** The processes that reported a violation or failed in another way. */
   readonly failures: readonly Finished[]
-  /** What each seed that ended well did. */
+  /** The statistics of each seed that passed. */
   readonly seeds: readonly SweptSeed[]
 }
 

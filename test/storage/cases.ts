@@ -1,17 +1,17 @@
-/** What every storage promises, whatever keeps it. */
+/** The conformance tests that every storage back end must pass. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { NewMessage, Storage } from '../../src/storage/index.ts'
 
 /**
- * Whatever a storage does with promises. One whose queues several nodes share promises other things
- * of them.
+ * The asynchronous interface of a storage. `queues` is optional, because a storage whose queues are
+ * shared by several nodes gives different guarantees for them.
  */
 export type Tested = Pick<Storage, 'close' | 'keys' | 'logs'> & Partial<Pick<Storage, 'queues'>>
 
 export interface Subject {
-  /** Opens the same storage again and again; whatever it holds stays. */
+  /** Opens the storage. Each call opens the same storage, with its contents preserved. */
   open(): Promise<Tested>
-  /** Leaves nothing behind. */
+  /** Removes the storage and all its data. */
   dispose(): Promise<void> | void
 }
 
@@ -350,7 +350,8 @@ export function storageCases(
         expect(await queues.removeFingerprints(QUEUE, NOW_MS + 1)).toBe(1)
         const left = await queues.fingerprints(QUEUE, NOW_MS)
         expect(left.map(({ text }) => text)).toEqual(['abc', 'key 3', 'key 4'])
-        // What was stored together may end together, and not before its time.
+        // Keys that were stored together may expire together, but never before their own expiry
+        // time.
         expect(left.every(({ endsMs }, n) => endsMs >= NOW_MS + 2 + n)).toBe(true)
         expect(await queues.removeFingerprints(QUEUE, NOW_MS + 9)).toBeGreaterThan(0)
         expect(await queues.removeFingerprints(QUEUE, NOW_MS + 9)).toBe(0)

@@ -1,4 +1,4 @@
-/** The file of a ledger where the world is unkind to it. */
+/** Tests the ledger file under disk faults and outside interference. */
 import fs, { mkdtempSync, rmSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'

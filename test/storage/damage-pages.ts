@@ -1,10 +1,11 @@
-/** What a bad disk does to a database. */
+/** Simulates the damage that a faulty disk does to a database. */
 import { closeSync, openSync, writeSync } from 'node:fs'
 import { DatabaseSync } from 'node:sqlite'
 
 /**
- * Writes nonsense over pages of a table or an index.
- * @param which of all its pages; default: its root
+ * Overwrites pages of a table or an index with garbage.
+ * @param which Selects the pages to damage from the list of all its pages. By default, only the
+ *   root page is damaged.
  */
 export function damagePages(
   path: string,

@@ -1,4 +1,4 @@
-/** What the world does to a file, and what is said then. */
+/** Tests faults that affect a storage file, and the errors that are reported for them. */
 import fs, {
   copyFileSync,
   mkdirSync,
@@ -68,7 +68,7 @@ describe('a storage that is full', () => {
     expect(ids.length).toBeGreaterThan(50)
     expect((await storage.status()).bytesMax).toBe(2 ** 20)
 
-    // In one transaction with a send that fails.
+    // These changes share a transaction with a send that fails.
     const [buried = 0, ...rest] = ids
     const outcomes = await Promise.allSettled([
       add(),
@@ -122,7 +122,7 @@ describe('a file that another program has locked for a moment, as a backup does'
     const other = new DatabaseSync(path)
     other.exec('BEGIN IMMEDIATE')
     const stored = storage.keys.put('n', 'k', 'v', null).then(() => 'stored', String)
-    // A storage that does not wait would refuse meanwhile.
+    // A storage that did not wait would fail during this time.
     const first = await Promise.race([stored, setTimeout(100, 'waits')])
     other.exec('COMMIT')
     other.close()
@@ -157,7 +157,7 @@ describe('a queue', () => {
     ])
     expect(rows()).toEqual([1, 1, 1, 1])
     await queues.drop('q')
-    // What is left goes a part at a time, between calls.
+    // The remaining rows are deleted in batches, between calls.
     for (let n = 0; n < 3; n++) await queues.queues()
     expect(rows()).toEqual([0, 0, 0, 0])
   })
@@ -177,7 +177,8 @@ describe('a queue with deduplication', () => {
 })
 
 describe('a network file system', () => {
-  // By its type in statfs(2), which some machines give as a signed number.
+  // The file system is recognized by its type in statfs(2), which some machines report as a signed
+  // number.
   it.runIf(process.platform === 'linux').each([
     [0x6969, 'NFS'],
     [0xff534d42 | 0, 'CIFS'],

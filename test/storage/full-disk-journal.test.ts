@@ -1,4 +1,4 @@
-/** A journal on a disk that is full for a while. */
+/** Tests a journal on a disk that is temporarily full. */
 import fs, { mkdtempSync, rmSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'

@@ -1,6 +1,7 @@
 /**
- * Opens a storage on a disk that others have filled, and acknowledges what it holds. Arguments: a
- * folder on a disk of some megabytes of its own; whether the node before was `killed` or `stopped`.
+ * Opens a storage on a disk that other programs have filled, and acknowledges all its messages. The
+ * first argument is a folder on a separate disk of a few megabytes. The second says whether the
+ * previous node was `killed` or `stopped`.
  */
 import fs, { closeSync, openSync, writeSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
@@ -13,8 +14,8 @@ const MESSAGES = 300
 const [folder = '', end] = process.argv.slice(2)
 
 /**
- * A node leaves more free than this disk has: here it does so from the moment on at which others
- * take all.
+ * A node keeps a reserve of free space that is larger than this whole disk. Report plenty of free
+ * space until the disk has been filled.
  */
 const { statfsSync } = fs
 fs.statfsSync = ((path: string) => ({ ...statfsSync(path), bavail: 2 ** 30 })) as typeof statfsSync
@@ -39,11 +40,11 @@ const message = {
 }
 const send: Call = ['queues', 'add', 'jobs', message]
 before.run([['queues', 'define', 'jobs', '{}']])
-// Enough for its write-ahead log to have begun again: from then on it needs no more room.
+// Send enough messages for the write-ahead log to wrap around. After that, it needs no more space.
 for (let n = 0; n < MESSAGES; n++) before.run([send])
 if (end === 'stopped') before.close()
 else {
-  // What a killed node leaves: its files, and no lock.
+  // Recreate the state that a killed node leaves behind: its files, with no lock held.
   for (const name of ['mpreg.sqlite', 'mpreg.sqlite-wal', 'mpreg.sqlite-shm', 'node.lock']) {
     fs.mkdirSync(join(folder, 'left'), { recursive: true })
     fs.copyFileSync(join(folder, 'state', name), join(folder, 'left', name))
@@ -58,7 +59,7 @@ for (const bytes of [65_536, 4_096, 1]) {
   try {
     for (;;) writeSync(filler, Buffer.alloc(bytes))
   } catch {
-    // Full, but for smaller parts.
+    // The disk is full for writes of this size, but smaller ones may still fit.
   }
 }
 closeSync(filler)

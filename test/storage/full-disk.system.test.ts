@@ -1,6 +1,6 @@
 /**
- * A node that starts on a full disk. The disk is one of its own, in memory, which ends with the
- * process that fills it.
+ * Tests a node that starts on a full disk. The disk is a private in-memory file system that
+ * disappears with the process that fills it.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, rmdirSync } from 'node:fs'

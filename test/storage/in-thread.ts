@@ -1,9 +1,12 @@
-/** The SQLite stores without their thread, whose start takes longer than most tests. */
+/**
+ * Runs the SQLite stores without their worker thread, which takes longer to start than most tests
+ * take to run.
+ */
 import { askedStores, type Call, calledStores } from '../../src/storage/calls.ts'
 import { type SqliteOptions, type Storage, StorageError } from '../../src/storage/index.ts'
 import { openEngine } from '../../src/storage/sqlite/engine.ts'
 
-/** @throws StorageError */
+/** @throws StorageError If the storage cannot be opened. */
 export function openInThread(options: SqliteOptions): Storage {
   const engine = openEngine(options)
   let isClosed = false

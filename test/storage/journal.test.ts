@@ -1,4 +1,7 @@
-/** Logs in a file of their own: what a crash, a loss of power or a full disk leaves of them. */
+/**
+ * Tests logs that have their own file, and what remains of them after a crash, a power loss or a
+ * full disk.
+ */
 import { execFileSync } from 'node:child_process'
 import {
   copyFileSync,
@@ -77,7 +80,7 @@ describe('a journal', () => {
       for (let cut = answered; cut <= end; cut += 11) {
         const copy = join(directory, `cut-${cut}.journal`)
         writeFileSync(copy, whole)
-        // What was written later may have reached the disk before.
+        // Later bytes of a write may have reached the disk before earlier ones.
         const torn = Buffer.from(whole)
         torn.fill(0, answered, cut)
         writeFileSync(
@@ -178,7 +181,7 @@ describe('a journal', () => {
       while (codes.length === 0) await write().then(() => answered++, ({ code }) => codes.push(code))
       await write().catch(({ code }) => codes.push(code))
       console.log(JSON.stringify({ answered, codes }))`
-      // The system refuses longer files, as a full disk does.
+      // The file size limit makes writes fail as a full disk would.
       const command = [
         '-c',
         'ulimit -f 2000; exec "$0" "$@"',
@@ -268,7 +271,7 @@ describe('a journal', () => {
   )
 })
 
-/** Where the next record goes: what follows is zeros. */
+/** Returns the offset of the next record. Only zeros follow it. */
 function used(file: string): number {
   const bytes = readFileSync(file)
   let end = bytes.length

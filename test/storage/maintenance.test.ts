@@ -1,4 +1,4 @@
-/** `mpreg storage`, as an operator uses it. */
+/** Tests `mpreg storage` as an operator uses it. */
 import {
   copyFileSync,
   existsSync,

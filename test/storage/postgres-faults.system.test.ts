@@ -1,4 +1,7 @@
-/** What PostgreSQL and the network between do to a storage, and what is said then. */
+/**
+ * Tests how faults of PostgreSQL and the network affect a storage, and the errors that are reported
+ * for them.
+ */
 import { connect, createServer, type Socket } from 'node:net'
 import { Pool, type PoolClient } from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
@@ -101,7 +104,7 @@ describe.runIf(isPostgresNeeded)('a storage in PostgreSQL', () => {
     const inside = new Pool({ connectionString: url })
     await inside.query('CREATE SCHEMA mpreg AUTHORIZATION guest')
     await open(guest).opened
-    // Later, the user need not even be able to make tables.
+    // From then on, the user does not even need the right to create tables.
     await inside.query('ALTER SCHEMA mpreg OWNER TO mpreg; GRANT USAGE ON SCHEMA mpreg TO guest')
     await inside.end()
     await open(guest, 'Bob').opened
@@ -112,7 +115,7 @@ describe.runIf(isPostgresNeeded)('a storage in PostgreSQL', () => {
     await Promise.all([ada.opened, bob.opened])
     const woken = new Set<number>()
     bob.shared.onWake((queue) => woken.add(queue))
-    // It knows of others after a while.
+    // The node learns of the other nodes only after a while.
     await expect.poll(() => [ada.shared.wake(1), woken.size][1]).toBe(1)
     const queues = Array.from({ length: 3_000 }, (_, n) => 1_000_000 + n)
     for (const queue of queues) ada.shared.wake(queue)
@@ -201,8 +204,8 @@ describe('a connection to PostgreSQL without encryption', () => {
 })
 
 /**
- * Passes bytes on, until it forgets the connections of that moment: both ends believe that they
- * still have them.
+ * Creates a proxy that forwards bytes until it silently drops its current connections. Both ends
+ * then believe that they are still connected.
  */
 async function createForgetfulProxy(target: number) {
   const pairs: [Socket, Socket][] = []

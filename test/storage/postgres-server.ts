@@ -1,4 +1,4 @@
-/** A PostgreSQL server for tests: in a folder of its own, on a port of 127.0.0.1. */
+/** A PostgreSQL server for tests. It has its own folder, and listens on a port of 127.0.0.1. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import {
@@ -20,7 +20,7 @@ import type { Minted } from '../transport/mint-certificate.ts'
 export interface PostgresServer {
   readonly url: string
   start(): Promise<void>
-  /** Breaks all connections. */
+  /** Stops the server immediately, which breaks all connections. */
   stop(): Promise<void>
   dispose(): Promise<void>
 }
@@ -31,17 +31,23 @@ const programs = globSync('/usr/lib/postgresql/*/bin/initdb')
   .concat(findProgram('initdb') ?? [])
   .map((file) => dirname(file))[0]
 
-/** Where it is not installed, tests that need it are skipped; never in CI, which installs it. */
+/**
+ * Tests that need PostgreSQL are skipped if it is not installed. They are never skipped in CI,
+ * which installs it.
+ */
 export const isPostgresNeeded = programs !== undefined || process.env.CI !== undefined
 if (!isPostgresNeeded)
   console.warn('Tests with PostgreSQL are skipped: install the package postgresql')
 
 export interface PostgresServerOptions {
-  /** Default false: what the server answered need not survive a power cut. */
+  /**
+   * Whether the server syncs to disk. The default is false, so committed data may not survive a
+   * power loss.
+   */
   readonly fsync?: boolean
-  /** With it, the server offers encryption. */
+  /** If a certificate is given, the server offers TLS. */
   readonly certificate?: Pick<Minted, 'certPem' | 'keyPem'>
-  /** Lines of `pg_hba.conf`, before the one that lets everybody in. */
+  /** Lines to add to `pg_hba.conf`, before the rule that admits every client. */
   readonly rules?: readonly string[]
 }
 
@@ -58,7 +64,7 @@ export async function createPostgresServer({
   if (user.uid !== undefined && user.gid !== undefined) chownSync(folder, user.uid, user.gid)
   const data = join(folder, 'data')
   copyEmptyData(join(programs, 'initdb'), data, user)
-  /** For the user of the server alone. */
+  /** Writes a file that only the server's user can read. */
   function write(name: string, text: string): void {
     const file = join(data, name)
     rmSync(file, { force: true })
@@ -121,8 +127,8 @@ export async function createPostgresServer({
 }
 
 /**
- * Of a new server, in the cache of the checkout and of each user: to copy it takes a tenth of the
- * time in which `initdb` makes it.
+ * The cached data folder of a new server, with one copy per checkout and user. Copying it takes a
+ * tenth of the time that `initdb` needs to create it.
  */
 const EMPTY_DATA = join(
   import.meta.dirname,
@@ -141,13 +147,13 @@ function copyEmptyData(initdb: string, data: string, user: object): void {
   try {
     renameSync(join(copy, 'data'), EMPTY_DATA)
   } catch {
-    // Another test was faster.
+    // Another test filled the cache first.
   } finally {
     rmSync(copy, { recursive: true })
   }
 }
 
-/** PostgreSQL refuses to run as root. */
+/** Returns the ids of the `postgres` user, because PostgreSQL refuses to run as root. */
 function ordinaryUser(): { readonly uid: number; readonly gid: number } {
   const id = (flag: string): number =>
     Number(execFileSync('id', [flag, 'postgres'], { encoding: 'utf8' }))

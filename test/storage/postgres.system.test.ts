@@ -1,6 +1,6 @@
 /**
- * Storage in PostgreSQL. Needs the server's programs (package `postgresql` of Debian); without them
- * only CI fails.
+ * Tests storage in PostgreSQL. The tests need the server binaries (Debian package `postgresql`).
+ * Without them, the tests fail only in CI.
  */
 import { readFileSync } from 'node:fs'
 import { Pool } from 'pg'
@@ -26,7 +26,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
   })
   afterAll(() => server.dispose())
 
-  /** Those of one test share a cluster that no other one has. */
+  /** The storages of one test share a cluster name that no other test uses. */
   function open(node: string): SharedStorage {
     const storage = openPostgresStorage({ url: server.url, cluster: `${clusters}`, node })
     opened.push(storage)
@@ -106,14 +106,14 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
     }
     const any = { max: 100, topics: null, lifetimeSeconds: null, perSecond: null }
 
-    /** @returns its number */
+    /** @returns The number of the queue. */
     async function define({ shared }: SharedStorage, config = {}): Promise<number> {
       expect(await shared.define('q', JSON.stringify(config))).toBe(true)
       expect(await shared.define('q', '{}')).toBe(false)
       return (await shared.list())[0]?.number ?? 0
     }
 
-    /** @param consumer null: subscribers of the node */
+    /** @param consumer The name of the consumer, or null for the subscribers of the node. */
     async function bodies(
       { shared }: SharedStorage,
       queue: number,
@@ -169,7 +169,8 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       await ada.shared.add(queue, { ...sent, id: '2', body: 'fetched' })
       expect(await bodies(ada, queue, 'w')).toEqual(['fetched'])
       await ada.close()
-      // The consumer still works on what it fetched, and acknowledges it at another node.
+      // The consumer is still working on the message that it fetched, and acknowledges it on
+      // another node.
       expect(await bodies(bob, queue, null)).toEqual(['m'])
 
       const eve = open('Eve')
@@ -182,7 +183,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
         "INSERT INTO mpreg.owner VALUES ('long ago', 'Bob', now() - interval '2 hours')",
       )
       await client.query("UPDATE mpreg.message SET owner = 'dead' WHERE queue = $1", [queue])
-      // It had its last delivery.
+      // The message has had its last allowed delivery, so it becomes a dead letter.
       await expect
         .poll(async () => [await eve.shared.tend(), await eve.shared.list()][1])
         .toMatchObject([{ dead: 1, inFlight: 1 }])
@@ -271,7 +272,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       const claim = { id: 'a1', consumer: ['w', 'w', undefined, 'x'][who], attempt: undefined }
       const other = who % 2 === 1 ? bob : ada
       expect(await other.shared.fail(queue, claim, failure)).toMatchObject({ isDead: false })
-      // Its next attempt comes before the next message.
+      // The message is retried before the next message is delivered.
       expect(await bodies(bob, queue)).toEqual(['a1'])
       expect(await ada.shared.remove(queue, { id: 'a1', consumer: 'w', attempt: 2 })).toMatchObject(
         { hasKey: true },
@@ -330,7 +331,8 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       expect(moves.flat()).toHaveLength(50)
       expect(new Set(moves.flat().map(({ body }) => body)).size).toBe(50)
       expect(moves.flat()[0]).toMatchObject({ ...death, reason: 'why' })
-      // Nobody else gets them meanwhile, and the same move gets them again after a restart.
+      // No other operation gets the reserved letters in the meantime, and the same move gets them
+      // again after a restart.
       expect(await bob.shared.redrive(queue, 99, undefined)).toBe(0)
       expect(await bob.shared.removeLetters(queue, ids)).toBe(0)
       const first = moves[0]?.map(({ body }) => body) ?? []
@@ -348,7 +350,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
         const body = `["${id}","t","at_least_once",1,null]\n1`
         await ada.shared.add(queue, { ...sent, id, body })
       }
-      /** Of one run of the node. */
+      /** Creates the operations for one run of the node. */
       const operations = () =>
         new SharedOperations({
           number: queue,
@@ -374,7 +376,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       const woken: string[] = []
       ada.shared.onWake((number) => woken.push(`ada ${number}`))
       bob.shared.onWake((number) => woken.push(`bob ${number}`))
-      // It knows of others after a while.
+      // The node learns of the other nodes only after a while.
       await expect
         .poll(() => [ada.shared.wake(queue), woken.includes(`bob ${queue}`)][1])
         .toBe(true)

@@ -1,7 +1,7 @@
 /**
- * A power cut is a copy of what had reached the disk. With `FULL` SQLite waits for its log before a
- * transaction is answered, so that all answered transactions are in it, and of what came after them
- * any part; with `NORMAL` it waits for the log before checkpoints only.
+ * A power cut is simulated by copying what had reached the disk. With `FULL`, SQLite syncs its log
+ * before it acknowledges a transaction, so the copy contains all acknowledged transactions and any
+ * part of what followed. With `NORMAL`, it syncs the log only before checkpoints.
  */
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -33,7 +33,7 @@ const add = (storage: Storage, n: number): Promise<unknown> =>
     keep: true,
   })
 
-/** What is in a copy whose log ends after so many bytes. */
+/** Returns the contents of a copy whose log is cut off after the given number of bytes. */
 async function survivors(name: string, logBytes: number): Promise<number[]> {
   const directory = join(root, name)
   mkdirSync(directory)

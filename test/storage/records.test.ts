@@ -60,7 +60,7 @@ describe('records in files that are only appended to', () => {
           const bytes = readFileSync(name)
           if (kind === 'change') {
             const index = place % bytes.length
-            // Blanks that fill the file with the end mean nothing.
+            // The whitespace that pads the file which marks the last record has no meaning.
             fc.pre(!(name.endsWith('.json') && [0x20, 0x0a].includes(bytes[index] as number)))
             bytes[index] = (bytes[index] as number) ^ mask
             writeFileSync(name, bytes)

@@ -1,6 +1,6 @@
 /**
- * Pages of a database that a bad disk has changed: what can be read stays, and what is lost is
- * named.
+ * Tests database pages that a bad disk has corrupted. Readable data must be kept, and lost data
+ * must be reported.
  */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -148,7 +148,7 @@ describe('a storage with a damaged page of messages', () => {
   it('says how many of which queue are lost, and keeps the others', async () => {
     damage('message', leaf)
     const storage = open()
-    // Nobody needed that page yet.
+    // The damaged page has not been read yet.
     expect(storage.remarks).toEqual([])
     expect(() => bodies(storage)).toThrow(/restart its node or run mpreg storage repair/)
     await storage.close()
@@ -228,7 +228,7 @@ describe('a storage with damage elsewhere', () => {
       stdout: `${path} is sound.\n`,
     })
     const { now } = open()
-    // Its reader sees that they are gone.
+    // The bounds are kept, so a reader of the log can tell that the entries are gone.
     expect(now.logs.bounds('votes')).toEqual({ first: 1, next: 101, state: 'kept' })
     expect(now.logs.read('votes', 1, 999)).toEqual([])
   })

@@ -1,6 +1,6 @@
 /**
- * Losses that SQLite takes for a normal state: a gap in the write-ahead log, and a file without
- * bytes.
+ * Tests data loss that SQLite treats as a normal state: a gap in the write-ahead log, and an empty
+ * file.
  */
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -35,7 +35,10 @@ function open(directory: string): Engine {
   return engine
 }
 
-/** Stores so many values, and returns a copy of the directory as a killed node leaves it. */
+/**
+ * Stores the given number of values, and returns a copy of the directory as a killed node would
+ * leave it.
+ */
 function killedAfter(values: number, directory = join(base, 'first'), engine = open(directory)) {
   for (let n = 0; n < values; n++) engine.run([['keys', 'put', 'n', `${n % 30}`, `${n}`, null]])
   const copy = mkdtempSync(join(base, 'killed-'))
@@ -43,7 +46,7 @@ function killedAfter(values: number, directory = join(base, 'first'), engine = o
   return copy
 }
 
-/** @param at from the end if negative */
+/** @param at The offset to corrupt. A negative offset counts from the end. */
 function spoilLog(directory: string, at: number): void {
   const log = join(directory, `${FILE}-wal`)
   const bytes = readFileSync(log)

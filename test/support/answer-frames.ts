@@ -1,4 +1,7 @@
-/** The shapes of the frames that clients get from a node: nodes only write them. */
+/**
+ * Schemas for the frames that clients receive from a node. They are defined here because nodes only
+ * write these frames.
+ */
 import { Type } from 'typebox'
 import { CorrelationId, FreeObject, frameSchema, Maybe } from '../../src/wire/codec/schema.ts'
 import { messageObject } from '../../src/wire/pubsub/pubsub.ts'

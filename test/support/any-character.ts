@@ -5,9 +5,9 @@ const SURROGATES = 0x800
 const CHARACTERS = 0x110000 - SURROGATES
 
 /**
- * Any character of Unicode, as unit of `fc.string`. The unit `binary` of fast-check has the same
- * ones, and begins with a table of all million of them, which takes each process more than a
- * second.
+ * Generates any Unicode character, for use as the unit of `fc.string`. The `binary` unit of
+ * fast-check covers the same characters, but first builds a table of all million of them, which
+ * takes more than a second in each process.
  */
 export const anyCharacter = fc
   .nat(CHARACTERS - 1)

@@ -1,4 +1,7 @@
-/** Texts of any characters, and names that objects have, such as `__proto__`. */
+/**
+ * Generates strings of arbitrary characters, as well as names of built-in object properties such as
+ * `__proto__`.
+ */
 import fc from 'fast-check'
 import { anyCharacter } from './any-character.ts'
 

@@ -1,19 +1,23 @@
 /**
- * Seeded sequences of reads, to compare what caches make of them. Whoever misses stores the entry.
+ * Seeded sequences of reads for comparing the hit ratios of caches. After a miss, the reader stores
+ * the entry.
  */
 import { createSeededRandom } from '../../src/base/index.ts'
 
 export interface CacheTrace {
   readonly name: string
-  /** What is read, one after the other. */
+  /** The keys to read, in order. */
   readonly keys: Uint32Array
-  /** Undefined: all entries are equal, and the cache is limited by their number. */
+  /**
+   * Returns the size of an entry. If it is undefined, all entries have the same size and the cache
+   * is limited by entry count.
+   */
   readonly sizeOf?: (key: number) => number
 }
 
-/** Entries of the cache that the traces are for. */
+/** The capacity, in entries, of the cache that the traces are designed for. */
 export const TRACED_ENTRIES = 1_000
-/** The same as bytes, where entries differ. */
+/** The capacity in bytes, for traces whose entries differ in size. */
 export const TRACED_BYTES = 10_000_000
 
 export function cacheTraces(reads: number, seed = 1): readonly CacheTrace[] {
@@ -25,18 +29,18 @@ export function cacheTraces(reads: number, seed = 1): readonly CacheTrace[] {
   })
   const popular = zipf(20 * entries, 0.9, next)
   const few = zipf(5 * entries, 0.9, next)
-  /** Keys that nobody else reads. */
+  /** The offset for keys that the other access patterns never read. */
   const FRESH = 1_000_000
 
   const sizes = Float64Array.from({ length: 20 * entries }, () => Math.floor(100 * 1_000 ** next()))
   return [
     trace('zipf', popular),
-    // A fifth of the time, somebody reads all there is, once.
+    // For a fifth of the time, a scan reads a long sequence of keys once each.
     trace('scan', (read) => (read % (10 * entries) < 2 * entries ? FRESH + read : popular())),
     trace('loop', (read) => read % (2 * entries)),
-    // What is popular changes as a whole from time to time.
+    // The whole set of popular keys changes from time to time.
     trace('shifting', (read) => few() + FRESH * Math.floor(read / (10 * entries))),
-    // Nine of ten reads go to a few entries, which are others after a while.
+    // Nine out of ten reads go to a small set of entries, which is replaced periodically.
     trace('hot_set', (read) =>
       next() < 0.9
         ? FRESH * (1 + Math.floor(read / (10 * entries))) + int(entries / 5)
@@ -46,7 +50,10 @@ export function cacheTraces(reads: number, seed = 1): readonly CacheTrace[] {
   ]
 }
 
-/** Ranks from 0, each as likely as the inverse of its number to the power of `exponent`. */
+/**
+ * Returns a generator of ranks from 0 that follow a Zipf distribution. The probability of a rank is
+ * proportional to `1 / (rank + 1) ** exponent`.
+ */
 export function zipf(ranks: number, exponent: number, next: () => number): () => number {
   const sums = new Float64Array(ranks)
   let sum = 0
@@ -72,7 +79,7 @@ export interface TracedCache {
   put(key: string, sizeBytes: number): void
 }
 
-/** Share of reads that found something. */
+/** Returns the fraction of reads that were hits. */
 export function hitRatio({ keys, sizeOf = () => 1 }: CacheTrace, cache: TracedCache): number {
   let hits = 0
   for (const key of keys) {

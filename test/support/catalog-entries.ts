@@ -1,6 +1,6 @@
 /**
- * Entries for tests: valid, short to write, each of `ws://n1` in cluster `moss` unless it says
- * otherwise.
+ * Concise builders of valid catalog entries for tests. By default, each entry belongs to `ws://n1`
+ * in cluster `moss`.
  */
 import { createVirtualEnv, type VirtualEnv } from '../../src/base/index.ts'
 import { createCatalog } from '../../src/fabric/catalog/catalog.ts'
@@ -30,7 +30,7 @@ const shared = {
   ttl_seconds: 120,
 } as const
 
-/** @param id function id, default the name */
+/** @param more Overrides for the entry. `id` is the function id, which defaults to the name. */
 export function functionSample(
   name: string,
   more: Partial<FunctionEntry> & { id?: string; version?: string } = {},
@@ -116,7 +116,7 @@ export function deltaSample(parts: Partial<CatalogDelta> = {}): CatalogDelta {
   return { update_id: 'u', cluster_id: 'moss', sent_at: 100, ...lists, ...parts } as CatalogDelta
 }
 
-/** A catalog of `ws://self:1` in cluster `moss` at 100 s. */
+/** Creates a catalog for `ws://self:1` in cluster `moss`, with the wall clock at 100 s. */
 export function catalogSample(
   deps: Partial<CatalogDeps> = {},
   options: CatalogOptions = {},

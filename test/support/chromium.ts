@@ -1,22 +1,19 @@
-/** The browser of this machine, for tests of what runs in pages. */
+/** Finds and starts the locally installed Chromium, for tests of code that runs in a browser. */
 import { existsSync } from 'node:fs'
 import { type Browser, chromium } from 'playwright-core'
 import { findProgram } from './installed-programs.ts'
 
 const executablePath = [
   process.env.CHROMIUM,
-  // The same engine without windows, tabs and toolbars, which cost processor time also where nobody
-  // sees them.
+  // This build has the same engine but no windows, tabs or toolbars, which use processor time even
+  // when they are not displayed.
   findProgram('chromium-headless-shell'),
   ...['chromium', 'chromium-browser', 'google-chrome'].map(findProgram),
   '/Applications/Chromium.app/Contents/MacOS/Chromium',
   '/Applications/Google Chrome.app/Contents/MacOS/Google Chrome',
 ].find((candidate) => candidate !== undefined && existsSync(candidate))
 
-/**
- * On a developer's machine a missing browser is no reason to fail; where every change is checked it
- * is.
- */
+/** A missing browser skips the tests on a developer's machine, but makes them fail in CI. */
 export const skipBrowser = executablePath === undefined && !process.env.CI
 if (skipBrowser)
   console.warn('NO BROWSER TESTS: Chromium was not found. Install it, or set CHROMIUM to its path.')

@@ -1,16 +1,16 @@
 /**
- * Runs `mpreg` commands in threads of the test's process. A thread has arguments, environment,
- * output and exit code of its own, as a process has, and keeps the modules that a process loads
- * anew for each command: that is most of what a command costs.
+ * Runs `mpreg` commands in worker threads of the test process. Like a process, a thread has its own
+ * arguments, environment, output and exit code. Unlike a new process, it keeps its modules loaded
+ * between commands, and loading them is most of the cost of a command.
  */
 import { Worker } from 'node:worker_threads'
 import type { CommandEnd, CommandStart } from './command-worker.ts'
 
-/** More would load the modules more often, and compute no faster. */
+/** More threads would load the modules more often without running any faster. */
 const THREADS = 2
 /**
- * A command may wait for what one behind it does. When none has ended for so long, the next gets a
- * thread of its own, ms.
+ * A running command may be waiting for a command that is queued behind it. If no command has
+ * finished for this long, the next one gets its own thread.
  */
 const PATIENCE_MS = 2_000
 
@@ -27,7 +27,7 @@ interface Thread {
 const idle: Thread[] = []
 const waiting: ((thread: Thread) => void)[] = []
 let threads = 0
-/** When the last command ended, or a thread was started for one that waited. */
+/** The last time that a command finished or a new thread was started. */
 let progressMs = 0
 
 export async function runInThread(
@@ -67,7 +67,7 @@ function startThread(): Thread {
     execArgv: [],
     env: process.env,
   })
-  // A test that is over does not wait for its threads.
+  // An idle thread must not keep the test process alive.
   worker.unref()
   const printed = { stdout: '', stderr: '' }
   for (const stream of ['stdout', 'stderr'] as const) {
@@ -93,9 +93,9 @@ function startThread(): Thread {
     if (next === undefined) idle.push(thread)
     else next(thread)
   })
-  // As a process prints what nobody caught.
+  // Print uncaught errors to the error output, as a process would.
   worker.on('error', (error: Error) => (printed.stderr += `${error.stack ?? error}\n`))
-  // A command that ends its process ends the thread.
+  // A command that calls `process.exit` ends its thread.
   worker.on('exit', (code) => {
     threads--
     end(code)

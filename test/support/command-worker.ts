@@ -1,6 +1,6 @@
 /**
- * The thread of command-thread.ts: takes one command after another, and reports each when nothing
- * of it is left to do.
+ * The worker thread of command-thread.ts. It runs one command at a time, and reports each as
+ * finished when the event loop has no more work.
  */
 import { enableCompileCache } from 'node:module'
 import { parentPort } from 'node:worker_threads'
@@ -15,7 +15,7 @@ export interface CommandEnd {
   readonly code: number
 }
 
-/** What Node.js exits with when a module still waits for something that can not happen any more. */
+/** The exit code of Node.js when a module's top-level `await` can never settle. */
 const EXIT_UNSETTLED = 13
 
 enableCompileCache(process.env.NODE_COMPILE_CACHE)
@@ -25,14 +25,14 @@ let commands = 0
 let settled = true
 
 parentPort?.on('message', ({ args, env }: CommandStart) => {
-  // From here on only the command keeps the thread alive, as it would its process.
+  // From here on, only the command keeps the thread alive, just as it would keep its process alive.
   parentPort?.unref()
   for (const name of Object.keys(process.env)) if (!(name in environment)) delete process.env[name]
   Object.assign(process.env, environment, env)
   process.argv = [process.execPath, 'mpreg', ...args]
   process.exitCode = undefined
   settled = false
-  // Under a name of its own the module runs again; what it imports is there.
+  // A unique query string makes Node.js evaluate the module again. Its imports stay cached.
   void import(`${entry.href}?command=${++commands}`).then(() => (settled = true))
 })
 

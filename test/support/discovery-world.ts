@@ -1,6 +1,6 @@
 /**
- * What tests of this room have in common: a node `ws://self:1` of cluster `moss`, with a catalog
- * that is a plain list.
+ * Shared fixtures for the discovery tests: a node `ws://self:1` in cluster `moss`, whose catalog is
+ * a plain list.
  */
 
 import {
@@ -39,7 +39,7 @@ export function rule(namespace: string, more: Partial<NamespaceRule> = {}): Name
   return namespaceRule.read({ namespace, ...more }, { text: '', now: 0, dropped: [] }, 0)
 }
 
-/** An entry of `ws://n1:1` in cluster `moss`, unless it says otherwise. */
+/** Builds a catalog entry. By default, it belongs to `ws://n1:1` in cluster `moss`. */
 export function entry<K extends CatalogKind>(kind: K, members: object): EntryOfKind[K] {
   const owner = { node_id: OTHER, cluster_id: 'moss', advertised_at: NOW, ttl_seconds: 120 }
   const text = encodeJson({ ...owner, ...members })
@@ -69,7 +69,7 @@ interface WorldInit {
   readonly access?: Partial<AccessOptions>
   readonly tenants?: Partial<TenantOptions>
   readonly entries?: { readonly [K in CatalogKind]?: readonly EntryOfKind[K][] }
-  /** Nodes found dead. */
+  /** The ids of the nodes that have been declared dead. */
   readonly dead?: readonly string[]
 }
 
@@ -160,7 +160,7 @@ interface Answer {
   readonly next_page_token?: string
 }
 
-/** The answer to a command, as it prints. */
+/** Runs a command, and returns its result after a round trip through JSON. */
 export async function ask(
   command: Command,
   request: object = {},

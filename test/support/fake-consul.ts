@@ -1,7 +1,7 @@
 /**
- * Answers as an agent of Consul does by its documentation: services with checks that expire, and
- * questions that wait for a change (https://developer.hashicorp.com/consul/api-docs/health,
- * /agent/service, /agent/check, /features/blocking).
+ * A fake Consul agent that follows Consul's documentation. It supports services with TTL checks,
+ * and blocking queries (https://developer.hashicorp.com/consul/api-docs/health, /agent/service,
+ * /agent/check, /features/blocking).
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -18,18 +18,18 @@ interface Service {
 export interface FakeConsul {
   readonly url: string
   readonly services: ReadonlyMap<string, Service>
-  /** How many questions waited for a change. */
+  /** The number of queries that have blocked to wait for a change. */
   readonly waited: number
   put(service: Service): void
   remove(id: string): void
-  /** As after a restore from a backup: the index falls. */
+  /** Makes the index go backwards, as it does after a restore from a backup. */
   resetIndex(): void
-  /** Sent in place of each answer; undefined: as documented. */
+  /** If set, this text is sent in place of every response. */
   nonsense: string | undefined
   close(): Promise<void>
 }
 
-/** @param port 0: any free one */
+/** @param port The port to listen on. 0 picks any free port. */
 export async function startFakeConsul(port = 0): Promise<FakeConsul> {
   const services = new Map<string, Service>()
   const failsAt = new Map<string, NodeJS.Timeout>()

@@ -1,6 +1,6 @@
 /**
- * Answers as the API of Kubernetes does by its documentation for EndpointSlices: lists in pages,
- * watches with bookmarks, and 410 for a version it has forgotten
+ * A fake Kubernetes API for EndpointSlices that follows the documentation. It supports paginated
+ * lists and watches with bookmarks, and responds with 410 to an expired resource version
  * (https://kubernetes.io/docs/reference/using-api/api-concepts/).
  */
 import { createServer, type Server, type ServerResponse } from 'node:http'
@@ -13,12 +13,12 @@ interface Endpoint {
 
 export interface FakeKubernetes {
   readonly url: string
-  /** How many lists were begun, and how many pages were sent. */
+  /** The number of list operations started, and the number of pages sent. */
   readonly lists: number
   readonly pages: number
   put(name: string, endpoints: readonly Endpoint[], port: number): void
   remove(name: string): void
-  /** Versions and pages of before are gone. */
+  /** Expires all earlier resource versions and continuation tokens. */
   forget(): void
   nonsense: string | undefined
   close(): Promise<void>
@@ -34,13 +34,13 @@ const EXPIRED = {
 }
 const LABELS = { app: 'mpreg-federation', 'kubernetes.io/service-name': 'mpreg' }
 
-/** @param pageMax slices of a page, whatever the client takes */
+/** @param pageMax The maximum number of slices per page, even if the client asks for more. */
 export async function startFakeKubernetes(pageMax = 2, port = 0): Promise<FakeKubernetes> {
   const slices = new Map<string, object>()
   const watchers = new Set<ServerResponse>()
   let version = 100
   let oldest = 0
-  /** Since then. */
+  /** The events since the version `oldest`. */
   let events: { readonly version: number; readonly text: string }[] = []
   let lists = 0
   let pages = 0
@@ -62,7 +62,7 @@ export async function startFakeKubernetes(pageMax = 2, port = 0): Promise<FakeKu
       return void send(200, { kind: 'EndpointSliceList', metadata: {}, items: [] })
     if (asked.watch !== undefined) {
       response.writeHead(200, { 'content-type': 'application/json' })
-      // As the server does it for watches: the status is that of the event.
+      // Like the real server, report the error of a watch in an event, not in the HTTP status.
       if (Number(asked.resourceVersion) < oldest)
         return void response.end(`${JSON.stringify({ type: 'ERROR', object: EXPIRED })}\n`)
       watchers.add(response)

@@ -1,12 +1,12 @@
-/** The samples of the guides, with what each prints. */
+/** Extracts the code samples of the guides, together with the expected output of each. */
 import { readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
 import { root } from '../../scripts/bootstrap.mjs'
 
-/** Their samples run, and print what the guide says. */
+/** The guides whose samples must run and print the output that the guide shows. */
 export const GUIDES = ['docs/client.md', 'docs/queues.md', 'docs/jobs.md', 'docs/cache.md'] as const
 
-/** Their samples compile. */
+/** The pages whose samples must compile. */
 export const PAGES = [
   'README.md',
   ...readdirSync(path.join(root, 'docs')).map((name) => `docs/${name}`),
@@ -15,7 +15,10 @@ export const PAGES = [
 export interface Sample {
   readonly title: string
   readonly file: string
-  /** The name under which the page has it saved, if other samples may import it. */
+  /**
+   * The file name under which the page says to save the sample, so that other samples can import
+   * it.
+   */
   readonly saved: string | undefined
   readonly source: string
   readonly output: string

@@ -1,10 +1,12 @@
-/** A world whose clock is set by hand, and whose ids are those of a recording. */
+/**
+ * A test environment whose clock is set manually, and which can generate the ids of a recording.
+ */
 import { type Clock, createSeededRandom, type Env, type Random } from '../../src/base/index.ts'
 
 export interface LedgerWorld extends Pick<Env, 'clock' | 'random'> {
-  /** Unix seconds; it stands still until it is set again. */
+  /** The current time in Unix seconds. It does not advance until it is set again. */
   now: number
-  /** UUIDs that are made next, the first one first; after them, random ones. */
+  /** The UUIDs to generate next, in order. Once they are used up, random ones are generated. */
   readonly ids: string[]
 }
 

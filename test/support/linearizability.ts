@@ -1,22 +1,25 @@
 /**
- * Judges recorded histories of registers: is there an order of all operations, each between its
- * beginning and its end, in which every read returns what was written last? (Wing and Gong, 1993,
- * with the memory of Lowe, 2017.)
+ * Checks recorded histories of registers for linearizability. A history passes if there is an order
+ * of all operations, each placed between its start and its end, in which every read returns the
+ * most recent write (Wing and Gong, 1993, with the memoization of Lowe, 2017).
  *
- * A read that found nothing may stand anywhere: a cache may lose a value, but must not return an
- * older one.
+ * A read that found nothing is valid at any position, because a cache may lose a value. It must
+ * never return an older one.
  */
 export interface RecordedOperation {
   readonly key: string
   readonly kind: 'write' | 'read'
-  /** Null: deleted, or nothing found. */
+  /** The value written or read. It is null for a deletion, and for a read that found nothing. */
   readonly value: string | null
   readonly startMs: number
-  /** Infinity: no answer came, so a write may have happened at any time since, or never. */
+  /**
+   * The end time. It is Infinity if no reply arrived, in which case a write may have taken effect
+   * at any later time, or never.
+   */
   readonly endMs: number
 }
 
-/** The keys whose history has no such order. */
+/** Returns the keys whose history is not linearizable. */
 export function keysOutOfOrder(history: readonly RecordedOperation[]): string[] {
   const byKey = Map.groupBy(history, ({ key }) => key)
   return [...byKey].filter(([, operations]) => !hasOrder(operations)).map(([key]) => key)
@@ -30,7 +33,7 @@ function hasOrder(all: readonly RecordedOperation[]): boolean {
     )
     .sort((a, b) => a.startMs - b.startMs)
   const tried = new Set<string>()
-  // Each state: what has happened, and the last value.
+  // Each search state holds the set of operations already ordered, and the most recent value.
   const open: { readonly done: bigint; readonly value: string | null }[] = [
     { done: 0n, value: null },
   ]
@@ -44,7 +47,7 @@ function hasOrder(all: readonly RecordedOperation[]): boolean {
     const left = operations
       .map((operation, i) => ({ operation, bit: 1n << BigInt(i) }))
       .filter(({ bit }) => (done & bit) === 0n)
-    // Nothing may come after an operation that had ended before it began.
+    // An operation cannot come next if another remaining operation ended before it began.
     const firstEndMs = Math.min(...left.map(({ operation }) => operation.endMs))
     for (const { bit, operation } of left) {
       if (operation.startMs > firstEndMs) break

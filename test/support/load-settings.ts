@@ -1,4 +1,4 @@
-/** Settings from a file alone, without environment and options. */
+/** Loads settings from a file only, ignoring the environment and command-line options. */
 import { readSettingsFile } from '../../src/settings/load.ts'
 import {
   type ResolvedSettings,
@@ -6,7 +6,10 @@ import {
   resolveGiven,
 } from '../../src/settings/resolve.ts'
 
-/** @throws SettingsError naming the file and every problem in it, each with its line */
+/**
+ * @throws SettingsError If the file is invalid. The error names the file and lists every problem
+ *   with its line.
+ */
 export function loadSettings(path: string, options: ResolveOptions = {}): ResolvedSettings {
   const { place, value } = readSettingsFile(path)
   return resolveGiven(value, place, options, path)

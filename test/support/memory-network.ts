@@ -1,9 +1,11 @@
 /**
- * In-process network for tests: same guarantees as the socket transports, without sockets.
+ * An in-process network for tests. It gives the same guarantees as the socket transports, without
+ * using sockets.
  *
- * Two connections form a pair. Each receives what the other sends in a later turn, in order,
- * through the Env's timers, so a virtual clock controls it too. Size limits are enforced on both
- * sides and the outbound buffer is bounded: bytes count as waiting until they are delivered.
+ * Two connections form a pair. Each receives what the other sends, in order and in a later turn of
+ * the event loop. Delivery uses the timers of the Env, so a virtual clock controls it too. Size
+ * limits are enforced on both sides, and the outbound buffer is bounded: bytes count as buffered
+ * until they are delivered.
  */
 
 import type { Env } from '../../src/base/index.ts'
@@ -48,7 +50,10 @@ import type {
 export interface MemoryNetworkOptions {
   readonly env: Env
   readonly limits?: Partial<Limits>
-  /** One-way delay of every delivery, ms. Default 0: a later turn. */
+  /**
+   * The one-way delay of every delivery. With the default of 0, a message is delivered in a later
+   * turn of the event loop.
+   */
   readonly delayMs?: number
 }
 
@@ -77,7 +82,7 @@ class ProcessNetwork implements MemoryNetwork {
   readonly #env: Env
   readonly #delayMs: number
   readonly #limits: Limits
-  /** By their ports. */
+  /** The listeners, keyed by port. */
   readonly #listeners = new Map<number, BoundListener>()
   #nextPort = 1
   #connectionsOpen = 0
@@ -348,8 +353,8 @@ class MemoryConnection implements Connection {
   }
 
   /**
-   * Closes both sides in later turns. This one closes after the other has received everything that
-   * was sent before.
+   * Closes both sides asynchronously. This side closes after the other side has received everything
+   * that was sent earlier.
    */
   #end(info: CloseInfo): void {
     this.#state = 'closing'

@@ -1,10 +1,9 @@
 /**
- * A fabric inside one process: nodes register under their ids, are linked pairwise, and frames pass
- * as objects. For tests.
+ * An in-process fabric for tests. Nodes join under their ids and are linked in pairs, and frames
+ * are passed as objects.
  *
  *     const bus = createMessageBus({ timers, latencyMs: () => 5 })
- *     const links = bus.join('ws://a:1', { extensions: ['sync/1'], connected, lost, frame: (from,
- *       frame) => ... })
+ *     const links = bus.join('ws://a:1', { extensions: ['sync/1'], connected, lost, frame })
  *     bus.link('ws://a:1', 'ws://b:1')
  */
 import type { Timers } from '../../src/base/index.ts'
@@ -14,8 +13,8 @@ export interface BusMember {
   readonly clusterId?: string
   readonly extensions?: readonly string[]
   /**
-   * Bytes of a frame the member accepts; larger ones do not leave the sender. Measured only if
-   * given, since it prints every frame.
+   * The largest frame that the member accepts, in bytes. Larger frames are not sent. Sizes are
+   * measured only if this limit is set, because measuring serializes every frame.
    */
   readonly frameBytesMax?: number
   connected(peer: string): void
@@ -38,11 +37,11 @@ export interface BusLinks {
 export interface BusOptions {
   readonly timers: Timers
   /**
-   * Milliseconds a frame takes; frames of one link and direction keep their order as long as this
-   * does not fall.
+   * Returns the latency of a frame. Frames on one link and in one direction stay in order as long
+   * as the latency does not decrease.
    */
   readonly latencyMs: (from: string, to: string) => number
-  /** True loses the frame on its way. */
+  /** Return true to drop the frame in transit. */
   readonly isLost?: (from: string, to: string, frame: OutboundObject) => boolean
 }
 
@@ -50,15 +49,15 @@ export interface MessageBus {
   join(nodeId: string, member: BusMember): BusLinks
   link(a: string, b: string): void
   unlink(a: string, b: string): void
-  /** Ends all links of a member and forgets it. */
+  /** Closes all links of a member and removes it from the bus. */
   leave(nodeId: string): void
-  /** Frames that left since the start. */
+  /** The total number of frames sent. */
   readonly frames: number
 }
 
 interface Joined {
   readonly member: BusMember
-  /** Sorted. */
+  /** The ids of the linked peers, in sorted order. */
   peers: readonly string[]
 }
 

@@ -1,4 +1,4 @@
-/** The router of a node in unit tests, with links that keep what is sent over them. */
+/** A node's message router for unit tests, with links that record the messages sent over them. */
 import type { Env } from '../../src/base/index.ts'
 import { MessageRouter, type MessageRouterDeps } from '../../src/fabric/index.ts'
 import type { FabricMessage, FabricScan, OutboundFrame } from '../../src/wire/index.ts'
@@ -9,7 +9,7 @@ export interface TestRouterOptions
   readonly nodeId: string
   readonly clusterId: string
   isConnected(nodeId: string): boolean
-  /** Default: yes. */
+  /** Whether a peer supports the `sync/1` extension. By default, every peer does. */
   readonly isVersioned?: (nodeId: string) => boolean
 }
 
@@ -22,7 +22,10 @@ export interface SentMessage {
 export interface TestRouter {
   readonly router: MessageRouter
   readonly sent: SentMessage[]
-  /** Hands a message to a system as a node does: if it is for this one. */
+  /**
+   * Passes a message to a system as a node would, that is, only if the message is addressed to this
+   * node.
+   */
   deliver(
     receive: (from: string, message: FabricMessage, scan: FabricScan | undefined) => void,
     from: string,

@@ -1,9 +1,9 @@
-/** A node in this process with its monitoring service, asked over HTTP. */
+/** A node that runs in this process, with helpers for querying its monitoring service over HTTP. */
 import { createNode, type Node, type NodeDeps, type SettingsInput } from '../../src/node/index.ts'
 
 export interface MonitoredNode {
   readonly node: Node
-  /** Of the monitoring service. */
+  /** The URL of the monitoring service. */
   readonly url: string
   get(path: string, init?: RequestInit): Promise<Response>
   json(path: string, init?: RequestInit): Promise<MonitoringReply>
@@ -16,7 +16,10 @@ export interface MonitoringReply {
   readonly body: any
 }
 
-/** Quick to find each other, silent, and open to tests that acknowledge alerts. */
+/**
+ * With these settings, nodes find each other quickly, log almost nothing, and let tests acknowledge
+ * alerts without a token.
+ */
 const SETTINGS: SettingsInput = {
   host: '127.0.0.1',
   gossipInterval: 0.25,
@@ -24,7 +27,7 @@ const SETTINGS: SettingsInput = {
   monitoringRequireToken: false,
 }
 
-/** Prepares a node; `prepare` registers what it offers before it starts. */
+/** Creates and starts a node. `prepare` can register functions before the node starts. */
 export async function startMonitored(
   settings: SettingsInput = {},
   prepare: (node: Node) => void = () => {},

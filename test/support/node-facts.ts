@@ -1,4 +1,4 @@
-/** Facts of healthy nodes, to be made ill by tests. */
+/** Sample facts of healthy nodes, which tests modify to simulate faults. */
 import type {
   NodeFacts,
   PeerFacts,
@@ -49,7 +49,7 @@ export function samplePeer(nodeId: string, peer: Part<PeerFacts> = {}): PeerFact
   }
 }
 
-/** How a node that ended without a word looks to another. */
+/** Returns the facts that a node reports about a peer that vanished without a goodbye. */
 export function gonePeer(
   nodeId: string,
   secondsAgo: number,
@@ -110,7 +110,7 @@ export function sampleNode(nodeId: string, node: Part<NodeFacts> = {}): NodeFact
   }
 }
 
-/** Nodes of one cluster, all linked to all. */
+/** Returns the facts of fully meshed nodes in one cluster. */
 export function sampleMesh(...nodeIds: readonly string[]): NodeFacts[] {
   return nodeIds.map((nodeId) =>
     sampleNode(nodeId, {

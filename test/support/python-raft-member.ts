@@ -1,7 +1,7 @@
 /**
- * A Raft member of the Python implementation, as recordings show it: what it answers, and what it
- * sends as a leader. It does some things that a correct member does not do; each of them is marked.
- * Time is its caller's.
+ * Imitates a Raft member of the Python implementation, based on recordings of its replies and of
+ * the requests that it sends as leader. Some of its behaviour is incorrect Raft, and a comment
+ * marks each such place. It has no timers, so the caller drives time.
  */
 type Json = Record<string, unknown>
 export type Rpc = 'request_vote' | 'append_entries' | 'install_snapshot'
@@ -33,12 +33,12 @@ export class PythonRaftMember {
   leader: string | null = null
   log: PythonEntry[] = []
   commitIndex = 0
-  /** Commands in the order of their application. A snapshot is the JSON text of this list. */
+  /** The applied commands, in order. A snapshot is the JSON text of this list. */
   readonly applied: unknown[] = []
-  /** Snapshots from its leaders. */
+  /** The number of snapshots installed from leaders. */
   installed = 0
   #lastApplied = 0
-  /** Bytes of a snapshot of which more is to come. */
+  /** The bytes of a snapshot that has been received only in part. */
   #received = Buffer.alloc(0)
   #votes = new Set<string>()
   readonly #next = new Map<string, number>()
@@ -96,15 +96,16 @@ export class PythonRaftMember {
       previous > this.log.length ||
       (previous > 0 && this.log[previous - 1]?.term !== payload.prev_log_term)
     ) {
-      // Where it is only short of entries, it reports the end of its log and the term there, and
-      // such a leader then skips what is missing.
+      // If the member merely lacks entries, it reports its last index and the term at that index. A
+      // Python leader then skips the missing entries.
       const index = Math.min(previous, this.log.length)
       return { ...answer, conflict_index: index, conflict_term: this.log[index - 1]?.term ?? -1 }
     }
-    // Replaces all that follows, also what it has already.
+    // The member replaces all following entries, even those that it already has.
     if ((entries as PythonEntry[]).length > 0)
       this.log = [...this.log.slice(0, previous), ...(entries as PythonEntry[])]
-    // Commits up to the end of its log, compared or not.
+    // The member commits up to the end of its log, whether or not those entries were compared with
+    // the leader's.
     this.#commit(Math.min(leaderCommit as number, this.log.length))
     return { ...answer, success: true, match_index: previous + (entries as PythonEntry[]).length }
   }
@@ -121,14 +122,14 @@ export class PythonRaftMember {
     )
     this.#received = Buffer.alloc(0)
     this.installed++
-    // Its log is empty then, and places in it are taken for indexes: entries that follow the
+    // The log is now empty, and list positions are used as indexes, so entries that follow the
     // snapshot do not fit.
     this.log = []
     this.#lastApplied = index as number
     this.commitIndex = index as number
   }
 
-  /** Its election timer has expired. */
+  /** Starts an election, as if the election timer had expired. */
   campaign(): PythonRequest[] {
     this.term++
     this.votedFor = this.id
@@ -144,7 +145,7 @@ export class PythonRaftMember {
     return this.others.map((to) => ({ to, rpc: 'request_vote', payload }))
   }
 
-  /** What a leader sends to a follower now. */
+  /** Returns the request that a leader would send to a follower now. */
   requestTo(to: string): PythonRequest {
     const next = this.#next.get(to) ?? this.log.length + 1
     const payload = {
@@ -153,7 +154,7 @@ export class PythonRaftMember {
       prev_log_index: next - 1,
       prev_log_term: this.log[next - 2]?.term ?? 0,
       entries: this.log.slice(next - 1, next - 1 + ENTRIES_MAX),
-      // Not limited to what the follower has after this message.
+      // The commit index is not limited to the entries that the follower has after this message.
       leader_commit: this.commitIndex,
     }
     return { to, rpc: 'append_entries', payload }
@@ -170,7 +171,7 @@ export class PythonRaftMember {
     }
     if (this.role !== 'leader' || rpc !== 'append_entries') return
     if (answer.success === true) {
-      // Also when this answer is late, and others have come since.
+      // The leader does this even if the reply is stale and newer replies have already arrived.
       this.#match.set(
         to,
         (request.prev_log_index as number) + (request.entries as unknown[]).length,
@@ -184,11 +185,12 @@ export class PythonRaftMember {
       conflict_term: number
     }
     const last = term < 0 ? -1 : this.log.findLastIndex((entry) => entry.term === term)
-    // After the end of that term, whether the follower has all of it or not.
+    // The leader continues after the end of that term, whether or not the follower has all of its
+    // entries.
     this.#next.set(to, last === -1 ? Math.max(1, index) : last + 2)
   }
 
-  /** @param noop of a recording; default: a new one */
+  /** @param noop The no-op entry from a recording. By default, a new one is created. */
   lead(noop?: PythonEntry): void {
     this.role = 'leader'
     this.leader = this.id
@@ -200,7 +202,7 @@ export class PythonRaftMember {
     else this.log.push(noop)
   }
 
-  /** @returns the index of its entry; undefined: it does not lead */
+  /** @returns The index of the new entry, or undefined if this member is not the leader. */
   submit(command: unknown): number | undefined {
     return this.role === 'leader' ? this.#add('command', command) : undefined
   }

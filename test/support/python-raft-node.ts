@@ -1,4 +1,4 @@
-/** A server of the Python implementation with a Raft member, on real sockets. */
+/** Imitates a server of the Python implementation with a Raft member, on real sockets. */
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import { createSocketNetwork } from '../../src/transport/index.ts'
 import { type Json, ScriptedPeer } from '../interop/scripted-peer.ts'
@@ -10,7 +10,7 @@ const CLUSTER = 'p2p'
 export interface PythonRaftNodeOptions {
   readonly url: string
   readonly members: readonly string[]
-  /** Until it stands for election when it hears of no leader. */
+  /** How long the member waits without hearing from a leader before it starts an election. */
   readonly electionMs: number
 }
 
@@ -36,7 +36,7 @@ export class PythonRaftNode {
     })
   }
 
-  /** Connections that others have closed. */
+  /** The number of connections that other nodes have closed. */
   get closes(): number {
     return this.#peer.closes.length
   }
@@ -47,7 +47,7 @@ export class PythonRaftNode {
     this.#timer = setInterval(() => this.#tick(), HEARTBEAT_MS)
   }
 
-  /** A Python server dials its peers too. */
+  /** Dials a peer, as a Python server also does. */
   async dial(url: string): Promise<void> {
     await this.#peer.dial(url)
     this.#peer.say(this.#peer.status(), 'dialed')
@@ -58,7 +58,7 @@ export class PythonRaftNode {
     await this.#peer.stop()
   }
 
-  /** Sends a Raft message to another member, whatever it says. */
+  /** Sends a Raft message with an arbitrary payload to another member. */
   say(to: string, kind: 'request' | 'response', rpc: string, id: string, payload: Json): void {
     const { id: self } = this.member
     const rpcObject = {

@@ -1,4 +1,7 @@
-/** The oracle of the topic trie's tests ships no types; this is the part that is used. */
+/**
+ * qlobber, the oracle in the tests of the topic trie, ships no types. This file declares the part
+ * that is used.
+ */
 declare module 'qlobber' {
   export class Qlobber<V = unknown> {
     constructor(options?: {

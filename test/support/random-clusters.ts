@@ -1,6 +1,6 @@
 /**
- * Clusters that are linked at random, and what must hold of their routes while links are cut and
- * mended.
+ * Builds randomly linked clusters, and tests the invariants of their routes while links are cut and
+ * restored.
  */
 import { describe, expect, it } from 'vitest'
 import { createSeededRandom } from '../../src/base/index.ts'
@@ -10,7 +10,10 @@ export function startAll(clusters: SimulatedClusters): void {
   for (const { control } of clusters.nodes.values()) control.start()
 }
 
-/** A tree with chords: every cluster reaches every other, most by several ways. */
+/**
+ * Builds a random tree with extra links (chords). Every cluster can reach every other, most of them
+ * by several paths.
+ */
 export function randomClusters(count: number, chords: number, seed: string) {
   const clusters = simulateClusters()
   const random = createSeededRandom(seed, () => 0)
@@ -29,7 +32,7 @@ export function randomClusters(count: number, chords: number, seed: string) {
   return { clusters, random, links }
 }
 
-/** Clusters reached from one, as the links are. */
+/** Returns the clusters that are reachable from one cluster over the current links. */
 function reachable(from: string, links: ReadonlySet<string>): Set<string> {
   const found = new Set([from])
   const ends = Array.from(links, (link) => link.split(' '))
@@ -66,7 +69,9 @@ export function describeCutsAndRepairs(seeds: readonly string[]): void {
       async (seed) => {
         const { clusters, random, links } = randomClusters(50, 50, seed)
         startAll(clusters)
-        /** Looks after every millisecond of movement, not only at the end. */
+        /**
+         * Check for loops after each millisecond while routes are changing, not only at the end.
+         */
         const settle = async (ms: number): Promise<void> => {
           for (let i = 0; i < 12; i++) {
             await clusters.time.advance(1)
@@ -99,7 +104,8 @@ export function describeCutsAndRepairs(seeds: readonly string[]): void {
             )
             links.delete(link)
             clusters.cut(a, b)
-            // Before any message has moved.
+            // The alternative routes must be selected immediately, before any message has been
+            // delivered.
             for (const destination of alternatives)
               expect(clusters.node(a).control.table.select(destination)?.nextHop).not.toBe(b)
             for (const destination of alternatives)

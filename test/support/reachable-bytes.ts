@@ -3,7 +3,8 @@ import { runInNewContext } from 'node:vm'
 
 setFlagsFromString('--expose-gc')
 const collect = runInNewContext('gc') as () => void
-// V8 rejects compiled code from the cache while its flags differ from those at the start.
+// Reset the flag, because V8 rejects cached compiled code while its flags differ from those at
+// start-up.
 setFlagsFromString('--no-expose-gc')
 
 /** The size of the heap after a full collection. */

@@ -1,5 +1,6 @@
 /**
- * Places where nodes are listed, real ones where this machine has them, all with the same handles.
+ * A common test interface for the registries in which nodes are listed. Real servers are used where
+ * this machine has them.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -15,12 +16,15 @@ import { type FakeKubernetes, startFakeKubernetes } from './fake-kubernetes.ts'
 
 export interface Registry {
   readonly config: SourceConfig
-  /** Lists these ports of 127.0.0.1, and no others. */
+  /** Makes the registry list exactly these ports of 127.0.0.1. */
   list(ports: readonly number[]): Promise<void> | void
-  /** From then on it answers something else than it should; undefined: it can not. */
+  /**
+   * Makes the registry return invalid responses from now on. This method is absent if the registry
+   * cannot do that.
+   */
   speakNonsense?(): void
   stop(): Promise<void>
-  /** After a stop, with the nodes it had. */
+  /** Restarts the registry after `stop`, with the nodes that it listed before. */
   start(): Promise<void>
   close(): Promise<void>
 }
@@ -55,7 +59,7 @@ export async function fileRegistry(): Promise<Registry> {
       write()
     },
     speakNonsense: () => writeFileSync(file, '<html>'),
-    // A folder can not be read as a file.
+    // A file has no server to stop, so overwrite it with bytes that are not valid text.
     stop: async () => writeFileSync(file, Buffer.from([0xff, 0xfe, 0x00])),
     start: async () => write(),
     close: async () => rmSync(folder, { recursive: true }),
@@ -91,12 +95,12 @@ export async function httpRegistry(): Promise<Registry> {
   }
 }
 
-/** Debian has servers where only administrators look for programs. */
+/** Debian installs servers in folders that are only on the search path of administrators. */
 const PATH = `${process.env.PATH}:/usr/sbin:/sbin`
 
 /**
- * Whether tests with a registry are skipped: where its server is not installed; never in CI, which
- * installs it.
+ * Returns whether the tests of a registry are skipped because its server is not installed. They are
+ * never skipped in CI, which installs the servers.
  */
 export function isSkipped(open: (more?: never) => Promise<Registry>): boolean {
   const command = open === dnsRegistry ? 'dnsmasq' : open === etcdRegistry ? 'etcd' : undefined
@@ -106,7 +110,7 @@ export function isSkipped(open: (more?: never) => Promise<Registry>): boolean {
   return isMissing
 }
 
-/** Runs a server of this machine, which is killed at the end. */
+/** Runs a locally installed server, and kills it on `stop`. */
 function runner(
   command: string,
   argumentsNow: () => readonly string[],
@@ -138,7 +142,10 @@ function runner(
   }
 }
 
-/** `dnsmasq`, which reads its records when it starts. */
+/**
+ * Starts a registry backed by `dnsmasq`. It reads its records only at start-up, so each change
+ * restarts it.
+ */
 export async function dnsRegistry(more: Partial<SourceConfig> = {}): Promise<Registry> {
   const port = await freePort()
   let ports: readonly number[] = []
@@ -157,7 +164,7 @@ export async function dnsRegistry(more: Partial<SourceConfig> = {}): Promise<Reg
     '--listen-address=127.0.0.1',
     '--local=/shop.test/',
     '--address=/127-0-0-1.shop.test/127.0.0.1',
-    // Without a target: there is no such service.
+    // An SRV record without a target means that the service does not exist.
     '--srv-host=_none._tcp.shop.test',
   ]
   const server = runner(
@@ -188,14 +195,14 @@ export async function dnsRegistry(more: Partial<SourceConfig> = {}): Promise<Reg
   }
 }
 
-/** That etcd takes in one transaction. */
+/** The maximum number of operations that etcd accepts in one transaction. */
 const OPERATIONS_MAX = 128
 
-/** A server of etcd, with one member. */
+/** Starts an etcd server with a single member. */
 export async function etcdRegistry(): Promise<
   Registry & {
     put(name: string, value: string): Promise<void>
-    /** From then on only `root` with this password has access. */
+    /** Enables authentication. Afterwards, only the user `root` with this password has access. */
     secure(password: string): Promise<void>
   }
 > {

@@ -1,4 +1,4 @@
-/** Ed25519 for tests, straight from the platform and without any cache. */
+/** Ed25519 for tests. It calls the platform's implementation directly, without any cache. */
 import { createHash, createPrivateKey, createPublicKey, sign, verify } from 'node:crypto'
 import type { RouteCrypto } from '../../src/fabric/routing/security/ports.ts'
 
@@ -29,7 +29,7 @@ export const sampleCrypto: RouteCrypto = {
   },
 }
 
-/** @param byte makes different ones */
+/** @param byte The byte that the seed repeats. Different bytes give different seeds. */
 export function sampleSeed(byte: number): string {
   return byte.toString(16).padStart(2, '0').repeat(32)
 }

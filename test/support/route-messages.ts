@@ -1,4 +1,4 @@
-/** Route messages: valid, short to write. */
+/** Concise builders of valid route messages for tests. */
 
 import { type LinkMetrics, UNKNOWN_LINK } from '../../src/fabric/routing/neighbor.ts'
 import { ZERO_METRICS } from '../../src/fabric/routing/path-vector/route-metrics.ts'
@@ -14,7 +14,7 @@ export interface AnnouncementSample {
   readonly metrics?: Partial<RouteMetrics>
 }
 
-/** @param path from the advertiser to the destination, as `'oslo bergen'` */
+/** @param path The clusters from the advertiser to the destination, such as `'oslo bergen'`. */
 export function sampleAnnouncement(
   path: string,
   { at = 100, ttl = 30, epoch = 1, tags = [], metrics = {} }: AnnouncementSample = {},

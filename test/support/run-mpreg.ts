@@ -1,6 +1,6 @@
 /**
- * Runs the `mpreg` command as a user does, and waits for what it prints rather than for time to
- * pass.
+ * Runs the `mpreg` command as a user would. Tests wait for its output instead of waiting for a
+ * fixed time.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -12,12 +12,15 @@ export interface Running {
   readonly process: ChildProcess
   readonly stdout: string
   readonly stderr: string
-  /** Resolves when standard output matches; rejects when the process ends first. */
+  /** Resolves when the standard output matches the pattern. Rejects if the process exits first. */
   printed(pattern: RegExp): Promise<RegExpExecArray>
   readonly finished: Promise<Finished>
 }
 
-/** What a developer's shell may hold for the command, and a test must not see. */
+/**
+ * Environment variables that a developer's shell may set for the command, and that must not affect
+ * tests.
+ */
 const BLANKED = {
   MPREG_URL: '',
   MPREG_MONITORING_URL: '',
@@ -27,10 +30,10 @@ const BLANKED = {
   MPREG_FEDERATION_CONFIG: '',
 }
 
-/** Those that have not ended. */
+/** The child processes that are still running. */
 const running = new Set<ChildProcess>()
 
-/** Ends what a failed test left behind. */
+/** Kills the processes that a failed test left running. */
 export function endLeftovers(): void {
   for (const child of running) child.kill('SIGKILL')
 }
@@ -47,7 +50,7 @@ export function startProgram(
   return startCommand(process.execPath, [file, ...args], { env })
 }
 
-/** Any executable, not only Node.js. */
+/** Starts any executable, not only a Node.js program. */
 export function startCommand(
   command: string,
   args: readonly string[],
@@ -103,8 +106,8 @@ export function startCommand(
 }
 
 /**
- * Runs a command to its end. In a thread of this process, which is cheap: `mpregProcess` is for
- * commands that depend on being one.
+ * Runs a command to completion in a thread of this process, which is cheap. Use `mpregProcess` for
+ * commands that need a process of their own.
  */
 export function mpreg(
   args: readonly string[],

@@ -1,7 +1,8 @@
 /**
- * The caches of one cluster in virtual time: real ones, whose messages take a moment, get lost, or
- * meet a cut. The simulator (src/sim) runs whole nodes instead: its connections lose no single
- * message, and hundreds of seeds would take minutes.
+ * Simulates the caches of one cluster in virtual time. The caches are real, and their messages are
+ * delayed, lost or blocked by a partition. The simulator (src/sim) is not used here: it runs whole
+ * nodes, so hundreds of seeds would take minutes, and its connections never lose individual
+ * messages.
  */
 import {
   createSeededRandom,
@@ -40,41 +41,44 @@ export interface SimulatedCache {
 export interface SimulatedCachesOptions {
   readonly nodes: number
   readonly seed?: number | string
-  /** Part of the messages that vanish, 0 to 1. */
+  /** The fraction of messages that are lost, from 0 to 1. */
   readonly loss?: number
   readonly bytesMax?: number
   /**
-   * Which nodes decide about keys, for each node; default: all. Only where there are none, nodes
-   * without others replace values in place.
+   * For each node, the nodes that it treats as the authorities (homes) for keys. By default, these
+   * are all nodes. A node without peers replaces values in place only if this list is empty.
    */
   readonly members?: (index: number) => readonly string[]
-  /** A planted bug: homes believe whatever copy they have. */
+  /** Enables a planted bug, in which the home of a key trusts whatever copy it has. */
   readonly homesBelieveAll?: boolean
-  /** False: as nodes were before they compared roots. */
+  /** Set this to false to simulate older nodes, which do not compare roots. */
   readonly comparesRoots?: boolean
 }
 
 export interface SimulatedCaches {
   readonly time: VirtualTime
   readonly size: number
-  /** @throws Error when it is down */
+  /** @throws Error If the node is down. */
   node(index: number): SimulatedCache
   isUp(index: number): boolean
   crash(index: number): void
   start(index: number): void
-  /** Each group reaches only itself; nodes in no group form one more. */
+  /**
+   * Partitions the nodes, so that each group can reach only its own members. Nodes that are in no
+   * group form one additional group.
+   */
   partition(...groups: readonly (readonly number[])[]): void
   heal(): void
-  /** Moves the wall clock of a node. */
+  /** Shifts the wall clock of a node. */
   skew(index: number, seconds: number): void
   lose(share: number): void
   /** Whether messages between two nodes arrive. */
   reaches(from: number, to: number): boolean
-  /** What every message says that was sent. */
+  /** The sender, receiver and payload of every message sent. */
   readonly sent: { readonly from: number; readonly to: number; readonly payload: CachePayload }[]
 }
 
-/** Until then a node is still thought to be there. */
+/** An unreachable node is still considered present for this long. */
 const NOTICED_MS = 1_000
 const LATENCY_MS = 5
 
@@ -96,7 +100,7 @@ export function simulateCaches(options: SimulatedCachesOptions): SimulatedCaches
   const since: number[] = []
   const sent: { from: number; to: number; payload: CachePayload }[] = []
   let islands: readonly number[] = Array.from({ length: size }, () => 0)
-  /** When two nodes last reached each other. */
+  /** For each pair of nodes, the last time that they could reach each other. */
   const metMs = new Map<string, number>()
   let lossShare = loss
   const idOf = (index: number): string => `ws://n${index}:1`

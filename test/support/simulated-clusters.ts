@@ -1,6 +1,6 @@
 /**
- * Clusters of nodes in virtual time, for tests: real route control on each node, messages that take
- * a millisecond, links to cut.
+ * Simulates clusters of nodes in virtual time for tests. Each node runs the real route control,
+ * messages take one millisecond, and links can be cut.
  */
 import { createSeededRandom, silentLog, type VirtualTime } from '../../src/base/index.ts'
 import { type Neighbor, UNKNOWN_LINK } from '../../src/fabric/routing/neighbor.ts'
@@ -24,17 +24,19 @@ export interface Delivery {
 export interface SimulatedClusters {
   readonly time: VirtualTime
   readonly nodes: ReadonlyMap<string, SimulatedNode>
-  /** Every copy of a message that left, in order. */
+  /** Every copy of a message that was sent, in order. */
   readonly sent: Delivery[]
-  /** `oslo.1` is a node of `oslo`. */
+  /**
+   * Adds a node. Its cluster is the part of the id before the dot, so `oslo.1` belongs to `oslo`.
+   */
   add(nodeId: string, options?: Partial<RouteControlOptions>): SimulatedNode
-  /** Both ends know at once. */
+  /** Links two nodes. Both ends are notified immediately. */
   link(a: string, b: string, latencyMs?: number): void
   cut(a: string, b: string): void
   node(nodeId: string): SimulatedNode
   /**
-   * The path on which a message would travel now, node by node; what follows `!` is why it ends
-   * early.
+   * Returns the nodes through which a message would travel now. If the path ends early, its last
+   * element is `!` followed by the reason.
    */
   travel(from: string, destination: string): string[]
 }

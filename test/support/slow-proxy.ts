@@ -1,6 +1,5 @@
 /**
- * A way to a port of this machine that takes its time: what passes is held back, and arrives
- * complete and in order.
+ * A proxy to a local port that adds latency. Data is delayed, but arrives complete and in order.
  */
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 
@@ -8,7 +7,7 @@ export interface SlowProxy extends AsyncDisposable {
   readonly url: string
 }
 
-/** @param delayMs in each direction */
+/** @param delayMs The delay in each direction. */
 export async function createSlowProxy(target: string, delayMs: number): Promise<SlowProxy> {
   const sockets = new Set<Socket>()
 

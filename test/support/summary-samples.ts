@@ -1,6 +1,6 @@
 /**
- * Entries and summaries for tests: valid, short to write, of `ws://n1` in cluster `moss` unless
- * they say otherwise.
+ * Concise builders of valid entries and summaries for tests. By default, they belong to `ws://n1`
+ * in cluster `moss`.
  */
 import type { FunctionEntry, Message, NodeEntry, ServiceSummary } from '../../src/wire/index.ts'
 import { entry, functionEntry } from './discovery-world.ts'
@@ -8,7 +8,7 @@ import { entry, functionEntry } from './discovery-world.ts'
 export const N1 = 'ws://n1:1'
 export const N2 = 'ws://n2:1'
 
-/** When samples were announced, Unix seconds. */
+/** The time at which the samples were announced, in Unix seconds. */
 const ANNOUNCED_AT = 100
 
 export function functionSample(name: string, more: Partial<FunctionEntry> = {}): FunctionEntry {
@@ -37,7 +37,7 @@ export function summarySample(
   }
 }
 
-/** What is in a message. */
+/** Returns the parsed payload of a message. */
 export function payloadOf({ text }: Message): Record<string, unknown> {
   return (JSON.parse(text) as { readonly payload: Record<string, unknown> }).payload
 }

@@ -1,16 +1,16 @@
 /**
- * Runs a node as systemd does with `Restart=on-failure`: one that ended with a failure is started
- * again.
+ * Runs a node as systemd does with `Restart=on-failure`, restarting it whenever it exits with an
+ * error.
  */
 import { type Running, startMpreg } from './run-mpreg.ts'
 
 export interface Supervised {
-  /** With which it ended so far. */
+  /** The exit codes of the node so far. */
   readonly codes: readonly (number | null)[]
   end(): Promise<void>
 }
 
-/** @param options of `mpreg server start` */
+/** @param options The options for `mpreg server start`. */
 export function supervise(
   options: readonly string[],
   environment: Record<string, string>,

@@ -1,6 +1,6 @@
 /**
- * Nodes that keep their catalogs in step, in virtual time: real catalogs and real sync on simulated
- * links.
+ * Simulates nodes that synchronize their catalogs in virtual time, using the real catalog and sync
+ * code over simulated links.
  */
 import { describe, expect, it } from 'vitest'
 import {
@@ -33,9 +33,9 @@ interface MemberOptions {
   readonly clockOffset?: number
   readonly frameBytesMax?: number
   readonly printed?: boolean
-  /** Default: a quarter of the lease. */
+  /** The heartbeat interval. By default, it is a quarter of the lease. */
   readonly beatSeconds?: number
-  /** What it reports of itself with each beat. */
+  /** Returns the status report that the node sends with each heartbeat. */
   report?(): SelfReport
 }
 
@@ -151,8 +151,8 @@ export function knows(member: Member, name: string): boolean {
 }
 
 /**
- * Links every node to all others, or in a larger fabric to `degree` at random and the next in a
- * ring.
+ * Links every node to all others. In a fabric that is larger than `degree`, it links each node to
+ * `degree` random nodes and to the next node in a ring.
  */
 export function mesh(net: Fabric, degree = Number.POSITIVE_INFINITY): void {
   const random = seeded('mesh', () => 0)
@@ -185,7 +185,10 @@ function totals(members: readonly Member[]) {
   return { messages, entries, duplicates, content, fetched }
 }
 
-/** @param degree how many others each is linked to; default: all */
+/**
+ * @param degree The number of other nodes that each node links to. By default, it links to all of
+ *   them.
+ */
 export function describeSyncAmong(nodes: number, degree = Number.POSITIVE_INFINITY): void {
   describe(`sync among ${nodes} nodes`, () => {
     it('converges, sends each change about once in O(log N) messages per node, and is silent at rest', async () => {
@@ -215,7 +218,7 @@ export function describeSyncAmong(nodes: number, degree = Number.POSITIVE_INFINI
       const tookMs = net.time.clock.monotonic() - startedMs
       await net.time.advance(1_000)
       const after = totals(net.members)
-      // Comparisons go on meanwhile: one digest per node and second.
+      // Count only content messages, because each node also keeps sending one digest per second.
       const perNode = (after.content - before.content) / nodes
       const received = (after.entries - before.entries) / (nodes - 1)
       expect(received).toBeGreaterThanOrEqual(1)
@@ -223,7 +226,7 @@ export function describeSyncAmong(nodes: number, degree = Number.POSITIVE_INFINI
       expect(perNode).toBeLessThan(2 * Math.log2(nodes) + 4)
       expect(tookMs).toBeLessThan(5_000)
 
-      // At rest only digests, and beats passed on in batches.
+      // An idle fabric sends only digests, and heartbeats that are forwarded in batches.
       await net.time.advance(20_000)
       const restBefore = totals(net.members)
       await net.time.advance(40_000)
@@ -236,7 +239,10 @@ export function describeSyncAmong(nodes: number, degree = Number.POSITIVE_INFINI
   })
 }
 
-/** Whether the condition comes to hold, looked at ten times a second. */
+/**
+ * Returns whether the condition becomes true within the limit. It is checked ten times per virtual
+ * second.
+ */
 export async function eventually(
   net: Fabric,
   condition: () => boolean,

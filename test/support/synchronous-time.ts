@@ -1,9 +1,9 @@
 import { createVirtualTime, type VirtualTime } from '../../src/base/index.ts'
 
 /**
- * Virtual time for code whose timers settle no promises, such as routing, gossip and the exchange
- * of catalogs. One timer follows the other without a turn of the event loop, which costs more than
- * most of their steps.
+ * Virtual time for code whose timers settle no promises, such as routing, gossip and catalog
+ * exchange. Timers run back to back, without the turn of the event loop that would cost more than
+ * most of their callbacks.
  */
 export function createSynchronousTime(): VirtualTime {
   return createVirtualTime({

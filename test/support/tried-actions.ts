@@ -1,4 +1,4 @@
-/** Actions of operators, as node oak is asked for them: what they would do, and what they do. */
+/** Helpers to preview and run operator actions, as if they had been requested from the node oak. */
 import type { ActionDefinition } from '../../src/systems/contract/index.ts'
 
 const ORDER = {
@@ -13,8 +13,8 @@ const ORDER = {
 }
 
 /**
- * @param api that they work on.
- * @returns finds one by its name
+ * @param api The API on which the actions operate.
+ * @returns A function that looks up an action by name.
  */
 export function triedActions(actions: readonly ActionDefinition[], api: unknown) {
   return (name: string) => {

@@ -1,6 +1,6 @@
 /**
- * `every-part.ts DIRECTORY`: uses each part of the package once, and prints the results as JSON.
- * old-node.long.test.ts runs it with the package.
+ * `every-part.ts DIRECTORY` uses each part of the package once, and prints the results as JSON.
+ * old-node.long.test.ts runs it against the package.
  */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -12,7 +12,7 @@ import { createTestFabric } from '../../src/testing.ts'
 const dataDir = process.argv[2] as string
 const results: Record<string, unknown> = { version: process.version }
 
-// The list of members needs the port before the node starts.
+// Find a free port first, because the list of coordination members needs it before the node starts.
 const probe = createServer().listen(0, '127.0.0.1')
 await once(probe, 'listening')
 const { port } = probe.address() as AddressInfo

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest'
 import { lintEverywhere } from './linted.ts'
 
-/** One statement a line, so that a line number names the statement. */
+/** One statement per line, so that a line number identifies the statement. */
 const forgotten = [
   'fc.assert(fc.asyncProperty(fc.nat(), async () => {}))',
   'expect(work()).rejects.toThrow()',

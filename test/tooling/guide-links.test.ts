@@ -8,7 +8,7 @@ const guides = globSync(['*.md', 'docs/*.md', 'bench/*.md', 'examples/*.md'], { 
 const textOf = (file: string) => readFileSync(path.join(root, file), 'utf8')
 const withoutCode = (page: string) => page.replace(/^```.*?^```$/gms, '')
 
-/** Anchors as GitHub makes them from headings. */
+/** Returns the anchors that GitHub generates from the headings of the page. */
 function anchorsOf(page: string): Set<string> {
   const headings = [...withoutCode(page).matchAll(/^#+ (.+)$/gm)]
   return new Set(

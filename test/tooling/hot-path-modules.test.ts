@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, it } from 'vitest'
 import { hotPathModules } from '../../scripts/modules.ts'
 import { lintEverywhere } from './linted.ts'
 
-/** One statement a line, so that a line number names the statement. */
+/** One statement per line, so that a line number identifies the statement. */
 const assigned = [
   'holder.done = () => text',
   'holder.done = async (one: string) => text + one',

@@ -1,4 +1,4 @@
-/** Installs the package as a user does, with npm and the registry, into an empty folder. */
+/** Installs the package into an empty folder as a user does, with npm and the registry. */
 import { execFile, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -25,7 +25,7 @@ describe('npm install', () => {
   beforeAll(() => {
     packed = packCheckout()
     base = mkdtempSync(path.join(tmpdir(), 'mpreg-install-'))
-    // What is committed, as a clone has it.
+    // A clone contains only what is committed.
     execFileSync('git', ['clone', '--quiet', '--bare', root, path.join(base, 'mpreg.git')])
   }, 120_000)
   afterAll(() => {

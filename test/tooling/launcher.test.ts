@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 import { type PlantedTree, plantTree } from './planted-tree.ts'
 
-/** Says its process id, and then `bye` when it is asked to end. */
+/** A script that prints its process id, and then `bye` when it receives SIGTERM. */
 const patient = `
 process.on('SIGTERM', () => { console.log('bye'); process.exit(7) })
 console.log(process.pid)

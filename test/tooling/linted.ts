@@ -1,4 +1,7 @@
-/** The house's linter with the house's configuration, run over one piece of code in many places. */
+/**
+ * Runs the project's linter, with the project's configuration, on the same piece of code at many
+ * paths.
+ */
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
@@ -14,8 +17,8 @@ const CONFIGURATION = [
 ] as const
 
 /**
- * Plants the code as each of the files, and lints them all in one run.
- * @returns file -> the lines on which a rule of the house reports something
+ * Writes the code to each of the files, and lints all of them in one run.
+ * @returns For each file, the lines on which one of the project's custom rules reports a problem.
  */
 export function lintEverywhere(code: string, files: readonly string[]): Map<string, number[]> {
   const tree = plantTree({

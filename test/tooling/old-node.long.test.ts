@@ -1,6 +1,6 @@
 /**
- * The package on the oldest Node.js that it supports, and on older ones. These come from the
- * registry, like the package's dependencies.
+ * Tests the package on the oldest Node.js release that it supports, and on older ones. These
+ * releases come from the registry, like the dependencies of the package.
  */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -26,7 +26,7 @@ const ENTRIES = Object.keys(manifest.exports)
   .map((entry) => path.posix.join('mpreg', entry))
 const COMMAND = path.join('node_modules', 'mpreg', 'bin', 'mpreg')
 const SENTENCE = /^mpreg: needs Node\.js 22\.18 [^\n]*npm install node@24[^\n]*\n$/
-/** How the compiler reports a module, export, member, option or argument that it does not know. */
+/** Matches the compiler errors for an unknown module, export, member, option or argument. */
 const UNKNOWN_NAME = /error TS(?:2304|2305|2307|2339|2353|2550|2551|2554|2694|2724|2769):/
 
 let packed: PackedProject
@@ -36,7 +36,7 @@ let installation: { readonly stdout: string; readonly stderr: string }
 
 const binOf = (version: string) => path.join(base, `node-${version}`, 'node_modules/node/bin')
 
-/** As a user whose only Node.js is that one. */
+/** Returns the process options of a user who has only that version of Node.js. */
 function optionsOn(version: string) {
   const env = { ...process.env, PATH: `${binOf(version)}${path.delimiter}${process.env.PATH}` }
   return { cwd: project, env }
@@ -93,7 +93,7 @@ describe(`the package on Node.js ${OLDEST}`, () => {
     expect(stdout).toContain(path.join(types, 'node', 'sqlite.d.ts'))
     expect(stdout).not.toContain(path.join(root, 'node_modules', '@types', 'node'))
     const unknown = stdout.split('\n').filter((line) => UNKNOWN_NAME.test(line))
-    // The release has this one, and its types lack it.
+    // The release has this method, but its types do not declare it.
     expect(unknown.filter((line) => !line.includes("'setReturnArrays'"))).toEqual([])
   })
 

@@ -1,6 +1,6 @@
 /**
- * The files of `ops/` that run nodes: what they set exists, and nobody kills a node before it has
- * left service.
+ * Checks the files in `ops/` that run nodes. The settings that they use must exist, and they must
+ * not kill a node before it has drained.
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -19,7 +19,10 @@ const textOf = (name: keyof typeof files) => readFileSync(path.join(root, files[
 const numberIn = (text: string, pattern: RegExp) => Number(pattern.exec(text)?.[1])
 const drainSeconds = /MPREG_(?:DEFAULTS__)?DRAIN_SECONDS\W+(?:value: )?\W*(\d+)/
 
-/** Values in the form of each file; those that the file takes from elsewhere are left out. */
+/**
+ * Matches variables in the syntax of each file. Values that a file takes from elsewhere are
+ * skipped.
+ */
 const variable = /(MPREG_[A-Z_]+)(?:=|: |, value: )(?:'([^'\n]*)'|([^\s',}]+))/g
 
 describe.each(Object.keys(files) as (keyof typeof files)[])('%s', (name) => {
@@ -61,7 +64,7 @@ it.for(['container', 'systemd'] as const)('a settings file wins over the %s', (n
 
 it('every file gives a node more time to stop than it has to leave service', () => {
   const stops = {
-    // What container engines give by default.
+    // The default stop timeout of container engines.
     container: 10,
     compose: numberIn(textOf('compose'), /stop_grace_period: (\d+)s/),
     kubernetes: numberIn(textOf('kubernetes'), /terminationGracePeriodSeconds: (\d+)/),

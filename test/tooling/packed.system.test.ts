@@ -31,7 +31,7 @@ await node.stop()
 console.log(sum, typeof createTestFabric)
 `
 
-/** Stands for a Node.js that is too old: all that our code asks is its version. */
+/** Simulates a Node.js that is too old. That is enough because our code checks only the version. */
 const OLD_NODE = `--import=data:text/javascript,${encodeURIComponent(`
 Object.defineProperty(process, 'version', { value: 'v20.20.2' })
 Object.defineProperty(process, 'versions', { value: { ...process.versions, node: '20.20.2' } })
@@ -43,7 +43,7 @@ const REFUSED = {
   stderr: expect.stringMatching(/^mpreg: needs Node.js 22.18 .*npm install node@24.*\n$/),
 }
 
-/** A real one, where this machine has it. */
+/** A real old Node.js, if this machine has one. */
 const oldNode = (process.env.PATH ?? '')
   .split(path.delimiter)
   .map((folder) => path.join(folder, 'node'))
@@ -54,8 +54,8 @@ const oldNode = (process.env.PATH ?? '')
   )
 
 /**
- * What several entries export, an error that one entry throws and another one names, and the page
- * that a node serves.
+ * A script that checks the exports shared by several entry points, an error that one entry point
+ * throws and another one exports, and the dashboard that a node serves.
  */
 const entries = `
 import * as main from 'mpreg'
@@ -88,7 +88,7 @@ console.log((await fetch(node.monitoringUrl + script)).headers.get('content-type
 await node.stop()
 `
 
-/** What a node with default settings has loaded once it runs. */
+/** A script that prints what a running node with default settings has loaded. */
 const loading = `
 import { registerHooks } from 'node:module'
 
@@ -142,7 +142,7 @@ describe('the packed package', () => {
   })
 
   it('is not needed by programs in the checkout: they import the sources', async () => {
-    // The same sources, in the place where the compile cache knows them.
+    // Links to the same sources at the path that the compile cache already knows.
     rmSync(path.join(project.checkout, 'src'), { recursive: true })
     symlinkSync(path.join(root, 'src'), path.join(project.checkout, 'src'), 'junction')
     writeFileSync(path.join(project.checkout, 'program.ts'), program)

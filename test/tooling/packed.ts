@@ -1,4 +1,4 @@
-/** The package as it would be published from these sources, in a project that has installed it. */
+/** The package as it would be published from these sources, installed in a temporary project. */
 import { execFileSync } from 'node:child_process'
 import {
   cpSync,
@@ -16,7 +16,7 @@ import { root } from '../../scripts/bootstrap.mjs'
 export interface PackedProject {
   /** The copy of the checkout that was packed. */
   readonly checkout: string
-  /** A project of ES modules with `mpreg` in its node_modules. */
+  /** The folder of an ES module project that has `mpreg` in its node_modules. */
   readonly folder: string
   readonly tarball: string
   remove(): void
@@ -36,8 +36,8 @@ const PACKED_FROM = [
 const PAGES = ['README.md', 'LICENSE', 'CHANGELOG.md']
 
 /**
- * Packs a copy, since packing replaces the `dist` that other tests may be using. Dependencies are
- * those of the checkout: no network is needed.
+ * Packs a copy of the checkout, because packing replaces the `dist` folder that other tests may be
+ * using. The copy uses the dependencies of the checkout, so no network access is needed.
  */
 export function packCheckout(): PackedProject {
   const base = mkdtempSync(path.join(tmpdir(), 'mpreg-packed-'))
@@ -60,8 +60,7 @@ export function packCheckout(): PackedProject {
   const [name] = /mpreg-[^"]+\.tgz/.exec(packed) ?? ['']
   const tarball = path.join(base, name)
 
-  // Node.js looks for the package in the project, and for what the package needs one folder further
-  // up.
+  // Node.js finds the package in the project, and the package's dependencies in the parent folder.
   symlinkSync(dependencies, path.join(base, 'node_modules'), 'junction')
   const folder = path.join(base, 'project')
   const installed = path.join(folder, 'node_modules', 'mpreg')
@@ -72,8 +71,8 @@ export function packCheckout(): PackedProject {
 }
 
 /**
- * Has a build write its files without looking for mistakes: `npm test` finds those of these very
- * sources in its first step.
+ * Makes the build emit its files without type checking. The first step of `npm test` already checks
+ * the same sources.
  */
 function skipTypeCheck(file: string): void {
   const config = JSON.parse(readFileSync(file, 'utf8')) as { compilerOptions: object }

@@ -1,6 +1,4 @@
-/**
- * A throw-away folder with files planted in it, for tests of the house rules.
- */
+/** A temporary folder with given files in it, for tests of the project's own code rules. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -10,7 +8,7 @@ export interface PlantedTree {
   readonly remove: () => void
 }
 
-/** @param files path below the new folder -> content */
+/** @param files The content of each file, keyed by its path relative to the new folder. */
 export function plantTree(files: Readonly<Record<string, string>>): PlantedTree {
   const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-house-'))
   for (const [name, content] of Object.entries(files)) {

@@ -1,6 +1,6 @@
 /**
- * With the tsconfig.json that `tsc --init` writes, a program can pass `undefined` for an option:
- * `authToken: process.env.TOKEN`.
+ * With the tsconfig.json that `tsc --init` writes, an application must be able to pass `undefined`
+ * for an option, as in `authToken: process.env.TOKEN`.
  */
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -9,14 +9,14 @@ import path from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 
-/** What is left are no options of a call. */
+/** The properties that may reject `undefined`, because they are not options of a call. */
 const ACCEPTED = [
-  // Definitions and implementations that a program writes out.
+  // Definitions and implementations that an application writes out in full.
   /actionsOn|\.systems?\b|\.timers\.|register\(\)\.returns|fabric\.nodes/,
-  // Records: of the ledger, of the wire, of measurements, and the parts of a cache key.
+  // Records of the ledger, the wire protocol and measurements, and the parts of a cache key.
   /\.ledger\.|queues\.(?:create|faultsOf|schedule)\(\)\.(?:\w+_\w+|moves|shared|options\.\w+)$/,
   /clusterFitness|updateMetrics|\.conditions\.|\.cache\..*\.version$/,
-  // For `messages` an earlier overload takes `undefined`, as the program below shows.
+  // For `messages`, an earlier overload accepts `undefined`, as the sample below shows.
   /messages\(\)\.queueMax/,
 ]
 
@@ -44,7 +44,7 @@ it('options take undefined under exactOptionalPropertyTypes', () => {
   const tsc = path.join(root, 'node_modules', 'typescript', 'bin', 'tsc')
   const { stdout } = spawnSync(process.execPath, [tsc], { cwd: folder, encoding: 'utf8' })
 
-  // Users get declarations, so what the compiler finds inside the sources does not concern them.
+  // Users get only the declarations, so compiler errors inside the sources do not affect them.
   const errors = stdout.split('\n').filter((line) => line.startsWith('program.mts'))
   expect(errors).toEqual([expect.stringContaining("is not assignable to type 'never'")])
   const found = [...errors.join().matchAll(/"([^"]+)!"/g)].map(([, option = '']) => option)

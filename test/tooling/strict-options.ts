@@ -5,7 +5,9 @@
 import type * as main from '../../src/index.ts'
 import type * as testing from '../../src/testing.ts'
 
-/** Data and objects of the platform, which have no options of ours. */
+/**
+ * Data types and platform objects. They contain none of our options, so the search stops at them.
+ */
 type Leaf =
   | Error
   | AbortSignal
@@ -16,7 +18,7 @@ type Leaf =
   | main.StandardSchema
 type Callback = (...args: never) => unknown
 
-/** The paths of optional members of an argument that do not take `undefined`. */
+/** The paths of the optional members of an argument that do not accept `undefined`. */
 type Refusing<T, Path extends string, Depth extends unknown[]> = T extends Leaf | Callback
   ? never
   : T extends readonly (infer Item)[]
@@ -31,7 +33,9 @@ type RefusingMember<T, K extends keyof T, Path extends string, Depth extends unk
   | (undefined extends T[K] ? (Record<K, undefined> extends Pick<T, K> ? never : Path) : never)
   | (Depth extends [unknown, ...infer Left] ? Refusing<T[K], Path, Left> : never)
 
-/** The same for the arguments of every function that a program reaches from a value. */
+/**
+ * Applies `Refusing` to the arguments of every function that an application can reach from a value.
+ */
 type Reached<T, Path extends string, Depth extends unknown[]> = Depth extends [
   unknown,
   ...infer Left,

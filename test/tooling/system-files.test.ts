@@ -1,6 +1,6 @@
 /**
- * A system is known by what it declares: besides its own files, only those know it that
- * docs/architecture.md lists under "Adding a system".
+ * The rest of the code knows a system only through its declaration. Apart from the system's own
+ * files, only the files that docs/architecture.md lists under "Adding a system" may refer to it.
  */
 import { globSync, readFileSync } from 'node:fs'
 import path from 'node:path'
@@ -15,11 +15,11 @@ const LISTED = [
   'src/cli/commands.ts',
   'src/index.ts',
   'src/wire/index.ts',
-  // They check every setting that lists nodes.
+  // These files check every setting that lists nodes.
   'src/settings/tls-rules.ts',
   'src/node/multiprocess/process-settings.ts',
 ]
-/** They use a system as any program does. */
+/** Files that use a system as any application would. */
 const USERS = {
   cache: ['src/systems/commands/function-waits.ts', 'src/debug/fabric/scenarios/replication.ts'],
   ledger: ['src/ledger.ts', 'src/cli/audit-proof.ts'],
@@ -37,8 +37,8 @@ const texts = new Map(
 )
 
 /**
- * Files that import one of a system's own, or name one of its functions, settings or kinds of
- * messages. Clients speak to all systems.
+ * Returns the files that import one of the system's files, or that mention one of its functions,
+ * settings or message kinds. Client code is excluded because it talks to all systems.
  */
 function filesThatKnow(name: string): string[] {
   const own = new RegExp(`^src/(?:systems/${name}/|wire/${name}[-.]|cli/(?:demos/)?${name}\\.ts)`)

@@ -1,6 +1,6 @@
 /**
- * Connections whose messages take the receiver long: it handles them in turns, and the rest of what
- * was read waits.
+ * Tests connections whose messages take the receiver a long time. It handles them over several
+ * event loop turns, while the rest of the data that was read waits.
  */
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
@@ -20,8 +20,8 @@ let listener: Listener
 afterEach(() => listener.close())
 
 /**
- * @returns a connection to a receiver that works on each message for so long, and the messages once
- *   that connection has ended
+ * @returns A connection to a receiver that spends `busyMs` on each message, and a promise of the
+ *   messages that it has received when the connection ends.
  */
 async function startReceiver(
   busyMs: number,
@@ -108,7 +108,7 @@ it('a busy receiver gives way between TLS records that were read at once', async
       close() {},
     }),
   )
-  // A proxy holds the records back, and passes them on in one write.
+  // A proxy holds the records back, and forwards them in one write.
   const onward = connect(listener.port, '127.0.0.1')
   const proxy = createServer((socket) => socket.pipe(onward).pipe(socket))
   await once(proxy.listen(0, '127.0.0.1'), 'listening')

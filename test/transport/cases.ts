@@ -1,7 +1,8 @@
 /**
- * What every transport promises, in one file: each kind of connection runs exactly these cases.
+ * The conformance tests for transports. Every kind of connection runs exactly these cases.
  *
- * A harness makes a network and says how to listen and dial; nothing below knows what lies between.
+ * A harness creates a network and specifies how to listen and dial. The cases know nothing about
+ * the underlying transport.
  */
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
@@ -24,7 +25,9 @@ export interface Harness {
   close?(): void
 }
 
-/** A connection whose events can be awaited, so that no test waits a fixed time. */
+/**
+ * Wraps a connection so that its events can be awaited, and no test has to wait for a fixed time.
+ */
 export class Recorder {
   readonly connection: Connection
   readonly messages: string[] = []
@@ -55,7 +58,7 @@ export class Recorder {
     })
   }
 
-  /** Resolves when `count` messages or malformed messages have arrived in all. */
+  /** Resolves when a total of `count` messages, valid or malformed, have arrived. */
   async arrived(count: number): Promise<void> {
     while (this.#arrived < count) await new Promise<void>((resolve) => this.#waiting.push(resolve))
   }
@@ -88,7 +91,7 @@ export function transportCases(
       })
     }
 
-    /** Dials; resolves when both sides have the connection. */
+    /** Dials the listener, and resolves when both sides have the connection. */
     async function pair(options?: DialOptions): Promise<[near: Recorder, far: Recorder]> {
       const far = new Promise<Recorder>((resolve) => {
         onAccepted = resolve
@@ -307,7 +310,7 @@ export function transportCases(
       const far = new Promise<Recorder>((resolve) => {
         onAccepted = resolve
       })
-      // Not attached: a dialed connection reads nothing until somebody listens.
+      // No handlers are attached, so this connection reads nothing.
       const silent = await harness.network.dial(listener.url, harness.dial)
       const sender = await far
       const text = 'x'.repeat(20_000)

@@ -1,4 +1,4 @@
-/** An Env over the real clock whose log is kept, for tests that ask what was said. */
+/** An Env with the real clock that records its log lines, for tests that check what was logged. */
 
 import { createRealEnv, type Env, type LogScope, silentLog } from '../../src/base/index.ts'
 

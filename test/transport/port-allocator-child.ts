@@ -1,6 +1,6 @@
 /**
- * One of two processes that want ports at the same time: node port-allocator-child.ts DIRECTORY
- * COUNT.
+ * One of two processes that allocate ports at the same time. Run it as `node
+ * port-allocator-child.ts DIRECTORY COUNT`.
  */
 
 import { createPortAllocator } from '../../src/transport/toolkit/port-allocator.ts'

@@ -43,7 +43,7 @@ function lockPath(port: number): string {
   return join(base, 'mpreg_port_locks', `port_${port}.lock`)
 }
 
-/** A server on the first free port from `port` on. */
+/** Starts a server on the first free port from `port` upwards. */
 async function listenFrom(
   port: number,
 ): Promise<{ readonly server: Server; readonly port: number }> {
@@ -55,7 +55,7 @@ async function listenFrom(
   return isBound ? { server, port } : listenFrom(port + 1)
 }
 
-/** What a child has been given. */
+/** Resolves with the ports that a child process was given. */
 function portsOf(child: ChildProcess): Promise<number[]> {
   return new Promise((resolve, reject) => {
     child.once('message', (message) => resolve(message as number[]))
@@ -64,7 +64,7 @@ function portsOf(child: ChildProcess): Promise<number[]> {
   })
 }
 
-/** A pid no process has. */
+/** A pid that no process has. */
 const DEAD_PID = 2 ** 22 + 1
 
 describe('port allocator', () => {
@@ -79,8 +79,8 @@ describe('port allocator', () => {
   it('a bound port is skipped, and leaves no lock', async () => {
     const first = await open().allocate('research')
     allocator?.release(first)
-    // Any port of the category will do that nobody on this machine has taken meanwhile; no server
-    // of a test uses this one.
+    // Any port of the category that is still free on this machine will do. No test server uses this
+    // category.
     const taken = await listenFrom(first + 1)
     const next = await allocator?.allocate('research', taken.port)
     expect(next).not.toBe(taken.port)
@@ -244,9 +244,7 @@ describe('port allocator where locks are in the way', () => {
   )
 })
 
-/**
- * A user of the machine who is neither root nor the owner of anything in the temporary directory.
- */
+/** A user who is not root and owns nothing in the temporary directory. */
 const OTHER_USER = { uid: 65_534, gid: 65_534 }
 
 describe.skipIf(process.geteuid?.() !== 0)(
@@ -287,7 +285,8 @@ describe.skipIf(process.geteuid?.() !== 0)(
     it('is not kept from a port by stale locks that it may not remove', async () => {
       await open().allocate('servers')
       allocator?.close()
-      // From the start of the range: other programs of this machine come and go there.
+      // The stale locks cover many ports from the start of the range, because other processes on
+      // this machine take and release ports there.
       const stale = Array.from({ length: 200 }, (_, i) => PORT_RANGES.servers.start + i)
       for (const port of stale) writeFileSync(lockPath(port), `master:${DEAD_PID}:1\n`)
       const other = await asOther(1)

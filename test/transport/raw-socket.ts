@@ -1,6 +1,6 @@
 /**
- * A plain socket that shows exactly what a transport puts on the wire, and says exactly what a test
- * wants.
+ * A plain socket that exposes the exact bytes that a transport sends, and sends the exact bytes
+ * that a test specifies.
  */
 
 import { connect, createServer, type Server, type Socket } from 'node:net'
@@ -41,7 +41,7 @@ export class RawSocket implements Disposable {
     )
   }
 
-  /** The next `count` bytes in hex; they are taken off what was received. */
+  /** Consumes the next `count` received bytes, and returns them in hex. */
   async take(count: number): Promise<string> {
     while (this.received.length < count) {
       if (this.ended)
@@ -55,7 +55,7 @@ export class RawSocket implements Disposable {
     return taken.toString('hex')
   }
 
-  /** Text up to and including `mark`. */
+  /** Consumes and returns the received text up to and including `mark`. */
   async takeUntil(mark: string): Promise<string> {
     while (!this.received.includes(mark)) {
       if (this.ended)
@@ -84,7 +84,9 @@ export class RawSocket implements Disposable {
   }
 }
 
-/** A bare TCP server; each accepted socket is handed over as a {@link RawSocket}. */
+/**
+ * Starts a plain TCP server that passes each accepted socket to `accept` as a {@link RawSocket}.
+ */
 export async function rawServer(
   accept: (socket: RawSocket) => void = () => {},
 ): Promise<{ port: number; server: Server } & Disposable> {
@@ -107,7 +109,7 @@ export async function rawServer(
 
 const WEBSOCKET_KEY = 'dGhlIHNhbXBsZSBub25jZQ=='
 
-/** An upgrade request as a client would write it (RFC 6455 §1.3). */
+/** Returns a WebSocket upgrade request as a client would send it (RFC 6455 §1.3). */
 export function upgradeRequest(path = '/', headers: Record<string, string> = {}): string {
   const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`)
   return `GET ${path} HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Key: ${WEBSOCKET_KEY}\r\nSec-WebSocket-Version: 13\r\n${lines.join('')}\r\n`

@@ -8,7 +8,7 @@ import { CertificateDirectory, mintCertificate } from './mint-certificate.ts'
 const files = new CertificateDirectory()
 afterAll(() => files[Symbol.dispose]())
 
-/** Lets virtual time pass, and real file operations with it, until something has come true. */
+/** Advances virtual time, and lets real file operations finish, until the condition holds. */
 async function passTimeUntil(
   env: { advance(ms: number): Promise<void> },
   condition: () => boolean,

@@ -22,7 +22,7 @@ it('a certificate that becomes valid a little later is used then, and reported o
     10,
   )
   try {
-    // Certificates have whole seconds.
+    // Certificate times are in whole seconds.
     const notBefore = new Date(Math.ceil(Date.now() / 1000 + 1) * 1000)
     await watched.reload()
     files.add('own', mintCertificate({ name: 'new', issuer: ca, notBefore }))

@@ -40,7 +40,7 @@ async function listen(
   return listener
 }
 
-/** The common name of the certificate a port shows. */
+/** Returns the common name of the certificate that a port presents. */
 function shownName(port: number): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connectTls({ port, host: '127.0.0.1', rejectUnauthorized: false }, () => {
@@ -90,7 +90,7 @@ describe.each(['wss', 'tcps'] as const)('%s', (protocol) => {
     using raw = await RawSocket.connect(port)
     raw.write('00000004 50494e47')
     await raw.closed()
-    // A TLS alert (content type 21) or nothing at all, but no answer in the clear.
+    // The reply is a TLS alert (content type 21) or nothing at all, but never a plaintext answer.
     expect([undefined, 21]).toContain(raw.received[0])
   })
 

@@ -1,6 +1,6 @@
 /**
- * The transport in docs/protocol.md: its samples run as they stand there, and print what the page
- * says. That they compile is shown with the packed package.
+ * Checks that the transport samples in docs/protocol.md run as written and print what the guide
+ * says. Another test compiles them against the packed package.
  */
 import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'

@@ -15,7 +15,7 @@ import { RawSocket, rawServer, upgradeRequest } from './raw-socket.ts'
 const network = createSocketNetwork({ env: createRealEnv({ log: silentLog }) })
 let listener: Listener
 
-/** Listens; the promise resolves with the first accepted connection. */
+/** Starts a listener. The returned promise resolves with the first accepted connection. */
 async function listen(
   options: Partial<ListenOptions> = {},
   onMessage?: (text: string, connection: Connection) => void,
@@ -31,7 +31,7 @@ async function listen(
   return { first }
 }
 
-/** Sends an upgrade and returns the answer's head. */
+/** Sends an upgrade request and returns the head of the response. */
 async function upgrade(
   raw: RawSocket,
   path?: string,
@@ -166,7 +166,7 @@ describe('WebSocket on the wire', () => {
     raw.socket.pause()
     const { closed, connection } = await first
     const before = network.snapshot().slowConsumers
-    // The kernel takes some of it.
+    // The kernel buffers some of the data.
     for (let sent = 0; sent < 12; sent++) connection.send('x'.repeat(1_000_000))
     while (connection.isOpen) await new Promise((resolve) => setTimeout(resolve, 5))
     raw.socket.destroy()
@@ -185,7 +185,7 @@ describe('WebSocket on the wire', () => {
     const { connection } = await first
     expect(await raw.take(2)).toBe('8900')
     const startedMs = performance.now()
-    // Something that takes its time.
+    // Opening another connection makes some time pass.
     using other = await RawSocket.connect(listener.port)
     await upgrade(other)
     expect(connection.roundTripMs).toBeUndefined()
@@ -201,8 +201,8 @@ describe('WebSocket on the wire', () => {
     const accepted = await first
     const before = network.snapshot().keepAliveTimeouts
     let pings = 0
-    // The dialer's library answers by itself; count the answers' way back through explicit pings in
-    // between.
+    // The dialer's library answers pings automatically. Explicit pings in between confirm that its
+    // pongs arrive.
     while (pings < 20) {
       await accepted.connection.ping()
       pings++
@@ -218,7 +218,7 @@ describe('WebSocket on the wire', () => {
     using raw = await RawSocket.connect(listener.port)
     await upgrade(raw)
     raw.write(masked(2, 'x'.repeat(17)))
-    // The code, whatever the length of the reason behind it.
+    // Only the close code is checked, whatever the length of the reason that follows it.
     expect(await raw.take(4)).toMatch(/^88..03f1$/)
   })
 
@@ -292,7 +292,7 @@ describe('WebSocket on the wire', () => {
 
   it.each([
     ['at once', 400_000, (send: () => void) => send()],
-    // What was read together has been handled by then.
+    // By then, all messages that were read together have been handled.
     ['a little later', 16_000_000, (send: () => void) => queueMicrotask(send)],
   ])(
     'holds back a client that pipelines without reading, answered %s, and serves it in full once it reads',
@@ -329,8 +329,8 @@ describe('a client that sends without a pause', () => {
   afterEach(() => listener.close())
 
   /**
-   * Another client sends as soon as the first message is there.
-   * @returns how many are handled before that of the other one
+   * Sends the messages, while another client sends one as soon as the first has arrived.
+   * @returns The number of messages that are handled before that of the other client.
    */
   async function handledBeforeAnother(
     messages: number,

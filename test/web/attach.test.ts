@@ -1,6 +1,6 @@
 /**
- * A node on the port of a web server: clients connect there, and everything else on that port works
- * as before.
+ * Tests a node on the port of a web server. Clients connect there, and everything else on that port
+ * works as before.
  */
 import { once } from 'node:events'
 import { createServer as createHttpServer, type IncomingMessage, request } from 'node:http'
@@ -41,7 +41,7 @@ async function attached(settings: SettingsInput = {}, options: AttachOptions = {
   return { node, server, at, url: `ws://${at}/mpreg` }
 }
 
-/** The status with which a handshake ends. */
+/** Resolves with the HTTP status of a WebSocket handshake. */
 function handshake(url: string, headers: Record<string, string> = {}): Promise<number | undefined> {
   const socket = new WebSocket(url, { headers })
   return new Promise<number | undefined>((resolve) => {

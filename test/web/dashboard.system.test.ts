@@ -1,4 +1,4 @@
-/** The dashboard in a real browser, below a path of an Express application. */
+/** Tests the dashboard in a real browser, mounted under a path of an Express application. */
 import { once } from 'node:events'
 import express from 'express'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -48,7 +48,7 @@ describe.skipIf(skipBrowser)('the dashboard below a path of a web server', () =>
     await startNode({ name: 'elm', peers: [node.url], monitoringEnabled: true, monitoringPort: 0 })
     await page.getByRole('link', { name: 'elm' }).first().waitFor()
 
-    // A second cluster makes the page load its map, and the thread that lays it out.
+    // A second cluster makes the dashboard load its map, and the worker that lays the map out.
     await startNode({ clusterId: 'far', peers: [node.url], federationConfig })
     await page.goto(`${admin}/ui/clusters`)
     await expect.poll(() => asked.join(), { timeout: 60_000 }).toContain('/ui/assets/layout-worker')

@@ -47,7 +47,7 @@ describe('the dashboard on the port of a web server', () => {
       '/ops/admin/ui/',
     )
     expect(await (await fetch(`${admin}/metrics`)).text()).toBe('page GET /ops/admin/metrics')
-    // The stream of events must not keep the server open.
+    // The event stream must not keep the server open.
     const closed = new Promise((resolve) => server.close(resolve))
     await expect(events.text()).rejects.toThrow()
     server.closeIdleConnections()

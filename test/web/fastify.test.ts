@@ -1,4 +1,4 @@
-/** `mpreg/fastify`: the node belongs to the instance. */
+/** Tests `mpreg/fastify`, in which the Fastify instance owns the node. */
 import { fastify } from 'fastify'
 import { describe, expect, expectTypeOf, it, onTestFinished } from 'vitest'
 import { fastifyMpreg } from '../../src/fastify.ts'

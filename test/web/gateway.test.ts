@@ -1,4 +1,7 @@
-/** Chosen functions over HTTP: arguments, statuses, rights, and the OpenAPI document. */
+/**
+ * Tests exposing selected functions over HTTP: arguments, statuses, rights and the OpenAPI
+ * document.
+ */
 import { createServer } from 'node:http'
 import { Compile } from 'typebox/compile'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -45,7 +48,7 @@ async function gateway(settings: SettingsInput = {}, options: Partial<GatewayOpt
   return { node, api, ask }
 }
 
-/** A gateway whose functions are on its own node, or on another one. */
+/** Starts a gateway whose functions are either on its own node or on another one. */
 async function shopGateway(place: string) {
   const made = await gateway()
   const owner = place === 'this node' ? made.node : await startNode({ peers: [made.node.url] })

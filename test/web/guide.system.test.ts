@@ -1,6 +1,6 @@
 /**
- * The programs of docs/web-server.md run against the packed package, answer as it says, and end on
- * a signal. The one for NestJS is compiled.
+ * Checks that the samples in docs/web-server.md run against the packed package, answer as the guide
+ * says, and exit on a signal. The NestJS sample is compiled.
  */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -26,8 +26,8 @@ beforeAll(() => {
 afterAll(() => project.remove())
 
 /**
- * Compiles and starts the sample that imports a module.
- * @param more source to append
+ * Compiles and starts the sample that imports the given module.
+ * @param more Source code to append to the sample.
  */
 async function startSample(imported: string, more = '') {
   const [port] = await freePorts(1)

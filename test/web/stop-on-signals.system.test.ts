@@ -1,4 +1,7 @@
-/** `stopOnSignals` with a framework, with other handlers, and with parts that fail or hang. */
+/**
+ * Tests `stopOnSignals` with a framework, with other signal handlers, and with parts that fail or
+ * hang.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { STEPS_IN_ORDER, startProgram, stopDuringWork } from './stopping-program.ts'

@@ -27,7 +27,7 @@ export async function startProgram(variant: string, file = 'stopping.ts', env = 
   await expect.poll(() => (child.exitCode === null ? lines().length : output.log)).toBe(1)
   return {
     url: `http://127.0.0.1:${lines()[0]}/`,
-    /** The exit code and the signal. */
+    /** Resolves with the exit code and the signal. */
     ended,
     steps: () => lines().slice(1),
     log: () => output.log,
@@ -47,7 +47,7 @@ export const STEPS_IN_ORDER = [
   'cleanup with 0 listeners',
 ]
 
-/** Sends the signal while a request runs that will give a consumer work. */
+/** Sends the signal while a request is in progress that will later create work for a consumer. */
 export async function stopDuringWork(variant: string) {
   const program = await startProgram(variant)
   const answer = fetch(program.url).then((response) => response.text())

@@ -1,4 +1,4 @@
-/** Nodes, web servers and clients for one test, closed after it. */
+/** Creates nodes, web servers and clients that are closed when the current test finishes. */
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo, Server as NetServer } from 'node:net'
@@ -20,7 +20,7 @@ export async function startNode(settings: SettingsInput = {}): Promise<Node> {
   return node
 }
 
-/** Answers every request with its method, path and body. */
+/** Creates a web server that answers every request with its method, path and body. */
 export function pagesServer(): Server {
   return createServer(async (request, response) => {
     const body = Buffer.concat(await request.toArray())
@@ -28,13 +28,13 @@ export function pagesServer(): Server {
   })
 }
 
-/** @returns its host and port */
+/** @returns The host and port on which the server listens. */
 export async function listen(server: NetServer): Promise<string> {
   await once(server.listen(0, '127.0.0.1'), 'listening')
   return served(server)
 }
 
-/** For a server that listens already. */
+/** Like `listen`, but for a server that is already listening. */
 export function served(server: NetServer): string {
   onTestFinished(() => {
     server.close()

@@ -1,30 +1,41 @@
 /**
- * Where we are. Whatever is looked at stands in the address (page, filters, order, time range), so
- * that a view can be sent to somebody, and the browser's back and forward restore it, the scroll
- * position included.
+ * Routing for the dashboard. The URL holds the whole view (page, filters, sort order, time range),
+ * so a view can be shared as a link. The browser's back and forward buttons restore it, including
+ * the scroll position.
  */
 import { signal } from '@preact/signals'
 import { PREFIX } from './prefix.ts'
 
 export interface Place {
-  /** Below `/ui`, decoded: `['queues', 'eu-pay', 'invoices']`. Empty: the overview. */
+  /**
+   * The decoded path segments after `/ui`, such as `['queues', 'eu-pay', 'invoices']`. The path is
+   * empty for the overview.
+   */
   readonly path: readonly string[]
   readonly query: URLSearchParams
 }
 
 const ROOT = `${PREFIX}/ui`
-/** Parameters that stay when the page changes. */
+/** The query parameters that are preserved when navigating to another page. */
 const KEPT = ['range', 'since', 'until', 'theme', 'wall']
-/** Pages may need a moment to be as long as they were. */
+/**
+ * How long to keep trying to restore the scroll position, because a page may need a moment to grow
+ * to its previous height.
+ */
 const RESTORE_MS = 2_000
-/** After which a scroll is over: each turn of a wheel ends one. */
+/**
+ * The idle time after which scrolling counts as finished. It is needed because every notch of a
+ * mouse wheel fires `scrollend`.
+ */
 const REST_MS = 150
 
 export const place = signal<Place>(placeOf(location))
 
 /**
- * @param path below `/ui`; null is the present page with its parameters.
- * @param change of parameters; null removes one
+ * Builds a URL within the dashboard.
+ *
+ * @param path The path after `/ui`, or null for the current page with its current parameters.
+ * @param change The query parameters to set. A null value removes the parameter.
  */
 export function link(
   path: string | null,
@@ -42,7 +53,12 @@ export function link(
   return `${ROOT}${target}${next.size > 0 ? `?${next}` : ''}`
 }
 
-/** @param replaces whether "back" skips the present view: for what changes with each key */
+/**
+ * Navigates to a URL within the dashboard.
+ *
+ * @param replaces Whether to replace the current history entry, so that "back" skips it. Use this
+ *   for state that changes with every keystroke.
+ */
 export function go(href: string, replaces = false): void {
   const before = place.value.path.join('/')
   if (replaces) history.replaceState(history.state, '', href)
@@ -53,7 +69,8 @@ export function go(href: string, replaces = false): void {
   place.value = placeOf(location)
   if (replaces || place.value.path.join('/') === before) return
   scrollTo(0, 0)
-  // The link that was followed is gone: the next Tab goes on in the new page.
+  // The clicked link no longer exists, so move the focus to make the next Tab continue in the new
+  // page.
   document.getElementById('main')?.focus({ preventScroll: true })
 }
 
@@ -61,7 +78,7 @@ export function parameter(name: string): string | undefined {
   return place.value.query.get(name) || undefined
 }
 
-/** Follows links within the dashboard without loading it again. */
+/** Intercepts links within the dashboard, so that following them does not reload it. */
 export function followLinks(): void {
   history.scrollRestoration = 'manual'
   addEventListener('click', (event) => {
@@ -103,9 +120,9 @@ function decoded(part: string): string {
 }
 
 interface View {
-  /** How far it was scrolled. */
+  /** The vertical scroll position. */
   readonly y?: number
-  /** Where the link leads that had the focus. */
+  /** The `href` of the link that had the focus. */
   readonly at?: string | undefined
 }
 

@@ -1,6 +1,6 @@
 /**
- * What stands around every page: the pages with the number of problems behind each, search, time
- * range, and whether all this is live.
+ * The layout around every page: the navigation with a problem count for each page, the search, the
+ * time range, and the live status.
  */
 
 import { computed, signal } from '@preact/signals'
@@ -50,18 +50,24 @@ export const ENTRIES: readonly Entry[] = [
   { path: '/changes', title: 'Changes', key: undefined },
 ]
 
-/** Below the page on a phone; the others are behind "More". */
+/** The pages in the bottom tab bar on a phone. The other pages are behind "More". */
 const TABS: readonly string[] = ['/', '/problems', '/nodes', '/queues']
-/** It closes as soon as one is somewhere else. */
+/**
+ * The location at which the menu was opened. The menu closes as soon as the user navigates
+ * elsewhere.
+ */
 const menuOpenedAt = signal<Place | null>(null)
 const isMenuOpen = computed(() => menuOpenedAt.value === place.value)
 
-/** Those that the role may read. */
+/** Returns the navigation entries that the user's role may read. */
 function entries(): readonly Entry[] {
   return ENTRIES.filter(({ path }) => path !== '/changes' || mayReadChanges())
 }
 
-/** Of systems that some node has, and that none of the other pages shows. */
+/**
+ * Returns the navigation entries for systems that are in use on some node and are not shown by a
+ * built-in page.
+ */
 function systemEntries(): readonly Entry[] {
   const shown = (systems.value ?? []).filter(
     ({ in_use: isUsed, path }) => isUsed && !ENTRIES.some((entry) => entry.path === `/${path}`),
@@ -74,8 +80,8 @@ function systemEntries(): readonly Entry[] {
 }
 
 /**
- * Of the window. Names of things stay as they are: `Shop.price` is another function than
- * `shop.price`.
+ * Returns the window title. Resource names are not capitalised, because `Shop.price` and
+ * `shop.price` are different functions.
  */
 function titleOf([kind = '', ...rest]: readonly string[]): string {
   const thing = rest.at(-1)
@@ -119,7 +125,7 @@ export function Frame({ children }: { readonly children: ComponentChildren }) {
       </a>
       <nav id="pages" class={`side ${isMenuOpen.value ? 'open' : ''}`} aria-label="Pages">
         <div class="brand">MPREG</div>
-        {/* On a phone the bar on top has no room for it. */}
+        {/* On a phone, the top bar has no space for these controls. */}
         {isNarrow.value && isMenuOpen.value && (
           <div class="phone">
             <Ranges />
@@ -217,15 +223,18 @@ function troublesOf(path: string): readonly [number, Mark] {
   return [severities.length, severities.includes('critical') ? 'critical' : 'warning']
 }
 
-/** The role of whoever has `monitoring_token` is `operator`, with the permissions of an admin. */
+/**
+ * Returns the label for the user's role. A holder of `monitoring_token` has the role `operator` but
+ * an admin's permissions, so the permissions are checked first.
+ */
 function roleTitle({ permissions, role }: Whoami): string {
   if (permissions.includes('administer')) return 'Administrator'
-  // Programs of this machine without a token, and operators of a node without mgmt_enabled.
+  // This applies to local clients without a token, and to operators of a node without mgmt_enabled.
   if (role === 'operator' && !permissions.includes('operate')) return 'Read and acknowledge'
   return { reader: 'Read-only', operator: 'Operator', admin: 'Administrator' }[role]
 }
 
-/** The node that is asked, and what may be done here. */
+/** Shows which node serves the dashboard and what the user may do. */
 function Viewpoint() {
   const me = who.value
   return (
@@ -287,7 +296,7 @@ function Live() {
   )
 }
 
-/** Since when the node asked is silent, and how old all this is. */
+/** Shows since when the serving node has not responded, and how old the displayed data is. */
 function Stale() {
   const state = connection.value
   if (state.state !== 'silent') return null

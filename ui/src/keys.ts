@@ -1,6 +1,6 @@
 /**
- * Keys: one letter goes to a page, `j` and `k` move through a list. A switch in the settings turns
- * single keys off.
+ * Keyboard shortcuts. A single letter opens a page, and `j` and `k` move through a list. Single-key
+ * shortcuts can be turned off in the settings.
  */
 import { go, link, parameter } from './address.ts'
 import { togglePause } from './data/live.ts'
@@ -46,7 +46,7 @@ function actionOf(key: string, target: EventTarget | null): (() => void) | undef
     case '/':
       return openSearch
     case ' ':
-      // On a button or a link it has its usual meaning.
+      // On a button or a link, the space key keeps its usual meaning.
       return target === document.body || (target instanceof Element && target.id === 'main')
         ? togglePause
         : undefined
@@ -55,7 +55,8 @@ function actionOf(key: string, target: EventTarget | null): (() => void) | undef
     case 'k':
       return () => move(-1)
     case 'w':
-      // Of the other pages none is made for being looked at from afar.
+      // Big-screen mode opens the overview, because no other page is designed to be read from a
+      // distance.
       return () =>
         go(parameter('wall') === '1' ? link(null, { wall: null }) : link('/', { wall: '1' }))
     case 't':
@@ -68,7 +69,8 @@ function actionOf(key: string, target: EventTarget | null): (() => void) | undef
 }
 
 /**
- * To the next row of the list on this page. Enter follows it, since the link in it has the focus.
+ * Moves the focus to the next or previous row of the page's list. The row's link gets the focus, so
+ * Enter follows it.
  */
 function move(step: 1 | -1): void {
   const rows = [...document.querySelectorAll<HTMLAnchorElement>('main .go a:first-of-type')].filter(

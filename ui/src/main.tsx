@@ -1,6 +1,6 @@
 /**
- * The dashboard of MPREG: what is wrong with the fabric, since when, why, and what to do. Start at
- * data/fabric.ts for what it knows.
+ * The MPREG dashboard shows what is wrong with the fabric, since when, why, and what to do about
+ * it. Start reading at data/fabric.ts, which holds its state.
  */
 import { render } from 'preact'
 import { followLinks } from './address.ts'

@@ -1,4 +1,4 @@
-/** Which page an address shows. */
+/** Maps the current URL to a page. */
 import { Component, type ComponentChildren, type FunctionComponent } from 'preact'
 import { place } from './address.ts'
 import { systems } from './data/fabric.ts'
@@ -62,7 +62,7 @@ function contentOf(path: readonly string[]): ComponentChildren {
   if (first === undefined) {
     const List = LISTS.get(kind)
     if (List !== undefined) return <List />
-    // Further ones are known once the node asked has named them.
+    // The pages of additional systems are only known once the serving node has listed them.
     if (systems.value === undefined) return <p class="lead">Asking the node…</p>
     const shown = systems.value.filter((system) => system.path === kind)
     if (shown.length > 0) return <SystemPages systems={shown} />
@@ -95,7 +95,10 @@ interface GuardState {
   readonly error?: Error
 }
 
-/** A part that fails says so, and leaves the frame as it is. */
+/**
+ * An error boundary. If a page fails to render, this shows the error and keeps the surrounding
+ * layout working.
+ */
 class Guard extends Component<{ readonly children: ComponentChildren }, GuardState> {
   override state: GuardState = {}
 

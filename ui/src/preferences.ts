@@ -1,4 +1,6 @@
-/** What this browser remembers: light or dark, and whether single keys do something. */
+/**
+ * The preferences stored in the browser: the theme, and whether single-key shortcuts are enabled.
+ */
 import { computed, effect, signal } from '@preact/signals'
 import { go, link, parameter } from './address.ts'
 
@@ -16,7 +18,7 @@ function store(name: string, value: string): void {
   try {
     localStorage.setItem(`mpreg.${name}`, value)
   } catch {
-    // A browser that stores nothing forgets it with the window.
+    // If storage is unavailable, the preference only lasts until the window is closed.
   }
 }
 
@@ -45,7 +47,9 @@ export function applyPreferences(): void {
   })
 }
 
-/** An address may say how its view is meant to look. */
+/**
+ * Whether the dark theme is active. A `theme` parameter in the URL overrides the stored preference.
+ */
 export const isDark = computed(() => {
   const wanted = asTheme(parameter('theme') ?? theme.value)
   return wanted === 'system' ? systemIsDark.value : wanted === 'dark'

@@ -1,4 +1,7 @@
-/** The time range of all charts and histories. A fixed one does not go on; "back" undoes it. */
+/**
+ * The time range shared by all charts and histories. A fixed range does not advance with the clock,
+ * and the browser's back button undoes its selection.
+ */
 import { computed } from '@preact/signals'
 import { parameter, place } from './address.ts'
 import { health, now } from './data/fabric.ts'
@@ -14,10 +17,13 @@ export type RangeName = keyof typeof RANGES
 const DEFAULT: RangeName = '3h'
 
 export interface Range {
-  /** Undefined: from `since` to `until`. */
+  /** The name of a preset range, or undefined for a fixed range from `since` to `until`. */
   readonly name: RangeName | undefined
   readonly since: number
-  /** Undefined: now, whenever that is; also for a time that is still to come. */
+  /**
+   * The end of the range. It is undefined if the range extends to the current time, which includes
+   * an end that is still in the future.
+   */
   readonly until: number | undefined
 }
 
@@ -28,7 +34,7 @@ export const rangeName = computed<RangeName | undefined>(() => {
   return Object.hasOwn(RANGES, name) ? (name as RangeName) : DEFAULT
 })
 
-/** Where the range begins now. Reading it does not make a page follow the clock. */
+/** Returns the current range. Calling this does not subscribe the page to the clock. */
 function range(): Range {
   const name = rangeName.value
   if (name !== undefined) return { name, since: now.peek() - RANGES[name][1], until: undefined }
@@ -47,14 +53,14 @@ export function rangeTitle(): string {
 }
 
 /**
- * Members of a question about a range: a moving one is asked by its length, so that the question
- * stays the same.
+ * Returns the query parameters for the range. A moving range is requested by its length, so that
+ * the query stays the same as time passes.
  */
 export function rangeQuery(): Readonly<Record<string, number | undefined>> {
   const { name, since, until } = range()
   if (name === undefined) return { from: since, to: until }
-  // Of a node that has just started, minutes are shown in detail rather than hours in which nothing
-  // is known.
+  // If the node has only just started, show the last minutes in detail instead of hours without
+  // data.
   const age = now.peek() - (health.peek()?.known_since ?? 0)
   const lengths = Object.values(RANGES).map(([, seconds]) => seconds)
   return {

@@ -1,6 +1,6 @@
 /**
- * Finds whatever has a name: nodes, clusters, problems, functions, and the rows of each table that
- * a system declares. What is in trouble stands first.
+ * Searches everything that has a name: nodes, clusters, problems, functions, and the rows of every
+ * table that a system declares. Items with problems are ranked first.
  */
 import { signal } from '@preact/signals'
 import { useLayoutEffect, useRef } from 'preact/hooks'
@@ -26,25 +26,33 @@ interface Hit {
   readonly name: string
   readonly about: string
   readonly href: string
-  /** The lower, the earlier. */
+  /** Results with a lower rank are listed first. */
   readonly rank: number
 }
 
 const HITS_MAX = 12
 const isOpen = signal(false)
 const text = signal('')
-/** The hit that Enter opens. */
+/** The index of the result that Enter opens. */
 const picked = signal(0)
 
 interface Found extends Omit<Hit, 'href' | 'rank'> {
-  /** When it is found: the time range may have changed since it was read. */
+  /**
+   * Builds the link at search time, because the time range may have changed since the item was
+   * fetched.
+   */
   readonly href: () => string
   readonly isTroubled?: boolean
 }
 
-/** What there is besides nodes and clusters, by its type: read when the search opens. */
+/**
+ * The searchable items other than nodes and clusters, by type. They are fetched when the search
+ * opens.
+ */
 const catalog = signal<Readonly<Record<string, readonly Found[]>>>({})
-/** Who searches again and again does not ask all nodes each time. */
+/**
+ * The minimum time between fetches, so that repeated searches do not query all nodes every time.
+ */
 const EVERY_MS = 10_000
 let readAtMs = Number.NEGATIVE_INFINITY
 
@@ -68,19 +76,19 @@ export function openSearch(): void {
     ),
   )
   for (const { in_use: isUsed, path, tables } of systems.value ?? []) {
-    // Rows without a name are about nodes, which are found anyway.
+    // Skip tables without a name column. Their rows describe nodes, which are already searchable.
     for (const table of tables) if (isUsed && 'name' in table.columns) void readTable(path, table)
   }
 }
 
-/** Something that has a page. */
+/** Creates a search item for a resource that has its own page. */
 function found(kind: Subject['kind'], id: string, about: string, name = id): Found {
   return { kind, name, about, href: () => pageOf(kind, id) }
 }
 
 /**
- * Each answer is shown as soon as it comes: some nodes take long. What can not be read is not
- * found.
+ * Fetches one type of item. Each response is shown as soon as it arrives, because some nodes are
+ * slow. If the request fails, no new items of this type are added to the search.
  */
 async function read<T extends 'functions' | 'queues' | 'topics'>(
   type: T,
@@ -92,7 +100,7 @@ async function read<T extends 'functions' | 'queues' | 'topics'>(
   if (answer !== undefined) catalog.value = { ...catalog.value, [type]: hitsIn(answer) }
 }
 
-/** The rows of a table that a system declares. */
+/** Fetches the rows of a table that a system declares, and makes them searchable. */
 async function readTable(path: string, { explain, row: kind, type }: SystemTable): Promise<void> {
   const answer = await ask('/catalog', { query: { type, limit: 1000 } }).catch(() => undefined)
   if (answer === undefined) return
@@ -160,7 +168,7 @@ function hits(): Hit[] {
 
 export function Search() {
   const dialog = useRef<HTMLDialogElement>(null)
-  // Before anything else is typed.
+  // A layout effect opens the dialog before the user's next keystroke.
   useLayoutEffect(() => {
     if (isOpen.value) dialog.current?.showModal()
     else dialog.current?.close()
@@ -173,7 +181,9 @@ export function Search() {
   const close = (): void => {
     isOpen.value = false
   }
-  /** The browser reports it a moment later, when the search may be open again. */
+  /**
+   * The browser fires `close` with a short delay, by which time the search may have been reopened.
+   */
   const closed = (): void => {
     if (dialog.current?.open !== true) close()
   }
@@ -204,7 +214,7 @@ export function Search() {
           picked.value = 0
         }}
       />
-      {/* The focus stays in the field: the list says which hit is picked. */}
+      {/* The focus stays in the input field, and the list marks the selected result. */}
       <div id="found" role="listbox" aria-label="Found">
         {shown.map((hit, i) => (
           <a

@@ -1,6 +1,6 @@
 /**
- * How numbers, times and names are written. Null is "not known" and reads `–`; zero is `0`, and
- * what rounds to it is not.
+ * Formats numbers, times and names. Null means "unknown" and is shown as `–`. Only an exact zero is
+ * shown as `0`, not a small value that would round to it.
  */
 
 const NONE = '–'
@@ -24,14 +24,14 @@ export function whole(value: Known): string {
   return value === null || value === undefined ? NONE : SEPARATED.format(value)
 }
 
-/** Up to a thousand with a tenth. */
+/** Formats a number with one decimal below a thousand, and with none from there on. */
 export function amount(value: Known): string {
   if (value === null || value === undefined) return NONE
   if (value === 0 || value >= 1_000) return SEPARATED.format(value)
   return value < 0.05 ? '< 0.1' : TENTHS.format(value)
 }
 
-/** Whole numbers as they are, all others as {@link amount}. */
+/** Formats integers without decimals, and all other numbers like {@link amount}. */
 export function plainNumber(value: Known): string {
   return Number.isInteger(value) ? whole(value) : amount(value)
 }
@@ -56,7 +56,7 @@ export function counted(
   return `${SEPARATED.format(count)} ${count === 1 ? one : many}`
 }
 
-/** Of several things: `Both`, `All 12`. */
+/** Returns the words for all of `count` items, such as `Both` or `All 12`. */
 export function allOf(count: number): string {
   return count === 2 ? 'Both' : `All ${whole(count)}`
 }
@@ -68,16 +68,18 @@ export function capitalized(text: string): string {
 const COLLATOR = new Intl.Collator('en', { numeric: true })
 
 /**
- * For sorting: `web-2` comes before `web-10`. (`localeCompare` with options makes a collator of its
- * own for each pair.)
+ * Compares names in natural order, so `web-2` comes before `web-10`. It uses a shared collator,
+ * because `localeCompare` with options creates a new one for every comparison.
  */
 export function compareNames(a: string, b: string): number {
   return COLLATOR.compare(a, b)
 }
 
 /**
- * `02:41`, `02:41:13`, `Wed 21:12`, `3 Jan 21:12`: the day only where it is not today.
- * @param at Unix seconds
+ * Formats a time, such as `02:41`, `02:41:13`, `Wed 21:12` or `3 Jan 21:12`. The day is only
+ * included if it is not today.
+ *
+ * @param at The time in Unix seconds.
  */
 export function clock(at: Known, now: number, withSeconds = false): string {
   if (at === null || at === undefined) return NONE
@@ -88,7 +90,7 @@ export function clock(at: Known, now: number, withSeconds = false): string {
   return `${(Math.abs(now - at) < WEEK_SECONDS ? WEEKDAY : DAY).format(date)} ${time}`
 }
 
-/** `8 s`, `31 min`, `3 h 20 min`, `2 d 4 h`. */
+/** Formats a duration, such as `8 s`, `31 min`, `3 h 20 min` or `2 d 4 h`. */
 export function duration(seconds: Known): string {
   if (seconds === null || seconds === undefined) return NONE
   const s = Math.max(0, Math.round(seconds))
@@ -102,15 +104,15 @@ export function duration(seconds: Known): string {
 }
 
 /**
- * What can stand beside a name without being a part of it: `us` is a word in `of us.`, and none in
- * `cluster`, `us-pay-1` or `us/payments`.
+ * Matches adjacent characters that make a name part of a longer word. For example, `us` is a whole
+ * word in `of us.`, but not in `cluster`, `us-pay-1` or `us/payments`.
  */
 const NAME_GOES_ON = {
   before: /[\p{L}\p{N}_./@-]$/u,
   after: /^(?:[\p{L}\p{N}_/@-]|[.:][\p{L}\p{N}])/u,
 }
 
-/** Where a name stands in a text as a whole word; -1: nowhere. */
+/** Returns the position at which a name occurs in a text as a whole word, or -1 if it does not. */
 export function wordAt(text: string, name: string, from = 0): number {
   if (name === '') return -1
   for (let at = text.indexOf(name, from); at >= 0; at = text.indexOf(name, at + 1)) {
@@ -122,12 +124,15 @@ export function wordAt(text: string, name: string, from = 0): number {
   return -1
 }
 
-/** The address of a caller without its port, which changes with each connection. */
+/** Returns a caller's address without the port, which changes with every connection. */
 export function machineOf(caller: string): string {
   return caller.replace(/^([\d.]+|\[[\da-f:]+\]):\d+$/i, '$1')
 }
 
-/** Text that another node sent, on one line and with its control characters visible. */
+/**
+ * Escapes the control characters in text that another node sent, so that they are visible and the
+ * text stays on one line.
+ */
 export function visible(text: string): string {
   return text.replace(
     /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu,
@@ -135,7 +140,10 @@ export function visible(text: string): string {
   )
 }
 
-/** A name that another node sent: {@link visible}, and of bounded length. */
+/**
+ * Formats a name that another node sent. It is escaped with {@link visible} and truncated to a
+ * maximum length.
+ */
 export function named(text: string): string {
   const line = visible(text)
   return line.length > NAME_CHARACTERS_MAX

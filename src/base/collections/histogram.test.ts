@@ -15,7 +15,7 @@ const of = (list: readonly number[]) => {
   return histogram
 }
 
-/** Powers of two, where buckets begin. */
+/** Powers of two, each of which is the lower bound of a bucket. */
 const BOUNDS = Array.from({ length: 60 }, (_, i) => 2 ** (i - 20))
 
 describe('histogram', () => {

@@ -150,7 +150,7 @@ describe('a Merkle tree', () => {
     expect(() => MerkleTree.fromDocument(sha256, { ...document, leaves: ['61'] })).toThrow(
       MerkleTreeError,
     )
-    // These would have the same root.
+    // These different inputs would produce the same root.
     expect(() => treeOf('a', 'b', 'c', '__PADDING_3__')).toThrow(MerkleTreeError)
     expect(() =>
       MerkleTree.fromDocument(sha256, { ...treeOf('a', 'b', 'c').toJSON(), leaf_count: 4 }),

@@ -28,7 +28,7 @@ describe('a map of what comes and goes', () => {
   })
 
   it('costs the same for each entry, however many there are', () => {
-    // Sweeping after every few deletions would look at all that is left each time.
+    // A sweep after every few deletions would visit all remaining entries each time.
     const looks = { count: 0 }
     const map = new TransientMap<{ readonly key: string }>()
     const entries = 20_000

@@ -7,7 +7,7 @@ class NoMajority extends Error {
   readonly code = 'no_majority'
 }
 
-/** Errors of a node that restarts, as its clients see them one after the other. */
+/** The errors that clients see, in order, while a node restarts. */
 const RESTART = [
   [
     'execution_failed',
@@ -22,8 +22,9 @@ const RESTART = [
 ].map(([code, message]) => Object.assign(new Error(message), { code, missing: ['ws://b:1'] }))
 
 /**
- * One lock that others hold until `freeAtMs`; before `backAtMs` the members have no majority, and
- * who `isSilent` never answers.
+ * Starts an application against one lock, which another holder has until `freeAtMs`. Before
+ * `backAtMs` the Raft members have no majority. With `isSilent`, requests for the lock are never
+ * answered.
  */
 function startProgram({
   backAtMs = 0,
@@ -37,7 +38,7 @@ function startProgram({
   const released: number[] = []
   const written: unknown[] = []
   let answers = 0
-  /** The first answer comes, then the node restarts. */
+  /** Lets the first request succeed, then throws the errors of a restarting node. */
   const failOnce = () => {
     if (answers++ > 0 && failures.length > 0) throw failures.shift()
   }

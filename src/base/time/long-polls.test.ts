@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../env/virtual-env.ts'
 import { LongPolls } from './long-polls.ts'
 
-/** Polls that get no news, and end when their wait is over. */
+/** Sets up long polls that receive no updates and return when their wait time is over. */
 function setUp() {
   const env = createVirtualEnv({ seed: 1 })
   const open = new Set<readonly number[]>()

@@ -1,7 +1,9 @@
-/** Waiting that outlives the restart of a node, a change of leader, or a lost connection. */
+/**
+ * Retry helpers for waits that must survive a node restart, a leader change or a lost connection.
+ */
 import type { Env } from '../env.ts'
 
-/** Codes of errors that another attempt may not meet. */
+/** The codes of errors that may not recur on a retry. */
 const TRANSIENT: ReadonlySet<unknown> = new Set([
   'no_majority',
   'outcome_unknown',
@@ -14,8 +16,8 @@ const TRANSIENT: ReadonlySet<unknown> = new Set([
   'rate_limited',
 ])
 /**
- * How nodes say that a call ended with one of them, or did not reach it. It is part of the message
- * of a failed execution.
+ * Matches the message of an `execution_failed` error which says that a node stopped during the
+ * call, or that the call did not reach the node.
  */
 const TRANSIENT_TEXT =
   /the node stopped while the function was running|\bfabric_(?!routing_disabled)[a-z_]+/
@@ -26,11 +28,10 @@ const PAUSE_INITIAL_MS = 250
 const PAUSE_MAX_MS = 5_000
 
 /**
- * Whether to ask again after an error.
- *
- * @param wasAnswered the same was asked before with success. Then the way exists, and even a
- *   function that no node knows is only away: a node that has just started learns the functions of
- *   others within a moment.
+ * Returns whether a request should be retried after this error.
+ * @param wasAnswered Whether the same request has succeeded before. If so, a route exists, and even
+ *   a function that no node knows is only temporarily unavailable: a node that has just started
+ *   learns the functions of the other nodes within a moment.
  */
 export function isTransientError(error: unknown, wasAnswered: boolean): boolean {
   const { code, message, missing } = error as {
@@ -39,16 +40,16 @@ export function isTransientError(error: unknown, wasAnswered: boolean): boolean 
     readonly missing?: readonly string[]
   }
   if (code === 'command_not_found') return wasAnswered
-  // Members that are out of reach from the beginning may be a wrong setting: the caller should hear
-  // of it.
+  // Members that have been unreachable from the start may be misconfigured, so the caller should
+  // get the error.
   if (code === 'no_majority') return wasAnswered || missing?.length === 0
   if (code !== 'execution_failed') return TRANSIENT.has(code)
   return TRANSIENT_TEXT.test(`${message}`) && !`${message}`.includes(NESTED_CALL_TEXT)
 }
 
 /**
- * Waits before the next attempt: longer after each failure, and not as long as others that failed
- * at the same time.
+ * Waits before the next attempt, using exponential back-off. Jitter keeps callers that failed at
+ * the same time from retrying at the same time.
  */
 export function backOff(
   { random, timers }: Pick<Env, 'random' | 'timers'>,
@@ -64,8 +65,8 @@ export function backOff(
 }
 
 /**
- * The same promise, which rejects with the reason of the signal as soon as that aborts. Nothing of
- * it stays at the signal.
+ * Settles like `promise`, but rejects with the signal's reason as soon as the signal aborts. It
+ * leaves no listener on the signal.
  */
 export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return promise

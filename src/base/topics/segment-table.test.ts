@@ -47,7 +47,10 @@ describe('segment table', () => {
   })
 })
 
-/** Texts whose hash ends in ten equal bits, in a table that is too small to look at more. */
+/**
+ * Returns texts whose hashes share their lowest ten bits. They collide because the table is too
+ * small to use more bits.
+ */
 function colliding(count: number, start: number): string[] {
   const texts: string[] = []
   for (let i = 0; texts.length < count; i++) {

@@ -23,8 +23,8 @@ describe('patterns that cover a pattern', () => {
   it('do so exactly if they match every topic of it', () => {
     const segments = fc.constantFrom('a', 'b', '*', '#')
     const pattern = fc.array(segments, { minLength: 1, maxLength: 4 }).map((list) => list.join('.'))
-    // `z` stands for all that no pattern names. Longer topics tell no more about patterns of this
-    // length.
+    // `z` represents any segment that no pattern names. Longer topics would reveal nothing more
+    // about patterns of this length.
     const topics = ['']
     for (let from = 0; from < topics.length && topics.length < 5_000; from++)
       for (const word of 'abz') topics.push(topics[from] === '' ? word : `${topics[from]}.${word}`)

@@ -3,7 +3,7 @@ import { Qlobber } from 'qlobber'
 import { describe, expect, it } from 'vitest'
 import { TopicTrie } from './topic-trie.ts'
 
-/** The definition, word for word: slow and obvious. */
+/** A literal implementation of the matching rules, which is slow but obviously correct. */
 function matchesByDefinition(pattern: string, topic: string): boolean {
   const want = pattern === '' ? [] : pattern.split('.')
   const have = topic === '' ? [] : topic.split('.')
@@ -59,8 +59,8 @@ describe('topic trie', () => {
   })
 
   it('follows the definition through any sequence of additions and removals', () => {
-    // `take` names one of the patterns then held: a removal drawn blindly would hardly ever hit
-    // one.
+    // `take` removes one of the patterns currently in the trie, because a random removal would
+    // almost never hit one.
     const command = fc.record({
       kind: fc.constantFrom('add', 'add', 'remove', 'take', 'take'),
       pattern,

@@ -1,4 +1,6 @@
-/** An answer of the node as text: as lines for programs such as grep, or as a table for people. */
+/**
+ * Formats a node's response either as plain lines for tools such as grep, or as a table for people.
+ */
 import { memberAt } from '../../base/index.ts'
 import type { KnownProblems } from '../doctor/known-problems.ts'
 import { type NamedText, nodeNames } from '../doctor/node-names.ts'
@@ -9,12 +11,13 @@ import { listAt, numberAt, objectAt, textAt } from '../output/json-value.ts'
 import { type Cell, coloredCell, localTime, tableText, wrappedLines } from '../output/table.ts'
 import type { Subject } from './subjects.ts'
 
-/** Members that are about the answer, and not about what was asked for. */
+/** The response fields that are metadata rather than requested data. */
 const FRAME = ['request_id', 'observed_at', 'page', 'asked', 'answered', 'known_since']
 
 /**
- * One line for each item.
- * @param isFiltered of a single thing, each member has a line of its own
+ * Formats a response with one line per item.
+ * @param isFiltered Whether the output goes to a filter. If so, a response that describes a single
+ *   object gets one line per field.
  */
 export function linesOf(
   answer: JsonAnswer,
@@ -34,7 +37,10 @@ export function linesOf(
   return isFiltered && isSingle ? memberLines(text) : bodyText(text, 'compact')
 }
 
-/** For people, with the names of nodes in sentences. */
+/**
+ * Formats a response as a table for people. Node URLs in free-text columns are replaced by node
+ * names.
+ */
 export async function tableOf(
   { body, text }: JsonAnswer,
   { areProblems, columnsOf = {}, none = 'There is none.', ...subject }: Subject,
@@ -75,7 +81,7 @@ async function problemTexts(
     .join('\n\n')
 }
 
-/** `causes.text` are the causes. */
+/** Derives a column heading from a field path. For example, `causes.text` becomes `causes`. */
 function headOf(column: string): string {
   return column
     .replace(/\.text$/, '')
@@ -94,7 +100,7 @@ const TIMES: ReadonlySet<string> = new Set([
 ])
 const STATES: ReadonlySet<string> = new Set(['status', 'severity'])
 
-/** They name nodes by their URLs. */
+/** The columns whose text refers to nodes by URL. */
 const SENTENCES: ReadonlySet<string> = new Set(['causes.text', 'reason', 'text', 'values.nodes'])
 const NODE_URL = /\b(?:ws|tcp)s?:\/\//
 
@@ -110,7 +116,10 @@ function cellOf(item: unknown, column: string, named: NamedText): Cell {
   return lines.length > 1 ? lines : lines[0] || '-'
 }
 
-/** Of each item where a list is on the way. */
+/**
+ * Returns the values at a field path. If the path passes through an array, the result includes the
+ * values from every item.
+ */
 function valuesAt(value: unknown, [name, ...path]: readonly string[]): readonly unknown[] {
   if (name === undefined) return value === null || value === undefined ? [] : [value]
   const member = memberAt(value, name)
@@ -124,7 +133,10 @@ function textOf(value: unknown, between: string): string {
   return typeof value === 'object' ? JSON.stringify(value) : String(value)
 }
 
-/** Sentences: a list that ends early must not pass for the whole. */
+/**
+ * Returns sentences that say what a response leaves out, so that a partial list is not mistaken for
+ * a complete one.
+ */
 export function missingFrom({ body }: JsonAnswer, { filters = {} }: Subject): string[] {
   const sentences: string[] = []
   if (textAt(body, 'page', 'next_cursor') !== undefined) {

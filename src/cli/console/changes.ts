@@ -1,6 +1,6 @@
 /**
- * `config` and `no`: every action that the node offers, as `config SUBJECT NAME ACTION`, and what
- * takes it back.
+ * The console commands `config` and `no`. `config SUBJECT NAME ACTION` runs any action that the
+ * node offers, and `no` runs the action that undoes it.
  */
 import { memberAt } from '../../base/index.ts'
 import { asSentence } from '../../telemetry/index.ts'
@@ -27,9 +27,11 @@ interface Order {
   readonly subject: string
   readonly name: string
   readonly action: string
-  /** Undefined: the node does not offer it to whoever asks. */
+  /**
+   * The node's description of the action, or undefined if the node does not offer it to the caller.
+   */
   readonly offered: Offered | undefined
-  /** Each as `NAME=VALUE`. */
+  /** The inputs of the action, each in the form `NAME=VALUE`. */
   readonly input: readonly string[]
   readonly isDryRun: boolean
   readonly isSure: boolean
@@ -49,9 +51,9 @@ export class Changes {
   readonly #isPreviewed: boolean
 
   /**
-   * @param isPreviewed somebody sees what an action would do before it is done. Else it has to be
-   *   typed whole: whoever may do less has fewer actions, so that a beginning could mean another
-   *   one
+   * @param isPreviewed Whether the user sees what an action would do before it runs. If not, action
+   *   names cannot be abbreviated: a user with fewer permissions is offered fewer actions, so the
+   *   same prefix could select a different one.
    */
   constructor(client: MonitorClient, names: LiveNames, isPreviewed: boolean) {
     this.#client = client
@@ -59,12 +61,18 @@ export class Changes {
     this.#isPreviewed = isPreviewed
   }
 
-  /** @throws CommandFailure for whoever may change nothing */
+  /**
+   * Checks that the caller may make changes.
+   * @throws {CommandFailure} If the caller may not change anything.
+   */
   async require(): Promise<void> {
     await offeredBy(this.#client)
   }
 
-  /** @param isUndone orders what takes the named action back */
+  /**
+   * Returns the grammar step that follows `config` or `no`.
+   * @param isUndone Whether to run the action that undoes the named action, as `no` does.
+   */
   async step(isUndone = false): Promise<Step> {
     const all = await this.#offered()
     const subjects = Map.groupBy(all, (one) => textAt(one, 'subject') ?? '')
@@ -78,14 +86,15 @@ export class Changes {
     )
     return {
       words: isUndone ? words : [...words, revertWord],
-      // The node says who may do it, and keeps a record of whoever may not.
+      // Accept unlisted subjects too: the node checks permissions and records refused attempts in
+      // its audit log.
       value: { what: 'a kind of thing', next: (subject) => this.#named(subject, [], isUndone) },
     }
   }
 
   /**
-   * DEBUG lines of a component of the node that is asked: its actions `log` and `restore-log` in
-   * few words.
+   * Returns the grammar of `debug`, which turns DEBUG logging on or off for a component of the
+   * connected node. It is shorthand for the node's `log` and `restore-log` actions.
    */
   debug(): Step {
     const word = (text: string, action: string, about: string, input: readonly string[]) => ({
@@ -113,11 +122,11 @@ export class Changes {
     const offered = (await this.#offered()).find(
       (one) => textAt(one, 'subject') === 'node' && textAt(one, 'name') === action,
     )
-    // It ends by itself, so nobody is asked.
+    // The log change expires automatically, so it needs no confirmation.
     await run({ ...ORDER, subject: 'node', name, action, offered, input, isSure: true }, asked)
   }
 
-  /** What may be done by whoever asks. */
+  /** Returns the actions that the caller may run. */
   async #offered(): Promise<readonly Offered[]> {
     return listAt(await bodyOf(this.#client, '/mgmt/v1/actions'), 'actions')
   }
@@ -150,7 +159,10 @@ export class Changes {
   }
 }
 
-/** It has a path like an action, and belongs to none of the things that have actions. */
+/**
+ * The `revert` keyword. Its API path has the same form as an action's, but it belongs to none of
+ * the subjects that have actions.
+ */
 const revertWord: StepWord = {
   word: 'revert',
   about: 'Take back what a record of show audit says, unless it was changed since',
@@ -165,7 +177,7 @@ const revertWord: StepWord = {
   }),
 }
 
-/** What can follow an action. */
+/** Returns the grammar step for the words and inputs that can follow an action. */
 function orderStep(order: Order, actions: readonly Offered[]): Step {
   const { input, isDryRun, isSure, offered } = order
   const further = (change: Partial<Order>): Step => orderStep({ ...order, ...change }, actions)
@@ -200,7 +212,10 @@ const dryRunWord = (next: () => Step): StepWord => ({
 })
 const yesWord = (next: () => Step): StepWord => ({ word: '--yes', about: 'Do not ask', next })
 
-/** @throws UsageError where no action takes it back */
+/**
+ * Returns the request that undoes `order`.
+ * @throws {UsageError} If no action undoes it.
+ */
 function undoOf(order: Order, actions: readonly Offered[]): Order {
   const action = textAt(order.offered, 'undone_by')
   const offered = actions.find((one) => textAt(one, 'name') === action)
@@ -234,7 +249,11 @@ async function run(order: Order, asked: Asked): Promise<void> {
   )
 }
 
-/** @throws UsageError for a loss that nobody has confirmed */
+/**
+ * Asks the user to confirm an action. If there is no way to ask, only non-destructive actions
+ * proceed.
+ * @throws {UsageError} If the action is irreversible and the user cannot be asked.
+ */
 async function isConfirmed({ confirm, summary }: PlannedOrder, asked: Asked): Promise<boolean> {
   if (asked.confirm !== undefined) return asked.confirm(`${asSentence(summary)} Go on?`)
   if (confirm === undefined) return true
@@ -243,7 +262,7 @@ async function isConfirmed({ confirm, summary }: PlannedOrder, asked: Asked): Pr
   )
 }
 
-/** Members of every order stand among those of the action. */
+/** Separates `reason` and `force`, which every action accepts, from the action's own inputs. */
 function optionsOf(pairs: readonly string[]) {
   const textOf = (name: string): string | undefined =>
     pairs.findLast((pair) => pair.startsWith(`${name}=`))?.slice(name.length + 1)
@@ -254,7 +273,11 @@ function optionsOf(pairs: readonly string[]) {
   }
 }
 
-/** @throws CommandFailure, UsageError */
+/**
+ * Reports an action that the node does not offer to the caller.
+ * @throws {CommandFailure} If the caller is not authorized.
+ * @throws {UsageError} If the action does not exist.
+ */
 async function refused(order: Order, client: MonitorClient): Promise<never> {
   await refusedByNode(client, order)
   throw new UsageError(
@@ -262,7 +285,7 @@ async function refused(order: Order, client: MonitorClient): Promise<never> {
   )
 }
 
-/** As it is typed here. */
+/** Formats an undo action as a console command. */
 function undoCommand(undo: unknown): string | undefined {
   const [subject, id, action] = ['subject', 'id', 'action'].map((member) => textAt(undo, member))
   if (subject === undefined || id === undefined || action === undefined) return undefined

@@ -1,6 +1,6 @@
 /**
- * `mpreg console`: one prompt for what operators ask and change. With `-c` or piped input it runs a
- * script.
+ * `mpreg console` is a single prompt at which operators inspect and change a fabric. With `-c` or
+ * piped input, it runs a script instead.
  */
 import { createInterface } from 'node:readline'
 import { type Command, Option } from 'commander'
@@ -39,7 +39,7 @@ export function declareConsole(command: Command): void {
     })
 }
 
-/** @returns the exit code */
+/** Connects to the node, runs the console, and returns the exit code. */
 async function start(acting: Command): Promise<number> {
   try {
     await askNode(acting, acting)
@@ -66,7 +66,9 @@ async function start(acting: Command): Promise<number> {
   return runScript(console, flags.command?.split('\n') ?? createInterface({ input: process.stdin }))
 }
 
-/** Up to the first command that fails. Lines that begin with `#` are comments. */
+/**
+ * Runs a script and stops at the first command that fails. Lines that begin with `#` are comments.
+ */
 async function runScript(
   console: Console,
   lines: Iterable<string> | AsyncIterable<string>,

@@ -1,4 +1,7 @@
-/** The commands of `mpreg console`, whoever types them: a person, a script, or `-c`. */
+/**
+ * The commands of `mpreg console`. They are the same whether they come from an interactive user, a
+ * script or `-c`.
+ */
 import { AnswerFailure } from '../monitoring/answers.ts'
 import {
   type MonitorClient,
@@ -34,7 +37,10 @@ const PROMPTS: Readonly<Record<Mode, string>> = {
   diag: 'mpreg(diag)% ',
 }
 
-/** The terminal stands still until Tab is answered. */
+/**
+ * The timeout for completion requests. It is short because the terminal is frozen until Tab
+ * completion finishes.
+ */
 const TYPING_MS = 2_000
 
 export const EXIT_FORBIDDEN = 3
@@ -44,15 +50,15 @@ export interface ConsoleOptions extends Writers {
   readonly client: MonitorClient
   readonly format: Format
   readonly mode: Mode
-  /** Do not ask before a change. */
+  /** Whether to skip confirmation before a change (`--yes`). */
   readonly isSure: boolean
-  /** Undefined: nobody can be asked. */
+  /** Asks the user a yes/no question. It is set only in interactive sessions. */
   readonly confirm?: (question: string) => Promise<boolean>
 }
 
 export class Console {
   readonly #options: ConsoleOptions
-  /** For what is asked while somebody types. */
+  /** A client with a short timeout, for requests that are made while the user is typing. */
   readonly #hasty: MonitorClient
   readonly #names: LiveNames
   #mode: Mode
@@ -69,14 +75,16 @@ export class Console {
     return PROMPTS[this.#mode]
   }
 
-  /** Somebody has typed `exit`. */
+  /** Whether the user has typed `exit`. */
   get isOver(): boolean {
     return this.#isOver
   }
 
   /**
-   * Runs the commands of a line, up to the first that fails: what follows may build on it.
-   * @returns 0, or why it failed: 1 an error of the node, 2 syntax, 3 not allowed, 4 out of reach
+   * Runs the commands on a line. It stops at the first failure, because later commands may depend
+   * on earlier ones.
+   * @returns The exit code: 0 for success, 1 for an error from the node, 2 for a syntax error, 3 if
+   *   permission was denied, or 4 if the node is unreachable.
    */
   async run(line: string, signal: AbortSignal = new AbortController().signal): Promise<number> {
     try {
@@ -94,15 +102,18 @@ export class Console {
   }
 
   /**
-   * What can stand in place of the last word of a text.
-   * @throws UsageError for a word before it
+   * Returns the completions for the last word of `text`.
+   * @throws {UsageError} If an earlier word is invalid.
    */
   async suggestions(text: string): Promise<readonly Suggestion[]> {
     const { part, step } = await this.#stepAt(typedAt(text))
     return suggestionsFor(step, part)
   }
 
-  /** The same as lines for people, after the last word or in place of it. */
+  /**
+   * Returns the help for `?`, one suggestion per line: what can follow the last word, or what can
+   * complete it.
+   */
   async help(typed: Typed): Promise<string> {
     const { part, step } = await this.#stepAt(typed)
     const hints = [
@@ -135,7 +146,7 @@ export class Console {
         filterStep((one) => found.push(one)),
         filter,
       )
-    // A command may be pasted as a shell takes it.
+    // Ignore a leading `mpreg`, so that a shell command can be pasted as it is.
     const own = words[0]?.text === 'mpreg' ? words.slice(1) : words
     const { confirm, format, isSure } = this.#options
     const client = this.#options.client.with({ signal })
@@ -187,7 +198,8 @@ export class Console {
       },
     ]
     if (this.#mode === 'exec') return { words: own }
-    // Asked only for what is no word of the console: without the node, one can still leave.
+    // Query the node only for words that are not console keywords, so that the user can still leave
+    // the mode when the node is unreachable.
     const next = async (text: string) => {
       const word = { text, isQuoted: false, at: 0 }
       return stepAfter(await this.#implied(client), [word])
@@ -195,7 +207,10 @@ export class Console {
     return { words: own, value: { what: IMPLIED[this.#mode], next } }
   }
 
-  /** What can be typed in this mode without the word that it saves. */
+  /**
+   * Returns the grammar that the current mode accepts without its leading keyword (`config` or
+   * `explain`).
+   */
   async #implied(client: MonitorClient): Promise<Step> {
     if (this.#mode === 'config') return this.#changes(client).step()
     return this.#mode === 'diag' ? explainStep(client, this.#names) : {}
@@ -221,13 +236,16 @@ export class Console {
 }
 
 const IMPLIED = { config: 'a kind of thing to change', diag: 'a kind of thing to explain' } as const
-/** Of the longest word that others stand beside. */
+/** The maximum width of the keyword column in help output. */
 const WORD_WIDTH_MAX = 24
 const LINES_MAX = 40
 
 const wordOf = (word: string, about: string) => ({ word, about })
 
-/** The word `config` may follow, so that a command is taken back by `no` before it. */
+/**
+ * Returns the grammar that follows `no`. It accepts an optional `config`, so that a command can be
+ * undone by putting `no` in front of it.
+ */
 async function noStep(changes: Changes): Promise<Step> {
   const step = await changes.step(true)
   const config = { ...wordOf('config', ''), next: () => step }

@@ -1,28 +1,31 @@
 /**
- * A line of the console as words. Blanks separate words, `;` separates commands, and a `|` between
- * blanks begins a filter.
+ * Splits a console line into words. Whitespace separates words, `;` separates commands, and a `|`
+ * surrounded by whitespace starts a filter.
  */
 import { UsageError } from '../output/outcome.ts'
 
 export interface LineWord {
   readonly text: string
-  /** In quotes: a name, never a word of the console. */
+  /** Whether the word was quoted. A quoted word is always a name, never a console keyword. */
   readonly isQuoted: boolean
-  /** Where it begins in the line. */
+  /** The offset of the word in the line. */
   readonly at: number
 }
 
 export interface LineCommand {
   readonly words: readonly LineWord[]
-  /** Each without its `|`. */
+  /** The words of each filter, without the leading `|`. */
   readonly filters: readonly (readonly LineWord[])[]
 }
 
-/** A word can have quotes in its middle: `reason="disk replaced"`. */
+/** Matches one token. Quotes may start in the middle of a word, as in `reason="disk replaced"`. */
 const TOKEN = /;|(?:"(?:[^"\\]|\\.)*"|'[^']*'|[^\s;"'])+/gs
 const PART = /"((?:[^"\\]|\\.)*)"|'([^']*)'|([^"']+)/gs
 
-/** @throws UsageError for a quote that is not closed */
+/**
+ * Splits a line into commands and their filters.
+ * @throws {UsageError} If a quote is not closed.
+ */
 export function commandsIn(line: string): readonly LineCommand[] {
   if (isInQuotes(line)) throw new UsageError('A quote is not closed.')
   return splitAt(tokensIn(line), ';')
@@ -33,13 +36,13 @@ export function commandsIn(line: string): readonly LineCommand[] {
     .filter(({ filters, words }) => words.length + filters.length > 0)
 }
 
-/** What is typed at the end of a line. */
+/** The command or filter that the user is typing at the end of a line. */
 export interface Typed {
-  /** It stands behind a `|`. */
+  /** Whether the words follow a `|`. */
   readonly isFilter: boolean
-  /** Those that are complete. */
+  /** The words that are already complete. */
   readonly words: readonly LineWord[]
-  /** Of the next one, as it stands there. */
+  /** The beginning of the next word, exactly as it was typed. */
   readonly part: string
 }
 
@@ -58,7 +61,10 @@ export function typedAt(line: string): Typed {
   }
 }
 
-/** What a `?` at the end of a command asks about; undefined: it has none. */
+/**
+ * Returns the words that a trailing `?` asks for help on, or undefined if the command does not end
+ * in `?`.
+ */
 export function questionIn({ filters, words: first }: LineCommand): Typed | undefined {
   const words = filters.at(-1) ?? first
   const last = words.at(-1)
@@ -66,17 +72,17 @@ export function questionIn({ filters, words: first }: LineCommand): Typed | unde
   return { isFilter: filters.length > 0, words: words.slice(0, -1), part: last.text.slice(0, -1) }
 }
 
-/** Whether what is typed next belongs to a name in quotes. */
+/** Returns whether the line ends inside an open quote. */
 export function isInQuotes(line: string): boolean {
   return openQuoteIn(line) >= 0
 }
 
-/** Where a quote begins that is not closed; -1: there is none. */
+/** Returns the offset of an unclosed quote, or -1 if there is none. */
 function openQuoteIn(line: string): number {
   return line.replace(TOKEN, (token) => ' '.repeat(token.length)).search(/["']/)
 }
 
-/** A name as it has to be typed. */
+/** Quotes a name if necessary, so that the console reads it as one word. */
 export function asWord(name: string): string {
   return /^[^\s;"'|?]+$/.test(name) ? name : `"${name.replace(/["\\]/g, '\\$&')}"`
 }

@@ -1,4 +1,4 @@
-/** Names that Tab and `?` offer: those that the fabric has now. */
+/** The names that Tab and `?` suggest, fetched from the running fabric. */
 import { bodyIfAny } from '../monitoring/answers.ts'
 import type { MonitorClient } from '../monitoring/client.ts'
 import { listAt, textAt } from '../output/json-value.ts'
@@ -28,7 +28,7 @@ const SOURCES: ReadonlyMap<string, Source> = new Map([
     'queue',
     {
       path: `/mgmt/v1/catalog?type=queues&limit=${LIMIT}`,
-      // Several clusters may have one of a name.
+      // Several clusters may have a queue of the same name, so also suggest `CLUSTER/NAME`.
       namesIn: (body: unknown) =>
         listAt(body, 'queues').flatMap((row) => {
           const name = textAt(row, 'name')
@@ -51,7 +51,10 @@ const SOURCES: ReadonlyMap<string, Source> = new Map([
   ],
 ])
 
-/** @param path below `/mgmt/v1` */
+/**
+ * Defines a source that reads one field from each row of a list.
+ * @param path The path relative to `/mgmt/v1`.
+ */
 function listed(path: string, list: string, member: string): Source {
   return {
     path: `/mgmt/v1${path}`,
@@ -59,7 +62,9 @@ function listed(path: string, list: string, member: string): Source {
   }
 }
 
-/** Somebody who types asks for the same names several times. */
+/**
+ * How long names are cached. Completion requests the same names repeatedly while the user types.
+ */
 const FRESH_MS = 5_000
 
 export class LiveNames {
@@ -71,8 +76,8 @@ export class LiveNames {
   }
 
   /**
-   * @param kind in the singular: `node`, `queue`, or whatever a system lists. Empty where nothing
-   *   is listed
+   * Returns the names of all resources of a kind, or an empty array if the node lists none.
+   * @param kind The kind in the singular: `node`, `queue`, or any kind that a system lists.
    */
   of(kind: string): Promise<readonly string[]> {
     const known = this.#known.get(kind)

@@ -1,19 +1,19 @@
-/** What a command of the console prints, and the filters behind its `|`. */
+/** The output of a console command, and the filters that can follow its `|`. */
 import { UsageError } from '../output/outcome.ts'
 import type { Step } from './step.ts'
 
 export interface OutputFilter {
-  /** Undefined: every line. */
+  /** Selects the lines to print. If it is absent, every line is printed. */
   readonly isWanted?: (line: string) => boolean
-  /** The number of lines in place of them. */
+  /** Prints the number of lines instead of the lines themselves. */
   readonly isCount?: true
-  /** The answer as JSON. */
+  /** Prints the response as JSON. */
   readonly isJson?: true
 }
 
 /**
- * What can follow a `|`.
- * @param found is called with the filter once it is complete
+ * Returns the grammar step that follows a `|`.
+ * @param found Called with the filter once it is fully parsed.
  */
 export function filterStep(found: (filter: OutputFilter) => void = () => {}): Step {
   const complete = (filter: OutputFilter): Step => {
@@ -39,10 +39,10 @@ export function filterStep(found: (filter: OutputFilter) => void = () => {}): St
   }
 }
 
-/** They get whole lines. */
+/** The functions that write console output. They always receive complete lines. */
 export interface Writers {
   readonly write: (text: string) => void
-  /** Page by page, where somebody reads. */
+  /** Writes through a pager. It is set only in interactive sessions. */
   readonly writePaged?: ((text: string) => void) | undefined
 }
 

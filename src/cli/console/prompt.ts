@@ -1,6 +1,7 @@
 /**
- * The console at a terminal. Each line is read by a readline interface of its own: while a command
- * runs, nothing reads the terminal, so that Ctrl-C is a signal, and the command can ask questions.
+ * Runs the console on a terminal. Each line is read by a new readline interface, so nothing reads
+ * the terminal while a command runs. That way Ctrl-C arrives as a signal, and the command can
+ * prompt the user itself.
  */
 import { createInterface, type Interface } from 'node:readline'
 import type { Console } from './console.ts'
@@ -12,8 +13,8 @@ export interface Terminal {
 }
 
 /**
- * Until somebody types `exit` or Ctrl-D.
- * @returns the exit code of the last command
+ * Reads and runs commands until the user types `exit` or Ctrl-D.
+ * @returns The exit code of the last command.
  */
 export async function converse(console: Console, terminal: Terminal): Promise<number> {
   const prompt = new Prompt(console, terminal)
@@ -38,15 +39,18 @@ async function runInterruptibly(console: Console, line: string): Promise<number>
 }
 
 const LINES_KEPT = 1_000
-/** More would fill the screen many times: `?` says how many there are. */
+/**
+ * The maximum number of completions that Tab shows, since more would fill several screens. `?`
+ * still reports how many there are.
+ */
 const OFFERED_MAX = 500
 
 class Prompt {
   readonly #console: Console
   readonly #terminal: Terminal
-  /** The latest first. */
+  /** The command history, newest first. */
   #history: string[] = []
-  /** What was pasted behind the last line break. */
+  /** Pasted text after the last line break. It becomes the start of the next input line. */
   #rest = ''
 
   constructor(console: Console, terminal: Terminal) {
@@ -54,7 +58,7 @@ class Prompt {
     this.#terminal = terminal
   }
 
-  /** One line, or several that were pasted together. Undefined: Ctrl-D. */
+  /** Reads one line, or several lines that were pasted together. Returns undefined on Ctrl-D. */
   async read(): Promise<readonly string[] | undefined> {
     const { input, output } = this.#terminal
     const lines = createInterface({
@@ -88,7 +92,7 @@ class Prompt {
     const typed: string[] = []
     return new Promise((resolve) => {
       lines.on('line', (line) => {
-        // Further lines of the same paste come within this turn.
+        // The remaining lines of a paste arrive in the same event loop turn.
         if (typed.push(line) > 1) return
         setImmediate(() => {
           this.#rest = lines.line
@@ -112,12 +116,12 @@ class Prompt {
     const found = all.length > OFFERED_MAX ? [] : all
     const { part } = typedAt(text)
     const [only] = found
-    // A name is complete, a member of an order wants its value.
+    // Add a space after a unique completion, unless it is a `NAME=` that still needs its value.
     const ending = found.length === 1 && !only?.text.endsWith('=') ? ' ' : ''
     done(null, [found.map((one) => one.text + ending), part])
   }
 
-  /** Shows what can follow, and takes the question mark out of the line. */
+  /** Shows what can be typed next, and removes the question mark from the input line. */
   async #help(lines: Interface): Promise<void> {
     const before = lines.line.slice(0, lines.cursor - 1)
     if (isInQuotes(before)) return

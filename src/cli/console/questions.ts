@@ -1,6 +1,6 @@
 /**
- * `explain`, `ping` and `audit tail`: questions that other commands of `mpreg` ask too, with the
- * same answers.
+ * The console commands `explain`, `ping` and `audit tail`. They make the same queries as other
+ * `mpreg` commands and give the same answers.
  */
 import { memberAt } from '../../base/index.ts'
 import { answerFailure, bodyOf } from '../monitoring/answers.ts'
@@ -12,21 +12,27 @@ import { CommandFailure } from '../output/outcome.ts'
 import type { LiveNames } from './live-names.ts'
 import { type Asked, numberStep, type Step, type StepWord } from './step.ts'
 
-/** What every node explains, besides what its systems do. */
+/** The kinds that every node can explain. The node's systems add further kinds. */
 const KINDS = [
   ['function', 'Who offers it, and whom a call would go to'],
   ['route', 'The routes to a cluster, and the selected one'],
   ['peer', 'Whether a node is linked and alive'],
   ['topic', 'Who gets messages on it'],
 ] as const
-/** Kinds whose names are those of something else. */
+/**
+ * The kinds that take their names from another kind. For example, a route is named by its
+ * destination cluster.
+ */
 const NAMED_AS: ReadonlyMap<string, string> = new Map([
   ['route', 'cluster'],
   ['peer', 'node'],
   ['recovery', 'cluster'],
 ])
 
-/** @param health what `explain health` shows */
+/**
+ * Returns the grammar step that follows `explain`.
+ * @param health The keyword that implements `explain health`.
+ */
 export async function explainStep(
   client: MonitorClient,
   names: LiveNames,
@@ -63,7 +69,7 @@ async function explain(kind: string, name: string, asked: Asked): Promise<void> 
   if (failure !== undefined) throw failure
 }
 
-/** The node is behind the one that is asked, and does not answer that. */
+/** Thrown when the target of a `ping` does not answer the node that the console is connected to. */
 export class NodeSilentError extends CommandFailure {
   readonly code = 'node_silent'
 }
@@ -78,7 +84,7 @@ export function pingStep(names: LiveNames): Step {
   }
 }
 
-/** Through the fabric: the node that is asked passes the question on. */
+/** Pings a node through the fabric. The connected node forwards the request. */
 async function ping(name: string, { client, format, print }: Asked): Promise<void> {
   const answer = await client.getJson(`/mgmt/v1/nodes/${encodeURIComponent(name)}`)
   if (answer.status !== 200) throw answerFailure(answer)

@@ -1,5 +1,6 @@
 /**
- * `show`, `trace` and `watch`: what can follow them, and the question to the node that comes of it.
+ * The grammar of `show`, `trace` and `watch`, and the requests that these commands send to the
+ * node.
  */
 import { answerFailure, bodyOf } from '../monitoring/answers.ts'
 import type { MonitorClient } from '../monitoring/client.ts'
@@ -13,7 +14,7 @@ import type { LiveNames } from './live-names.ts'
 import { type Asked, numberStep, type Step, type StepValue, type StepWord } from './step.ts'
 import type { Subject } from './subjects.ts'
 
-/** A path with its query. */
+/** A request for a subject, as a path and its query parameters. */
 interface Question {
   readonly subject: Subject
   readonly path: string
@@ -22,12 +23,15 @@ interface Question {
 
 type Shown = (question: Question, asked: Asked) => Promise<void>
 
-/** One of several subjects, and what narrows it down. */
+/** Returns the grammar step that selects one of the subjects and then accepts its filters. */
 export function showStep(subjects: readonly Subject[], names: LiveNames): Step {
   return { words: wordsFor(subjects, names, show) }
 }
 
-/** The same, repeated: `every` and `times` say how often. */
+/**
+ * Like `showStep`, but repeats the request. `every` sets the interval and `times` sets the number
+ * of repetitions.
+ */
 export function watchStep(subjects: readonly Subject[], names: LiveNames): Step {
   const repeated = (interval: number, count?: number): Shown => {
     return async (question, asked) =>
@@ -79,7 +83,7 @@ function wordsFor(
   }))
 }
 
-/** What can follow the name of a subject. */
+/** Builds the grammar for the names, filters and switches that can follow a subject. */
 class Narrowing {
   readonly #names: LiveNames
   readonly #shown: Shown
@@ -148,12 +152,12 @@ class Narrowing {
   }
 }
 
-/** Filters whose values are names of something. */
+/** The filters whose values can be completed with names from the fabric. */
 const LISTED: ReadonlySet<string> = new Set(['cluster', 'node'])
 
 /**
- * The last parts of a path. A queue is found by its cluster and its name.
- * @throws UsageError
+ * Returns the path segments that identify a resource. A queue needs two: its cluster and its name.
+ * @throws {UsageError} If a queue name without a cluster is unknown or ambiguous.
  */
 async function pathOf(kind: string, name: string, names: LiveNames): Promise<string> {
   if (kind !== 'queue') return encodeURIComponent(name)
@@ -173,7 +177,10 @@ function pathWith(path: string, name: string): string {
   return path.includes(OWN) ? path.replace(OWN, name) : `${path}/${name}`
 }
 
-/** The node that is asked stands where no other was named. */
+/**
+ * Builds the full request path. If the user named no node, `{own}` is replaced by the id of the
+ * connected node.
+ */
 async function wholePath({ path, query }: Question, client: MonitorClient): Promise<string> {
   const search = query.size === 0 ? '' : `?${query}`
   if (!path.includes(OWN)) return path + search
@@ -194,7 +201,7 @@ async function show(question: Question, asked: Asked): Promise<void> {
   if (format === 'json') asked.print(bodyText(answer.text, 'json'))
   if (answer.status !== 200) throw answerFailure(answer)
   if (format === 'json') return
-  // A line of a table says little without its head.
+  // Filters get the compact format, because a table row is hard to read without its header.
   const isCompact = isFiltered || format === 'compact'
   asked.print(
     isCompact ? linesOf(answer, subject, isFiltered) : await tableOf(answer, subject, client),

@@ -1,6 +1,6 @@
 /**
- * The grammar of the console: a step says which words can follow, and what runs when nothing does.
- * Reading a command, `?` and Tab all go by it.
+ * The grammar of the console. A step defines which words can come next, and what runs if the
+ * command ends there. Parsing, `?` and Tab completion all use this grammar.
  */
 import { nearestName } from '../../telemetry/index.ts'
 import type { MonitorClient } from '../monitoring/client.ts'
@@ -10,46 +10,46 @@ import { asWord, type LineWord } from './line.ts'
 
 export interface Step {
   readonly words?: readonly StepWord[]
-  /** What can follow in place of a word: a name, a number. */
+  /** A value, such as a name or a number, that can come next instead of a keyword. */
   readonly value?: StepValue
-  /** Undefined: something has to follow. */
+  /** Runs the command if it ends at this step. It is absent if more words are required. */
   readonly run?: (asked: Asked) => Promise<void>
 }
 
 export interface StepWord {
   readonly word: string
-  /** For `?`. */
+  /** The description that `?` shows. */
   readonly about: string
-  /** Its beginning is not enough. */
+  /** Whether the keyword must be typed in full rather than abbreviated. */
   readonly isWhole?: boolean
   next(): Step | Promise<Step>
 }
 
 export interface StepValue {
-  /** `a node` */
+  /** The description of the value in help and error messages, such as `a node`. */
   readonly what: string
-  /** Those that there are. */
+  /** Returns the existing names, for completion. */
   names?(): Promise<readonly string[]>
-  /** How it can begin. */
+  /** Prefixes to suggest for the value, such as `reason=`. */
   readonly beginnings?: readonly Suggestion[]
   next(text: string): Step | Promise<Step>
 }
 
-/** What a command works with. */
+/** The context in which a console command runs. */
 export interface Asked {
-  /** Its requests end with `signal`. */
+  /** A client whose requests are aborted by `signal`. */
   readonly client: MonitorClient
   readonly format: Format
-  /** Lines are selected from what is printed. */
+  /** Whether the output passes through a line filter. */
   readonly isFiltered: boolean
-  /** By Ctrl-C. */
+  /** Aborted when the user presses Ctrl-C. */
   readonly signal: AbortSignal
-  /** Nobody wants to be asked before a change. */
+  /** Whether to skip confirmation before a change (`--yes`). */
   readonly isSure: boolean
-  /** Undefined: nobody can be asked. */
+  /** Asks the user a yes/no question. It is set only in interactive sessions. */
   readonly confirm: ((question: string) => Promise<boolean>) | undefined
   readonly print: (text: string) => void
-  /** The same, and never page by page: the next text must not wait for a key. */
+  /** Like `print`, but never uses the pager, because later output must not wait for a key press. */
   readonly printLive: (text: string) => void
 }
 
@@ -58,7 +58,10 @@ export interface Suggestion {
   readonly about: string
 }
 
-/** @throws UsageError for a word that can not stand there */
+/**
+ * Follows `words` through the grammar and returns the step that they lead to.
+ * @throws {UsageError} If a word is not valid at its position.
+ */
 export async function stepAfter(start: Step, words: readonly LineWord[]): Promise<Step> {
   let step = start
   for (const [index, word] of words.entries()) {
@@ -70,7 +73,10 @@ export async function stepAfter(start: Step, words: readonly LineWord[]): Promis
   return step
 }
 
-/** @throws UsageError where something has to follow, with what that can be */
+/**
+ * Parses a complete command and returns the function that runs it.
+ * @throws {UsageError} If the command is incomplete. The message lists what can follow.
+ */
 export async function runOf(
   start: Step,
   words: readonly LineWord[],
@@ -81,7 +87,7 @@ export async function runOf(
   throw new UsageError(`${what} needs more: ${choicesOf(step)}.`)
 }
 
-/** A number that has to follow. */
+/** Returns a step that requires a positive number. */
 export function numberStep(then: (number: number) => Step): Step {
   return {
     value: {
@@ -95,7 +101,7 @@ export function numberStep(then: (number: number) => Step): Step {
   }
 }
 
-/** What can stand in place of a word that begins with `part`. */
+/** Returns the completions of the partial word `part` at a step. */
 export async function suggestionsFor(step: Step, part: string): Promise<readonly Suggestion[]> {
   const { value, words = [] } = step
   const names = (await value?.names?.()) ?? []
@@ -107,8 +113,8 @@ export async function suggestionsFor(step: Step, part: string): Promise<readonly
 }
 
 /**
- * The word itself, or the only one that begins so.
- * @throws UsageError where several do
+ * Finds the keyword that equals `text`, or else the only keyword that begins with it.
+ * @throws {UsageError} If the abbreviation is ambiguous.
  */
 function meantWord({ words = [] }: Step, text: string): StepWord | undefined {
   const exact = words.find(({ word }) => word === text)

@@ -1,25 +1,25 @@
 /**
- * What `show` can show: the path that answers, what narrows it down, and the columns of its table.
- * `json` is always the whole answer.
+ * The subjects of `show`. Each defines the path to request, its filters, and the columns of its
+ * table. The `json` filter always prints the whole response.
  */
 
 export interface Subject {
   readonly name: string
   readonly about: string
   /**
-   * Of the monitoring service; `{own}` is the node that is asked. Undefined: one of `parts` has to
-   * be named.
+   * The path on the monitoring service, where `{own}` stands for the connected node. If it is
+   * absent, the user must name one of `parts`.
    */
   readonly path?: string
-  /** Words that lead to another path. */
+  /** Keywords that select a different path. */
   readonly parts?: Readonly<Record<string, string>>
-  /** Words that stand for a query parameter with its value. */
+  /** Keywords that set a query parameter to a fixed value. */
   readonly switches?: Readonly<Record<string, readonly [parameter: string, value: string]>>
-  /** Words that a value follows, with their query parameters. */
+  /** Keywords that take a value, each mapped to the query parameter that it sets. */
   readonly filters?: Readonly<Record<string, string>>
   /**
-   * A name that follows at once: in place of `{own}` or as the last part of the path, or the value
-   * of a query parameter.
+   * Describes a name that directly follows the subject. The name is sent as `parameter` if that is
+   * set. Otherwise it replaces `{own}` or is appended to the path.
    */
   readonly named?: {
     readonly kind: string
@@ -27,17 +27,20 @@ export interface Subject {
     readonly isOptional?: true
   }
   /**
-   * Members of the answer that are lists, or rows themselves, each with a path of names. They share
-   * one table.
+   * The dotted paths of the response fields that supply the rows. Each field is a list of rows or a
+   * single row, and all rows go into one table.
    */
   readonly rows?: readonly string[]
-  /** Members of a row. Those with a dot lie deeper, also in lists. */
+  /**
+   * The fields of a row to show as columns. A dotted path selects a nested field, and may pass
+   * through lists.
+   */
   readonly columns?: readonly string[]
-  /** The same by the list that the answer has, where it can be one of several. */
+  /** The columns by list name, for responses that contain one of several possible lists. */
   readonly columnsOf?: Readonly<Record<string, readonly string[]>>
-  /** Each is printed as `mpreg doctor` does. */
+  /** Whether the rows are problems, which are printed in the format of `mpreg doctor`. */
   readonly areProblems?: true
-  /** Said where there are no rows. */
+  /** The message to print if there are no rows. */
   readonly none?: string
 }
 
@@ -264,7 +267,7 @@ export const subjects: readonly Subject[] = [
   { name: 'whoami', about: 'Who you are for the node, and what you may', path: '/mgmt/v1/whoami' },
 ]
 
-/** Answers to `trace`. */
+/** The subjects of `trace`. */
 export const traces: readonly Subject[] = [
   {
     name: 'request',

@@ -1,6 +1,6 @@
 /**
- * Writes a compressed tar archive entry by entry. It has a temporary name until it is complete, so
- * an unfinished archive leaves nothing behind.
+ * Writes a compressed tar archive entry by entry. The file has a temporary name until it is
+ * complete, so an unfinished archive leaves nothing behind.
  */
 import { once } from 'node:events'
 import { createWriteStream, openSync, renameSync, rmSync, type WriteStream } from 'node:fs'
@@ -8,7 +8,7 @@ import { createGzip } from 'node:zlib'
 import { CommandFailure } from '../output/outcome.ts'
 import { tarEnd, tarEntry } from './tar.ts'
 
-/** For the owner alone: it shows settings and logs. */
+/** Only the owner may read the archive, because it contains settings and logs. */
 const MODE = 0o600
 
 export class Archive {
@@ -18,7 +18,10 @@ export class Archive {
   readonly #output: WriteStream
   #failure: CommandFailure | undefined
   #isDone = false
-  /** Resumes the waiting write. One listener per event serves all entries. */
+  /**
+   * Resumes the write that is waiting for the stream to drain. This lets all entries share one
+   * listener per event.
+   */
   #wake = (): void => {}
 
   constructor(file: string) {
@@ -29,21 +32,21 @@ export class Archive {
       stream.on('error', (error: Error) => this.#fail(error))
     this.#gzip.on('drain', () => this.#wake())
     this.#gzip.pipe(this.#output)
-    // An interrupted command deletes its archive too.
+    // Also delete the unfinished archive if the command is interrupted.
     process.on('exit', this.discard)
   }
 
   /**
-   * Await each entry before you add the next.
-   * @throws CommandFailure if the file cannot be written
+   * Adds a file to the archive. Await each call before making the next.
+   * @throws {CommandFailure} If the archive cannot be written.
    */
   add(name: string, content: Buffer): Promise<void> {
     return this.#write(tarEntry({ name, content, modifiedAt: Date.now() / 1000 }))
   }
 
   /**
-   * Completes the archive under its final name.
-   * @throws CommandFailure if the file cannot be written
+   * Finishes the archive and gives it its final name.
+   * @throws {CommandFailure} If the archive cannot be written.
    */
   async close(): Promise<void> {
     await this.#write(tarEnd())
@@ -55,7 +58,7 @@ export class Archive {
     this.#isDone = true
   }
 
-  /** Deletes an archive that is not closed. */
+  /** Deletes the archive unless it was closed successfully. */
   readonly discard = (): void => {
     process.off('exit', this.discard)
     if (this.#isDone) return
@@ -88,8 +91,9 @@ export class Archive {
 }
 
 /**
- * Opens the file at once: one that is opened by the stream could appear after an interrupted
- * command has deleted it. Undefined: the stream tries it again, and reports why it fails.
+ * Opens the file synchronously. If the stream opened it asynchronously, the file could be created
+ * after an interrupted command has tried to delete it. Returns undefined on failure; the stream
+ * then tries again and reports the error.
  */
 function opened(file: string): number | undefined {
   try {

@@ -1,8 +1,8 @@
 /**
- * `mpreg debug bundle`: writes all answers of the monitoring services into one archive, for later
- * or for somebody else. Nodes mask secrets in their settings, but not in log lines, nor in a heap
- * snapshot (`--heap`), which contains every secret of the process. So only the owner can read the
- * archive, and should look through it before passing it on.
+ * `mpreg debug bundle` writes all responses of the monitoring services into one archive, to analyse
+ * later or to share. Nodes mask secrets in their settings, but not in log lines or in a heap
+ * snapshot (`--heap`), which contains every secret of the process. The archive is therefore
+ * readable only by its owner, who should review it before sharing it.
  */
 import { createHash } from 'node:crypto'
 import { posix } from 'node:path'
@@ -32,8 +32,8 @@ interface NodeManifest {
 }
 
 /**
- * A part that is missing in the archive although an option asked for it, or because it needs a
- * token.
+ * A response that is missing from the archive and must be reported, either because an option
+ * explicitly requested it or because it needs a token.
  */
 interface Gap {
   readonly what: string | undefined
@@ -105,8 +105,8 @@ async function nodesOf(flags: BundleFlags): Promise<readonly MonitorClient[]> {
 }
 
 /**
- * Requests one answer at a time. This spares a node in trouble, and keeps only one answer in
- * memory.
+ * Collects the responses of one node, one request at a time. This limits the load on a struggling
+ * node and keeps only one response in memory.
  */
 async function collect(
   client: MonitorClient,
@@ -127,7 +127,7 @@ async function collect(
     try {
       const answer = await client.get(path, timeoutMs === undefined ? {} : { timeoutMs })
       const { bytes, latencyMs, status } = answer
-      // Refusals are kept too, because they give the reason.
+      // Error responses are archived too, because they contain the reason.
       await archive.add(name, bytes)
       const error =
         status !== 200 && (wanted !== undefined || WANTS_TOKEN.has(status))
@@ -161,12 +161,15 @@ async function collect(
   return { node: { url: client.url, directory, files }, gaps }
 }
 
-/** Statuses of requests without a valid token, or to a node that has no token. */
+/**
+ * The HTTP statuses that mean that the request had no valid token, or that the node has no token
+ * configured.
+ */
 const WANTS_TOKEN: ReadonlySet<number> = new Set([401, 403])
 
 /**
- * The lines for one node. All its refusals for lack of a token have the same reason, so they share
- * one line.
+ * Describes what is missing for one node. All requests that were refused for lack of a token have
+ * the same reason, so they share one line.
  */
 function gapLines(gaps: readonly Gap[]): string[] {
   const [first, ...others] = gaps.filter(({ what }) => what === undefined)
@@ -187,8 +190,8 @@ function withoutHead({ message }: CommandFailure): string {
 }
 
 /**
- * A name that is not taken, even if case is ignored. Names that differ only in replaced characters
- * get a number.
+ * Reserves and returns a name that is not yet taken, ignoring case. Names that collide after
+ * special characters have been replaced get a numeric suffix.
  */
 function unused(taken: Set<string>, stem: string, ending = ''): string {
   let name = `${stem}${ending}`

@@ -1,6 +1,6 @@
 /**
- * The requests of a bundle: every path of the monitoring service, with the ids of its clusters
- * filled in.
+ * The requests that make up a debug bundle: every path of the monitoring service, with the ids of
+ * the node's clusters filled in.
  */
 import { LOG_LINES_MAX } from '../../telemetry/index.ts'
 import type { MonitorClient } from '../monitoring/client.ts'
@@ -9,14 +9,17 @@ import { CommandFailure } from '../output/outcome.ts'
 
 export interface Question {
   readonly path: string
-  /** Where the answer goes, within the directory of the node. */
+  /** The file for the response, relative to the node's directory in the archive. */
   readonly file: string
   readonly timeoutMs?: number
-  /** Its name, if an option asked for it. A bundle without it is incomplete. */
+  /**
+   * A description of the response, set if an option explicitly requested it. The bundle is
+   * incomplete without such a response.
+   */
   readonly wanted?: string
 }
 
-/** An answer, or the error in its place. */
+/** The manifest entry for one request, describing its response or its error. */
 export interface BundledFile {
   readonly endpoint: string
   readonly file: string | null
@@ -24,17 +27,17 @@ export interface BundledFile {
   readonly bytes: number
   readonly sha256: string | null
   readonly duration_ms: number | null
-  /** Why there is no answer, or not the one that was wanted. */
+  /** Why there was no response, or why the response is not the requested data. */
   readonly error: string | null
 }
 
 export interface QuestionOptions {
-  /** Seconds of processor profile; undefined for none. */
+  /** The duration of the CPU profile in seconds. If it is absent, no profile is recorded. */
   readonly profile?: number
   readonly heap?: boolean
 }
 
-/** Paths for a node that does not list its paths. */
+/** The paths that are always requested, even from a node that does not list its endpoints. */
 const usualPaths = [
   '/',
   '/endpoints',
@@ -46,13 +49,13 @@ const usualPaths = [
   '/topology',
   '/alerts',
 ]
-/** Clusters asked about one by one. */
+/** The maximum number of clusters that are queried individually. */
 const CLUSTERS_MAX = 50
 /** A heap snapshot takes seconds per gigabyte. */
 const HEAP_TIMEOUT_MS = 300_000
-/** Time for a profile in addition to its length. */
+/** Extra time allowed for a profile request, on top of the profile's duration. */
 const PROFILE_GRACE_MS = 30_000
-/** These need a name, cause work, or never end. */
+/** These paths are skipped because they need a name, are expensive, or stream indefinitely. */
 const notAsked = /^\/(?:explain|debug|events|timelines)(?:\/|$)/
 
 export async function questionsFor(
@@ -111,7 +114,10 @@ function fileOf(path: string): string {
   return path === '/metrics/prometheus' ? `${name}.txt` : `${name}.json`
 }
 
-/** An unhealthy node has an error status, and the same body. */
+/**
+ * Returns the body regardless of the status, because an unhealthy node sends its normal body with
+ * an error status. Returns an empty object if the request fails.
+ */
 async function bodyOrNothing(client: MonitorClient, path: string): Promise<unknown> {
   try {
     return (await client.getJson(path)).body

@@ -1,25 +1,25 @@
 /**
- * Entries of a tar archive in the ustar format (POSIX.1-1988), which every tar reads: a header
- * block of 512 bytes, the content, padding to whole blocks. An archive is its entries one after the
- * other, and {@link tarEnd}.
+ * Encodes tar entries in the ustar format (POSIX.1-1988), which every tar can read. An entry is a
+ * 512-byte header followed by the content, padded to whole blocks. An archive is a sequence of
+ * entries followed by {@link tarEnd}.
  */
 const BLOCK = 512
 const NAME_MAX = 100
 const PREFIX_MAX = 155
-/** What eleven octal digits hold. */
+/** The largest size that fits in the header's eleven octal digits. */
 const SIZE_MAX = 0o77777777777
 
 export interface TarEntry {
-  /** Path inside the archive, parts separated by slashes. */
+  /** The path inside the archive, with slashes as separators. */
   readonly name: string
   readonly content: Uint8Array
-  /** Unix seconds. */
+  /** The modification time in Unix seconds. */
   readonly modifiedAt: number
 }
 
 /**
- * The bytes of one file.
- * @throws RangeError for a name or content that the format cannot hold
+ * Encodes one file as a tar entry.
+ * @throws {RangeError} If the name or the content is too long for the format.
  */
 export function tarEntry({ content, modifiedAt, name }: TarEntry): Buffer {
   if (content.length > SIZE_MAX)
@@ -28,7 +28,7 @@ export function tarEntry({ content, modifiedAt, name }: TarEntry): Buffer {
   return Buffer.concat([header(name, content.length, modifiedAt), content, Buffer.alloc(padding)])
 }
 
-/** Two empty blocks. */
+/** Returns the end-of-archive marker, which is two empty blocks. */
 export function tarEnd(): Buffer {
   return Buffer.alloc(2 * BLOCK)
 }
@@ -42,7 +42,7 @@ function header(name: string, size: number, modifiedAt: number): Buffer {
   block.write('0000000\0', 116, 'latin1')
   block.write(`${octal(size, 11)}\0`, 124, 'latin1')
   block.write(`${octal(Math.max(0, Math.floor(modifiedAt)), 11)}\0`, 136, 'latin1')
-  // The checksum is taken with blanks in its own place.
+  // The checksum is computed with the checksum field filled with spaces.
   block.write('        ', 148, 'latin1')
   block.write('0', 156, 'latin1')
   block.write('ustar\x0000', 257, 'latin1')
@@ -52,7 +52,7 @@ function header(name: string, size: number, modifiedAt: number): Buffer {
   return block
 }
 
-/** A long name is cut at a slash into a prefix and a base. */
+/** Splits a long name at a slash into a prefix and a base name. */
 function splitName(name: string): { base: string; prefix: string } {
   const length = (text: string) => Buffer.byteLength(text)
   if (length(name) <= NAME_MAX) return { base: name, prefix: '' }

@@ -1,5 +1,5 @@
 /**
- * `mpreg debug TOOL`: gives the tools of the debug suite a command line. What they find decides the
+ * `mpreg debug TOOL` is the command line for the debugging tools. The tool's verdict determines the
  * exit code.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander'
@@ -16,7 +16,7 @@ import { report, verboseWanted } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 import { ENDING_SIGNALS } from '../terminal/interrupt.ts'
 
-/** What every tool takes besides its own options. */
+/** The options that every tool accepts in addition to its own. */
 interface CommonFlags {
   readonly json?: boolean
   readonly quiet?: boolean
@@ -26,8 +26,9 @@ interface CommonFlags {
 const EXIT_NO_VERDICT = 2
 
 /**
- * @param words of the command line: only the tool that they name is loaded. Without `debug` among
- *   them, all are
+ * Declares a subcommand for each debugging tool.
+ * @param words The command-line arguments. Only the tool that they name is loaded. If they do not
+ *   include `debug`, all tools are loaded.
  */
 export async function declareDebugTools(debug: Command, words: readonly string[]): Promise<void> {
   for (const { aliases = [], load, name, summary } of debugTools) {
@@ -63,15 +64,15 @@ async function run(
   const print = (line: string): void => void process.stdout.write(`${printable(line)}\n`)
   const interruption = new AbortController()
   const interrupt = (): void => interruption.abort()
-  // Once: who presses Ctrl-C again does not want to wait.
+  // Handle each signal only once, so that a second Ctrl-C ends the process immediately.
   for (const signal of ENDING_SIGNALS) process.once(signal, interrupt)
   try {
     const say = json || quiet ? () => {} : print
     const found = await tool.run(flagsOf(tool, values), { signal: interruption.signal, say })
     if (json) process.stdout.write(reportText(found.report))
     else for (const line of quiet ? found.lines.slice(-1) : found.lines) print(line)
-    // After the verdict, which may have taken hours: a file that can not be written must not cost
-    // it.
+    // Write the report after printing the verdict, so that a write error cannot lose a result that
+    // may have taken hours.
     if (outputJson !== undefined) writeReport(outputJson, found.report)
     return found.exitCode
   } catch (error) {
@@ -84,7 +85,10 @@ async function run(
   }
 }
 
-/** Values given under an older name of an option join the others. */
+/**
+ * Collects the option values for a tool. Values given under an option's older alias are merged with
+ * those given under its current name.
+ */
 function flagsOf(
   { options }: DebugTool,
   values: Readonly<Record<string, unknown>>,
@@ -98,7 +102,10 @@ function flagsOf(
   return Object.fromEntries(flags) as Parameters<DebugTool['run']>[0]
 }
 
-/** Commander takes `--no-fail` for the opposite of `--fail`. */
+/**
+ * Returns whether a switch is on. Commander parses `--no-fail` as `fail: false`, so switches whose
+ * names begin with `no` are looked up that way.
+ */
 function isOn(name: string, values: Readonly<Record<string, unknown>>): boolean {
   const [, opposite] = /^no([A-Z].*)$/.exec(name) ?? []
   return opposite === undefined

@@ -1,7 +1,7 @@
 /**
- * `mpreg demo`: starts small fabrics on this machine, shows what a system does, checks the results,
- * and stops them. `tier1` shows one system alone, `tier2` two nodes that share their systems,
- * `tier3` three clusters and the loss of the one between the others.
+ * `mpreg demo` starts small fabrics on this machine, demonstrates a system, checks the results, and
+ * stops the fabrics. `tier1` shows a single system, `tier2` shows two nodes that share their
+ * systems, and `tier3` shows three clusters and the loss of the one that connects the other two.
  */
 import type { Command } from 'commander'
 import { anyCase } from '../options/option-values.ts'
@@ -9,7 +9,7 @@ import { printResult } from '../output/remark.ts'
 import { type Stage, withStage } from './stage.ts'
 import { showLostCluster, showSharedSystems } from './together.ts'
 
-/** What each system shows, by its name. */
+/** The loader of each system's demo, by system name. */
 export type SystemDemos = Readonly<Record<string, () => Promise<(stage: Stage) => Promise<void>>>>
 
 export function declareDemoCommands(demo: Command, systems: SystemDemos): void {

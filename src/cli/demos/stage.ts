@@ -1,6 +1,6 @@
 /**
- * The environment of a demonstration: temporary nodes and clients, and results that are checked
- * when they are shown.
+ * The environment of a demo. It manages temporary nodes and clients, and checks each result as it
+ * prints it.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
@@ -9,7 +9,10 @@ import { createNode, type Node, type SettingsInput } from '../../node/index.ts'
 import { CommandFailure } from '../output/outcome.ts'
 import { colors } from '../output/table.ts'
 
-/** A fabric on one machine settles within a second. */
+/**
+ * How long `until` keeps trying. This is generous: a fabric on one machine converges within a
+ * second.
+ */
 const PATIENCE_MS = 30_000
 const LOOK_AGAIN_MS = 50
 const GOSSIP_INTERVAL_SECONDS = 0.5
@@ -25,8 +28,8 @@ export class Stage {
   }
 
   /**
-   * Starts a node on a free port of this machine.
-   * @param prepare registers its functions
+   * Starts a node on a free local port.
+   * @param prepare Called before the node starts, to register its functions.
    */
   async node(settings: SettingsInput, prepare?: (node: Node) => void): Promise<Node> {
     const node = await createNode({
@@ -49,7 +52,7 @@ export class Stage {
 
   /**
    * Prints a call and its result.
-   * @throws CommandFailure if the result is not the expected one
+   * @throws {CommandFailure} If the result differs from `expected`.
    */
   shows(what: string, result: unknown, expected: unknown): void {
     say(`  ${what.padEnd(WHAT_WIDTH)} -> ${JSON.stringify(result)}`)
@@ -60,8 +63,9 @@ export class Stage {
   }
 
   /**
-   * Repeats a request until the answer is accepted, because changes need a moment to spread.
-   * @throws CommandFailure after a while
+   * Repeats a request until `accepts` returns true for the answer, because changes take a moment to
+   * propagate.
+   * @throws {CommandFailure} If no answer is accepted within `PATIENCE_MS`.
    */
   async until<T>(
     what: string,
@@ -80,7 +84,7 @@ export class Stage {
 
   async close(): Promise<void> {
     await Promise.all(this.#clients.map((client) => client.close()))
-    // The last node stops first, so that no node searches for a stopped seed.
+    // Stop the nodes in reverse order, so that none tries to reconnect to a stopped seed.
     for (const node of this.#nodes.reverse()) await node.stop()
   }
 }

@@ -1,10 +1,10 @@
-/** Demonstrations of several nodes. */
+/** Demos that involve several nodes. */
 
 import { memberAt } from '../../base/index.ts'
 import type { SettingsInput } from '../../node/index.ts'
 import type { Stage } from './stage.ts'
 
-/** Clients of one node use what the other node has. */
+/** Shows that a client of one node can use the functions, topics and queues of another node. */
 export async function showSharedSystems(stage: Stage): Promise<void> {
   const shop = await stage.node({ name: 'shop', enableDefaultQueue: true }, (node) =>
     node.register('price', () => 1.3),
@@ -44,7 +44,7 @@ export async function showSharedSystems(stage: Stage): Promise<void> {
   stage.shows('sent at front, received at shop', memberAt(received[0], 'payload'), 'fig')
 }
 
-/** Alpha reaches gamma through beta, until beta has gone. */
+/** Shows that cluster alpha reaches gamma through beta, and loses that route when beta stops. */
 export async function showLostCluster(stage: Stage): Promise<void> {
   const settings = (clusterId: string, bridges: readonly string[]): SettingsInput => ({
     clusterId,

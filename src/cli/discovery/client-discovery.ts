@@ -1,5 +1,5 @@
 /**
- * `mpreg client resolver-cache-stats`, `resolver-resync` and `namespace-policy`: older names of
+ * `mpreg client resolver-cache-stats`, `resolver-resync` and `namespace-policy` are older names for
  * commands in `mpreg discovery`.
  */
 import type { Command } from 'commander'
@@ -51,7 +51,7 @@ function withRules(command: Command): Command {
   ]).requiredOption('--rules-file <file>', 'JSON file with a list of rules, or with one rule')
 }
 
-/** Switches that are not given stay as they are. */
+/** Returns only the switches that were given, so that the others keep their current values. */
 function switchesOf({
   defaultAllow,
   defaultDeny,

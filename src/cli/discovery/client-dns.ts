@@ -1,4 +1,4 @@
-/** `mpreg client dns-…`: register services, find them, and see what a DNS gateway answers. */
+/** The `mpreg client dns-…` commands register services, find them, and query a DNS gateway. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import {
   DnsClientError,
@@ -158,7 +158,10 @@ async function resolve({ host, json, port, qname, qtype, tcp, timeout }: Resolve
     notice(`${explainCommand('service', serviceIn(qname))} shows why a service is not found.`)
 }
 
-/** `feed.market` of `_svc._tcp.feed.market.mpreg`. */
+/**
+ * Extracts the service name from a DNS name. For example, `_svc._tcp.feed.market.mpreg` gives
+ * `feed.market`.
+ */
 function serviceIn(name: string): string {
   return name.replace(/^(?:_[^.]+\.)*/, '').replace(/\.[^.]+\.?$/, '')
 }
@@ -185,7 +188,10 @@ function whole(word: string): number {
   throw new InvalidArgumentError('It must be a whole number, 0 or more.')
 }
 
-/** @throws CommandFailure when there is none */
+/**
+ * Returns `text` if it is not empty.
+ * @throws {CommandFailure} With the message `problem`, if `text` is undefined or empty.
+ */
 function known(text: string | undefined, problem: string): string {
   if (text !== undefined && text !== '') return text
   throw new CommandFailure([`Error: ${problem}`])

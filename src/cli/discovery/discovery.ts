@@ -1,4 +1,7 @@
-/** `mpreg discovery`: what a node knows of services elsewhere, and what it announces. */
+/**
+ * `mpreg discovery` shows what a node knows about services on other nodes, and what it announces
+ * itself.
+ */
 import type { Command } from 'commander'
 import { answerFailure, showAnswer } from '../monitoring/answers.ts'
 import {

@@ -1,6 +1,6 @@
 /**
- * `mpreg discovery policy`: the namespace rules of a node, read, checked and replaced. What the
- * node exports can be edited and applied.
+ * `mpreg discovery policy` reads, validates and replaces the namespace rules of a node. Exported
+ * rules can be edited and applied again.
  */
 import type { Command } from 'commander'
 import { isObject, type JsonObject } from '../../base/index.ts'
@@ -38,7 +38,7 @@ export function addPolicyCommands(discovery: Command, policy: Command): void {
   }
 }
 
-/** Commands for the current rules and their history. */
+/** Adds the commands that show the current rules and their history. */
 export function addPolicyHistory(policy: Command): void {
   asking(policy.command('export'), [])
     .description('Print the current rules, in the form that apply accepts.')
@@ -50,9 +50,10 @@ export function addPolicyHistory(policy: Command): void {
 }
 
 /**
- * Prints the answer, and fails if the rules are invalid.
- * @param switches override the file. With them, the file may contain a single rule
- * @throws CommandFailure
+ * Sends a rules file to the node and prints the answer.
+ * @param switches Settings that override those in the file. If this argument is given, the file may
+ *   also contain just a single rule.
+ * @throws {CommandFailure} If the rules are invalid.
  */
 export function submitRules(
   flags: Flags,
@@ -74,13 +75,13 @@ export function submitRules(
   })
 }
 
-/** Members of a file of rules. The last two occur only in exported rules. */
+/** The fields allowed in a rules file. The last two appear only in exported rules. */
 const MEMBERS = ['rules', 'enabled', 'default_allow', 'generated_at', 'rule_count']
 
 /**
- * For the node, a request without rules keeps the current ones, and unknown members are ignored. In
- * a file, both are mistakes.
- * @throws CommandFailure
+ * Reads a rules file and builds the request. The node would keep its current rules if `rules` were
+ * missing, and would ignore unknown fields. In a file both are mistakes, so they are rejected here.
+ * @throws {CommandFailure} If the file cannot be read or is malformed.
  */
 function requestIn(file: string, takesOneRule: boolean): JsonObject {
   let document: unknown

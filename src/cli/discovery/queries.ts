@@ -1,7 +1,7 @@
 /**
- * `mpreg discovery query`, `summary`, `cluster-map` and others: they ask the node itself, not its
- * monitoring service. If the node lacks a part of discovery, the command prints its error, names
- * the command that lists its parts, and fails.
+ * `mpreg discovery query`, `summary`, `cluster-map` and related commands. They query the node
+ * itself, not its monitoring service. If the node lacks the discovery feature that a command needs,
+ * the command prints the node's error, suggests `mpreg discovery status`, and fails.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { memberAt } from '../../base/index.ts'
@@ -21,7 +21,10 @@ import { rpcFailureLines } from '../output/rpc-failure.ts'
 import { whyEmpty } from './why-empty.ts'
 
 export interface Field {
-  /** The name in the request. The option has dashes instead, and the singular for a list. */
+  /**
+   * The field name in the request. The matching option uses dashes instead of underscores, and the
+   * singular form if the field is a list.
+   */
   readonly name: string
   readonly help: string
   readonly kind?: 'list' | 'count' | 'scope' | 'page'
@@ -142,7 +145,7 @@ export function addQueryCommands(discovery: Command): void {
     .option('--no-include-ingress', 'leave out those URLs (the default)')
     .action((flags: Flags) => {
       const ingress = given(ingressFields, flags)
-      // Any option about the URLs implies them.
+      // Any `--ingress-…` option implies `--include-ingress`.
       const isWanted =
         flags.includeIngress === true ||
         (flags.includeIngress === undefined && Object.keys(ingress).length > 0)
@@ -175,7 +178,10 @@ export function addQueryCommands(discovery: Command): void {
     .action((flags: Flags) => asked(flags, (client) => follow(client, flags), LASTING))
 }
 
-/** @throws CommandFailure if the node has no resolver */
+/**
+ * Makes the node's resolver reload all its data.
+ * @throws {CommandFailure} If the node has no resolver.
+ */
 export function resync(flags: Flags): Promise<void> {
   return asked(flags, async (client) => {
     const answer = await client.callRaw({ timeoutMs: flags.timeout * 1000 }, 'resolver_resync')
@@ -208,7 +214,8 @@ const PARSERS: Record<NonNullable<Field['kind']>, (word: string, before: unknown
   // `cluster` is the older name of `zone`.
   scope: (word) => anyCase(scopes)(word.toLowerCase() === 'cluster' ? 'zone' : word),
   page(word) {
-    // The node treats an invalid token as the first page: a script would read that page forever.
+    // The node treats an invalid token as a request for the first page, so a script would read that
+    // page forever.
     if (!/^\d+:\d+$/.test(word))
       throw new InvalidArgumentError(
         'Expected the next_page_token of the previous page, such as 200:200.',
@@ -217,7 +224,10 @@ const PARSERS: Record<NonNullable<Field['kind']>, (word: string, before: unknown
   },
 }
 
-/** The fields of the command line, by their names in the request. */
+/**
+ * Collects the options that were given on the command line, keyed by their field names in the
+ * request.
+ */
 export function given(fields: readonly Field[], flags: Answers): Record<string, unknown> {
   const request: Record<string, unknown> = {}
   for (const field of fields) {
@@ -240,8 +250,8 @@ export function ask(flags: Flags, fun: string, request: Answers): Promise<void> 
 }
 
 /**
- * @throws as {@link withClient} does. If the node has no such function, the error names the command
- *   that shows more
+ * Like {@link withClient}, and throws the same errors. If the node does not have the called
+ * function, the error also suggests `mpreg discovery status`.
  */
 export function asked(
   flags: Flags,
@@ -264,7 +274,10 @@ export function asked(
   )
 }
 
-/** Asks for the topic of the changes, and prints the messages on it and below. */
+/**
+ * Asks the node which topic it publishes changes on, and prints the messages on that topic and its
+ * subtopics.
+ */
 async function follow(client: Client, flags: Flags): Promise<void> {
   const { count, duration, summary, timeout } = flags as Flags & {
     readonly count?: number

@@ -1,19 +1,21 @@
-/** Explains an empty query by searching again with fewer filters. */
+/** Explains why a query found nothing by repeating it with fewer filters. */
 import { type JsonObject, memberAt } from '../../base/index.ts'
 import { RpcError } from '../../client/index.ts'
 import { listAt, textAt } from '../output/json-value.ts'
 
 /**
- * @param request a `catalog_query` that found nothing
- * @param query asks another
- * @returns undefined if the wider search finds nothing either
+ * Returns a hint about which filter made a query come back empty.
+ * @param request A `catalog_query` request that found nothing.
+ * @param query Runs another `catalog_query`.
+ * @returns The hint, or undefined if the wider search finds nothing either.
  */
 export async function whyEmpty(
   request: JsonObject,
   query: (request: JsonObject) => Promise<unknown>,
 ): Promise<string | undefined> {
   /**
-   * The first entry of the query with some fields changed. If the node refuses it, there is none.
+   * Repeats the query with some fields changed and returns its first entry. A refused query counts
+   * as empty.
    */
   async function first(changed: JsonObject): Promise<unknown> {
     try {

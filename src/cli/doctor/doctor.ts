@@ -1,6 +1,7 @@
 /**
- * `mpreg doctor`: the problems that the named node knows, as its dashboard shows them, and what the
- * facts of all nodes show besides. doctor-report.ts prints that.
+ * `mpreg doctor` reports the problems that the queried node knows about, as its dashboard shows
+ * them, plus any others that the facts collected from all nodes reveal. `report.ts` prints the
+ * result.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -43,9 +44,15 @@ export interface WalkFlags extends SeveralMonitoringFlags {
 type DoctorFlags = WalkFlags & FormatFlags & { readonly since?: number }
 
 const NODE_TIMEOUT_SECONDS = 3
-/** Nodes notice a broken connection in milliseconds, and reconnect or fail within a few hundred. */
+/**
+ * The delay before the fabric is examined a second time. Nodes notice a broken connection within
+ * milliseconds, and reconnect or fail within a few hundred milliseconds.
+ */
 const SECOND_LOOK_AFTER_MS = 1_000
-/** A node looks at itself for the first time five seconds after its start. */
+/**
+ * The uptime below which a node may not know its own state yet. A node runs its first self-check
+ * five seconds after it starts.
+ */
 const YOUNG_SECONDS = 6
 
 export function declareDoctor(command: Command, withCommand: WithCommand): void {
@@ -60,7 +67,8 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
       const { suspicions, walk } = await look(flags)
       refuseWithoutToken(walk, flags)
       const named = namedNode(walk, flags)
-      // Then the facts say what the named node has not heard yet.
+      // If every node was examined directly, their facts cover whatever has not been reported to
+      // the queried node yet.
       const isWhole = isExamined(walk)
       const known = await knownProblems(named.client, suspicions.length === 0 && !isWhole)
       const compared = comparedFindings(suspicions, known?.problems ?? [], {
@@ -89,7 +97,10 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
     })
 }
 
-/** Where no node has answered, other commands would ask the same node in vain. */
+/**
+ * Advises trying another node when none has answered. The usual follow-up commands would only query
+ * the same unreachable node.
+ */
 function askAnother(flags: DoctorFlags): NextCommand {
   const [other] = otherNodes(monitoringUrls(flags))
   const advice =
@@ -104,9 +115,10 @@ interface Examined {
 }
 
 /**
- * Other nodes may still list a node that has just ended as alive. Then only its monitoring seems to
- * be missing. A second look finds out whether the node is gone too. A node that did not answer in
- * time may do so then, and knows itself what held it up.
+ * Examines the fabric, and does so again if the first result is ambiguous. A node that has just
+ * stopped may still be listed as alive by its peers, so that only its monitoring service seems to
+ * be down; the second pass shows whether the node is down too. A node that timed out may answer the
+ * second time, and can then report what delayed it.
  */
 async function look(flags: DoctorFlags): Promise<Examined> {
   const first = await lookOnce(flags)
@@ -129,7 +141,7 @@ async function lookOnce(flags: DoctorFlags): Promise<Examined> {
       : await functionsKnownTo(namedNode(walk, flags).client)
   const exam = examine(
     walk.nodes.map(({ facts }) => facts),
-    // A node that wants a token is there, and no fault of the fabric.
+    // A node that requires a token is running, so it does not count as a fault.
     walk.unreachable.filter(({ needs_token }) => needs_token !== true),
     {
       observedAt: Date.now() / 1000,
@@ -146,7 +158,10 @@ interface NamedNode {
   knows(nodeId: string): boolean
 }
 
-/** The first of the named nodes that has answered; if none has, the first. */
+/**
+ * Returns the node to query for known problems. It prefers a node from the command line that
+ * answered, then any node that answered, and finally the first URL given.
+ */
 function namedNode({ nodes }: FabricWalk, flags: DoctorFlags): NamedNode {
   const urls = monitoringUrls(flags)
   const found = nodes.find(({ client }) => urls.includes(client.url)) ?? nodes[0]
@@ -163,8 +178,9 @@ function namedNode({ nodes }: FabricWalk, flags: DoctorFlags): NamedNode {
 }
 
 /**
- * @throws UsageError where no node has answered, and one would with another token: so little says
- *   nothing about the fabric
+ * Fails if no node answered and at least one demanded a different token, because such a result says
+ * nothing about the fabric's health.
+ * @throws {UsageError} If the token is missing or was rejected.
  */
 function refuseWithoutToken({ nodes, unreachable }: FabricWalk, flags: DoctorFlags): void {
   const first = unreachable.find(needsToken)
@@ -177,8 +193,8 @@ function refuseWithoutToken({ nodes, unreachable }: FabricWalk, flags: DoctorFla
 }
 
 /**
- * Whether all nodes were asked themselves, and none has started so lately that it does not know the
- * others or its own state.
+ * Returns whether every node was queried directly and has been up long enough to know its peers and
+ * its own state.
  */
 function isExamined({ nodes, unmonitored, unreachable }: FabricWalk): boolean {
   return (
@@ -191,7 +207,10 @@ function needsToken({ needs_token }: UnansweredNode): boolean {
   return needs_token === true
 }
 
-/** Nodes that were not examined may have what others are asked for. */
+/**
+ * Fetches the function catalog from a node. Nodes that could not be examined may offer functions
+ * that are called on other nodes.
+ */
 async function functionsKnownTo(
   client: MonitorClient,
 ): Promise<ReadonlyMap<string, readonly OfferedFunction[]>> {
@@ -211,7 +230,7 @@ async function functionsKnownTo(
   )
 }
 
-/** Options of commands that start at the named nodes and go on to all others. */
+/** Adds the options for commands that start at the given nodes and then visit all others. */
 export function walkOptions(command: Command): Command {
   return severalMonitoringOptions(command, NODE_TIMEOUT_SECONDS).option(
     '--share-token',
@@ -219,7 +238,10 @@ export function walkOptions(command: Command): Command {
   )
 }
 
-/** @throws UsageError */
+/**
+ * Converts command-line flags to options for `walkFabric`.
+ * @throws {UsageError} If the token options conflict, or the token is unreadable or malformed.
+ */
 export function walkOptionsOf(flags: WalkFlags): Parameters<typeof walkFabric>[1] {
   return {
     token: tokenOf(flags),

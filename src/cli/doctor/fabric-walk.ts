@@ -1,10 +1,11 @@
 /**
- * Visits the nodes of a fabric through their monitoring services. It asks each node for its facts,
- * and goes on to the peers that these list. It asks nodes in parallel, each once, and records those
- * that do not answer.
+ * Visits the nodes of a fabric through their monitoring services. It requests each node's facts and
+ * continues with the peers listed there. Nodes are queried in parallel, once each, and those that
+ * do not answer are recorded.
  *
- * It sends the token only to the nodes that the operator named. Others are found through answers of
- * nodes, which could list any address, so they get the token only on request.
+ * By default, the token is sent only to the nodes that the operator named. The other addresses come
+ * from node responses, which could list any address, so they receive the token only if the operator
+ * asks for that.
  */
 import { comparableNodeUrl } from '../../base/index.ts'
 import { systemDoctors } from '../../node/definitions.ts'
@@ -26,9 +27,9 @@ import { CommandFailure } from '../output/outcome.ts'
 
 export interface WalkOptions {
   readonly token: string | undefined
-  /** Send the token also to nodes that were found through others. */
+  /** Whether to also send the token to nodes that were discovered through other nodes. */
   readonly sharesToken: boolean
-  /** Of one node's answer. */
+  /** The timeout for each node's response. */
   readonly timeoutMs: number
   readonly signal?: AbortSignal | undefined
 }
@@ -38,23 +39,26 @@ export interface VisitedNode {
   readonly facts: NodeFacts
 }
 
-/** A node that gave no facts. */
+/** A node that did not return its facts. */
 export interface UnansweredNode extends UnreachableNode {
-  /** It is there, and answers only with a token that it accepts. */
+  /** Set if the node is running but requires a valid token. */
   readonly needs_token?: true
 }
 
 export interface FabricWalk {
-  /** In the order of their ids. */
+  /** The nodes that answered, sorted by id. */
   readonly nodes: readonly VisitedNode[]
   readonly unreachable: readonly UnansweredNode[]
-  /** Nodes that are there for others, and whose monitoring service nobody knows. */
+  /** The ids of nodes that their peers see as present, but whose monitoring address is unknown. */
   readonly unmonitored: readonly string[]
 }
 
-/** Parallel requests: enough for a quick walk, and below any limit on open files. */
+/**
+ * The maximum number of parallel requests. It is high enough for a quick walk and stays below any
+ * limit on open files.
+ */
 export const QUESTIONS_MAX = 32
-/** Limit for faulty nodes that list ever more peers. */
+/** The maximum number of nodes to visit, in case a faulty node keeps listing new peers. */
 const NODES_MAX = 10_000
 
 export function walkFabric(seeds: readonly string[], options: WalkOptions): Promise<FabricWalk> {
@@ -71,11 +75,14 @@ class Walk {
   readonly #options: WalkOptions
   readonly #visited = new Map<string, VisitedNode>()
   readonly #unanswered: UnansweredNode[] = []
-  /** Nodes that are there for others, with the address of their monitoring service. */
+  /**
+   * The nodes that their peers see as present, each mapped to its monitoring address if that is
+   * known.
+   */
   readonly #present = new Map<string, string | null>()
-  /** Nodes by the address of their monitoring service, in the form it is compared in. */
+  /** Node ids by normalized monitoring address. */
   readonly #owners = new Map<string, string>()
-  /** URLs that were or will be asked, in the same form. */
+  /** The normalized URLs that have been queried or are queued. */
   readonly #known = new Set<string>()
   readonly #waiting: Visit[] = []
 
@@ -127,7 +134,7 @@ class Walk {
   #result(): FabricWalk {
     const byId = ([a]: readonly [string, unknown], [b]: readonly [string, unknown]) =>
       a < b ? -1 : 1
-    // Of a service that was named by its address, others know whose it is.
+    // For a monitoring URL from the command line, take the node id from what peers reported.
     const unreachable = this.#unanswered.map((one) => ({
       ...one,
       node_id: one.node_id ?? this.#owners.get(comparableUrl(one.monitoring_url)) ?? null,
@@ -136,7 +143,7 @@ class Walk {
     const unmonitored: string[] = []
     for (const [id, address] of [...this.#present].sort(byId)) {
       if (this.#visited.has(id) || named.has(id)) continue
-      // On each machine, 127.0.0.1 is another one.
+      // Nodes on different machines can advertise the same address, such as 127.0.0.1.
       if (address !== null && this.#known.has(comparableUrl(address))) {
         unreachable.push({
           node_id: id,
@@ -195,8 +202,8 @@ async function factsOf(
 }
 
 /**
- * What a node of the Python implementation reports, which measures its health and has no diagnosis;
- * undefined for anything else.
+ * Describes a node of the Python implementation, which reports its health but has no `/diagnosis`
+ * endpoint. Returns undefined for any other kind of server.
  */
 async function pythonNode(
   client: MonitorClient,

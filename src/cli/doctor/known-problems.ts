@@ -1,6 +1,6 @@
 /**
- * What the node that was named knows of its fabric: the list that its dashboard shows, and of how
- * many nodes it is not known yet.
+ * What the queried node knows about its fabric: the problem list that its dashboard shows, and how
+ * many nodes have not reported yet.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { comparedFindings } from '../../telemetry/index.ts'
@@ -10,20 +10,21 @@ import { listAt, numberAt, textAt } from '../output/json-value.ts'
 
 export interface KnownProblems {
   readonly problems: Parameters<typeof comparedFindings>[1]
-  /** Nodes that have not said yet whether something is wrong. */
+  /** The number of nodes that have not yet reported whether they have problems. */
   readonly pending: number
 }
 
 /**
- * A node looks at itself for the first time five seconds after its start, and asks the others then.
+ * How long to wait for pending reports. A node runs its first self-check five seconds after it
+ * starts, and only then queries the other nodes.
  */
 const PATIENCE_MS = 8_000
 const PAUSE_MS = 500
 
 /**
- * Undefined: the node keeps no such list.
- * @param isPatient wait a few seconds where nothing is wrong as far as the node knows, and it does
- *   not know all
+ * Fetches the node's problem list. Returns undefined if the node does not keep one.
+ * @param isPatient Whether to wait a few seconds if the node knows of no problems but some nodes
+ *   have not reported yet.
  */
 export async function knownProblems(
   client: MonitorClient,

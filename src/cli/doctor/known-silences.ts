@@ -1,6 +1,6 @@
 /**
- * Planned work, as the node that was named knows it: also for faults that only the facts of several
- * nodes show.
+ * Marks the findings that are covered by the queried node's silences (planned work). This lets
+ * silences also apply to faults that only the combined facts of several nodes reveal.
  */
 import { type Finding, silenceOf } from '../../telemetry/index.ts'
 import { bodyIfAny } from '../monitoring/answers.ts'

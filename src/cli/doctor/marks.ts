@@ -1,10 +1,13 @@
-/** What people have said about a problem, in the words of the dashboard. */
+/**
+ * The acknowledgement and the silence that operators have put on a problem. They are worded as on
+ * the dashboard.
+ */
 import type { Finding } from '../../telemetry/index.ts'
 import { localTime } from '../output/table.ts'
 
 export type Marks = Pick<Finding, 'acknowledged' | 'silenced'>
 
-/** One line for each. */
+/** Returns one line for the acknowledgement and one for the silence, where present. */
 export function markLines({ acknowledged, silenced }: Marks): string[] {
   return [
     ...(acknowledged

@@ -1,16 +1,22 @@
-/** Names of nodes in sentences: people know a node as `eu-web-2`, and facts name it by its URL. */
+/**
+ * Replaces node URLs in text with node names. Facts identify a node by its URL, but people know it
+ * by a name such as `eu-web-2`.
+ */
 
 import { bodyIfAny } from '../monitoring/answers.ts'
 import type { MonitorClient } from '../monitoring/client.ts'
 import { listAt } from '../output/json-value.ts'
 
-/** Writes the names of nodes in place of their URLs. */
+/** A function that replaces the node URLs in a text with node names. */
 export type NamedText = (text: string) => string
 
 const NODES_MAX = 10_000
 const NODE_URL = /\b(?:ws|tcp)s?:\/\/[^\s,;'"()<>]*[\w\]]/g
 
-/** By the list of the node that is asked; text stays as it is where that has none. */
+/**
+ * Builds a replacer from the queried node's list of nodes. URLs that are not in the list are left
+ * unchanged.
+ */
 export async function nodeNames(client: MonitorClient): Promise<NamedText> {
   const body = await bodyIfAny(client, `/mgmt/v1/nodes?as=columns&limit=${NODES_MAX}`)
   const names = listAt(body, 'columns', 'name')
@@ -18,13 +24,17 @@ export async function nodeNames(client: MonitorClient): Promise<NamedText> {
   return namedBy(ids.map((id, at) => [String(id), String(names[at] ?? '')]))
 }
 
-/** @param nodes their URLs and names. Several with one name keep their URL beside it */
+/**
+ * Builds a replacer for the given nodes. If several nodes share a name, the URL is shown next to
+ * it.
+ * @param nodes The URL and name of each node.
+ */
 function namedBy(nodes: readonly (readonly [url: string, name: string])[]): NamedText {
   const counts = new Map<string, number>()
   for (const [, name] of nodes) counts.set(name, (counts.get(name) ?? 0) + 1)
   const shown = new Map(
     nodes
-      // A node without a name of its own is called by its address.
+      // Skip nodes without a real name, which are named after their address.
       .filter(([url, name]) => name !== '' && !url.endsWith(`//${name}`))
       .map(([url, name]) => [url, counts.get(name) === 1 ? name : `${name} (${url})`]),
   )

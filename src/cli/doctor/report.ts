@@ -1,6 +1,6 @@
 /**
- * What `mpreg doctor` prints: whether all is well, and if not, each fault with its evidence, what
- * to do, and the next command.
+ * The output of `mpreg doctor`. It says whether the fabric is healthy, and lists each fault with
+ * its evidence, a remedy, and the command to run next.
  */
 import type { ComparedFindings, Finding } from '../../telemetry/index.ts'
 import { bodyText, type FormatFlags, printJson } from '../output/body-output.ts'
@@ -12,15 +12,15 @@ import type { FabricWalk } from './fabric-walk.ts'
 import { markLines } from './marks.ts'
 import type { NamedText } from './node-names.ts'
 
-/** Nodes named in one line. */
+/** The maximum number of nodes to list on one line. */
 const NAMED_MAX = 5
 
 export interface Report {
   readonly walk: FabricWalk
   readonly compared: ComparedFindings
   /**
-   * Nodes that have not reported to the named one yet whether something is wrong. Undefined: it
-   * does not say.
+   * The number of nodes that have not yet reported their problems to the queried node, or undefined
+   * if that node does not provide the number.
    */
   readonly pending: number | undefined
   readonly format: NonNullable<FormatFlags['format']>
@@ -29,8 +29,8 @@ export interface Report {
 }
 
 /**
- * First what the named node knows too, with the ids of its problems; then what only the facts of
- * several nodes show.
+ * Prints the report. Findings that the queried node already knows come first, with their problem
+ * ids. They are followed by findings that only the combined facts of several nodes reveal.
  */
 export function printReport({
   compared: { known, others },
@@ -45,7 +45,7 @@ export function printReport({
   const unsaid = unsaidOf(walk, pending)
   if (format === 'json') {
     return printJson({
-      // Nodes that were not examined may have faults.
+      // The verdict is null if no fault was found but some nodes were not examined.
       healthy: isHealthy(findings) && unsaid !== undefined ? null : isHealthy(findings),
       nodes: nodes.map(({ client, facts }) => ({
         node_id: facts.node_id,
@@ -75,8 +75,8 @@ export function printReport({
 }
 
 /**
- * Nodes that were not asked themselves, because they want the token. What they report to the named
- * node counts if that has heard all of them.
+ * Returns the nodes that could not be queried directly because they require the token. Their
+ * reports to the queried node are used instead, provided that it has heard from all of them.
  */
 function withoutToken({ unreachable }: FabricWalk): readonly string[] {
   return unreachable
@@ -97,7 +97,10 @@ function examinedLine(walk: FabricWalk, pending: number | undefined): string {
   return sentences.filter((sentence) => sentence !== '').join(' ')
 }
 
-/** Why no fault does not mean that there is none; undefined: it does. */
+/**
+ * Returns a caveat if finding no faults does not prove that the fabric is healthy, or undefined if
+ * the examination was complete.
+ */
 function unsaidOf(walk: FabricWalk, pending: number | undefined): string | undefined {
   const { nodes, unmonitored } = walk
   const tokenless = withoutToken(walk)
@@ -120,8 +123,8 @@ function someOf(nodeIds: readonly string[]): string {
 }
 
 /**
- * `info` findings may be a caller's typing error, and what is silenced is planned work: they are
- * printed, but are no fault.
+ * Returns whether none of the findings is a fault. `info` findings may be just a caller's typo, and
+ * silenced findings are planned work, so both are printed but do not count.
  */
 export function isHealthy(findings: readonly Finding[]): boolean {
   return findings.every(({ severity, silenced }) => severity === 'info' || silenced !== undefined)
@@ -134,7 +137,7 @@ function healthyText(findings: readonly Finding[]): string {
     : `healthy, apart from planned work: ${planned.length} silenced`
 }
 
-/** Several lines. */
+/** Formats a finding as several lines of text. */
 export function findingText(finding: Finding, named: NamedText): string {
   const { code, command, id, machine, node, severity, since, subject } = finding
   const about = subject === '' || subject === node ? node : `${node}, about ${subject}`

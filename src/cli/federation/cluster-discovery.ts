@@ -1,7 +1,7 @@
 /**
- * Finds clusters through the discovery back ends of a configuration, and in its list of clusters.
- * Without a configuration, it reads a file shared by all users of this machine, and asks DNS. If a
- * back end fails, it reports the error and skips the back end.
+ * Finds clusters through the discovery back ends of a configuration and in its list of clusters.
+ * Without a configuration, it reads a file that all users of this machine share, and queries DNS. A
+ * back end that fails is reported and skipped.
  */
 
 import { tmpdir } from 'node:os'
@@ -20,23 +20,29 @@ import { CommandFailure, firstLine } from '../output/outcome.ts'
 
 type DiscoveredCluster = ReturnType<typeof discovered>
 
-/** Clusters by id (the first source wins), unusable ones, and the errors of back ends. */
+/**
+ * The result of discovery: the clusters that were found, those omitted as unusable, and the errors
+ * of back ends. If several sources report the same cluster id, the first one wins.
+ */
 export interface Discovery {
   readonly clusters: readonly DiscoveredCluster[]
   readonly omitted: readonly string[]
   readonly failures: readonly string[]
 }
 
-/** Below, a cluster that is not healthy counts as inactive. */
+/** A cluster whose health score is below this value counts as inactive. */
 const INACTIVE_SCORE = 25
 
-/** Without a configuration. */
+/** The back ends that are used if there is no configuration. */
 const defaultBackends: readonly JsonObject[] = [
   { protocol: 'static_config', config_path: join(tmpdir(), 'mpreg-clusters.json') },
   { protocol: 'dns_srv', domain: 'mpreg.local', service: '_mpreg._tcp' },
 ]
 
-/** @param folder where relative paths in the configuration start */
+/**
+ * Queries all discovery back ends and merges their results.
+ * @param folder The base directory for relative paths in the configuration.
+ */
 export async function discoverClusters(
   config: JsonObject | undefined,
   folder: string,
@@ -103,7 +109,10 @@ function backendsOf(config: JsonObject): readonly JsonObject[] {
   return enabled ? backends : []
 }
 
-/** Members of a wrong type are taken as not given. */
+/**
+ * Converts a back end's JSON configuration to a `SourceConfig`. Fields of the wrong type are
+ * treated as absent.
+ */
 function configOf(backend: JsonObject, folder: string): SourceConfig {
   const text = (name: string) => textAt(backend, name)
   const number = (name: string) => numberAt(backend, name)

@@ -1,6 +1,7 @@
 /**
- * Checks a cluster: connects to its server, asks for its nodes, and asks its monitoring service, if
- * known, for its health. Every number is measured or received.
+ * Probes a cluster. It connects to the cluster's server and requests the list of nodes, and it asks
+ * the monitoring service, if one is known, for its health. Every number in the result is either
+ * measured or reported by the cluster.
  */
 import { type Client, connect } from '../../client-node.ts'
 import { MonitorClient } from '../monitoring/client.ts'
@@ -14,19 +15,19 @@ export interface ClusterProbe {
   readonly bridge_url: string
   readonly region: string
   readonly server: ServerProbe
-  /** Null when no monitoring URL is known. */
+  /** The result of probing the monitoring service, or null if no monitoring URL is known. */
   readonly monitoring: MonitoringProbe | null
-  /** What its monitoring service answered to /health/summary; null without one. */
+  /** The monitoring service's response to `/health/summary`, or null if there was none. */
   readonly health_summary: unknown
 }
 
 export interface ServerProbe {
   readonly reachable: boolean
-  /** Of the connection and the answer together; null without an answer. */
+  /** The time taken to connect and receive the answer, or null if there was no answer. */
   readonly latency_ms: number | null
   /** The cluster the server says it belongs to. */
   readonly cluster_id: string | null
-  /** Nodes of that cluster that the server knows, itself included. */
+  /** The number of nodes that the server knows in its cluster, including itself. */
   readonly node_count: number | null
   readonly error: string | null
 }
@@ -83,7 +84,7 @@ function verdict(server: ServerProbe, monitoring: MonitoringProbe | null): Clust
   return monitoring.status === 'degraded' || monitoring.status === null ? 'degraded' : 'unhealthy'
 }
 
-/** Of a server that did not answer. */
+/** The probe fields for a server that did not answer. */
 const NO_SERVER = { reachable: false, latency_ms: null, cluster_id: null, node_count: null }
 
 export async function probeServer(url: string, timeoutMs: number): Promise<ServerProbe> {
@@ -106,7 +107,7 @@ export async function probeServer(url: string, timeoutMs: number): Promise<Serve
   }
 }
 
-/** Of a service that did not answer. */
+/** The probe fields for a monitoring service that did not answer. */
 const NO_MONITORING = { reachable: false, latency_ms: null, status: null, health_score: null }
 
 async function probeMonitoring(

@@ -1,6 +1,7 @@
 /**
- * Commands for federation configurations: `discover`, `auto-discovery`, `generate-config`,
- * `validate-config`, `deploy`, `config`. `MPREG_FEDERATION_CONFIG` can name the configuration.
+ * The commands for federation configurations: `discover`, `auto-discovery`, `generate-config`,
+ * `validate-config`, `deploy` and `config`. `MPREG_FEDERATION_CONFIG` sets the default
+ * configuration file.
  */
 import { writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -43,7 +44,7 @@ interface DiscoverFlags extends FormatFlags {
   readonly output?: 'table' | 'json'
 }
 
-/** The configuration still has placeholders. */
+/** Thrown when a configuration still contains template placeholders. */
 class PlaceholderError extends CommandFailure {
   readonly code = 'config_placeholder'
 
@@ -198,8 +199,9 @@ function printClusters(clusters: readonly object[], format: Format): void {
 }
 
 /**
- * Prints every check. With `whole`, placeholders are errors too.
- * @throws CommandFailure when a check has failed
+ * Validates a configuration file, prints the result of every check, and returns the configuration.
+ * If `whole` is set, remaining placeholders are errors too.
+ * @throws {CommandFailure} If a check fails.
  */
 function validated(file: string, { whole }: { readonly whole: boolean }): JsonObject {
   remark('🔍', `Validating configuration: ${file}`)
@@ -230,8 +232,8 @@ function verdictText(verdict: Check['verdict']): string {
 }
 
 /**
- * Registers every cluster that can be reached.
- * @throws CommandFailure if any failed
+ * Registers every reachable cluster of the configuration.
+ * @throws {CommandFailure} If any cluster could not be registered.
  */
 async function deploy(config: JsonObject, flags: DeployFlags): Promise<void> {
   const resilience = memberAt(config, 'federation', 'resilience', 'enabled') !== false
@@ -261,7 +263,7 @@ async function deploy(config: JsonObject, flags: DeployFlags): Promise<void> {
   printResult('✅', `Deployed ${candidates.length} clusters`)
 }
 
-/** The reason why a cluster cannot be registered, or undefined. */
+/** Returns the reason why a cluster cannot be registered, or undefined if it can. */
 async function obstacleTo(
   cluster: RegisteredCluster,
   flags: DeployFlags,
@@ -277,7 +279,7 @@ async function obstacleTo(
   }
 }
 
-/** Reads an entry of a valid configuration. */
+/** Converts a cluster entry of a validated configuration to a registry entry. */
 function clusterOf(entry: JsonObject, resilience: boolean): RegisteredCluster {
   const text = (field: string) => textAt(entry, field) ?? ''
   const monitoringUrl = textAt(entry, 'monitoring_url')
@@ -309,7 +311,11 @@ function configObject(file: string): JsonObject {
   return config
 }
 
-/** @throws UsageError if the file is missing; CommandFailure if it is not JSON */
+/**
+ * Reads and parses a JSON file.
+ * @throws {UsageError} If the file does not exist.
+ * @throws {CommandFailure} If it is not valid JSON.
+ */
 function read(file: string): { readonly text: string; readonly value: unknown } {
   const text = textOfGivenFile(file)
   try {
@@ -321,7 +327,10 @@ function read(file: string): { readonly text: string; readonly value: unknown } 
   }
 }
 
-/** @throws CommandFailure if the file exists and `force` is off, or if it cannot be written */
+/**
+ * Writes a value to a file as JSON.
+ * @throws {CommandFailure} If the file exists and `force` is not set, or if it cannot be written.
+ */
 function writeJson(file: string, value: JsonObject, { force = false }: WriteFlags): void {
   try {
     writeFileSync(file, `${JSON.stringify(value, null, 2)}\n`, { flag: force ? 'w' : 'wx' })

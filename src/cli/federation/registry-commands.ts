@@ -1,6 +1,6 @@
 /**
- * Commands for the clusters that this user has registered: `register`, `unregister`, `topology`,
- * `health`, `metrics`, `cleanup`.
+ * The commands for the clusters that the user has registered: `register`, `unregister`, `topology`,
+ * `health`, `metrics` and `cleanup`.
  */
 import { type Command, Option } from 'commander'
 import type { JsonObject } from '../../base/index.ts'
@@ -49,7 +49,7 @@ interface HealthFlags extends MetricsFlags {
   readonly output?: 'report' | 'json'
 }
 
-/** Enough for a cluster anywhere in the world. */
+/** The default timeout of a probe, long enough for a cluster anywhere in the world. */
 const PROBE_TIMEOUT_SECONDS = 5
 
 export function declareRegister(command: Command): void {
@@ -169,14 +169,20 @@ interface RegistryWatchFlags extends WatchFlags, FormatFlags, ProbeFlags {
   readonly clusters?: readonly string[]
 }
 
-/** `monitor health-watch` without a monitoring URL. */
+/**
+ * Runs `monitor health-watch` on the registered clusters. It is used when no monitoring URL is
+ * given.
+ */
 export function watchHealth(flags: RegistryWatchFlags): Promise<void> {
   return watchRegistry(flags, { sign: '🏥', title: 'Fabric Health Monitor' }, (clusters) =>
     showHealth(clusters, flags, flags.format ?? 'json'),
   )
 }
 
-/** `monitor metrics-watch` without a monitoring URL. */
+/**
+ * Runs `monitor metrics-watch` on the registered clusters. It is used when no monitoring URL is
+ * given.
+ */
 export function watchMetrics(flags: RegistryWatchFlags, path: string): Promise<void> {
   return watchRegistry(flags, { sign: '📊', title: 'Fabric Metrics Monitor' }, (clusters) =>
     showMetrics(clusters, flags, path, flags.format ?? 'json'),
@@ -202,8 +208,8 @@ async function watchRegistry(
 }
 
 /**
- * Checks that a cluster answers, and has the expected id.
- * @throws CommandFailure
+ * Checks that a cluster answers and has the expected id.
+ * @throws {CommandFailure} If it does not answer or has a different id.
  */
 export async function verify(
   cluster: RegisteredCluster,
@@ -224,7 +230,7 @@ export async function verify(
   return probe
 }
 
-/** The mistake in the id or the URLs of a cluster, or undefined. */
+/** Describes the first error in a cluster's id or URLs, or returns undefined if they are valid. */
 export function urlComplaint({
   bridge_url,
   cluster_id,
@@ -264,7 +270,10 @@ function probing(command: Command): Command {
     .addOption(timeoutOption())
 }
 
-/** @throws CommandFailure when one of them is not registered */
+/**
+ * Returns the clusters with the given ids, or all clusters if no id is given.
+ * @throws {CommandFailure} If an id is not registered.
+ */
 function selected(clusters: Clusters, ...ids: (string | undefined)[]): Clusters {
   const wanted = ids.filter((id) => id !== undefined)
   if (wanted.length === 0) return clusters
@@ -313,7 +322,10 @@ function healthRow(id: string, health: JsonObject): Cell[] {
   ]
 }
 
-/** For clusters that do not answer, the error takes the place of the metrics. */
+/**
+ * Prints the metrics of each cluster. For a cluster that does not answer, the error is printed
+ * instead.
+ */
 async function showMetrics(
   clusters: Clusters,
   flags: ProbeFlags,
@@ -349,7 +361,10 @@ async function metricsText(
   }
 }
 
-/** People get the text as the result. Programs get an empty object. */
+/**
+ * Reports that there are no clusters. In table format the message is the result. Otherwise it goes
+ * to standard error, and JSON output is an empty object.
+ */
 function none(text: string, format: Format): void {
   if (format === 'table') return printResult('⚠️', text)
   remark('⚠️', text)

@@ -27,7 +27,7 @@ describe('the lock of a registry', () => {
     const file = join(directory, 'lost.json')
     await changeRegistry(file, () => ({}))
     const before = readFileSync(file, 'utf8')
-    // As when two who break a dead lock get into each other's way.
+    // This simulates a race between two processes that both break a stale lock.
     const others = `${process.pid} another`
     const lost = changeRegistry(file, () => {
       writeFileSync(`${file}.lock`, others)

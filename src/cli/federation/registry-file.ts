@@ -1,11 +1,11 @@
 /**
- * The clusters this user has registered, kept in a file between commands.
+ * The registry file, which stores the user's registered clusters between commands.
  *
- * A change replaces the file in one step, so readers see it before or after a change, never in
- * between. Writers take turns with a lock file beside it, or one of two parallel changes would be
- * lost. If the holder of a lock has died, another writer takes the lock over. Two writers that do
- * so at once can briefly remove a live lock. Each lock therefore names its holder, and a holder
- * checks it before it writes.
+ * A change replaces the file atomically, so readers never see a partial update. Writers serialize
+ * through a lock file next to the registry; otherwise one of two concurrent changes would be lost.
+ * If the lock holder has died, another writer takes over the lock. Two writers that do this at the
+ * same time can briefly remove a live lock, so each lock file identifies its holder, and the holder
+ * checks that it still owns the lock before it writes.
  */
 import { randomUUID } from 'node:crypto'
 import {
@@ -39,11 +39,11 @@ export interface RegisteredCluster {
   readonly region: string
   readonly server_url: string
   readonly bridge_url: string
-  /** Where its monitoring service listens, if that is known. */
+  /** The URL of the cluster's monitoring service, if known. */
   readonly monitoring_url?: string
-  /** Whether its health is looked at closely, or the cluster is only listed. */
+  /** Whether `mpreg health` probes the cluster. If false, the cluster is only listed. */
   readonly resilience: boolean
-  /** Seconds since the epoch. */
+  /** The registration time in Unix seconds. */
   readonly registered_at: number
   readonly tags: Readonly<Record<string, unknown>>
   readonly resources: readonly string[]
@@ -52,11 +52,14 @@ export interface RegisteredCluster {
 export type Clusters = Readonly<Record<string, RegisteredCluster>>
 
 const VERSION = 1
-/** A change takes milliseconds; who waits longer than this waits for something that hangs. */
+/**
+ * How long to wait for the lock. A change takes milliseconds, so a longer wait means that the
+ * holder is stuck.
+ */
 const LOCK_PATIENCE_MS = 5_000
 const LOCK_RETRY_MS = 20
 
-/** The registry file cannot be used. */
+/** Thrown when the registry file cannot be used. */
 class RegistryError extends CommandFailure {
   readonly code = 'registry_unusable'
 
@@ -65,7 +68,10 @@ class RegistryError extends CommandFailure {
   }
 }
 
-/** Where the registry is: the option, `MPREG_REGISTRY`, or the user's configuration directory. */
+/**
+ * Returns the path of the registry file. It comes from the `--registry` option or else from
+ * `MPREG_REGISTRY`, and defaults to a file in the user's configuration directory.
+ */
 export function registryPath(given: string | undefined): string {
   const named = given?.trim() || environmentText('MPREG_REGISTRY')
   if (named !== undefined) return filePath(named)
@@ -88,8 +94,8 @@ function home(): string {
 }
 
 /**
- * All registered clusters by id; none when there is no file yet.
- * @throws RegistryError
+ * Returns all registered clusters by id, or an empty object if the file does not exist yet.
+ * @throws {RegistryError} If the file is unreadable or invalid.
  */
 export function readRegistry(file: string): Clusters {
   let text: string
@@ -104,8 +110,9 @@ export function readRegistry(file: string): Clusters {
 }
 
 /**
- * Applies a change that nobody else's change can get lost by. Returns the clusters before it.
- * @throws RegistryError
+ * Applies a change under the lock, so that no concurrent change is lost. Returns the clusters as
+ * they were before the change.
+ * @throws {RegistryError} If the registry cannot be locked, read or written.
  */
 export async function changeRegistry(
   file: string,
@@ -177,12 +184,15 @@ function parseCluster(file: string, id: string, entry: unknown): RegisteredClust
   }
 }
 
-/** Null is the same as not given. */
+/** Removes null fields, so that they are treated as absent. */
 function withoutNulls(entry: JsonObject): JsonObject {
   return Object.fromEntries(Object.entries(entry).filter(([, value]) => value !== null))
 }
 
-/** Written beside the file and renamed over it: a crash leaves the old one whole. */
+/**
+ * Writes a temporary file and renames it over the original, so that a crash leaves the old file
+ * intact.
+ */
 function replace(file: string, text: string): void {
   const temporary = `${file}.${randomUUID()}`
   try {
@@ -210,14 +220,15 @@ async function lock(file: string): Promise<HeldLock> {
   const id = randomUUID()
   const own = `${lockFile}.${id}`
   /**
-   * Of this lock and no other: the process may come back to the file, and its number to another
-   * process.
+   * The pid alone does not identify this lock: the same process may lock the file again, and pids
+   * are reused.
    */
   const content = `${process.pid} ${id}`
   const deadline = performance.now() + LOCK_PATIENCE_MS
   try {
     mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
-    // Linked into place with its content: a lock that names nobody is never seen.
+    // Write the content first and then hard-link the file into place, so that a lock file without a
+    // holder is never visible.
     writeFileSync(own, content)
     while (!taken(own, lockFile)) {
       breakDeadLock(lockFile)
@@ -255,9 +266,10 @@ function taken(own: string, lockFile: string): boolean {
 }
 
 /**
- * Renamed first, which only one of those who notice can do; a lock that came in the meantime is put
- * back. Where yet another has come in between it cannot be, and its holder finds out before it
- * writes.
+ * Removes the lock file if its holder has died. The file is renamed first, which only one of
+ * several competing writers can do. If the renamed file turns out to be a newer, live lock, it is
+ * restored. Restoring fails if yet another lock has appeared in the meantime, and the displaced
+ * holder then notices the loss before it writes.
  */
 function breakDeadLock(lockFile: string): void {
   const content = contentOf(lockFile)
@@ -268,7 +280,7 @@ function breakDeadLock(lockFile: string): void {
     renameSync(lockFile, aside)
     if (readTextFileSync(aside) !== content) linkSync(aside, lockFile)
   } catch {
-    // Somebody else was faster: the next round sees what there is.
+    // Another writer was faster. The next attempt checks the lock again.
   }
   rmSync(aside, { force: true })
 }

@@ -1,13 +1,13 @@
 /**
- * Templates of the federation configuration: a starting point that is valid but for the ports,
- * which nobody can guess.
+ * Templates for the federation configuration. Each is a valid starting point, except for the ports
+ * that only the user can know.
  */
 import type { JsonObject } from '../../base/index.ts'
 
 export const templateNames = ['basic', 'production', 'development'] as const
 export type TemplateName = (typeof templateNames)[number]
 
-/** What `generate-config` writes. */
+/** Returns the template that `generate-config` writes. */
 export function federationTemplate(): JsonObject {
   return config({
     health_check_interval: 30,
@@ -42,7 +42,8 @@ export function namedTemplate(name: TemplateName): JsonObject {
         enabled: true,
         auto_discovery: true,
         health_check_interval: 15,
-        // Opens soon and closes carefully: traffic has other clusters to go to.
+        // The circuit breaker opens early and closes cautiously, because other clusters can take
+        // the traffic.
         resilience: resilience({ failures: 3, successes: 5, attempts: 5, delaySeconds: 0.5 }),
       },
     }
@@ -50,7 +51,7 @@ export function namedTemplate(name: TemplateName): JsonObject {
   if (name === 'development') {
     return config({
       health_check_interval: 10,
-      // Nodes come and go while one works on them.
+      // Tolerate more failures, because nodes restart often during development.
       resilience: resilience({ failures: 10, timeoutSeconds: 30 }),
       clusters: [local('dev-local', 'Development')],
       alertEndpoints: [],
@@ -65,7 +66,10 @@ export function namedTemplate(name: TemplateName): JsonObject {
   })
 }
 
-/** What `auto-discovery generate` writes: each kind of back end once. */
+/**
+ * Returns the template that `auto-discovery generate` writes, with one example of each kind of back
+ * end.
+ */
 export function autoDiscoveryTemplate(): JsonObject {
   return {
     auto_discovery: {
@@ -128,7 +132,7 @@ function config({
   }
 }
 
-/** When traffic to a cluster stops and starts again, and how a request is repeated. */
+/** Returns the circuit breaker and retry settings for traffic to a cluster. */
 function resilience({
   attempts = 3,
   delaySeconds = 1,

@@ -1,6 +1,6 @@
 /**
- * Checks a federation configuration. Every check leaves a row, passed or not; one that fails makes
- * the configuration invalid, a warning does not.
+ * Validates a federation configuration. Every check produces a row, whether it passes or not. A
+ * failed check makes the configuration invalid, but a warning does not.
  */
 import { isObject, type JsonObject, memberAt } from '../../base/index.ts'
 import { namesAt } from '../output/json-value.ts'
@@ -32,16 +32,19 @@ export function isValid(checks: readonly Check[]): boolean {
 }
 
 export interface Placeholder {
-  /** From 1. */
+  /** The line number, starting at 1. */
   readonly line: number
-  /** Such as `clusters[0].server_url`. */
+  /** The path of the field, such as `clusters[0].server_url`. */
   readonly field: string
   readonly value: string
 }
 
 const PLACEHOLDER = '<port>'
 
-/** What is still to be filled in, in the order of the text. `text` must be valid JSON. */
+/**
+ * Returns the placeholders that still have to be filled in, in document order. `text` must be valid
+ * JSON.
+ */
 export function placeholdersIn(text: string): readonly Placeholder[] {
   const strings = [...text.matchAll(/"(?:[^"\\]|\\.)*"/g)].map(({ 0: token, index }) => ({
     value: JSON.parse(token) as string,
@@ -49,7 +52,7 @@ export function placeholdersIn(text: string): readonly Placeholder[] {
   }))
   return textsIn(JSON.parse(text)).flatMap(({ field, value }) => {
     if (!value.includes(PLACEHOLDER)) return []
-    // Each is taken once, so that the same text elsewhere has its own line.
+    // Use each occurrence only once, so that a repeated value is reported with its own line number.
     const [found] = strings.splice(
       strings.findIndex((string) => string.value === value),
       1,
@@ -94,8 +97,8 @@ const isBoolean = (value: unknown): boolean => typeof value === 'boolean'
 const isNumber = (value: unknown): boolean => typeof value === 'number'
 
 /**
- * What is read elsewhere, each with what it must be: `"false"` would be taken for true, and a text
- * for an empty list.
+ * The optional fields that other code reads, with their expected types. Without this check,
+ * `"false"` would be read as true, and a string as an empty list.
  */
 const optionalFields: readonly (readonly [
   path: readonly string[],
@@ -144,8 +147,8 @@ function clustersOf({ clusters }: JsonObject): readonly unknown[] {
 }
 
 /**
- * The port has to be filled in before a template is of use, and until then it is valid as a
- * template.
+ * Checks a node URL. A port placeholder is only a warning, because the file is a valid template
+ * even though it cannot be deployed yet.
  */
 function checkUrl(what: string, value: string): Check[] {
   if (value.includes(PLACEHOLDER))

@@ -1,5 +1,6 @@
 /**
- * `mpreg monitor alerts` and `acknowledge`: lists current and past alerts, and acknowledges them.
+ * `mpreg monitor alerts` lists current and past alerts, and `mpreg monitor acknowledge`
+ * acknowledges one.
  */
 import type { Command } from 'commander'
 import { isObject, type JsonObject } from '../../base/index.ts'
@@ -56,11 +57,14 @@ interface AcknowledgeFlags extends Flags {
 
 interface Listed {
   readonly alerts: readonly JsonObject[]
-  /** Unix seconds. */
+  /** The node's current time in Unix seconds. */
   readonly now: number
 }
 
-/** `/alerts` lists only unacknowledged alerts; the history has the others. */
+/**
+ * Returns all ongoing alerts. `/alerts` lists only the unacknowledged ones, so acknowledged alerts
+ * are taken from the history.
+ */
 async function lasting(client: MonitorClient): Promise<Listed> {
   const body = await bodyOf(client, '/alerts')
   const firing = listAt(body, 'active_alerts').filter(isObject)
@@ -81,12 +85,12 @@ async function remembered(client: MonitorClient): Promise<Listed> {
   return { now: timeOf(body), alerts: listAt(body, 'alert_history').filter(isObject) }
 }
 
-/** The clock of the node is that of its alerts. */
+/** Returns the node's current time, because alert timestamps come from the node's clock. */
 function timeOf(body: unknown): number {
   return numberAt(body, 'timestamp') ?? Date.now() / 1000
 }
 
-/** What the doctor says of it at the same moment. */
+/** Returns lines that say how `mpreg doctor` currently treats the alert. */
 function standingLines(alert: JsonObject, now: number): string[] {
   const problem = textAt(alert, 'problem_id')
   if (problem !== undefined) return [`- part of problem ${problem}`]
@@ -111,7 +115,7 @@ function alertText(alert: JsonObject, now: number): string {
   const replacedBy = textAt(alert, 'replaced_by')
   const lines = [
     `${text('alert_id')} since ${localTime(since)}${lasted}`,
-    // One about a node has no figure.
+    // An alert about a node has no metric value.
     ...(textAt(alert, 'node_id') === undefined
       ? [`- ${figureText(text('metric_name'), figure('current_value'), figure('threshold_value'))}`]
       : []),

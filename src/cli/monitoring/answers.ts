@@ -1,6 +1,6 @@
 /**
- * What a command does with the answer of a monitoring service: print it, and end with a failure if
- * it is an error answer.
+ * Helpers that request and print the responses of a monitoring service, and turn error responses
+ * into command failures.
  */
 import { memberAt } from '../../base/index.ts'
 import { asSentence } from '../../telemetry/index.ts'
@@ -9,7 +9,7 @@ import { textAt } from '../output/json-value.ts'
 import { CommandFailure } from '../output/outcome.ts'
 import type { JsonAnswer, MonitorClient } from './client.ts'
 
-/** Of a URL, with those that are given. */
+/** Builds a URL query from the parameters that are not undefined. */
 export function queryOf(
   parameters: Readonly<Record<string, string | number | undefined>>,
 ): URLSearchParams {
@@ -18,8 +18,8 @@ export function queryOf(
 }
 
 /**
- * Asks, prints, and fails after printing where the status is not 200.
- * @throws CommandFailure
+ * Requests a path and prints the response, even if it is an error.
+ * @throws {CommandFailure} After printing, if the status is not 200.
  */
 export async function showAnswer(
   client: MonitorClient,
@@ -33,8 +33,8 @@ export async function showAnswer(
 }
 
 /**
- * Asks for the body of a successful answer.
- * @throws CommandFailure for any other
+ * Requests a path and returns the response body.
+ * @throws {CommandFailure} If the status is not 200.
  */
 export async function bodyOf(client: MonitorClient, path: string): Promise<JsonAnswer['body']> {
   const answer = await client.getJson(path)
@@ -43,8 +43,8 @@ export async function bodyOf(client: MonitorClient, path: string): Promise<JsonA
 }
 
 /**
- * What `/mgmt/v1/whoami` says.
- * @throws CommandFailure where nothing can be changed through this node
+ * Checks that the node accepts changes, and returns its `/mgmt/v1/whoami` response.
+ * @throws {CommandFailure} If changes are disabled on this node.
  */
 export async function requireChanges(client: MonitorClient): Promise<JsonAnswer['body']> {
   const who = await bodyOf(client, '/mgmt/v1/whoami')
@@ -54,7 +54,7 @@ export async function requireChanges(client: MonitorClient): Promise<JsonAnswer[
   )
 }
 
-/** Undefined for any other answer, and from a node that does not answer. */
+/** Like `bodyOf`, but returns undefined if the status is not 200 or the node does not answer. */
 export async function bodyIfAny(
   client: MonitorClient,
   path: string,
@@ -69,9 +69,9 @@ export async function bodyIfAny(
   }
 }
 
-/** The node has answered that it does not, or can not. */
+/** Thrown when the node answers with an error, because it refuses a request or cannot fulfil it. */
 export class AnswerFailure extends CommandFailure {
-  /** Of HTTP. */
+  /** The HTTP status code. */
   readonly status: number
 
   constructor(text: string, status: number) {
@@ -107,7 +107,7 @@ export function answerFailure({ body, status, url }: JsonAnswer): AnswerFailure 
 }
 
 /**
- * How the web server of Python nodes answers unknown paths. Nodes of this implementation answer
- * with JSON.
+ * The body that the web server of Python nodes sends for an unknown path. Nodes of this
+ * implementation send JSON instead.
  */
 const PYTHON_NOT_FOUND = '404: Not Found'

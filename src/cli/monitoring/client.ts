@@ -1,33 +1,33 @@
 /**
  * A client for the monitoring service of one node.
  *
- * It uses node:http instead of fetch. fetch refuses some ports that a node may listen on (10080,
- * 6000, …), and a command with one request should not load a whole HTTP stack. An answer with an
- * error status is returned like any other. Errors are thrown only where there is no valid answer;
- * they say which URL, what happened and what to do.
+ * It uses node:http instead of fetch, because fetch refuses some ports that a node may listen on
+ * (10080, 6000, …), and a command that makes one request should not load a whole HTTP stack. A
+ * response with an error status is returned like any other. The client throws only if there is no
+ * valid response, and the error then gives the URL, what happened and what to do.
  */
 import { parsedObject } from '../../base/index.ts'
 import { CommandFailure } from '../output/outcome.ts'
 
-// An import of node:http also loads the client behind `fetch`, which takes 20 ms.
+// A regular import of node:http would also load the client behind `fetch`, which takes 20 ms.
 const { request: requestHttp } = process.getBuiltinModule('node:http')
 const { request: requestHttps } = process.getBuiltinModule('node:https')
 
 export interface MonitorAnswer {
-  /** The requested URL, for people: a long one is cut. */
+  /** The requested URL for use in messages, truncated if it is long. */
   readonly url: string
   readonly status: number
   readonly contentType: string
-  /** Not decoded: profiles and archives are not text. */
+  /** The raw body. It is not decoded, because profiles and archives are not text. */
   readonly bytes: Buffer
-  /** From the request to the last byte. */
+  /** The time from sending the request to receiving the last byte. */
   readonly latencyMs: number
 }
 
 export interface JsonAnswer {
   readonly url: string
   readonly status: number
-  /** The JSON as it arrived, with the text of every number. */
+  /** The JSON text as received, which preserves the exact notation of every number. */
   readonly text: string
   readonly body: Readonly<Record<string, unknown>>
   readonly latencyMs: number
@@ -39,20 +39,30 @@ interface GetOptions {
   readonly headers?: Readonly<Record<string, string>> | undefined
 }
 
-/** Largest answer. Catalogs of big fabrics and heap snapshots are smaller. */
+/**
+ * The maximum response size. It is larger than heap snapshots and the catalogs of large fabrics.
+ */
 const ANSWER_BYTES_MAX = 512 * 1024 * 1024
 
-/** Characters of a URL in an error. The name that somebody pasted into it can be of any length. */
+/**
+ * The maximum length of a URL in an error message. A name that the user pasted into the URL can be
+ * arbitrarily long.
+ */
 const URL_SHOWN = 300
 
-/** Previews, and codes to sign in at the dashboard. */
+/**
+ * Matches the POST requests that change nothing: dry runs and requests for dashboard sign-in codes.
+ */
 const CHANGES_NOTHING = /\?dry_run=true$|^\/mgmt\/v1\/session\//
 
-/** A node that was killed goes on with what it had begun when it starts again. */
+/**
+ * The message for a change request that got no answer. Even a node that was killed may still apply
+ * the change, because it resumes unfinished work when it restarts.
+ */
 const UNCERTAIN =
   'Whether the change was made is not known: mpreg audit list shows it once the node answers again.'
 
-/** No HTTP server answers at the URL. */
+/** Thrown when no HTTP server answers at the URL. */
 export class MonitorUnreachableError extends CommandFailure {
   readonly code = 'monitor_unreachable'
 
@@ -69,10 +79,10 @@ export class MonitorUnreachableError extends CommandFailure {
   }
 }
 
-/** The connection was not refused, but no complete answer arrived in time. */
+/** Thrown when the connection was not refused, but no complete response arrived in time. */
 export class MonitorTimeoutError extends CommandFailure {
   readonly code = 'monitor_timeout'
-  /** The connection was accepted, but there was no answer. */
+  /** Whether the connection was accepted before the timeout. */
   readonly wasConnected: boolean
 
   constructor(
@@ -92,7 +102,7 @@ export class MonitorTimeoutError extends CommandFailure {
   }
 }
 
-/** The answer is not that of a monitoring service. */
+/** Thrown when the response is not one that a monitoring service would send. */
 class MonitorAnswerError extends CommandFailure {
   readonly code = 'monitor_bad_answer'
 
@@ -102,16 +112,16 @@ class MonitorAnswerError extends CommandFailure {
 }
 
 export class MonitorClient {
-  /** The service, without a trailing slash. */
+  /** The base URL of the service, without a trailing slash. */
   readonly url: string
   readonly #token: string | undefined
-  /** Longest wait for a complete answer. */
+  /** The timeout for a complete response. */
   readonly #timeoutMs: number
   readonly #signal: AbortSignal | undefined
 
   /**
-   * @param init `url` may have a trailing slash, and a path before the endpoints. `token`: bearer
-   *   token to send. `signal` ends all requests
+   * @param init `url` is the base URL, and may include a path prefix and a trailing slash. `token`
+   *   is the bearer token to send. `signal` aborts all requests.
    */
   constructor(init: {
     readonly url: string
@@ -126,15 +136,20 @@ export class MonitorClient {
   }
 
   /**
-   * The same client with another patience.
-   * @param changes `signal` ends all requests
+   * Returns a copy of this client with a different timeout or abort signal.
+   * @param changes The options to set on the copy. `signal` aborts all its requests.
    */
   with(changes: { readonly signal?: AbortSignal; readonly timeoutMs?: number }): MonitorClient {
     const { url } = this
     return new MonitorClient({ url, token: this.#token, timeoutMs: this.#timeoutMs, ...changes })
   }
 
-  /** @throws MonitorUnreachableError, MonitorTimeoutError, MonitorAnswerError */
+  /**
+   * Sends a request and returns the raw response. The request is a POST if `body` is given.
+   * @throws {MonitorUnreachableError} If no HTTP server answers.
+   * @throws {MonitorTimeoutError} If the response does not arrive in time.
+   * @throws {MonitorAnswerError} If the response is an event stream or is too large.
+   */
   async get(
     path: string,
     { headers = {}, signal = this.#signal, timeoutMs = this.#timeoutMs }: GetOptions = {},
@@ -163,18 +178,14 @@ export class MonitorClient {
   }
 
   /**
-   * The same for an endpoint that answers with an object. Some nodes answer an unknown path with
-   * plain text, which becomes an error body.
-   * @throws as {@link get}
+   * Like {@link get}, with the same errors, for an endpoint that returns a JSON object. Some nodes
+   * answer an unknown path with plain text, which is converted to an error body.
    */
   async getJson(path: string, options?: GetOptions): Promise<JsonAnswer> {
     return asJson(await this.get(path, options))
   }
 
-  /**
-   * Requests a change.
-   * @throws as {@link get}
-   */
+  /** Posts a JSON body to request a change. Throws the same errors as {@link get}. */
   async postJson(path: string, body: object, headers?: GetOptions['headers']): Promise<JsonAnswer> {
     return asJson(await this.get(path, { headers }, JSON.stringify(body)))
   }
@@ -237,8 +248,9 @@ function exchange(
 }
 
 /**
- * An answer read as an object; the plain text of a failure becomes an error body.
- * @throws MonitorAnswerError
+ * Parses a response as a JSON object. A plain-text error response is converted to an error body.
+ * @throws {MonitorAnswerError} If a successful response is not a JSON object, or the server demands
+ *   a WebSocket upgrade.
  */
 export function asJson({ bytes, latencyMs, status, url }: MonitorAnswer): JsonAnswer {
   const text = bytes.toString('utf8')

@@ -1,4 +1,4 @@
-/** `mpreg monitor clients`: who is connected to the nodes of a fabric. */
+/** `mpreg monitor clients` lists the clients that are connected to the nodes of a fabric. */
 import type { Command } from 'commander'
 import {
   type MonitoringFlags,

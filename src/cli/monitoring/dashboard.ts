@@ -31,9 +31,9 @@ export function declareDashboard(command: Command): void {
 }
 
 /**
- * An address with a code that the node gives for the token. Undefined: without a token, and where
- * the node has none to compare it with.
- * @throws CommandFailure where there is no dashboard, or the token is wrong
+ * Exchanges the token for a one-time code and returns a sign-in URL that contains it. Returns
+ * undefined if the user gave no token or the node has none configured.
+ * @throws {CommandFailure} If there is no dashboard, or the token is wrong.
  */
 async function signInAddress(
   client: MonitorClient,
@@ -45,21 +45,26 @@ async function signInAddress(
   const { body, status } = answer
   if (status === 200)
     return hasToken ? `${client.url}/mgmt/v1/session/enter?code=${textAt(body, 'code')}` : undefined
-  // Without a token the page asks for one.
+  // If no token was given, the dashboard asks for one itself.
   if (status === 409 || (status === 401 && !hasToken)) return undefined
   throw answerFailure(answer)
 }
 
-/** A browser that runs in the foreground has started when it has not failed by then. */
+/**
+ * A browser that stays in the foreground counts as started if it has not failed within this time.
+ */
 const START_MS = 2_000
 
-/** Elsewhere a browser needs a screen. */
+/**
+ * The program that opens a URL, by platform. Other platforms use `xdg-open`, but only if they have
+ * a display.
+ */
 const OPENERS: ReadonlyMap<string, string> = new Map([
   ['win32', 'explorer.exe'],
   ['darwin', 'open'],
 ])
 
-/** False where none can be started. */
+/** Opens a URL in a browser. Resolves with false if no browser could be started. */
 function openBrowser(address: string): Promise<boolean> {
   const { DISPLAY, WAYLAND_DISPLAY } = process.env
   const program = OPENERS.get(process.platform) ?? (DISPLAY || WAYLAND_DISPLAY ? 'xdg-open' : '')
@@ -72,7 +77,7 @@ function openBrowser(address: string): Promise<boolean> {
       resolve(isOpen)
     }
     child.once('error', () => end(false))
-    // The exit code of Windows' program means nothing.
+    // The exit code of explorer.exe on Windows is meaningless.
     child.once('exit', (code) => end(process.platform === 'win32' || code === 0))
     child.unref()
   })

@@ -1,6 +1,6 @@
 /**
- * `mpreg monitor log` and `log-lines`: level, debug scopes and latest lines of the log of a running
- * node.
+ * `mpreg monitor log` shows and changes the log level and debug scopes of a running node, and
+ * `log-lines` prints its latest log lines.
  */
 import type { Command } from 'commander'
 import { LOG_LINES_MAX, logLevels } from '../../telemetry/index.ts'
@@ -23,9 +23,9 @@ type Flags = MonitoringFlags & FormatFlags
 interface SwitchFlags extends Flags {
   readonly all?: boolean
   readonly level?: string
-  /** False removes all scopes. */
+  /** The debug scopes to enable, or false (`--no-scope`) to disable all of them. */
   readonly scope?: readonly string[] | false
-  /** Seconds. */
+  /** How long the change lasts, in seconds. */
   readonly for?: number
 }
 
@@ -35,7 +35,10 @@ interface LinesFlags extends Flags {
   readonly limit?: number
 }
 
-/** What `monitor log` shows without `--all`; the rest are the names of all scopes. */
+/**
+ * The fields that `monitor log` shows without `--all`. The rest of the response lists all available
+ * scopes.
+ */
 const SWITCHES = ['log.level', 'log.debug_scopes', 'log.warnings']
 const LEVEL_COLOURS: ReadonlyMap<string, string> = new Map([
   ['SUCCESS', 'ok'],
@@ -100,8 +103,9 @@ export function addLogCommands(monitor: Command): void {
 }
 
 /**
- * Nodes of earlier versions would keep the change until they restart.
- * @throws CommandFailure
+ * Checks that the node supports temporary log changes. Older versions would keep the change until
+ * they restart.
+ * @throws {CommandFailure} If the node is too old.
  */
 async function requireEnd(client: MonitorClient): Promise<void> {
   const { log } = (await bodyOf(client, '/log')) as { readonly log?: object }

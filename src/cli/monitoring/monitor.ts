@@ -1,4 +1,4 @@
-/** `mpreg monitor`: prints answers of the monitoring service of a node, once or repeatedly. */
+/** `mpreg monitor` prints responses from a node's monitoring service, once or repeatedly. */
 import { type Command, Option } from 'commander'
 import {
   isMonitoringNamed,
@@ -28,7 +28,7 @@ type TraceFlags = OneFlags & { readonly destination: string; readonly avoid?: re
 
 const systems = ['unified', 'rpc', 'pubsub', 'queue', 'cache', 'transport', 'federation'] as const
 
-/** Commands that print one endpoint's answer. */
+/** The commands that simply print the response of one endpoint. */
 const plain: readonly (readonly [name: string, path: string, summary: string])[] = [
   [
     'topology',
@@ -94,7 +94,7 @@ export function declareMonitorCommands(monitor: Command): void {
       watchPaths(flags, ['/metrics/persistence'], { sign: '💾', title: 'Persistence Snapshots' }),
     )
 
-  // It never clears the screen, so that you can compare queries over time.
+  // `dns-watch` never clears the screen, so that queries can be compared over time.
   watched(monitor.command('dns-watch'), 5)
     .description('Show the DNS gateway repeatedly.')
     .action((flags: OneFlags & WatchFlags) => watchPaths(flags, ['/dns/metrics']))
@@ -176,7 +176,10 @@ function withSystem(command: Command): Command {
   )
 }
 
-/** Clears the screen before each look if there is a heading. */
+/**
+ * Requests and prints the paths repeatedly. If there is a heading, the screen is cleared before
+ * each refresh.
+ */
 function watchPaths(
   flags: OneFlags & WatchFlags,
   paths: readonly string[],

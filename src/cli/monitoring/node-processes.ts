@@ -1,4 +1,4 @@
-/** `mpreg node processes`: the machines of a fabric that run several processes. */
+/** `mpreg node processes` lists the machines of a fabric that run several processes. */
 import type { Command } from 'commander'
 import {
   type MonitoringFlags,

@@ -1,5 +1,6 @@
 /**
- * `mpreg node restart`: has the supervisor of a node start it again, and waits until it is back.
+ * `mpreg node restart` makes a node's supervisor restart the node, and waits until it is running
+ * again.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
@@ -61,8 +62,9 @@ export function addRestartCommand(node: Command): void {
 }
 
 /**
- * The node that is asked may be the one that is away.
- * @param before when it had started, Unix seconds
+ * Polls until the node reports a later start time, and returns false on timeout. Failed requests
+ * are ignored, because the queried node may be the one that is restarting.
+ * @param before The node's previous start time in Unix seconds.
  */
 async function isBack(
   client: MonitorClient,

@@ -1,4 +1,4 @@
-/** `mpreg node settings` and `mpreg node differences`: how running nodes are configured. */
+/** `mpreg node settings` and `mpreg node differences` show how running nodes are configured. */
 import type { Command } from 'commander'
 import { memberAt } from '../../base/index.ts'
 import { nodeNames } from '../doctor/node-names.ts'

@@ -1,6 +1,6 @@
 /**
- * `mpreg node`: takes a node out of service while it runs, waits until it can stop without loss,
- * takes it back, and asks whether it is ready.
+ * `mpreg node` drains a running node and waits until it can be stopped without losing work, returns
+ * a drained node to service, and checks whether a node is ready.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
@@ -95,13 +95,13 @@ interface ReadyFlags extends MonitoringFlags {
 
 interface Ordered {
   readonly id: string
-  /** What people call it. */
+  /** The name of the node to use in messages. */
   readonly title: string
 }
 
 /**
- * Asks until the node can take work, or for `waitMs`.
- * @throws CommandFailure with the reason why it can not
+ * Polls until the node is ready for work, for at most `waitMs`.
+ * @throws {CommandFailure} If the node is still not ready. The message gives the reason.
  */
 async function untilReady(client: MonitorClient, waitMs: number): Promise<void> {
   const untilMs = performance.now() + waitMs
@@ -121,7 +121,10 @@ async function untilReady(client: MonitorClient, waitMs: number): Promise<void> 
   }
 }
 
-/** @throws CommandFailure with the reason when it is refused */
+/**
+ * Sends a request to start or stop draining a node.
+ * @throws {CommandFailure} If the request is refused. The message gives the reason.
+ */
 async function order(
   client: MonitorClient,
   name: string | undefined,
@@ -138,8 +141,8 @@ async function order(
 }
 
 /**
- * Waits until nothing is left.
- * @returns what is left after the time, in words
+ * Waits until the node has no work left, for at most `graceMs`.
+ * @returns A description of the remaining work, or an empty string if there is none.
  */
 async function idle(client: MonitorClient, id: string, graceMs: number): Promise<string> {
   const untilMs = performance.now() + graceMs
@@ -156,7 +159,7 @@ async function idle(client: MonitorClient, id: string, graceMs: number): Promise
 function leftIn(answer: JsonAnswer): string {
   if (answer.status !== 200) throw answerFailure(answer)
   const drain = memberAt(answer.body, 'node', 'drain')
-  // It may be too busy to answer the node that is asked.
+  // The draining node may be too busy to answer the node that this command queries.
   if (drain === null || drain === undefined)
     return 'work that it does not report, as it does not answer'
   return listAt(drain, 'left')

@@ -1,4 +1,4 @@
-/** `mpreg report`: figures of discovery. */
+/** `mpreg report` shows discovery statistics. */
 import { type Command, Option } from 'commander'
 import type { JsonObject } from '../../base/index.ts'
 import {
@@ -31,7 +31,7 @@ export function declareReportCommands(report: Command): void {
       const namespaces = selected(listAt(body, 'summary_export', 'per_namespace'), flags)
       const format = formatOf(flags)
       if (format === 'table') return printTable(namespaceTable(namespaces))
-      // One line for each namespace.
+      // Only JSON includes the full export data, so that compact output has one line per namespace.
       const whole = format === 'json' && { summary_export: objectAt(body, 'summary_export') }
       printBody(JSON.stringify({ ...whole, namespaces }), format)
     })
@@ -58,7 +58,7 @@ function formatOf({ format, output }: ReportFlags): Format {
   return format ?? output ?? 'table'
 }
 
-/** Namespaces with most summaries first. */
+/** Filters the namespaces and sorts them by number of exported summaries, highest first. */
 function selected(
   rows: readonly unknown[],
   { limit, namespace = '' }: NamespaceFlags,

@@ -1,4 +1,7 @@
-/** `mpreg monitor status`: health, persistence, transport and systems of a node on one screen. */
+/**
+ * `mpreg monitor status` shows the health, persistence, transport and systems of a node on one
+ * screen.
+ */
 import { type Command, Option } from 'commander'
 import { type JsonObject, memberAt } from '../../base/index.ts'
 import { commands, lossOf, shapedFacts } from '../../telemetry/index.ts'
@@ -17,10 +20,13 @@ import type { JsonAnswer, MonitorClient } from './client.ts'
 type StatusFlags = MonitoringFlags &
   FormatFlags & { readonly cluster?: string; readonly output?: 'table' | 'json' }
 
-/** From these scores on, an endpoint is healthy, or at least degraded. */
+/** The minimum scores at which an endpoint counts as healthy and as degraded, respectively. */
 const HEALTHY_SCORE = 0.9
 const DEGRADED_SCORE = 0.7
-/** Longest line in a cell, so that the table fits the terminal. `explain` shows the rest. */
+/**
+ * The maximum line length in a cell, so that the table fits the terminal. `mpreg explain` shows the
+ * full text.
+ */
 const CELL_CHARACTERS_MAX = 80
 
 export function addStatusCommands(monitor: Command): void {
@@ -71,7 +77,7 @@ async function showStatus(
   )
   const sections = { health, persistence, transport, unified } as Sections
   print(sections, diagnosis?.body.diagnosis, cluster, format ?? output ?? 'table')
-  // The table marks other missing parts. Missing health is an error.
+  // A failed health request is an error. Other failed sections are only marked in the table.
   if (sections.health.status !== 200) throw answerFailure(sections.health)
 }
 
@@ -86,7 +92,7 @@ function print(
     printTable({ title: 'MPREG Monitoring Status', head: ['Section', 'Value'], rows })
     return
   }
-  // Joined from the texts, so that numbers stay as the node wrote them.
+  // Concatenate the raw JSON texts, so that numbers stay exactly as the node wrote them.
   const members = Object.entries(sections).map(
     ([name, { status, text }]) =>
       `${JSON.stringify(name)}:{"status_code":${status},"payload":${text}}`,
@@ -107,7 +113,10 @@ function statusRows(
   ]
 }
 
-/** One row for each node that ended without a goodbye; none if the node gives no diagnosis. */
+/**
+ * Returns one row for each node that failed without leaving gracefully. There are no rows if the
+ * queried node provides no diagnosis.
+ */
 function deadRows(diagnosis: unknown): (readonly [Cell, Cell])[] {
   const shaped = shapedFacts(diagnosis)
   if ('missing' in shaped) return []
@@ -179,7 +188,7 @@ function unifiedText(body: JsonObject): Cell {
   return statusCell(overall.status, `score=${text(overall.health_score)}`, 'health=')
 }
 
-/** A status in its colour, with the text around it. */
+/** Returns a cell that shows a status and its surrounding text in the colour of the status. */
 function statusCell(value: unknown, after: string, before = ''): Cell {
   const status = typeof value === 'string' ? value : 'n/a'
   return coloredCell(status, `${before}${status} ${after}`)

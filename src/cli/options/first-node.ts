@@ -1,13 +1,14 @@
 /**
- * Several addresses, of which one is enough: so a script on a timer also runs while one node is
- * down.
+ * Handles lists of node URLs of which only one has to answer, so that a scheduled script still
+ * works while a node is down.
  */
 import { CommandFailure, UsageError } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 
 /**
- * @param urls one, or several with commas between them.
- * @throws UsageError for what is no URL of a node
+ * Splits and validates a list of node URLs.
+ * @param urls One URL, or several separated by commas.
+ * @throws {UsageError} If an entry is not a node URL.
  */
 export function nodeUrls(urls: string): readonly string[] {
   const all = urls.split(',').map((url) => url.trim())
@@ -20,9 +21,10 @@ export function nodeUrls(urls: string): readonly string[] {
 }
 
 /**
- * Asks one node after the other until one answers.
- * @param urls as {@link nodeUrls} takes them.
- * @throws UsageError, and what `ask` throws
+ * Tries the nodes in order and returns the first answer. If all fail, it throws the error from
+ * `ask`, or a combined error if there are several nodes.
+ * @param urls The URLs, in the form that {@link nodeUrls} accepts.
+ * @throws {UsageError} If an entry is not a node URL.
  */
 export async function firstNode<T>(urls: string, ask: (url: string) => Promise<T>): Promise<T> {
   const failures: Error[] = []
@@ -37,8 +39,8 @@ export async function firstNode<T>(urls: string, ask: (url: string) => Promise<T
 }
 
 /**
- * Asks all nodes at once: the others know what is wrong with one that does not answer.
- * @throws like {@link firstNode} if none answers
+ * Queries all nodes concurrently and returns the successful answers. Some nodes may fail, because
+ * the others can report what is wrong with them. If none answers, it throws like {@link firstNode}.
  */
 export async function thoseThatAnswer<T>(
   urls: readonly string[],
@@ -56,7 +58,7 @@ export async function thoseThatAnswer<T>(
 function noneAnswers(failures: readonly Error[]): Error {
   const [first] = failures
   if (first !== undefined && failures.length === 1) return first
-  // With a token, one of them may answer.
+  // Keep a usage error as such: it means that a node might answer if given a token.
   const Failure = failures.some((one) => one instanceof UsageError) ? UsageError : CommandFailure
   return new Failure(['None of the nodes answers:', ...failures.map(({ message }) => message)], {
     cause: first,

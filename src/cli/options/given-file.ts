@@ -1,10 +1,11 @@
-/** Files that the command line names. */
+/** Reads files that are named on the command line. */
 import { FileError, readTextFileSync } from '../../files/index.ts'
 import { UsageError } from '../output/outcome.ts'
 
 /**
- * @param what stands before its name in the error.
- * @throws UsageError when it can not be read
+ * Reads a text file.
+ * @param what The label that precedes the file name in the error message.
+ * @throws {UsageError} If the file cannot be read.
  */
 export function textOfGivenFile(file: string, what = 'File'): string {
   try {

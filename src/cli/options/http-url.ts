@@ -1,4 +1,4 @@
-/** Whether a text can be the URL of a monitoring service. */
+/** Returns whether a string is an HTTP or HTTPS URL, as a monitoring service has. */
 export function isHttpUrl(url: string): boolean {
   return /^https?:\/\/[^/]/i.test(url) && URL.canParse(url)
 }

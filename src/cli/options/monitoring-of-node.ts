@@ -8,8 +8,10 @@ import { environmentText } from './option-values.ts'
 import { otherNodes } from './other-nodes.ts'
 
 /**
- * @param source where the URL comes from; messages print it before the URL
- * @throws CommandFailure with the reason, and how to name the service
+ * Returns the monitoring URL of the node at `url`.
+ * @param source Where the URL came from. Error messages print it before the URL.
+ * @throws {CommandFailure} If the node does not provide one. The message gives the reason and
+ *   explains how to specify the service directly.
  */
 export async function monitoringOfNode(
   url: string,
@@ -27,12 +29,12 @@ export async function monitoringOfNode(
   )
 }
 
-/** The code of a call that a rule forbids. */
+/** The error code of a call that an access rule forbids. */
 const FORBIDDEN = 403
 
 interface Answered {
   readonly map: unknown
-  /** Names of the functions that it knows; empty if it was not asked. */
+  /** The names of the functions that the node knows, or empty if they were not requested. */
   readonly functions: readonly string[]
 }
 
@@ -64,7 +66,7 @@ async function ask(url: string, timeoutMs: number, source: string): Promise<Answ
     }
   } catch (error) {
     const { code, status } = error as { readonly code?: unknown; readonly status?: unknown }
-    // Who may connect may still not be allowed to ask.
+    // A client that may connect can still lack permission for the call.
     const needsToken = status === 401 || status === 403 || code === FORBIDDEN
     const others = otherNodes([url])
     const known = others.length === 0 ? '' : `, such as ${others.join(', ')}`
@@ -89,7 +91,11 @@ function namesOf(names: readonly string[], kind: string): string {
 
 const NAMES_MAX = 10
 
-/** @param kind where the command lacks something, a usage error */
+/**
+ * Builds the error for a failed lookup of the monitoring service.
+ * @param kind The error class. It is `UsageError` if the user has to supply something, such as a
+ *   token.
+ */
 function failure(
   url: string,
   why: string,

@@ -1,4 +1,4 @@
-/** Options that name the monitoring service of a node. */
+/** The options that identify the monitoring service of a node. */
 import type { Command } from 'commander'
 import { MonitorClient } from '../monitoring/client.ts'
 import type { GivenOptions } from '../output/next-commands.ts'
@@ -15,7 +15,7 @@ export interface MonitoringFlags {
   readonly timeout: number
 }
 
-/** The same for commands that accept several nodes. */
+/** Like `MonitoringFlags`, for commands that accept several nodes. */
 export interface SeveralMonitoringFlags extends Omit<MonitoringFlags, 'url'> {
   readonly url?: readonly string[]
 }
@@ -25,12 +25,14 @@ const TIMEOUT_SECONDS = 30
 const SERVICE = 'node (ws://…) or its monitoring service (http://…);'
 const NO_SERVICE = 'default: MPREG_MONITORING_URL, or the node at MPREG_URL'
 
-/** Options of a command that asks one node. */
+/** Adds the options for a command that queries one node. */
 export function monitoringOptions(command: Command): Command {
   return serviceOptions(command.hook('preAction', askNode))
 }
 
-/** The same for a command that looks for the service itself, with {@link askNode}. */
+/**
+ * Like `monitoringOptions`, for a command that calls {@link askNode} itself to find the service.
+ */
 export function serviceOptions(command: Command): Command {
   return credentialOptions(
     command.option('--url <url>', `${SERVICE} ${NO_SERVICE}`),
@@ -39,8 +41,8 @@ export function serviceOptions(command: Command): Command {
 }
 
 /**
- * Options of a command that asks several nodes. `timeoutSeconds` is the longest wait for each of
- * them.
+ * Adds the options for a command that queries several nodes. `timeoutSeconds` is the default
+ * timeout for each node.
  */
 export function severalMonitoringOptions(command: Command, timeoutSeconds: number): Command {
   return credentialOptions(
@@ -51,7 +53,10 @@ export function severalMonitoringOptions(command: Command, timeoutSeconds: numbe
   )
 }
 
-/** @throws UsageError without a usable URL or token file */
+/**
+ * Creates a monitoring client from the command's flags.
+ * @throws {UsageError} If the URL is missing or invalid, or the token is unusable.
+ */
 export function monitorClient(flags: MonitoringFlags): MonitorClient {
   return new MonitorClient({
     url: monitoringUrl(flags.url),
@@ -60,14 +65,18 @@ export function monitorClient(flags: MonitoringFlags): MonitorClient {
   })
 }
 
-/** @throws UsageError without a usable URL or token file */
+/**
+ * Returns the monitoring URLs from the command line, or else from the environment.
+ * @throws {UsageError} If a URL is missing or invalid.
+ */
 export function monitoringUrls({ url = [] }: SeveralMonitoringFlags): readonly string[] {
   return url.length === 0 ? [monitoringUrl(undefined)] : url.map(monitoringUrl)
 }
 
 /**
- * The token from the command line, a file or the environment.
- * @throws UsageError
+ * Returns the token from the command line, a file or the environment.
+ * @throws {UsageError} If both token options are given, the file is unreadable, or the token is
+ *   malformed.
  */
 export function tokenOf({
   token,
@@ -85,7 +94,10 @@ export function tokenOf({
   return trimmed === '' ? undefined : trimmed
 }
 
-/** What the next command needs as well, because the environment does not have it. */
+/**
+ * Returns the options that a suggested follow-up command must repeat, because they came from the
+ * command line rather than the environment.
+ */
 export function givenOptions(
   acting: Command,
   { tokenFile, url }: Partial<SeveralMonitoringFlags> | MonitoringFlags,
@@ -94,7 +106,7 @@ export function givenOptions(
   return { url: isGiven ? [url].flat()[0] : undefined, tokenFile }
 }
 
-/** Whether the command line or the environment names a monitoring service. */
+/** Returns whether the command line or the environment names a monitoring service. */
 export function isMonitoringNamed({ url }: Pick<MonitoringFlags, 'url'>): boolean {
   return (url ?? environmentText('MPREG_MONITORING_URL') ?? '') !== ''
 }
@@ -113,9 +125,10 @@ function monitoringUrl(given: string | undefined): string {
 }
 
 /**
- * Asks a node for its monitoring service, if only the node is named: by MPREG_URL, or by its own
- * URL in `--url`. Commands with a registry use the registered clusters instead.
- * @throws CommandFailure if the node does not answer, or has no monitoring service
+ * Looks up a node's monitoring URL if the user gave only the node's own URL, in MPREG_URL or
+ * `--url`. Commands with a `--registry` option ignore MPREG_URL and use the registered clusters
+ * instead.
+ * @throws {CommandFailure} If the node does not answer or has no monitoring service.
  */
 export async function askNode(_command: Command, acting: Command): Promise<void> {
   const { url } = acting.opts<{ url?: string | readonly string[] }>()
@@ -142,7 +155,7 @@ export async function askNode(_command: Command, acting: Command): Promise<void>
   )
 }
 
-/** Whether this is the URL of a node, not of a monitoring service. */
+/** Returns whether a URL points to a node rather than to a monitoring service. */
 function isNodeUrl(url: string): boolean {
   return /^(?:wss?|tcps?):\/\//i.test(url)
 }

@@ -1,15 +1,16 @@
-/**
- * Parsers for the values of options. An invalid value is a usage error that says what was expected.
- */
+/** Parsers for option values. An invalid value causes a usage error that says what was expected. */
 import { InvalidArgumentError } from 'commander'
 import { listedNames } from '../../base/index.ts'
 
-/** For a repeatable option. */
+/** Collects the values of a repeatable option. */
 export function collect(word: string, before: readonly string[] = []): readonly string[] {
   return [...before, word]
 }
 
-/** For names in a repeatable option, which may also have several at a time: `--locs cpu,gpu`. */
+/**
+ * Collects the names of a repeatable option. Each occurrence may list several names, as in `--locs
+ * cpu,gpu`.
+ */
 export function collectNames(word: string, before: readonly string[] = []): readonly string[] {
   const names = listedNames(word)
   if (names.includes(''))
@@ -17,14 +18,14 @@ export function collectNames(word: string, before: readonly string[] = []): read
   return [...before, ...names]
 }
 
-/** A variable of the environment without surrounding blanks; undefined if it is empty. */
+/** Returns the trimmed value of an environment variable, or undefined if it is unset or empty. */
 export function environmentText(name: string): string | undefined {
   return process.env[name]?.trim() || undefined
 }
 
 /**
- * A parser of numbers.
- * @param expected in words, for the usage error
+ * Creates a parser for a numeric option.
+ * @param expected A description of the valid values, for the usage error.
  */
 export function numberParser(
   expected: string,
@@ -43,7 +44,7 @@ export const positiveInteger = numberParser(
   (number) => Number.isSafeInteger(number) && number >= 1,
 )
 
-/** A duration in seconds; 0 would cause a busy loop. */
+/** Parses a duration in seconds. Zero is rejected because it would cause a busy loop. */
 export const positiveSeconds = numberParser(
   'a number of seconds above 0',
   (number) => Number.isFinite(number) && number > 0,
@@ -51,7 +52,7 @@ export const positiveSeconds = numberParser(
 
 const SECONDS_OF: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600 }
 
-/** `90s`, `10m` or `2h`, as seconds. */
+/** Converts a duration such as `90s`, `10m` or `2h` to seconds. */
 export function timeSpan(word: string): number {
   const [, number, unit = ''] = /^([1-9]\d{0,8})([smh])$/.exec(word.trim()) ?? []
   if (number === undefined)
@@ -59,7 +60,7 @@ export function timeSpan(word: string): number {
   return Number(number) * (SECONDS_OF[unit] ?? 1)
 }
 
-/** For options whose choices ignore case. */
+/** Creates a parser that matches one of `choices`, ignoring case. */
 export function anyCase(choices: readonly string[]): (word: string) => string {
   return (word) => {
     const choice = choices.find((one) => one.toLowerCase() === word.toLowerCase())

@@ -1,18 +1,18 @@
 /**
- * Which nodes this command line knows besides the named ones: where those do not answer, the others
- * of their fabric know why.
+ * Finds other nodes to suggest when the requested nodes do not answer, since other nodes of the
+ * same fabric know why.
  */
 import { comparableNodeUrl } from '../../base/index.ts'
 import { type RegisteredCluster, readRegistry, registryPath } from '../federation/registry-file.ts'
 import { CommandFailure } from '../output/outcome.ts'
 import { environmentText } from './option-values.ts'
 
-/** Listed in one sentence. */
+/** The maximum number of nodes to suggest in one message. */
 const LISTED_MAX = 5
 
 /**
- * From the environment, then from the registry of clusters.
- * @param asked URLs of nodes or of their monitoring services
+ * Returns other known URLs, first from the environment and then from the cluster registry.
+ * @param asked The node or monitoring URLs that were already tried.
  */
 export function otherNodes(asked: readonly string[]): readonly string[] {
   const known = new Set(asked.map(comparableNodeUrl))
@@ -30,7 +30,7 @@ function registeredClusters(): readonly RegisteredCluster[] {
   try {
     return Object.values(readRegistry(registryPath(undefined)))
   } catch (error) {
-    // It is only asked for a hint.
+    // The registry is read only for a hint, so its errors are ignored.
     if (error instanceof CommandFailure) return []
     throw error
   }

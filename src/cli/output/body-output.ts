@@ -1,7 +1,7 @@
 /**
- * The three output formats of an answer: `json`, the body with only its white space changed;
- * `compact`, one line of `key=value` pairs per item; `table`, for people. Nothing else goes to
- * standard output.
+ * The three output formats of a response. `json` prints the body with only its whitespace changed,
+ * `compact` prints one line of `key=value` pairs per item, and `table` is for people. Nothing else
+ * goes to standard output.
  */
 import { Option } from 'commander'
 import {
@@ -29,9 +29,9 @@ export function formatOption(fallback: Format): Option {
 }
 
 /**
- * Prints a long body. A table shows only `fields`, unless `isWhole`; `json` and `compact` are for
- * programs and always complete.
- * @param fields paths such as `statistics.dead_letters`
+ * Prints a large response body. The table format shows only `fields` unless `isWhole` is set.
+ * `json` and `compact` are machine-readable and always complete.
+ * @param fields Dotted paths such as `statistics.dead_letters`.
  */
 export function printShort(
   text: string,
@@ -46,12 +46,12 @@ export function printShort(
   notice('--all shows the rest.')
 }
 
-/** Prints the body of an answer, given as its JSON text. */
+/** Prints a response body, given as JSON text. */
 export function printBody(text: string, format: Format): void {
   process.stdout.write(`${bodyText(text, format)}\n`)
 }
 
-/** Prints a value of this program's own making. */
+/** Prints a locally built value as indented JSON. */
 export function printJson(value: unknown): void {
   process.stdout.write(`${indentJson(JSON.stringify(value))}\n`)
 }
@@ -63,8 +63,8 @@ export function bodyText(text: string, format: Format): string {
 }
 
 /**
- * As `compact`, but each member that is no item has a line of its own: for a filter that selects
- * lines.
+ * Like the `compact` format, but puts each field outside a list on its own line, so that a line
+ * filter can select it.
  */
 export function memberLines(text: string): string {
   return partsOf(exactJson(text))
@@ -75,7 +75,7 @@ export function memberLines(text: string): string {
     .join('\n')
 }
 
-/** Members of every body, which carry no information about its subject. */
+/** The fields that every response body has, and that say nothing about the requested data. */
 const frame = new Set(['status', 'timestamp'])
 
 interface Part {
@@ -84,7 +84,10 @@ interface Part {
   readonly fields?: readonly (readonly [string, unknown])[]
 }
 
-/** Scalars by their path, and each list of objects as a part of its own. */
+/**
+ * Splits a body into parts for display: one with all scalar fields by path, and one for each list
+ * of objects.
+ */
 function partsOf(body: unknown): Part[] {
   const fields: [string, unknown][] = []
   const lists: Part[] = []
@@ -111,7 +114,10 @@ function isListOfObjects(value: unknown): value is readonly JsonObject[] {
   return Array.isArray(value) && value.length > 0 && value.every(isObject)
 }
 
-/** Objects inside items are flattened, lists inside them are not: an item is one row. */
+/**
+ * Flattens the nested objects of an item. Nested lists are not expanded, so that each item stays
+ * one row.
+ */
 function itemFields(item: JsonObject, path = ''): [string, string][] {
   return Object.entries(item).flatMap(([key, value]): [string, string][] => {
     const name = path === '' ? key : `${path}.${key}`
@@ -146,14 +152,17 @@ function pairs(fields: readonly (readonly [string, string])[]): string {
   return fields.map(([key, value]) => `${compactWord(key)}=${compactWord(value)}`).join(' ')
 }
 
-/** A text as one word: as a JSON string if it has blanks or special characters. */
+/**
+ * Formats text as a single word, quoting it as a JSON string if it contains whitespace or special
+ * characters.
+ */
 export function compactWord(text: string): string {
   return text === '' || /[\s"=]/.test(text) || printable(text) !== text
     ? printableJson(JSON.stringify(text))
     : text
 }
 
-/** A list that is too wide for a cell gets one line per item. */
+/** Formats a value as a cell. A list that is too wide for the cell gets one line per item. */
 function leafCell(value: unknown): Cell {
   const text = leafText(value)
   return text.length > CELL_CHARACTERS_MAX &&

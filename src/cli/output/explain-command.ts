@@ -1,6 +1,6 @@
 /**
- * The command that explains something, as a shell takes it. It needs telemetry, so it is loaded
- * where there is something to explain.
+ * Returns a shell-quoted `mpreg explain` command. This file depends on the telemetry module, so
+ * callers load it only when they have something to explain.
  */
 import { shellCommand } from '../../telemetry/index.ts'
 

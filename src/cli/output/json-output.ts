@@ -1,18 +1,21 @@
 /**
- * Reading and printing JSON without changing it: every number keeps the lexeme it came with, every
- * object the order of its keys. What a terminal would act on stands in strings as an escape, so
- * that the value is the same for a program that reads it.
+ * Reads and prints JSON without altering it: numbers keep their original notation, and objects keep
+ * their key order. Characters that a terminal would interpret are printed as JSON escapes, so a
+ * program that parses the output gets the same value.
  */
 import { printableJson } from '../../base/index.ts'
 import { JsonTextError, parseJsonText } from '../../files/index.ts'
 import { UsageError } from './outcome.ts'
 
-/** The same JSON text, indented by two spaces a level. It must be valid JSON. */
+/** Indents JSON text by two spaces per level. The text must be valid JSON. */
 export function indentJson(given: string): string {
   const text = printableJson(given)
   let out = ''
   let depth = 0
-  /** A bracket was opened, and it is not known yet whether anything is inside. */
+  /**
+   * True directly after an opening bracket, when it is not yet known whether the object or array is
+   * empty.
+   */
   let opened = false
   const newline = () => `\n${'  '.repeat(depth)}`
   for (let at = 0; at < text.length; at++) {
@@ -20,7 +23,7 @@ export function indentJson(given: string): string {
     if (' \n\r\t'.includes(c)) continue
     const isClosing = c === '}' || c === ']'
     if (isClosing) depth--
-    // Between empty brackets there is nothing.
+    // Break the line after an opening or before a closing bracket, but keep `{}` and `[]` together.
     if (opened !== isClosing) out += newline()
     opened = c === '{' || c === '['
     if (opened) depth++
@@ -33,7 +36,7 @@ export function indentJson(given: string): string {
   return out
 }
 
-/** Index after the string that starts at `start`. */
+/** Returns the index just past the string that starts at `start`. */
 function stringEnd(text: string, start: number): number {
   let at = start + 1
   while (text.charAt(at) !== '"') at += text.charAt(at) === '\\' ? 2 : 1
@@ -41,8 +44,8 @@ function stringEnd(text: string, start: number): number {
 }
 
 /**
- * A JSON text as values to print: a number that JavaScript would print in another way, such as 1.10
- * or one of 20 digits, keeps its text.
+ * Parses JSON text for printing. A number that JavaScript would print differently, such as 1.10 or
+ * a 20-digit integer, keeps its original text.
  */
 export function exactJson(text: string): unknown {
   return JSON.parse(text, (_key, member: unknown, context?: { readonly source?: string }) =>
@@ -52,12 +55,15 @@ export function exactJson(text: string): unknown {
   )
 }
 
-/** Whether a value of {@link exactJson} is such a number. */
+/** Returns whether a value from {@link exactJson} is a number that kept its original text. */
 export function isExactNumber(value: unknown): boolean {
   return isRawJson(value)
 }
 
-/** A value on one line, integers beyond 2^53 with all their digits. */
+/**
+ * Formats a value as one line of JSON. Bigints, such as integers beyond 2^53, keep all their
+ * digits.
+ */
 export function jsonLine(value: unknown): string {
   return printableJson(
     JSON.stringify(value, (_key, member: unknown) =>
@@ -66,15 +72,16 @@ export function jsonLine(value: unknown): string {
   )
 }
 
-/** Not in the library's types yet. */
+/** TypeScript's standard library does not declare these functions yet. */
 const { isRawJSON: isRawJson, rawJSON: rawJson } = JSON as unknown as {
   isRawJSON(value: unknown): boolean
   rawJSON(text: string): unknown
 }
 
 /**
- * An argument as the shell gave it: JSON where it is JSON, else the text itself, as a JSON string.
- * @throws UsageError as {@link argumentOf}
+ * Converts a command-line argument to JSON text. Valid JSON is kept, and anything else becomes a
+ * JSON string.
+ * @throws {UsageError} In the same cases as {@link argumentOf}.
  * @internal
  */
 export function argumentText(word: string): string {
@@ -82,13 +89,13 @@ export function argumentText(word: string): string {
 }
 
 /**
- * The same, and what is wrong with a text that seems to be meant as JSON.
- *
- * @throws UsageError for bytes that are not UTF-8, and for an object with a key that is there
- *   twice: one of its values would be lost
+ * Like `argumentText`, but also returns the parse error as `complaint` if the argument looks like
+ * malformed JSON.
+ * @throws {UsageError} If the argument is not UTF-8, or contains an object with a duplicate key,
+ *   one of whose values would be lost.
  */
 export function argumentOf(word: string): { readonly text: string; readonly complaint?: string } {
-  // What a shell puts in from a file begins as the file does.
+  // An argument that the shell read from a file may start with that file's byte order mark.
   const given = word.replace(/^\uFEFF/, '')
   if (given.includes(UNREADABLE)) {
     throw new UsageError(
@@ -110,9 +117,13 @@ export function argumentOf(word: string): { readonly text: string; readonly comp
 }
 
 /**
- * What stands in the place of bytes that are no character; who means this sign writes `"\\ufffd"`.
+ * The replacement character, which takes the place of bytes that are not valid UTF-8. To send this
+ * character on purpose, write it as a JSON escape.
  */
 const UNREADABLE = '\ufffd'
 
-/** Comments and fences of other formats may stand before it. */
+/**
+ * Matches text that was probably meant as JSON. It may be preceded by a comment line or a Markdown
+ * code fence.
+ */
 const MEANT_AS_JSON = /^\s*(?:(?:\/\/|#|```)[^\n]*\n\s*)?(?:\{\s*["'\w}]|\[\s*["'{[\d\]])/

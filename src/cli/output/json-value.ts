@@ -1,17 +1,17 @@
 /**
- * Reading JSON of unknown shape: a body comes from another process, maybe of another version, so
- * nothing in it is certain.
+ * Accessors for JSON of unknown shape. A response body comes from another process, possibly of
+ * another version, so no field can be relied on.
  */
 
 import { isObject, type JsonObject, listedNames, memberAt } from '../../base/index.ts'
 
-/** The value if it is an object, else an empty one. */
+/** Returns the value at `path` if it is an object, and an empty object otherwise. */
 export function objectAt(value: unknown, ...path: readonly string[]): JsonObject {
   const found = memberAt(value, ...path)
   return isObject(found) ? found : {}
 }
 
-/** The value if it is a list, else an empty one. */
+/** Returns the value at `path` if it is an array, and an empty array otherwise. */
 export function listAt(value: unknown, ...path: readonly string[]): readonly unknown[] {
   const found = memberAt(value, ...path)
   return Array.isArray(found) ? found : []
@@ -22,7 +22,10 @@ export function textAt(value: unknown, ...path: readonly string[]): string | und
   return typeof found === 'string' ? found : undefined
 }
 
-/** A list of texts, or one text with commas between them; undefined for anything else. */
+/**
+ * Returns the names at `path`, which may be an array of strings or a comma-separated string.
+ * Returns undefined for any other value.
+ */
 export function namesAt(value: unknown, ...path: readonly string[]): readonly string[] | undefined {
   const found = memberAt(value, ...path)
   if (typeof found === 'string') return listedNames(found)

@@ -1,17 +1,20 @@
-/** Text of others in lines for people: control characters and line breaks are escaped. */
+/** Makes untrusted text safe to print by escaping control characters and line breaks. */
 import { printable as shown } from '../../base/index.ts'
 
-/** Longest line. Errors are shorter; longer text is data. */
+/**
+ * The maximum length of a printed line. Error messages are shorter than this, so any longer text is
+ * data.
+ */
 const LINE_CHARACTERS_MAX = 10_000
 
-/** Any text as one line. */
+/** Escapes any text so that it prints as a single line. */
 export function printable(text: string): string {
   return shown(text, LINE_CHARACTERS_MAX)
 }
 
 /**
- * A text with several lines, such as a stack: all but the first are indented, so that none looks
- * like a line of this program.
+ * Splits multi-line text, such as a stack trace, and indents every line but the first, so that none
+ * can be mistaken for a separate message from this command.
  */
 export function indentedLines(text: string): string[] {
   const [first = '', ...others] = text.split(/\r\n|[\r\n]/)

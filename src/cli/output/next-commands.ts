@@ -1,26 +1,28 @@
 /**
- * The commands that an answer leads to, so that they work as printed: with the address and the
- * token that this command line has, unless both come from the environment, which the next command
- * has too.
+ * Makes suggested follow-up commands work as printed, by adding the URL and token file from the
+ * current command line. Values that come from the environment are not added, because the next
+ * command inherits them.
  */
 import type { Command } from 'commander'
 import { shellCommand } from '../../telemetry/index.ts'
 
 export interface GivenOptions {
-  /** The monitoring service named by `--url`; undefined: by the environment. */
+  /** The monitoring URL from `--url`, or undefined if it came from the environment. */
   readonly url?: string | undefined
   readonly tokenFile?: string | undefined
 }
 
-/** Completes a command of a finding or an explanation. */
+/** Adds the user's options to a command that a finding or an explanation suggests. */
 export type NextCommand = (command: string) => string
 
-/** Returns the program with a command declared, which says what options that takes. */
+/** Returns the program with the named command declared, so that its options can be inspected. */
 export type WithCommand = (name: string) => Promise<Command>
 
 /**
- * @param commands those that will be completed
- * @param nodeUrl of the node behind the service: commands that connect to nodes take that
+ * Creates a function that adds the given options to suggested commands.
+ * @param commands The commands that will be passed to that function.
+ * @param nodeUrl The URL of the node behind the monitoring service, for commands that connect to a
+ *   node directly.
  */
 export async function nextCommands(
   withCommand: WithCommand,
@@ -52,7 +54,7 @@ export async function nextCommands(
   }
 }
 
-/** Of the command that a line names. */
+/** Returns the long options that the command in `line` accepts. */
 function optionsOf(program: Command, line: string): ReadonlySet<string> {
   let at = program
   for (const word of line.split(' ').slice(1)) {
@@ -63,7 +65,10 @@ function optionsOf(program: Command, line: string): ReadonlySet<string> {
   return new Set(at.options.flatMap(({ long }) => long ?? []))
 }
 
-/** Before `--`, after which all words are arguments. */
+/**
+ * Adds an option to a command. The option goes before any `--`, because all words after that are
+ * positional arguments.
+ */
 function withOption(command: string, option: string, value: string): string {
   const end = command.indexOf(' -- ')
   const [head, rest] = end < 0 ? [command, ''] : [command.slice(0, end), command.slice(end)]

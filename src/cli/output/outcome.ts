@@ -1,6 +1,6 @@
 /**
- * How a command ends: exit codes, and the output of a failure. Results go to standard output. A
- * failure takes few lines; its stack is printed only on request.
+ * Exit codes and error output. Results go to standard output. A failure is reported in a few lines,
+ * and its stack trace is printed only on request.
  */
 import { maskCredentials } from '../../base/index.ts'
 import { indentedLines, printable } from './lines.ts'
@@ -9,7 +9,10 @@ export const EXIT_OK = 0
 export const EXIT_FAILURE = 1
 export const EXIT_USAGE = 2
 
-/** Printed as these lines. A line break inside a line comes from foreign text, and is escaped. */
+/**
+ * An error that is printed as the given lines. A line break within a line can only come from
+ * external text, so it is escaped.
+ */
 class PrintedError extends Error {
   readonly lines: readonly string[]
 
@@ -20,10 +23,10 @@ class PrintedError extends Error {
   }
 }
 
-/** A wrong command line. It prints the usage of the command; exit code 2. */
+/** An error in the command line. The command prints its usage and exits with code 2. */
 export class UsageError extends PrintedError {}
 
-/** An expected failure. Its lines go to standard error; exit code 1. */
+/** An expected failure. The command prints the lines to standard error and exits with code 1. */
 export class CommandFailure extends PrintedError {}
 
 export function verboseWanted(options: { readonly verbose?: boolean }): boolean {
@@ -53,8 +56,8 @@ export function report(error: unknown, verbose: boolean): void {
 }
 
 /**
- * A system error without a message still has a code, for example when several connections were
- * refused.
+ * Returns the first line of an error message. It falls back to the error code, because some system
+ * errors have no message, for example when several connections were refused.
  */
 export function firstLine(error: unknown): string {
   const { code, message = String(error) } = error as { code?: unknown; message?: string }

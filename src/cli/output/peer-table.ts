@@ -1,8 +1,8 @@
-/** The answer of `list_peers` for people: one short row a node. */
+/** Prints the result of `list_peers` as a table with one short row per node. */
 import type { Node } from '../../node/index.ts'
 import { printTable } from './table.ts'
 
-/** @param text the answer, as JSON */
+/** @param text The result of `list_peers` as JSON text. */
 export function printPeers(text: string): void {
   const rows = (JSON.parse(text) as ReturnType<Node['listPeers']>).map((peer) => [
     peer.url,

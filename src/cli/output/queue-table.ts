@@ -1,6 +1,6 @@
 /**
- * What a table of queues shows: how full each is. With its options it would be too wide for a
- * terminal.
+ * Builds the table of queues, which shows how full each queue is. Queue options are left out
+ * because they would make the table too wide for a terminal.
  */
 import { type Client, RpcError } from '../../client-node.ts'
 
@@ -8,14 +8,14 @@ interface ListedQueue {
   readonly queue_name: string
   readonly cluster_id: string
   readonly node_id: string
-  /** Nodes of older releases leave out this and the next two. */
+  /** Nodes of older releases omit this field and the next two. */
   readonly nodes?: readonly string[]
   readonly problem?: string | null
   readonly trouble?: string | null
   readonly health: string
 }
 
-/** An entry of the answer of `queue_counts`. */
+/** One entry in the result of `queue_counts`. */
 interface QueueCounts {
   readonly queue_name: string
   readonly node_id: string
@@ -26,8 +26,9 @@ interface QueueCounts {
 }
 
 /**
- * @param listed the answer of `queue_list` for the pattern.
- * @returns the rows as JSON
+ * Combines a list of queues with their message counts.
+ * @param listed The result of `queue_list` for `pattern`.
+ * @returns The table rows as JSON text.
  */
 export async function queueTable(client: Client, listed: string, pattern = '#'): Promise<string> {
   const counted = Map.groupBy(await countsOf(client, pattern), ({ queue_name }) => queue_name)
@@ -56,7 +57,10 @@ export function wideQueueTable(listed: string): string {
   return JSON.stringify({ queues: queues.map(({ away: _away, trouble: _trouble, ...row }) => row) })
 }
 
-/** None from a node of an older release. */
+/**
+ * Fetches the message counts. Returns an empty array if the node is of an older release that lacks
+ * `queue_counts`.
+ */
 async function countsOf(client: Client, pattern: string): Promise<readonly QueueCounts[]> {
   try {
     return (await client.call('queue_counts', pattern)) as readonly QueueCounts[]

@@ -1,4 +1,4 @@
-/** Lines for people. On a terminal they start with a sign. */
+/** Prints messages for people. On a terminal, each message starts with an emoji. */
 import { printable } from './lines.ts'
 import { isDecorated } from './outcome.ts'
 
@@ -7,12 +7,12 @@ export function printResult(sign: string, text: string): void {
   process.stdout.write(`${signed(sign, text, process.stdout)}\n`)
 }
 
-/** Prints progress or a hint on standard error, apart from results. */
+/** Prints progress or a hint to standard error, so that it stays separate from results. */
 export function remark(sign: string, text: string): void {
   process.stderr.write(`${signed(sign, text, process.stderr)}\n`)
 }
 
-/** Prints lines without a sign on standard error. */
+/** Prints lines to standard error, without an emoji. */
 export function notice(...lines: readonly string[]): void {
   process.stderr.write(`${lines.map(printable).join('\n')}\n`)
 }

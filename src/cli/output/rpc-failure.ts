@@ -1,12 +1,16 @@
-/** The error of a node as text: code, message, details, and why no function qualified. */
+/**
+ * Formats an RPC error from a node: its code, message and details, and why no function matched the
+ * call.
+ */
 import type { RpcError } from '../../client/index.ts'
 import { indentJson, jsonLine } from './json-output.ts'
 import { indentedLines } from './lines.ts'
 
-/** Lines for an error answer. */
+/** Returns the lines to print for an RPC error. */
 export function rpcFailureLines(error: RpcError): string[] {
   const { code, details, explanation, message } = error.toObject()
-  // "Command not found" has the name of the command in its details.
+  // Avoid printing the message twice. The details of "Command not found" repeat it, followed by the
+  // command name.
   const isSaidTwice = typeof details === 'string' && details.startsWith(`${message}: `)
   const lines = isSaidTwice ? [] : [`Error ${code}: ${message}`]
   if (typeof details === 'string')
@@ -16,7 +20,10 @@ export function rpcFailureLines(error: RpcError): string[] {
   return [...lines, ...explanationLines(explanation).map((line) => `  ${line}`)]
 }
 
-/** The printed part of an explanation. It comes from another node, so any field may be missing. */
+/**
+ * The fields of an explanation that are printed. It comes from another node, so any field may be
+ * missing.
+ */
 interface Explanation {
   readonly summary?: string
   readonly candidates?: readonly {
@@ -27,7 +34,7 @@ interface Explanation {
   }[]
 }
 
-/** One line for each candidate, or the summary if there is none. */
+/** Returns one line per candidate, or the summary if there are no candidates. */
 export function explanationLines(explanation: unknown): string[] {
   if (typeof explanation !== 'object' || explanation === null) return []
   const { candidates = [], summary } = explanation as Explanation

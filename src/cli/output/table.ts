@@ -1,6 +1,6 @@
 /**
- * Tables and colours for people. Colours only where standard output is a terminal; what is painted
- * or stands in a cell is escaped here.
+ * Tables and colours for human-readable output. Colours are used only if standard output is a
+ * terminal. This file escapes all text that it colours or puts in a cell.
  */
 import { createRequire } from 'node:module'
 import { createColors } from 'picocolors'
@@ -13,7 +13,7 @@ type Paint = (text: string) => string
 
 const { blue, bold, dim, gray, green, red, yellow } = createColors(isDecorated(process.stdout))
 
-/** Of standard output. */
+/** The colour functions for standard output. */
 export const colors = {
   blue: painting(blue),
   bold: painting(bold),
@@ -28,7 +28,7 @@ function painting(paint: Paint): Paint {
   return (text) => paint(printable(text))
 }
 
-/** The text of a cell, the lines of one, or a text with a colour. */
+/** A table cell, which is plain text, several lines, or text with a colour. */
 export type Cell = string | readonly string[] | { readonly text: string; readonly paint: Paint }
 
 export interface TableContent {
@@ -37,13 +37,13 @@ export interface TableContent {
   readonly rows: readonly (readonly Cell[])[]
 }
 
-/** Lines of a table, without a newline at the end. */
+/** Renders a table, without a trailing newline. */
 export function tableText({ head, rows, title }: TableContent): string {
-  // Most commands draw no table, and the library is eleven modules.
+  // Load the library lazily: it consists of eleven modules, and most commands draw no table.
   const Table: typeof import('cli-table3') = require('cli-table3')
   const table = new Table({ head: head.map(colors.bold), style: { head: [], border: [] } })
-  // The library takes minutes to draw a cell of a thousand lines. So each line is a row, and the
-  // borders between them are taken out.
+  // The library takes minutes to draw a cell with a thousand lines. So each line is drawn as its
+  // own row, and the borders between those rows are removed afterwards.
   const parts = rows.map(linesOfRow)
   for (const lines of parts) table.push(...lines)
   const drawn = table.toString().split('\n')
@@ -59,10 +59,10 @@ export function tableText({ head, rows, title }: TableContent): string {
   return `${' '.repeat(indent)}${colors.bold(title)}\n${text}`
 }
 
-/** The head, and a border on each side of it. */
+/** The number of lines above the first row: the header and its two borders. */
 const LINES_ABOVE_ROWS = 3
 
-/** A row of the table for each line that the highest cell has. */
+/** Splits a row into single-line rows, one for each line of its tallest cell. */
 function linesOfRow(row: readonly Cell[]): string[][] {
   const cells = row.map(cellLines)
   return Array.from({ length: Math.max(1, ...cells.map(({ length }) => length)) }, (_, line) =>
@@ -79,27 +79,30 @@ function cellLines(cell: Cell): readonly string[] {
   return 'paint' in cell ? [cell.paint(cell.text)] : cell.map(printable)
 }
 
-/** Seconds since the epoch as `YYYY-MM-DD HH:MM:SS`, local time. */
+/** Formats Unix seconds as `YYYY-MM-DD HH:MM:SS` in local time. */
 export function localTime(seconds: unknown, absent = '-'): string {
   return zonedTime(seconds, undefined, absent)
 }
 
 /**
- * The same in a time zone such as `Europe/Berlin`; local time if this machine does not know the
- * zone.
+ * Like `localTime`, but in a time zone such as `Europe/Berlin`. It falls back to local time if this
+ * machine does not know the zone.
  */
 export function zonedTime(seconds: unknown, timeZone: string | undefined, absent = '-'): string {
   if (typeof seconds !== 'number' || !Number.isFinite(seconds) || seconds <= 0) return absent
   const date = new Date(seconds * 1000)
   try {
-    // Sweden writes dates as ISO 8601 does.
+    // The Swedish locale formats dates in ISO 8601 order.
     return date.toLocaleString('sv-SE', timeZone === undefined ? undefined : { timeZone })
   } catch {
     return date.toLocaleString('sv-SE')
   }
 }
 
-/** The words may come from elsewhere: a map has no others than these. */
+/**
+ * The colour of each status. Status strings may be untrusted, so this is a `Map`, which has no
+ * inherited keys.
+ */
 const byHealth: ReadonlyMap<string, Paint> = new Map([
   ['healthy', colors.green],
   ['ok', colors.green],
@@ -112,12 +115,14 @@ const byHealth: ReadonlyMap<string, Paint> = new Map([
   ['unavailable', colors.gray],
 ])
 
-/** A health status or severity, or another text, in the colour of the status. */
+/**
+ * Colours `text` according to a health status or severity. The text defaults to the status itself.
+ */
 export function colored(status: string, text = status): string {
   return (byHealth.get(status) ?? printable)(text)
 }
 
-/** The same as a cell of a table. */
+/** Like `colored`, but returns a table cell. */
 export function coloredCell(status: string, text = status): Cell {
   return { text, paint: (shown) => colored(status, shown) }
 }
@@ -125,7 +130,7 @@ export function coloredCell(status: string, text = status): Cell {
 const CELL_WIDTH = 60
 const WRAPPED = new RegExp(`.{1,${CELL_WIDTH}}(?:\\s+|$)|\\S+(?:\\s+|$)`, 'g')
 
-/** A sentence as the lines of a cell. */
+/** Wraps text into the lines of a table cell. */
 export function wrappedLines(text: string): string[] {
   return (text.match(WRAPPED) ?? []).map((line) => line.trimEnd())
 }

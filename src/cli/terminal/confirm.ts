@@ -3,8 +3,8 @@ import { EXIT_FAILURE } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 
 /**
- * Asks on the terminal. True only for a yes.
- * @param interrupted by Ctrl-C; default: the process ends
+ * Asks a yes/no question on the terminal, and resolves with true only for a yes.
+ * @param interrupted Called on Ctrl-C. By default, it ends the process.
  */
 export async function confirmed(question: string, interrupted = abort): Promise<boolean> {
   const lines = createInterface({ input: process.stdin, output: process.stderr })

@@ -1,12 +1,13 @@
 /**
- * Ctrl-C in a command that has nothing to tidy up: `Aborted!`, and exit code 1. A command that ends
- * in good order by itself, as a server or a watch does, listens to the signal too, and then this
- * stands back.
+ * The default Ctrl-C handling for commands that need no cleanup: print `Aborted!` and exit with
+ * code 1. A command that shuts down gracefully, such as a server or a watch, installs its own
+ * signal listener, and the default handler then does nothing.
  */
 import { EXIT_FAILURE } from '../output/outcome.ts'
 
 /**
- * What ends a process unless it listens: Ctrl-C and Ctrl-\\, the end of its terminal, and `kill`.
+ * The signals that terminate a process unless it handles them. They come from Ctrl-C, `kill`, a
+ * closed terminal, and Ctrl-\ respectively.
  */
 export const ENDING_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const
 

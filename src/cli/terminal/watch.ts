@@ -1,6 +1,6 @@
 /**
- * Repeats a request until Ctrl-C, or a number of times. If a poll fails, the watch prints the error
- * and goes on, because people watch for exactly such moments.
+ * Repeats a request until Ctrl-C, or a given number of times. If a poll fails, the watch prints the
+ * error and continues, because failures are often what the user is watching for.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -21,18 +21,21 @@ export function watchOptions(command: Command, intervalSeconds: number): Command
 }
 
 export interface Watch {
-  /** Printed with the time before each poll on a terminal; elsewhere only before the first. */
+  /**
+   * A heading, printed with the current time. It precedes every poll on a terminal, and only the
+   * first poll otherwise.
+   */
   readonly title?: string
-  /** Printed before the title on a terminal. */
+  /** An emoji that is printed before the title on a terminal. */
   readonly sign?: string
-  /** Clear the screen before each poll, on a terminal. */
+  /** Whether to clear the screen before each poll. It applies only on a terminal. */
   readonly clears: boolean
   look(signal: AbortSignal): Promise<void>
 }
 
 /**
- * Resolves after `count` polls or Ctrl-C. Headings go to standard error, so that programs can read
- * the output.
+ * Polls repeatedly, and resolves after `count` polls or on Ctrl-C. Headings go to standard error,
+ * so that standard output stays machine-readable.
  */
 export async function watch(
   { count = Number.POSITIVE_INFINITY, interval }: WatchFlags,
@@ -72,7 +75,7 @@ async function attempt(look: Watch['look'], signal: AbortSignal): Promise<void> 
   }
 }
 
-/** Resolves to false if it was aborted. */
+/** Sleeps for `ms`. Resolves with true afterwards, or with false if `signal` aborts first. */
 export function pause(ms: number, signal: AbortSignal): Promise<boolean> {
   return sleep(ms, true, { signal }).catch(() => false)
 }

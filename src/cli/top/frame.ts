@@ -1,39 +1,43 @@
-/** One picture of `mpreg top`: pure text of given size, so that it can be looked at in a test. */
+/** Renders one frame of `mpreg top` as plain text of a given size, so that tests can inspect it. */
 import type { NodeFacts } from '../../telemetry/index.ts'
 import { numberAt, textAt } from '../output/json-value.ts'
 import { printable } from '../output/lines.ts'
 
 export interface TopNode {
   readonly facts: NodeFacts
-  /** The body of /metrics/unified, if the node gave it. */
+  /** The response body of `/metrics/unified`, if the node returned one. */
   readonly unified: unknown
-  /** The body of /health/summary, if the node gave it. */
+  /** The response body of `/health/summary`, if the node returned one. */
   readonly health: unknown
 }
 
 export interface TopView {
-  /** Unix seconds. */
+  /** When the data was collected, in Unix seconds. */
   readonly takenAt: number
   readonly nodes: readonly TopNode[]
-  /** What to call the nodes that did not answer. */
+  /** The display names of the nodes that did not answer. */
   readonly unreachable: readonly string[]
-  /** Nodes that answered without facts, each with the reason. */
+  /** One line for each node that answered but returned no facts, including the reason. */
   readonly undiagnosed?: readonly string[]
-  /** How many nodes are known whose monitoring service is not. */
+  /** The number of known nodes whose monitoring address is unknown. */
   readonly unmonitored: number
   /**
-   * What people have said about the problems of nodes, by their URLs: `silenced`. Default: nothing.
+   * How operators have marked each node's problems, such as `silenced`, by node URL. By default
+   * there are no marks.
    */
   readonly marks?: ReadonlyMap<string, string>
 }
 
 export interface FrameSize {
-  /** Infinity: nothing is cut, and columns are as wide as what stands in them. */
+  /**
+   * The width in characters. With `Infinity`, nothing is truncated and each column is as wide as
+   * its content.
+   */
   readonly width: number
   readonly height: number
 }
 
-/** Puts a colour around a text that has its final width. */
+/** Colours a text that has already been padded or truncated to its final width. */
 export type Paint = (style: 'title' | 'good' | 'bad' | 'dim', text: string) => string
 
 const ABSENT = '-'
@@ -75,7 +79,7 @@ function markColumn(marks: ReadonlyMap<string, string>): Column {
   return { head: 'MARKED', width: 12, value: ({ facts }) => marks.get(facts.node_id) ?? ABSENT }
 }
 
-/** What a system of the node measures. */
+/** Defines a column that shows a metric of one of the node's systems. */
 function measured(head: string, width: number, system: string, field: string): Column {
   return { head, width, value: ({ unified }) => fixed(metric(unified, system, field), 1) }
 }
@@ -89,7 +93,8 @@ function healthOf(health: unknown): string | undefined {
 }
 
 /**
- * Lines no longer than `width`, and no more than `height` of them; what does not fit is counted.
+ * Renders the view as at most `height` lines of at most `width` characters. If some rows do not
+ * fit, the last line says how many.
  */
 export function topFrame(
   view: TopView,
@@ -164,8 +169,8 @@ function headline({ nodes, takenAt, unmonitored, unreachable }: TopView): string
 }
 
 /**
- * Sums over all nodes, and the worst value of what cannot be summed. Nodes without a value are left
- * out.
+ * Returns the summary line, with rates summed over all nodes and the worst value for metrics that
+ * cannot be summed. Nodes without a value are skipped.
  */
 function totals({ nodes }: TopView): string {
   const of = (system: string, field: string) =>
@@ -188,7 +193,7 @@ function totals({ nodes }: TopView): string {
   ].join('   ')
 }
 
-/** From the left, as many as leave room for the node's name. */
+/** Returns as many columns, starting from the left, as fit beside the node name. */
 function columnsThatFit(all: readonly Column[], width: number): readonly Column[] {
   let used = NODE_WIDTH_MIN
   return all.filter((column) => {
@@ -201,7 +206,7 @@ function wideEnough(column: Column, nodes: readonly TopNode[]): Column {
   return { ...column, width: longest(column.width, nodes, column.value) }
 }
 
-/** Characters of the longest text. */
+/** Returns the length of the longest text, but no less than `atLeast`. */
 function longest(
   atLeast: number,
   nodes: readonly TopNode[],
@@ -231,7 +236,7 @@ function whole(value: number | undefined): string {
   return value === undefined ? ABSENT : String(value)
 }
 
-/** Keeps the end of a node's URL, which differs from the others. */
+/** Truncates text at the front, because node URLs differ at the end. */
 function cutInFront(text: string, width: number): string {
   return text.length <= width ? text : `…${text.slice(text.length - Math.max(0, width - 1))}`
 }

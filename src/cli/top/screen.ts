@@ -1,31 +1,31 @@
 /**
- * The terminal while a live picture is on it. It draws on the alternate screen, so that what was
- * there before comes back, and whatever ends the picture - a key, a signal, a failure - leaves the
- * terminal as it was.
+ * Controls the terminal during a live view. It draws on the alternate screen, so the previous
+ * content returns afterwards. The terminal is restored however the view ends, whether by a key, a
+ * signal or an error.
  */
 const ENTER = '\x1b[?1049h\x1b[?25l'
 const LEAVE = '\x1b[?25h\x1b[?1049l'
 const HOME = '\x1b[H'
 const CLEAR_LINE = '\x1b[K'
 const CLEAR_BELOW = '\x1b[J'
-/** Ctrl-C and Ctrl-D do not become signals in raw mode. */
+/** The keys that quit. They include Ctrl-C and Ctrl-D, which arrive as plain input in raw mode. */
 const QUIT = ['q', 'Q', '\x03', '\x04']
 
 const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 export class Screen {
   readonly #closing = new AbortController()
-  /** Aborts when the user wants to leave. */
+  /** Aborted when the user quits. */
   readonly closed: AbortSignal = this.#closing.signal
   readonly #redraw: () => void
   #isOpen = true
 
-  /** @param redraw is called when the size has changed */
+  /** @param redraw Called when the terminal is resized. */
   constructor(redraw: () => void) {
     this.#redraw = redraw
     const { stdin, stdout } = process
     stdout.write(ENTER)
-    // Without a keyboard Ctrl-C arrives as a signal.
+    // If standard input is not a terminal, Ctrl-C arrives as a signal instead of a key.
     if (stdin.isTTY) {
       stdin.setRawMode(true)
       stdin.on('data', this.#onKey)
@@ -40,13 +40,13 @@ export class Screen {
     return { width: process.stdout.columns || 80, height: process.stdout.rows || 24 }
   }
 
-  /** Replaces what is shown; lines must fit. */
+  /** Replaces the screen content. The lines must fit the terminal. */
   draw(lines: readonly string[]): void {
     const text = lines.map((line) => line + CLEAR_LINE).join('\r\n')
     if (this.#isOpen) process.stdout.write(`${HOME}${text}${CLEAR_BELOW}`)
   }
 
-  /** Idempotent. */
+  /** Restores the terminal. It is safe to call more than once. */
   readonly restore = (): void => {
     if (!this.#isOpen) return
     this.#isOpen = false

@@ -1,4 +1,4 @@
-/** `mpreg top`: all nodes of a fabric on one screen, live. */
+/** `mpreg top` shows a live view of all nodes of a fabric on one screen. */
 import type { Command } from 'commander'
 import { mapConcurrently } from '../../base/index.ts'
 import type { UnreachableNode } from '../../telemetry/index.ts'
@@ -29,7 +29,7 @@ export function declareTop(command: Command): void {
       const urls = monitoringUrls(flags)
       if (flags.once === true) {
         const view = await look(urls, flags)
-        // Without a terminal there is no width to fit.
+        // Without a terminal or `COLUMNS`, the width is unlimited.
         const width =
           process.stdout.columns || Number(process.env.COLUMNS) || Number.POSITIVE_INFINITY
         process.stdout.write(
@@ -63,7 +63,7 @@ async function live(urls: readonly string[], flags: TopFlags): Promise<void> {
   }
 }
 
-/** Undefined if the user has quit meanwhile. */
+/** Collects the data for one frame. Returns undefined if the user quits in the meantime. */
 async function lookUnlessClosed(
   urls: readonly string[],
   flags: TopFlags,
@@ -107,8 +107,8 @@ async function look(
 }
 
 /**
- * Of nodes that need nobody: each of their problems is silenced, or acknowledged. By what one node
- * knows, as all of them do.
+ * Returns marks for the nodes that need no attention because all their problems are silenced or
+ * acknowledged. Only one node is queried, because every node has the same problem list.
  */
 async function marksOf(
   { nodes: [first] }: FabricWalk,
@@ -133,7 +133,10 @@ function markOf({ acknowledged, silenced }: Marks): (typeof MARKS)[number] {
 }
 
 const OPEN = 'open'
-/** Of a node with several problems, the first counts. */
+/**
+ * The marks in order of precedence. A node with several problems gets the earliest mark that any of
+ * them has.
+ */
 const MARKS = [OPEN, 'acknowledged', 'silenced'] as const
 
 const paint: Paint = (style, text) => {

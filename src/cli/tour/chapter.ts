@@ -1,15 +1,18 @@
 import type { Client } from '../../client-node.ts'
 import type { SettingsInput } from '../../node/index.ts'
 
-/** What the tour of `npm start` shows of a system. */
+/** A chapter of the `npm start` tour that demonstrates one system. */
 export interface TourChapter {
   readonly title: string
-  /** With them the first node has the system. */
+  /** The settings that enable the system on the first node. */
   readonly settings: SettingsInput
-  /** What it has then: `a cache`. */
+  /** A short phrase for what the system adds to the node, such as `a cache`. */
   readonly has: string
-  /** @param answer prints a call and its result */
+  /**
+   * Runs the chapter.
+   * @param answer Prints a call and its result.
+   */
   show(client: Client, answer: (call: string, result: unknown) => void): Promise<void>
-  /** Words after `mpreg`, for people to try afterwards. */
+  /** Commands for the user to try after the tour, without the leading `mpreg`. */
   readonly commands: readonly string[]
 }

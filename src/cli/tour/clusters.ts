@@ -1,15 +1,17 @@
-/** The federation that `npm start` runs: the cluster, resources and seeds of each node. */
+/**
+ * Defines the federation that `npm start` runs, with the cluster, resources and seeds of each node.
+ */
 import { join } from 'node:path'
 import type { SettingsInput } from '../../node/index.ts'
 import type { TourChapter } from './chapter.ts'
 
-/** In the order in which they start. `front` only takes requests. */
+/** The nodes in start order. `front` is the entry point for requests. */
 export const TOUR_NODES = ['front', 'shop', 'till', 'depot', 'gpu-0'] as const
 export type TourNode = (typeof TOUR_NODES)[number]
 
 type TourCluster = 'alpha' | 'beta' | 'gamma'
 
-/** Clusters link only over these bridges. Gamma is reachable only through beta. */
+/** Clusters connect only over these bridges, so gamma is reachable only through beta. */
 const BRIDGES: Readonly<Record<TourCluster, readonly TourCluster[]>> = {
   alpha: ['beta'],
   beta: ['alpha', 'gamma'],
@@ -19,11 +21,11 @@ const BRIDGES: Readonly<Record<TourCluster, readonly TourCluster[]>> = {
 interface TourRole {
   readonly cluster: TourCluster
   readonly resources: readonly string[]
-  /** It has queues, which it keeps on disk. */
+  /** Whether the node has queues, which it stores on disk. */
   readonly hasQueues?: true
-  /** It has the systems that show themselves in chapters of the tour. */
+  /** Whether the node runs the systems that the tour's chapters demonstrate. */
   readonly hasSystems?: true
-  /** Nodes it can join through. It uses the first that runs. */
+  /** The nodes through which this node can join. It uses the first one that is running. */
   readonly seeds: readonly TourNode[]
 }
 
@@ -35,7 +37,10 @@ export const TOUR_ROLES: Readonly<Record<TourNode, TourRole>> = {
   'gpu-0': { cluster: 'gamma', resources: ['gpu-0'], seeds: ['till', 'depot'] },
 }
 
-/** @param directory where nodes keep their state */
+/**
+ * Returns the settings of a tour node.
+ * @param directory The directory under which the nodes keep their state.
+ */
 export function tourSettings(
   name: TourNode,
   directory: string,
@@ -54,7 +59,7 @@ export function tourSettings(
     federationConfig: {
       federationMode: 'explicit_bridging',
       explicitBridges: BRIDGES[cluster].map((remoteClusterId) => ({ remoteClusterId })),
-      // Every cluster accepts traffic of all others, whichever route it takes.
+      // Every cluster accepts traffic from all others, whichever route it takes.
       allowedForeignClusterIds: (Object.keys(BRIDGES) as TourCluster[]).filter(
         (other) => other !== cluster,
       ),

@@ -1,6 +1,6 @@
 /**
- * The processes of `npm start`: one for each node. What they keep on disk is removed when this
- * process ends.
+ * Manages the child processes of `npm start`, one per node. Their data on disk is removed when this
+ * process exits.
  */
 import { type ChildProcess, fork } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -11,7 +11,7 @@ import { TOUR_ROLES, type TourNode } from './clusters.ts'
 import type { TourNodeReady } from './node.ts'
 import type { TourNodes } from './tour.ts'
 
-/** Time for a node to stop cleanly before its process is killed. */
+/** How long a node gets to stop cleanly before its process is killed. */
 const STOP_GRACE_MS = 5_000
 
 interface Running {

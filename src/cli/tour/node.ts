@@ -1,6 +1,6 @@
 /**
- * One node of the fabric that `npm start` runs, in a process of its own: `node.ts NAME DIRECTORY
- * [SEED_URL]`. Ends with the process that started it.
+ * Runs one node of the `npm start` fabric in its own process, and exits when the parent process
+ * does. Usage: `node.ts NAME DIRECTORY [SEED_URL]`.
  */
 import { createNode } from '../../node/index.ts'
 import { tourChapters } from '../commands.ts'
@@ -8,13 +8,16 @@ import { EXIT_FAILURE, report } from '../output/outcome.ts'
 import { type TourNode, tourSettings } from './clusters.ts'
 import { registerSamples } from './sample-functions.ts'
 
-/** Sent to the parent once the node listens. */
+/** The message that is sent to the parent process once the node is listening. */
 export interface TourNodeReady {
   readonly url: string
   readonly monitoringUrl: string | null
 }
 
-/** Short, so that a tour shows in seconds what takes a quiet fabric longer. */
+/**
+ * The interval is short so that the tour can show within seconds what would take longer in an idle
+ * fabric.
+ */
 const GOSSIP_INTERVAL_SECONDS = 0.5
 
 const [name, directory, seed] = process.argv.slice(2) as [TourNode, string, string | undefined]
@@ -24,8 +27,8 @@ try {
     peers: seed === undefined ? [] : [seed],
     gossipInterval: GOSSIP_INTERVAL_SECONDS,
   }
-  // The tour kills nodes on purpose, and the others log that. Their lines are in the dashboard, not
-  // between those of the tour.
+  // The tour kills nodes on purpose, and the other nodes log that. Keep their log lines out of the
+  // tour's output; they are still visible in the dashboard.
   const node = await createNode(settings, { logSink: () => {} })
   registerSamples(node, name)
   const stop = () =>

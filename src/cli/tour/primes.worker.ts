@@ -1,6 +1,9 @@
-/** Work for a worker thread: registered by sample-functions.ts. */
+/**
+ * A CPU-bound sample function that runs in a worker thread. It is registered in
+ * `sample-functions.ts`.
+ */
 
-/** How many primes there are below a limit (sieve of Eratosthenes). */
+/** Counts the primes below a limit with the sieve of Eratosthenes. */
 export function countPrimes(below: number): number {
   const composite = new Uint8Array(Math.max(0, below))
   let count = 0

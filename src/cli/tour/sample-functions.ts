@@ -1,6 +1,6 @@
 /**
- * The functions of the nodes that `npm start` runs, by the node that offers them: one for each
- * thing a function can be.
+ * The sample functions of the `npm start` nodes, grouped by the node that offers them. Each
+ * demonstrates a different feature.
  */
 import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
@@ -24,7 +24,7 @@ export function registerSamples(node: Node, as: TourNode): void {
   for (const register of samples[as]) register(node)
 }
 
-/** Returns the routes of the node to a cluster. */
+/** Registers `route.to`, which returns the node's routes to a cluster. */
 function registerRoute(node: Node): void {
   node.register('route.to', (cluster: string) => node.explainRoute(cluster), {
     params: { cluster: 'str' },
@@ -56,7 +56,10 @@ function registerPrices(node: Node): void {
   )
 }
 
-/** The same function on several nodes: any of them can answer, and one may stop. */
+/**
+ * Registers `stock.of`. Several nodes offer it, so any of them can answer and it stays available if
+ * one stops.
+ */
 function registerStock(node: Node): void {
   node.register(
     'stock.of',

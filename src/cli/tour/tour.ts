@@ -1,6 +1,6 @@
 /**
- * The tour of `npm start`: starts the nodes, shows through one client what they do together, and
- * ends with what people can try themselves. Everything goes to standard output.
+ * The `npm start` tour. It starts the nodes, shows through one client how they work together, and
+ * ends with commands for the user to try. Everything is printed to standard output.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createColors } from 'picocolors'
@@ -17,30 +17,31 @@ const colors = createColors(isDecorated(process.stdout))
 /** Width of the left column, which shows the call. */
 const WHAT_WIDTH = 36
 /**
- * Longest wait for the fabric to agree on something: a second or two, unless the machine is busy.
+ * The timeout for the fabric to converge. That normally takes a second or two, but longer on a busy
+ * machine.
  */
 const PATIENCE_MS = 120_000
 const LOOK_AGAIN_MS = 50
 
-/** The nodes of the tour, wherever they run. */
+/** Starts and stops the nodes of the tour, independently of how they are hosted. */
 export interface TourNodes {
   /** Starts a node that joins the others. */
   start(name: TourNode): Promise<TourNodeReady>
-  /** Ends a node as a crash would. */
+  /** Kills a node, as a crash would. */
   kill(name: TourNode): Promise<void>
-  /** Lets a node say goodbye. */
+  /** Stops a node gracefully, so that it announces its departure. */
   leave(name: TourNode): Promise<void>
   urlOf(name: TourNode): string
 }
 
 export class Tour {
   readonly #fabric: TourNodes
-  /** Chapters about systems, after those about the fabric itself. */
+  /** The chapters about systems, which follow those about the fabric itself. */
   readonly #systems: readonly TourChapter[]
-  /** Ends the tour between two steps. */
+  /** Aborts the tour between steps. */
   readonly #signal: AbortSignal
   #chapters = 0
-  /** Monitoring service of the first node. */
+  /** The monitoring URL of the first node. */
   #frontMonitoring: string | null = null
 
   constructor(fabric: TourNodes, systems: readonly TourChapter[], signal: AbortSignal) {
@@ -256,7 +257,10 @@ ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg
     answer('depot delivers the order', await receiveOrder(client))
   }
 
-  /** Whoever took the orders has just gone, which is a problem once another one waits. */
+  /**
+   * Leaves a problem for the user to find in the dashboard. The queue's only consumer has just
+   * stopped, so a new order waits with no one to process it.
+   */
   async #leaveProblem(client: Client, url: string): Promise<void> {
     this.#chapter('Lose the only consumer of a queue, and find out from the dashboard')
     await sendOrder(client, 'to nobody', { order: 4, item: 'plum' })
@@ -279,7 +283,7 @@ ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg
   }
 }
 
-/** Only a node of gamma owns gpu-0. */
+/** Calls `train`, which needs the resource gpu-0. Only a node in gamma has it. */
 function train(client: Client): Promise<unknown> {
   return client.callWith({ locs: ['gpu-0'] }, 'train', 'resnet')
 }
@@ -319,7 +323,8 @@ async function sendOrder(client: Client, to: string, order: object): Promise<voi
 
 async function receiveOrder(client: Client): Promise<unknown> {
   const order = Promise.withResolvers<unknown>()
-  // The queue may take a moment to be reached again, and the client asks until then.
+  // The queue may take a moment to become reachable again. The client retries until then, so errors
+  // are ignored.
   const consumer = client.consume('orders', ({ payload }) => order.resolve(payload), {
     onError() {},
   })
@@ -334,7 +339,7 @@ function detailsOf(error: unknown): unknown {
   return (error as { details?: unknown }).details ?? String(error)
 }
 
-/** Calls one function repeatedly; `stop` returns the outcomes. */
+/** Calls one function in a loop until `stop` is called, which returns a summary of the outcomes. */
 function callWithoutEnd(client: Client) {
   const answers = new Map<string, number>()
   const failures = new Map<string, number>()

@@ -1,4 +1,7 @@
-/** Whether nodes that leave vanish from what the others show, and whether their goodbyes arrive. */
+/**
+ * Checks that nodes that leave the cluster disappear from the other nodes' peer lists, and that
+ * their goodbye messages arrive.
+ */
 import { type Client, connect } from '../../client-node.ts'
 import type { Node } from '../../node/index.ts'
 import type { SocketFabric } from '../../testing/index.ts'
@@ -14,7 +17,7 @@ import {
 import { labSettings, pause, secondsSince, withFabric } from './lab.ts'
 
 const URLS_SHOWN = 10
-/** Least time for goodbyes to arrive, seconds. */
+/** The minimum time to wait for goodbye messages to arrive, in seconds. */
 const GOODBYE_SECONDS_MIN = 0.5
 
 const options = {
@@ -27,7 +30,7 @@ const options = {
   sampleIntervalSeconds: secondsOption('time between two looks', 0.2, 0.05),
 } as const satisfies OptionTable
 
-/** How a node ends. */
+/** A function that ends a node, for example by stopping or crashing it. */
 export type Leave = (fabric: SocketFabric, index: number) => Promise<void>
 
 export const churnTrace = defineTool({
@@ -42,7 +45,11 @@ export const churnTrace = defineTool({
 
 type ChurnFlags = FlagsOf<typeof options>
 
-/** @param leave another way to end a node, for tests */
+/**
+ * Replaces nodes in a running fabric and reports whether the first node notices.
+ *
+ * @param leave Ends a node. Tests can pass their own implementation.
+ */
 export async function traceChurn(flags: ChurnFlags, run: ToolRun, leave: Leave) {
   const { initialSize, repeat, replacements } = flags
   const size = initialSize + (flags.return ? 0 : replacements * repeat)
@@ -72,8 +79,10 @@ export async function traceChurn(flags: ChurnFlags, run: ToolRun, leave: Leave) 
 }
 
 /**
- * Round by round, until the hub still shows nodes that left.
- * @returns whether it never did
+ * Replaces nodes round by round. Stops early if the hub's peer list does not settle in time, for
+ * example because it still shows nodes that have left.
+ *
+ * @returns Whether the peer list settled in every round.
  */
 async function replaceNodes(
   fabric: SocketFabric,
@@ -96,15 +105,15 @@ async function replaceNodes(
   return true
 }
 
-/** What the first node shows of those that leave. */
+/** Observes what the hub (the first node) reports about the nodes that leave. */
 class HubWatch {
   readonly hub: Node
-  /** Nodes that left for good. */
+  /** The URLs of the nodes that have left permanently. */
   readonly departed: string[] = []
-  /** Nodes whose goodbye did not arrive at the hub. */
+  /** The URLs of the nodes whose goodbye message did not reach the hub. */
   readonly withoutGoodbye: string[] = []
   readonly snapshots: ReturnType<typeof snapshotOf>[] = []
-  /** How many others the hub lists when all is well. */
+  /** The number of peers that the hub lists when the cluster is healthy. */
   readonly expected: number
   readonly #client: Client
   readonly #flags: ChurnFlags
@@ -119,8 +128,10 @@ class HubWatch {
   }
 
   /**
-   * Watches for the goodbyes of nodes while they leave.
-   * @param left rejects when one cannot
+   * Watches for the goodbye messages of the given nodes while they leave.
+   *
+   * @param left Resolves when all of the nodes have left, and rejects if one of them fails to
+   *   leave.
    */
   async goodbyes(urls: readonly string[], left: Promise<unknown>): Promise<void> {
     const { kill, sampleIntervalSeconds, timeoutSeconds } = this.#flags
@@ -129,10 +140,10 @@ class HubWatch {
     const ended = left.finally(() => {
       leftMs = performance.now()
     })
-    // Thrown below.
+    // The rejection is rethrown by `await ended` below.
     ended.catch(() => {})
-    // The hub remembers a goodbye for a few seconds only: on a busy machine, the first is forgotten
-    // before the last node has stopped.
+    // Poll while the nodes are still stopping, because the hub only remembers a goodbye for a few
+    // seconds. On a busy machine, it forgets the first goodbye before the last node has stopped.
     const patienceSeconds = Math.max(timeoutSeconds, GOODBYE_SECONDS_MIN)
     do {
       await pause(sampleIntervalSeconds, this.#run.signal)
@@ -147,8 +158,9 @@ class HubWatch {
   }
 
   /**
-   * Waits until only the nodes that are up are shown.
-   * @returns false when time ran out
+   * Waits until the hub lists exactly the nodes that are up.
+   *
+   * @returns False if the wait timed out.
    */
   async settled(): Promise<boolean> {
     const { kill, sampleIntervalSeconds, timeoutSeconds } = this.#flags
@@ -159,7 +171,8 @@ class HubWatch {
       const peers = listed.map(({ url }) => url)
       const snapshot = snapshotOf(secondsSince(startMs), peers, directory, this.departed)
       this.snapshots.push(snapshot)
-      // The directory keeps a node that was killed until its entries expire.
+      // A killed node stays in the directory until its entries expire, so it does not count as a
+      // leftover there.
       const inDirectory = kill ? 0 : snapshot.departed_in_directory.length
       const leftovers = snapshot.departed_in_peer_list.length + inDirectory
       if (snapshot.peer_count === this.expected && leftovers === 0) return true

@@ -1,4 +1,4 @@
-/** Whether questions about services are answered while nodes restart one after the other. */
+/** Checks that service discovery queries are answered while nodes restart one after another. */
 import { createSeededRandom } from '../../base/index.ts'
 import { type Client, connect } from '../../client-node.ts'
 import {
@@ -45,13 +45,17 @@ export const discoveryChaos = defineTool({
     withMarket({ ...flags, resolverNodes: 1, signal: run.signal }, async (market) => {
       const chaos = new Chaos(market, flags, run)
       const tasks = [chaos.ask(), chaos.restartNodes()]
-      // A node that is restarted while the fabric stops would go on without it.
+      // Wait for both tasks even if one fails. Otherwise a node could be restarted while the fabric
+      // is stopping, and would be left running.
       await Promise.all(tasks).finally(() => Promise.allSettled(tasks))
       return chaos.finding()
     }),
 })
 
-/** One client asks while nodes restart; both end when the time of the run is over. */
+/**
+ * Sends queries from one client while restarting nodes. Both activities end when the run's duration
+ * has elapsed.
+ */
 class Chaos {
   readonly #market: Market
   readonly #flags: ChaosFlags
@@ -60,11 +64,13 @@ class Chaos {
   readonly #errors: QueryError[] = []
   readonly #restarts: Restart[] = []
   #queries = 0
-  /** Entries of nodes that were down when the question was asked. */
+  /**
+   * The number of returned entries that belonged to nodes that were down when the query was sent.
+   */
   #stale = 0
-  /** Seconds since the start. */
+  /** When the last query was answered, in seconds since the start. */
   #answeredAt = 0
-  /** The longest time without an answer, seconds. */
+  /** The longest time without an answer, in seconds. */
   #outage = 0
 
   constructor(market: Market, flags: ChaosFlags, run: ToolRun) {
@@ -75,7 +81,7 @@ class Chaos {
 
   async ask(): Promise<void> {
     const { asked, fabric, questions } = this.#market
-    // It reconnects by itself.
+    // The client reconnects automatically.
     const client = await connect(fabric.url(asked))
     try {
       while (!this.#isOver()) {
@@ -110,7 +116,10 @@ class Chaos {
     }
   }
 
-  /** Call it once, at the end: the time since the last answer counts too. */
+  /**
+   * Builds the result of the run. Call this once, at the end, because the time since the last
+   * answer also counts as an outage.
+   */
   finding() {
     const { maxOutageSeconds, queryInterval } = this.#flags
     const outage = Math.max(this.#outage, this.#seconds() - this.#answeredAt)

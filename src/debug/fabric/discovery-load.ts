@@ -1,6 +1,6 @@
 /**
- * How fast, and how reliably, a resolver answers questions about services while several clients
- * ask.
+ * Measures how quickly and how reliably a resolver answers service discovery queries from several
+ * concurrent clients.
  */
 import { createSeededRandom } from '../../base/index.ts'
 import { connect } from '../../client-node.ts'

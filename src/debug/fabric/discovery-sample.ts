@@ -1,11 +1,14 @@
-/** One look at all nodes of a fabric: how much each knows, and the least, mean and most of that. */
+/**
+ * Takes one sample of all nodes in a fabric: how much each node has discovered, summarised as
+ * minimum, mean and maximum.
+ */
 import type { SocketFabric } from '../../testing/index.ts'
 import { rounded } from '../report.ts'
 import { hopsFrom, type Links } from './reach.ts'
 
 export type NodeState = NonNullable<ReturnType<ReturnType<SocketFabric['node']>['debugSnapshot']>>
 
-/** Hops that gossip travels in a small fabric. */
+/** The number of hops that a gossip message travels in a small fabric. */
 const GOSSIP_HOP_LIMIT = 5
 
 const measures = {
@@ -19,7 +22,7 @@ const measures = {
   pending_messages: (node) => node.gossip.pending_messages,
   pending_catalog_messages: (node) => node.gossip.pending_catalog_updates,
   pending_catalog_unique_updates: (node) => node.gossip.pending_catalog_updates,
-  // Copies of an update are merged when they arrive.
+  // Always zero, because duplicate updates are merged when they arrive.
   pending_catalog_duplicate_updates: () => 0,
   recent_messages: (node) => node.gossip.recent_messages,
   function_ttl_seconds: (node) => node.function_entries.ttl_seconds,
@@ -39,14 +42,17 @@ export const allMeasures = Object.keys(measures) as Measure[]
 
 type Part = 'min' | 'avg' | 'max'
 
-/** What must be known by how many nodes. */
+/**
+ * The convergence threshold: how many peers a node must have discovered, and how many nodes must
+ * have done so.
+ */
 export interface Threshold {
   readonly min_discovered_peers: number
   readonly min_nodes_meeting_threshold: number
 }
 
 export interface DiscoverySample extends Partial<Record<`${Part}_${Measure}`, number>> {
-  /** Since the first node was ready. */
+  /** The time since the first node became ready. */
   readonly elapsed_seconds: number
   readonly nodes_meeting_function_threshold: number
   readonly nodes_meeting_node_threshold: number
@@ -71,7 +77,7 @@ export function discoverySample(
   const links = linksOf(states)
   const figures = names.flatMap((name) => {
     const values = states.map((state) => measures[name](state, links))
-    // Without a node there is no least.
+    // The minimum, mean and maximum are undefined when there are no nodes.
     if (values.length === 0) return []
     const mean = values.reduce((sum, value) => sum + value, 0) / values.length
     return [
@@ -99,7 +105,7 @@ export function meets(
   return sample.nodes_meeting_function_threshold >= enough
 }
 
-/** The figures of one node at the end. */
+/** Returns the metrics of one node at the end of the run. */
 export function finalMetrics(state: NodeState) {
   const links = linksOf([state])
   const names = allMeasures.slice(0, allMeasures.indexOf('pending_catalog_unique_updates'))

@@ -1,4 +1,4 @@
-/** The reports of the two discovery probes in a few lines. */
+/** Tools that summarise the reports of the two discovery probes in a few lines. */
 import { pairs, readReport } from '../report.ts'
 import { CannotJudgeError, defineTool, type Finding } from '../tool.ts'
 import type { DiscoverySample } from './discovery-sample.ts'
@@ -113,7 +113,11 @@ export const traceSummary = defineTool({
   },
 })
 
-/** @throws CannotJudgeError for a report that is missing, or has no snapshots */
+/**
+ * Reads the report of a discovery probe.
+ *
+ * @throws {CannotJudgeError} If the report is missing or has no snapshots.
+ */
 async function probeReport(file: string) {
   const { config, distribution, result, snapshots } = ((await readReport(file)) ??
     {}) as ProbeReport
@@ -125,14 +129,14 @@ async function probeReport(file: string) {
   return { config, distribution, result, snapshots, last }
 }
 
-/** What the node has that has least. */
+/** Returns the sample's minimum values, along with its elapsed time and node counts. */
 function leastOf(sample: DiscoverySample): object {
   return Object.fromEntries(
     Object.entries(sample).filter(([name]) => /^(?:elapsed|nodes|min)_/.test(name)),
   )
 }
 
-/** Without what is itself an object or a list. */
+/** Returns the record without its nested objects and arrays. */
 function plain(record: object | undefined): object {
   return Object.fromEntries(
     Object.entries(record ?? {}).filter(([, value]) => typeof value !== 'object' || value === null),

@@ -1,6 +1,6 @@
 /**
- * What the two discovery probes share: starting the nodes, and looking at what they know until that
- * is enough or the time is over.
+ * Code shared by the two discovery probes. It starts the nodes, then samples what they have
+ * discovered until that is enough or the time is up.
  */
 import type { SocketFabric, Topology } from '../../testing/index.ts'
 import { CannotJudgeError, type Finding, type ToolRun } from '../tool.ts'
@@ -25,7 +25,7 @@ interface WatchOptions {
     readonly sampleIntervalSeconds: number
   }
   readonly threshold: Threshold
-  /** Default: all. */
+  /** The measures to sample. Defaults to all of them. */
   readonly measures?: readonly Measure[]
 }
 
@@ -34,11 +34,15 @@ interface Watched {
   readonly pattern: Started['pattern']
   readonly snapshots: readonly DiscoverySample[]
   readonly last: DiscoverySample
-  /** At the end, of all nodes that run. */
+  /** The final state of every running node. */
   readonly states: readonly NodeState[]
 }
 
-/** @param isEnough is called with each sample, and ends the watch early */
+/**
+ * Starts a fabric and samples its discovery state at regular intervals.
+ *
+ * @param isEnough Called with each sample. Returning true ends the sampling early.
+ */
 export function watchDiscovery(
   { clusterId, flags, measures, nodes, threshold }: WatchOptions,
   { say, signal }: ToolRun,
@@ -67,11 +71,15 @@ export function watchDiscovery(
 
 type Started = Awaited<ReturnType<typeof startNodes>>
 
-/** @throws CannotJudgeError if not even the first can start */
+/**
+ * Starts the nodes one by one and records those that fail to start.
+ *
+ * @throws {CannotJudgeError} If the first node fails to start.
+ */
 async function startNodes(fabric: SocketFabric, signal: AbortSignal) {
   const pattern = startPattern(fabric.size)
   const failed: { readonly node: string; readonly error: string }[] = []
-  /** By the monotonic clock: when the first node was ready. */
+  /** When the first node became ready, according to the monotonic clock. */
   let firstReadyMs = 0
   for (let index = 0; index < fabric.size; index++) {
     const isNextBatch = index % pattern.batch_size === 0
@@ -82,7 +90,7 @@ async function startNodes(fabric: SocketFabric, signal: AbortSignal) {
       if (index === 0) firstReadyMs = performance.now()
     } catch (error) {
       const { message } = error as Error
-      // The others dial it, and would fail too.
+      // The other nodes dial the first one, so they would fail too.
       if (index === 0) throw new CannotJudgeError(`no node can start: ${message}`, { cause: error })
       failed.push({ node: `n${index}`, error: message })
     }
@@ -90,7 +98,10 @@ async function startNodes(fabric: SocketFabric, signal: AbortSignal) {
   return { firstReadyMs, pattern, failed }
 }
 
-/** Large fabrics are started in batches, as machines of a data centre come up. */
+/**
+ * Returns the batch size and the pauses for starting the nodes. Large fabrics start in batches,
+ * like machines in a data centre.
+ */
 function startPattern(nodes: number) {
   if (nodes >= 50) return { batch_size: 5, node_pause_seconds: 0.5, batch_pause_seconds: 1 }
   if (nodes >= 20) return { batch_size: 8, node_pause_seconds: 0.3, batch_pause_seconds: 0.5 }

@@ -1,6 +1,6 @@
 /**
- * Who knows least, who is known least, and who counts as gone: where to look when nodes do not find
- * one another.
+ * Reports which nodes know the fewest peers, which are known to the fewest peers, and which are
+ * marked as departed. These are the nodes to investigate when discovery fails.
  */
 import { finalMetrics, type NodeState } from './discovery-sample.ts'
 
@@ -62,7 +62,7 @@ export function distributionOf(states: readonly NodeState[]) {
   }
 }
 
-/** Other nodes of which it knows no function. */
+/** Returns the other nodes for which the given node has not discovered any function. */
 export function missingPeers(
   { discovered_function_catalog: known, node_id: self }: NodeState,
   states: readonly NodeState[],

@@ -1,4 +1,4 @@
-/** Measurements on a fabric of any size and arrangement. */
+/** Runs measurements on a fabric of any size and topology. */
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { NodeDeps } from '../../node/index.ts'
@@ -26,7 +26,7 @@ const scenarios = { memory, gossip, ports, leaks, replication } as const satisfi
   Scenario
 >
 
-/** They have tools of their own, with more options. */
+/** These scenarios are also available as separate tools, with more options. */
 const tools = { 'discovery-load': discoveryLoad, 'discovery-chaos': discoveryChaos } as const
 
 const names = [
@@ -78,7 +78,11 @@ function runTool(name: keyof typeof tools, featureNodes: number, run: ToolRun): 
   return tool.run(flagsWith(tool.options, { featureNodes }), run)
 }
 
-/** @throws CannotJudgeError */
+/**
+ * Imports the user's module and returns its `systems` export.
+ *
+ * @throws {CannotJudgeError} If the module cannot be loaded or does not export a `systems` array.
+ */
 async function systemsOf(file: string): Promise<NonNullable<NodeDeps['systems']>> {
   const { systems } = await import(pathToFileURL(resolve(file)).href).catch((error: unknown) => {
     throw new CannotJudgeError(`${file} can not be loaded: ${(error as Error).message}`, {

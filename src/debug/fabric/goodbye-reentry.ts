@@ -1,6 +1,6 @@
 /**
- * Whether a node that said goodbye stays away as long as it should, and a new process at its
- * address may come at once.
+ * Checks that a node that has said goodbye is kept out of the cluster for the grace period, and
+ * that a new process at the same address can join immediately.
  */
 import type { Node } from '../../node/index.ts'
 import type { SocketFabric } from '../../testing/index.ts'
@@ -9,9 +9,9 @@ import { defineTool, type FlagsOf, type OptionTable, secondsOption } from '../to
 import { labSettings, pause, secondsSince, startAll, withFabric } from './lab.ts'
 
 const LOOK_SECONDS = 0.1
-/** For the goodbye to arrive, seconds. */
+/** The time allowed for the goodbye message to arrive, in seconds. */
 const ARRIVAL_SECONDS = 0.5
-/** The node that says goodbye is in the middle of three. */
+/** The index of the node that says goodbye. It is the middle node in a chain of three. */
 const LEAVING = 1
 const OBSERVERS = [0, 2]
 
@@ -74,7 +74,7 @@ export const goodbyeReentry = defineTool({
   },
 })
 
-/** Looks at the node through its neighbours, again and again. */
+/** Repeatedly samples how the two neighbours see the leaving node. */
 async function observe(
   fabric: SocketFabric,
   startMs: number,
@@ -84,7 +84,8 @@ async function observe(
   const url = fabric.url(LEAVING)
   const observers = OBSERVERS.map((index) => fabric.node(index))
   const timeline: Sighting[] = []
-  // A new process is expected back at once: there is nothing to see after that.
+  // A new process should be readmitted immediately. Once both neighbours list it, there is nothing
+  // more to observe.
   const isBack = () =>
     newInstance &&
     observers.every(({ settings }) =>
@@ -149,7 +150,7 @@ function findingOf(
 }
 
 function readmissionBy(observer: string, timeline: readonly Sighting[], isNewInstance: boolean) {
-  // What is shown before the goodbye has arrived is not a return.
+  // A node that is still listed before its goodbye has arrived does not count as readmitted.
   const seen = timeline.find(
     (one) =>
       one.observer === observer &&
@@ -160,7 +161,8 @@ function readmissionBy(observer: string, timeline: readonly Sighting[], isNewIns
 }
 
 /**
- * What observers did during the grace period with a node that should stay away; each problem once.
+ * Returns the ways in which the observers failed to keep the departed node out during the grace
+ * period. Each problem is listed once.
  */
 function breachesOfGrace(
   url: string,

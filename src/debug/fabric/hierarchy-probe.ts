@@ -1,4 +1,7 @@
-/** The probe of a hierarchy (hierarchy.ts), once, or with several times to settle. */
+/**
+ * Tools that run the hierarchy probe (hierarchy.ts), either once or as a sweep over several
+ * convergence times.
+ */
 import { join } from 'node:path'
 import { openSession, pairs, rounded, utc, writeReport } from '../report.ts'
 import {
@@ -52,7 +55,7 @@ export const hierarchyProbe = defineTool({
   },
 })
 
-/** Stands for the figures of a run that failed. */
+/** The placeholder for the metrics of a failed run. */
 const NONE = -1
 
 export const hierarchySweep = defineTool({
@@ -130,7 +133,10 @@ interface Limits {
   readonly postFaultThreshold: number
 }
 
-/** Whether news has reached as many nodes as it must, before and after the fault. */
+/**
+ * Returns whether a new function became known to the required share of nodes, both before and after
+ * the fault.
+ */
 function hasSpread(report: HierarchyReport, limits: Limits): boolean {
   return (
     report.propagation_peak >= limits.propagationThreshold &&

@@ -1,7 +1,8 @@
 /**
- * A fabric in three tiers: in each region all nodes dial its first, the coordinator, and each
- * coordinator dials one of the tier above. Does news of the top reach all, also after coordinators
- * have failed?
+ * A probe for a fabric with three tiers. In each region, all nodes dial the region's first node,
+ * the coordinator, and each coordinator dials a coordinator in the tier above. The probe checks
+ * that a function registered at the top becomes known to all nodes, even after coordinators have
+ * failed.
  */
 import type { SocketFabric, Topology } from '../../testing/index.ts'
 import { rounded } from '../report.ts'
@@ -10,7 +11,10 @@ import { linksOf, statesOf } from './discovery-sample.ts'
 import { knows, labSettings, pause, secondsSince, startAll, withFabric } from './lab.ts'
 import { componentSizes, hopsFrom } from './reach.ts'
 
-/** From the top, so that a coordinator is up before others dial it. */
+/**
+ * The tiers are listed from the top down, so that each coordinator is running before other nodes
+ * dial it.
+ */
 const tiers = [
   { name: 'Global', regions: 1, nodes: 2 },
   { name: 'Regional', regions: 2, nodes: 3 },
@@ -114,7 +118,9 @@ export async function probeHierarchy(
 export type HierarchyReport = Awaited<ReturnType<typeof probeHierarchy>>
 
 /**
- * The nodes, coordinators before those that dial them.
+ * Returns the position of every node in the hierarchy. Each coordinator comes before the nodes that
+ * dial it.
+ *
  * @internal
  */
 export function hierarchyPlaces(): readonly Place[] {
@@ -144,7 +150,8 @@ export function hierarchyPlaces(): readonly Place[] {
 }
 
 /**
- * Below the top, one of each tier.
+ * Returns the indexes of the coordinators to fail: one in each tier below the top.
+ *
  * @internal
  */
 export function failingCoordinators(places: readonly Place[]): number[] {
@@ -153,7 +160,7 @@ export function failingCoordinators(places: readonly Place[]): number[] {
   )
 }
 
-/** Watches until all know the function, or the time is over. */
+/** Samples the given nodes until all of them know the function or the time is up. */
 async function spread(
   fabric: SocketFabric,
   fun: string,

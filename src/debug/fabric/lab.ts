@@ -1,4 +1,7 @@
-/** Fabrics that a tool starts in its own process, on loopback, and always stops. */
+/**
+ * Helpers for the fabrics that a tool starts in its own process. They run on the loopback interface
+ * and are always stopped afterwards.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Node, SettingsInput } from '../../node/index.ts'
 import {
@@ -9,11 +12,14 @@ import {
 
 export interface LabOptions extends Omit<SocketFabricOptions, 'start'> {
   readonly signal: AbortSignal
-  /** Nodes also write the lines of MPREG_DEBUG_PEER_DIAL to standard error. */
+  /** If true, the nodes also write the MPREG_DEBUG_PEER_DIAL diagnostics to standard error. */
   readonly dialDiagnostics?: boolean
 }
 
-/** Hands over a fabric whose nodes are down, and stops all that run at the end. */
+/**
+ * Calls `use` with a fabric whose nodes have not been started yet, and stops all running nodes
+ * afterwards.
+ */
 export async function withFabric<T>(
   { dialDiagnostics = false, signal, ...options }: LabOptions,
   use: (fabric: SocketFabric) => Promise<T>,
@@ -28,7 +34,7 @@ export async function withFabric<T>(
   try {
     return await use(fabric)
   } finally {
-    // At once: each takes half a second for its goodbye.
+    // Stop the nodes in parallel, because each one takes half a second to say goodbye.
     await Promise.all(fabric.live.map((index) => fabric.stop(index)))
     // Nodes that were still starting would keep the process alive with their ports.
     await fabric.close()
@@ -39,14 +45,18 @@ export async function startAll(fabric: SocketFabric): Promise<void> {
   for (let index = 0; index < fabric.size; index++) await fabric.start(index)
 }
 
-/** @throws AbortError on Ctrl-C */
+/**
+ * Sleeps for the given number of seconds.
+ *
+ * @throws {AbortError} If the user presses Ctrl-C.
+ */
 export async function pause(seconds: number, signal: AbortSignal): Promise<void> {
   await sleep(1000 * seconds, undefined, { signal })
 }
 
 const LOOK_SECONDS = 0.05
 
-/** Waits until it holds, but no longer than this. */
+/** Waits until `holds` returns true, or for at most `seconds`. */
 export async function settled(
   holds: () => boolean,
   seconds: number,
@@ -56,17 +66,17 @@ export async function settled(
   while (!holds() && secondsSince(startMs) < seconds) await pause(LOOK_SECONDS, signal)
 }
 
-/** Whether a node knows a function, wherever it runs. */
+/** Returns whether the node knows the function, regardless of which node runs it. */
 export function knows(node: Node, fun: string): boolean {
   return node.debugSnapshot()?.known_functions.includes(fun) === true
 }
 
-/** Seconds with two decimals. */
+/** Returns the seconds elapsed since `startMs`, rounded to two decimals. */
 export function secondsSince(startMs: number): number {
   return Math.round((performance.now() - startMs) / 10) / 100
 }
 
-/** Settings of the nodes of all tools. */
+/** Adds the default settings that all tools use for their nodes. */
 export function labSettings(settings: SettingsInput): SettingsInput {
   return { monitoringEnabled: false, ...settings }
 }

@@ -1,6 +1,6 @@
 /**
- * Which nodes are dialled first, by the names that the guide has for it. All nodes can reach one
- * another.
+ * The topologies, named as in the guide. A topology only decides which nodes are dialled first; all
+ * nodes can reach one another.
  */
 import { ring, type Topology } from '../../testing/index.ts'
 
@@ -15,7 +15,7 @@ export function layout(shape: Shape, nodes: number): Topology {
     STAR_HUB: (index) => (index === 0 ? [] : [0]),
     LINEAR_CHAIN: (index) => (index === 0 ? [] : [index - 1]),
     RING: ring(nodes).seeds,
-    // Each hub dials the one before it.
+    // Each hub dials the previous hub.
     MULTI_HUB: (index) => (index === 0 ? [] : [index < hubs ? index - 1 : index % hubs]),
   }
   return { nodes, seeds: seedsOf[shape] }

@@ -1,6 +1,6 @@
 /**
- * The fabric of the discovery harnesses: nodes that offer the services of a market, and resolvers
- * that answer questions about them.
+ * The fabric used by the discovery harnesses. It consists of nodes that offer the services of an
+ * example market, and resolvers that answer queries about those services.
  */
 import { connect } from '../../client-node.ts'
 import type { SettingsInput } from '../../node/index.ts'
@@ -24,11 +24,14 @@ export const summaryScope = {
 
 export interface Market {
   readonly fabric: SocketFabric
-  /** Nodes with the services; the others are resolvers. */
+  /** The indexes of the nodes that offer the services. All other nodes are resolvers. */
   readonly featureNodes: readonly number[]
-  /** Whom clients ask: the first resolver, or the first node if there is none. */
+  /**
+   * The index of the node that clients query: the first resolver, or the first node if there are no
+   * resolvers.
+   */
   readonly asked: number
-  /** The questions that clients ask, by their command. */
+  /** The queries that clients send, keyed by command name. */
   readonly questions: Readonly<Record<string, object>>
 }
 
@@ -40,8 +43,9 @@ export interface MarketOptions {
 }
 
 /**
- * Starts the fabric, and hands it over when the questions have answers.
- * @throws CannotJudgeError
+ * Starts the fabric, and calls `use` once every query returns results.
+ *
+ * @throws {CannotJudgeError} If the summary scope is invalid.
  */
 export async function withMarket<T>(
   options: MarketOptions,
@@ -104,7 +108,7 @@ export async function withMarket<T>(
 }
 
 export interface AnsweredItem {
-  /** Of an entry of the catalog. */
+  /** The node that the item belongs to. Set only for catalog entries. */
   readonly node_id?: string
 }
 

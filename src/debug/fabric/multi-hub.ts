@@ -1,11 +1,14 @@
-/** Starts nodes around three hubs, and measures how long they take to know one another. */
+/** Starts nodes around three hubs and measures how long they take to discover one another. */
 import { countOption, defineTool, secondsOption } from '../tool.ts'
 import { meets } from './discovery-sample.ts'
 import { watchDiscovery } from './discovery-watch.ts'
 import { distributionOf } from './distribution.ts'
 import { layout } from './layout.ts'
 
-/** Share of the nodes that must know this share of the others. */
+/**
+ * The fabric has converged when this share of the nodes has discovered this share of the other
+ * nodes.
+ */
 const SHARE = 0.8
 
 export const multiHub = defineTool({

@@ -1,7 +1,7 @@
-/** Distances between nodes, in links that are up. */
+/** Computes distances between nodes, in hops over active connections. */
 export type Links = ReadonlyMap<string, readonly string[]>
 
-/** Hops from a node to each that it reaches, itself included. */
+/** Returns the number of hops from `start` to each reachable node, including `start` itself. */
 export function hopsFrom(start: string, links: Links): ReadonlyMap<string, number> {
   const hops = new Map([[start, 0]])
   for (const [node, distance] of hops) {
@@ -11,7 +11,7 @@ export function hopsFrom(start: string, links: Links): ReadonlyMap<string, numbe
   return hops
 }
 
-/** Sizes of the parts that are not connected to one another, largest first. */
+/** Returns the sizes of the connected components, largest first. */
 export function componentSizes(links: Links): number[] {
   const seen = new Set<string>()
   const sizes: number[] = []

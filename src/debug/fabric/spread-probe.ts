@@ -1,6 +1,6 @@
 /**
- * How long it takes until a function that one node registers is known to all, by the number of
- * nodes.
+ * Measures how long it takes until all nodes know a function that one node has registered, for
+ * several cluster sizes.
  */
 import { rounded } from '../report.ts'
 import {
@@ -105,7 +105,8 @@ function spreadIn(size: number, flags: FlagsOf<typeof options>, signal: AbortSig
       return now
     }
     const baselineSeconds = Math.max(1, size * flags.baselinePropagationFactor)
-    // News may be everywhere long before the baseline.
+    // Keep sampling while waiting for the baseline, because the function may reach all nodes much
+    // earlier.
     while (secondsSince(startMs) < baselineSeconds) {
       look()
       await pause(Math.min(flags.sampleIntervalSeconds, baselineSeconds), signal)
@@ -123,7 +124,8 @@ function spreadIn(size: number, flags: FlagsOf<typeof options>, signal: AbortSig
       baseline_success_rate: rounded(baseline.rate),
       baseline_connections: baseline.connections,
       baseline_efficiency: baseline.efficiency,
-      // Since the registration; null: not in time.
+      // These times are measured from the registration. They are null if the share was not reached
+      // in time.
       success_at_70_seconds: times.good,
       success_at_100_seconds: times.all,
       final_success_rate: rounded(final.rate),
@@ -136,7 +138,11 @@ function spreadIn(size: number, flags: FlagsOf<typeof options>, signal: AbortSig
   })
 }
 
-/** @throws CannotJudgeError for anything but whole numbers from 2 on */
+/**
+ * Parses a comma-separated list of cluster sizes.
+ *
+ * @throws {CannotJudgeError} If an item is not an integer of at least 2.
+ */
 function numbersIn(text: string, option: string): number[] {
   const numbers = text.split(',').map(Number)
   if (numbers.some((number) => !Number.isInteger(number) || number < 2)) {

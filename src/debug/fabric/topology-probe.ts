@@ -1,5 +1,5 @@
 /**
- * Whether nodes that are arranged in a certain way know one another in time, and what they know at
+ * Checks that nodes in a given topology discover one another in time, and reports what they know at
  * the end.
  */
 import { countOption, defineTool, numberOption, secondsOption } from '../tool.ts'
@@ -96,7 +96,10 @@ export const topologyProbe = defineTool({
   },
 })
 
-/** Large fabrics may lag behind a little. */
+/**
+ * Returns the convergence threshold. It is less strict for large fabrics, in which some nodes may
+ * lag behind.
+ */
 function thresholdOf(
   nodes: number,
   factor: number,

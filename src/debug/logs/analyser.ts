@@ -1,5 +1,6 @@
 /**
- * An analyser takes the diagnostic lines of a log one by one, and keeps only what its report needs.
+ * An analyser receives the diagnostic lines of a log one by one, and keeps only what its report
+ * needs.
  */
 import type { Finding } from '../tool.ts'
 import { type DiagnosticLine, parseDiagnosticLine } from './diagnostic-line.ts'
@@ -10,7 +11,11 @@ export interface Analyser<Report> {
   report(): Report
 }
 
-/** @throws CannotJudgeError for a log that can not be read */
+/**
+ * Feeds the diagnostic lines of a log file to an analyser and returns its report.
+ *
+ * @throws {CannotJudgeError} If the log cannot be read.
+ */
 export async function analysed<Report extends object>(
   file: string,
   analyser: Analyser<Report>,

@@ -1,16 +1,16 @@
 /**
- * Lines of the diagnostic channels (`[DIAG_PEER_DIAL] node=… targets=9 …`), as nodes of this
- * version and Python nodes write them.
+ * Parses the lines of the diagnostic channels (`[DIAG_PEER_DIAL] node=… targets=9 …`), as written
+ * by both this implementation and Python nodes.
  *
- * Fields are found by their names, so their order does not matter, and neither do fields that a
- * tool does not know.
+ * Fields are looked up by name, so their order does not matter, and a tool ignores fields that it
+ * does not know.
  */
 import { stripVTControlCharacters } from 'node:util'
 
 export interface DiagnosticLine {
-  /** `PEER_DIAL` of `[DIAG_PEER_DIAL]`. */
+  /** The channel name, such as `PEER_DIAL` for `[DIAG_PEER_DIAL]`. */
   readonly channel: string
-  /** Time as the log has it; empty if it has none. */
+  /** The timestamp as written in the log, or an empty string if the line has none. */
   readonly at: string
   /** Words without a value, such as `loop` or `connect_start`. */
   readonly words: readonly string[]
@@ -20,7 +20,7 @@ export interface DiagnosticLine {
 const MARK = '[DIAG_'
 const TIME = /\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:\.\d+)?/
 
-/** Undefined for any other line. */
+/** Parses a diagnostic line. Returns undefined for any other kind of line. */
 export function parseDiagnosticLine(line: string): DiagnosticLine | undefined {
   if (!line.includes(MARK)) return undefined
   const { at, text } = recordOf(line)
@@ -33,7 +33,10 @@ export function parseDiagnosticLine(line: string): DiagnosticLine | undefined {
   return { channel: text.slice(start + MARK.length, end), at, words, fields }
 }
 
-/** NaN if the line lacks the field. Units are ignored: `1.250s` is 1.25. */
+/**
+ * Returns the numeric value of a field, or NaN if the line lacks the field. Units are ignored, so
+ * `1.250s` gives 1.25.
+ */
 export function numberIn({ fields }: DiagnosticLine, name: string): number {
   return Number.parseFloat(fields.get(name) ?? '')
 }
@@ -47,7 +50,7 @@ function recordOf(line: string): { readonly at: string; readonly text: string } 
       }
       return { at: String(time ?? ''), text: String(message) }
     } catch {
-      // A line that only looks like a record in JSON.
+      // The line only looks like JSON, so treat it as plain text.
     }
   }
   const text = line.includes('\u001b') ? stripVTControlCharacters(line) : line
@@ -55,8 +58,9 @@ function recordOf(line: string): { readonly at: string; readonly text: string } 
 }
 
 /**
- * Parted by blanks. Text of an error has blanks too, and ends the line; on Raft lines the term
- * follows it.
+ * Splits the text into words and fields, which are separated by spaces. The text of an `error`
+ * field can contain spaces and runs to the end of the line, except that on Raft lines it is
+ * followed by the term.
  */
 function readFields(text: string, words: string[], fields: Map<string, string>): void {
   let last: string | undefined
@@ -78,7 +82,8 @@ function readFields(text: string, words: string[], fields: Map<string, string>):
       fields.set(last, text.slice(equals + 1, end))
     } else {
       const word = text.slice(at, end)
-      // Python nodes write names as they are, with their blanks.
+      // Python nodes do not quote names that contain spaces, so a bare word after a field continues
+      // that field's value.
       if (last === undefined || word === 'loop') words.push(word)
       else fields.set(last, `${fields.get(last)} ${word}`)
     }
@@ -86,7 +91,10 @@ function readFields(text: string, words: string[], fields: Map<string, string>):
   }
 }
 
-/** The next blank; for a list or map, the end of it, since Python nodes write them with blanks. */
+/**
+ * Returns the position of the space that ends the token. Spaces inside a list or map are skipped,
+ * because Python nodes write those values with spaces.
+ */
 function endOfToken(text: string, from: number): number {
   let depth = 0
   for (let at = from; at < text.length; at++) {
@@ -99,7 +107,10 @@ function endOfToken(text: string, from: number): number {
   return text.length
 }
 
-/** Where the quoted text that opens at `from` closes; the end of the line when it does not. */
+/**
+ * Returns the position of the quote that closes the one at `from`, or the end of the line if there
+ * is none.
+ */
 function closingQuote(text: string, from: number): number {
   for (let at = from + 1; at < text.length; at++) {
     if (text[at] === '\\') at++

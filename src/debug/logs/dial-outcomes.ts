@@ -1,6 +1,6 @@
 /**
- * How dials went, by the lines of MPREG_DEBUG_PEER_DIAL and MPREG_DEBUG_DISCOVERY_LOOP: why they
- * failed, how long they took, who knows least.
+ * Summarises dial attempts from the MPREG_DEBUG_PEER_DIAL and MPREG_DEBUG_DISCOVERY_LOOP lines of a
+ * log: why they failed, how long they took, and which nodes have discovered the least.
  */
 import { copiedText } from '../../base/index.ts'
 import { pairs } from '../report.ts'
@@ -19,7 +19,7 @@ export const dialOutcomes = defineTool({
 
 const LISTED_MAX = 8
 
-/** The first that matches. */
+/** A failure is assigned to the first class whose pattern matches its error. */
 const failureClasses = [
   ['http_503', /http 503/i],
   ['timeout', /connection timeout/i],
@@ -40,7 +40,7 @@ export function createDialOutcomes() {
   return {
     add(line: DiagnosticLine): void {
       const { channel, fields, words } = line
-      // The last line of a log that is still written may be cut: then it lacks these fields.
+      // If the log is still being written, its last line may be truncated and lack these fields.
       if (channel === 'DISCOVERY_LOOP' && fields.has('pending_catalog_updates')) {
         const discovery = nodeDiscovery(line)
         latest.set(discovery.node, discovery)
@@ -65,7 +65,7 @@ export function createDialOutcomes() {
         connect_successes: successes.count,
         connect_failures: failures.count,
         failure_classes: classes,
-        // Failed attempts that took all the time they had.
+        // The number of failed attempts that used up their whole timeout.
         failure_timeout_exceeded: exceeded,
         success_elapsed_seconds: successes.summary(),
         failure_elapsed_seconds: failures.summary(),
@@ -73,7 +73,7 @@ export function createDialOutcomes() {
           .map(([url, count]) => ({ url, failures: count }))
           .sort((a, b) => b.failures - a.failures || (a.url < b.url ? -1 : 1))
           .slice(0, LISTED_MAX),
-        // A table that no node has counts as -1.
+        // A minimum of -1 means that no node has that table.
         latest_discovery_summary:
           nodes.length === 0
             ? null

@@ -1,6 +1,6 @@
 /**
- * Whether the dial scheduler of nodes keeps up: many peers due and few dialled is starvation; no
- * parallel dials while many wait is pressure.
+ * Checks whether the nodes' dial schedulers keep up. Starvation means that many peers are due but
+ * few are dialled. Pressure means that many peers are waiting while no dials run in parallel.
  */
 import { pairs, rounded } from '../report.ts'
 import { defineTool } from '../tool.ts'
@@ -51,7 +51,7 @@ export function createDialPressure(criteria: RoundCriteria) {
       const round = selection.select(line)
       if (round === undefined) return
       const { connected_ratio: ratio, due, parallelism, selected, targets } = round
-      // The last line of a log that is still written may be cut.
+      // If the log is still being written, its last line may be truncated.
       if (Number.isNaN(parallelism)) return
       entries++
       maxTargets = Math.max(maxTargets, targets)
@@ -71,7 +71,7 @@ export function createDialPressure(criteria: RoundCriteria) {
       max_targets: maxTargets,
       min_connected_ratio: entries === 0 ? 0 : minRatio,
       max_due: maxDue,
-      // Rounds of nodes with less than half of their connections.
+      // Averages over the rounds in which a node had less than half of its connections.
       low_connected: low.means(),
       constrained_entries_due_ge_5_parallelism_le_1: constrained,
       starvation_entries_due_ge_10_selected_le_2: starving,
@@ -83,7 +83,7 @@ export function createDialPressure(criteria: RoundCriteria) {
           mean_connected: sums.mean('connected'),
           mean_connected_ratio: sums.mean('connected_ratio'),
         })),
-      // The last round of each node, those with fewest connections first.
+      // The last round of each node, starting with the least connected nodes.
       latest_by_node: [...latest.values()].sort(
         (a, b) =>
           a.connected_ratio - b.connected_ratio ||
@@ -97,7 +97,9 @@ export function createDialPressure(criteria: RoundCriteria) {
 type Summed = 'parallelism' | 'selected' | 'due' | 'connected' | 'connected_ratio'
 type Sums = ReturnType<typeof createSums>
 
-/** Sums instead of the rounds themselves: a log may have millions. */
+/**
+ * Keeps running sums instead of individual rounds, because a log may contain millions of rounds.
+ */
 function createSums() {
   const sums: Record<Summed, number> = {
     parallelism: 0,

@@ -1,6 +1,7 @@
 /**
- * Rounds in which the dial scheduler had candidates, dialled none, and had as many connections as
- * it wanted: it rests while nodes are unknown.
+ * Finds saturated rounds, in which the dial scheduler had candidates but dialled none because it
+ * already had as many connections as it wanted. In these rounds the scheduler is idle although some
+ * nodes are still unknown.
  */
 import { countOption, defineTool } from '../tool.ts'
 import { analysed } from './analyser.ts'
@@ -54,7 +55,7 @@ export function createDialSaturation(options: {
     report: () => ({
       entries,
       left_out: selection.leftOut,
-      // Rounds that dialled somebody.
+      // The number of rounds that dialled at least one peer.
       active_entries: active,
       saturated_entries: saturated,
       saturated_node_count: nodes.size,

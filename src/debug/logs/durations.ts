@@ -1,6 +1,6 @@
 /**
- * Percentiles of any number of durations, to the microsecond. Logs give milliseconds, so there are
- * few different ones to keep.
+ * Computes percentiles of any number of durations, with microsecond precision. Logs record
+ * milliseconds, so only a few distinct values need to be stored.
  */
 export type DurationSummary = NonNullable<ReturnType<ReturnType<typeof createDurations>['summary']>>
 
@@ -9,8 +9,10 @@ export function createDurations() {
   let count = 0
 
   /**
-   * Seconds; 0 without any.
-   * @param share 0.95: the value that 95 % do not exceed
+   * Returns a percentile in seconds, or 0 if no durations were added.
+   *
+   * @param share The percentile as a fraction. For example, 0.95 gives the value that 95 % of the
+   *   durations do not exceed.
    */
   function at(share: number): number {
     const index = Math.round((count - 1) * share)
@@ -32,7 +34,7 @@ export function createDurations() {
       count++
     },
     at,
-    /** Seconds; null without any. */
+    /** Returns the main percentiles in seconds, or null if no durations were added. */
     summary: () => (count === 0 ? null : { p50: at(0.5), p90: at(0.9), p99: at(0.99), max: at(1) }),
   }
 }

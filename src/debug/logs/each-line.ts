@@ -1,20 +1,21 @@
-/** Reads a log of any size, line by line, with a few hundred kilobytes of memory. */
+/** Reads a log of any size line by line, using only a few hundred kilobytes of memory. */
 import { createReadStream } from 'node:fs'
 import { TextDecoder } from 'node:util'
 import { CannotJudgeError } from '../tool.ts'
 
 const CHUNK_BYTES = 256 * 1024
 /**
- * The rest of a longer line is skipped: no tool needs it, and a file without line ends must not
- * fill the memory.
+ * Longer lines are truncated. No tool needs the rest, and a file without line breaks must not
+ * exhaust the memory.
  */
 const LINE_CHARACTERS_MAX = 1_000_000
 
 /**
- * Calls `take` with each line, without its end.
- * @param start bytes to skip
- * @returns how many lines there are
- * @throws CannotJudgeError for a file that is not there or can not be read
+ * Calls `take` with each line of the file, without the line ending.
+ *
+ * @param start The number of bytes to skip.
+ * @returns The number of lines read.
+ * @throws {CannotJudgeError} If the file does not exist or cannot be read.
  */
 export async function eachLine(
   file: string,
@@ -59,7 +60,7 @@ export async function eachLine(
   return lines
 }
 
-/** Windows programs write UTF-16, with a byte-order mark. */
+/** Detects the encoding from the byte-order mark, because Windows programs write UTF-16. */
 function encodingOf([first, second]: Uint8Array): string {
   if (first === 0xff && second === 0xfe) return 'utf-16le'
   return first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8'

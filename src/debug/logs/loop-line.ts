@@ -6,20 +6,20 @@ export interface LoopLine {
   readonly at: string
   readonly node: string
   readonly name: string
-  /** Candidates. */
+  /** The number of candidate peers. */
   readonly targets: number
   readonly desired_connected: number
   readonly connected: number
   readonly connected_ratio: number
   readonly discovery_ratio: number
-  /** Candidates that are not connected and may be dialled now. */
+  /** The number of candidates that are not connected and may be dialled now. */
   readonly due: number
-  /** Those that are dialled in this round. */
+  /** The number of due candidates that are dialled in this round. */
   readonly selected: number
   readonly parallelism: number
 }
 
-/** Undefined for any other line. */
+/** Parses the dial scheduler's loop line. Returns undefined for any other line. */
 export function loopLine(line: DiagnosticLine): LoopLine | undefined {
   if (line.channel !== 'PEER_DIAL' || !line.words.includes('loop')) return undefined
   return {

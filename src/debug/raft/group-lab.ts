@@ -1,6 +1,6 @@
 /**
- * A Raft group that a tool starts: nodes in its process, on loopback, whose programs share a list
- * of commands.
+ * A Raft group started by a tool. Its nodes run in the tool's process on the loopback interface,
+ * and their replicated state is a list of commands.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -13,17 +13,23 @@ type NodeRaft = NonNullable<Node['raft']>
 type LabMember = ReturnType<NodeRaft['join']>
 
 export interface GroupLab {
-  /** By the order of the nodes. */
+  /** The members, in the same order as the nodes. */
   readonly members: readonly LabMember[]
-  /** Starts all nodes at once; rejects with the first error. */
+  /** Starts all nodes in parallel. Rejects with the first error. */
   start(): Promise<void>
-  /** The members as they are now. */
+  /** Returns the current state of each member. */
   states(): readonly ReturnType<typeof stateOf>[]
-  /** Undefined: nobody leads, or more than one in the same term. */
+  /**
+   * Returns the leader, or undefined if no member or more than one member considers itself the
+   * leader.
+   */
   leader(): LabMember | undefined
 }
 
-/** All members share the processors of this machine, and each may have to wait for seconds. */
+/**
+ * The timeouts are long because all members share this host's CPUs, so any of them may have to wait
+ * for seconds.
+ */
 const TIMES = {
   electionTimeoutMinSeconds: 2,
   electionTimeoutMaxSeconds: 4,
@@ -31,7 +37,7 @@ const TIMES = {
   rpcTimeoutSeconds: 0.8,
 }
 
-/** Removes all that it has stored at the end. */
+/** Calls `use` with a new Raft group, and deletes the group's stored data afterwards. */
 export async function withGroup<T>(
   size: number,
   signal: AbortSignal,
@@ -94,7 +100,7 @@ function stateOf(member: LabMember) {
   }
 }
 
-/** Waits until somebody leads. Undefined: not in time. */
+/** Waits for a leader to be elected and returns it. Returns undefined on timeout. */
 export async function electedWithin(
   lab: GroupLab,
   seconds: number,
@@ -105,7 +111,9 @@ export async function electedWithin(
   return lab.leader()
 }
 
-/** Members that lack more entries of the leader's log than `tolerance`. */
+/**
+ * Returns the members whose log length differs from the leader's by more than `tolerance` entries.
+ */
 export function logGaps(lab: GroupLab, leader: LabMember, tolerance = 0) {
   const { log_size: length } = leader.status()
   return lab

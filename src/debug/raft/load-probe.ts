@@ -1,4 +1,4 @@
-/** Whether Raft groups of several sizes take commands from many programs at once. */
+/** Checks that Raft groups of several sizes accept commands from many concurrent applications. */
 import { secondsSince, settled } from '../fabric/lab.ts'
 import { inSnakeCase, rounded } from '../report.ts'
 import {
@@ -71,12 +71,18 @@ export const raftLoadProbe = defineTool({
   },
 })
 
-/** `superseded`: another leader took over first. */
+/**
+ * Why a command failed. `superseded` means that another leader took over before the command was
+ * committed.
+ */
 type Failure = 'superseded' | 'timeout' | 'no_leader' | 'exception'
 
-/** Two attempts at whoever leads. */
+/** Each command is tried at most twice, each time on the current leader. */
 const ATTEMPTS = 2
-/** Least time to wait for a leader. An election takes up to 4 s, and a split vote needs another. */
+/**
+ * The minimum time to wait for a leader. An election takes up to 4 s, and a split vote requires
+ * another election.
+ */
 const ELECTIONS_SECONDS = 20
 
 async function loadOn(lab: GroupLab, size: number, flags: LoadFlags, signal: AbortSignal) {
@@ -129,12 +135,15 @@ async function loadOn(lab: GroupLab, size: number, flags: LoadFlags, signal: Abo
   }
 }
 
-/** Send commands to the leader, each program one after the other. */
+/**
+ * Simulates applications that send commands to the leader. Each application sends its commands one
+ * at a time.
+ */
 class Programs {
   readonly #lab: GroupLab
   readonly #flags: LoadFlags
   readonly #signal: AbortSignal
-  /** Of commands that succeeded, in seconds. */
+  /** The durations of the successful commands, in seconds. */
   readonly #durations: number[] = []
 
   constructor(lab: GroupLab, flags: LoadFlags, signal: AbortSignal) {
@@ -171,7 +180,11 @@ class Programs {
     }
   }
 
-  /** @returns why it failed; undefined: it did not */
+  /**
+   * Proposes a command to the leader, with one retry.
+   *
+   * @returns The reason for the failure, or undefined if the command succeeded.
+   */
   async #submit(command: string): Promise<Failure | undefined> {
     const { commandTimeoutSeconds, leaderLookupTimeoutSeconds } = this.#flags
     let failure: Failure = 'no_leader'

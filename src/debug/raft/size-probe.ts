@@ -1,6 +1,6 @@
 /**
- * Whether a Raft group of a given size starts, elects one leader, and brings commands to all
- * members.
+ * Checks that a Raft group of a given size starts, elects a single leader, and replicates commands
+ * to all members.
  */
 import { pause, secondsSince, settled } from '../fabric/lab.ts'
 import { inSnakeCase } from '../report.ts'
@@ -74,7 +74,7 @@ export const raftSizeProbe = defineTool({
     }),
 })
 
-/** One after the other, until one fails. */
+/** Sends the commands one at a time, and stops at the first failure. */
 async function sendCommands(
   leader: NonNullable<ReturnType<GroupLab['leader']>>,
   { commandCount, commandTimeoutSeconds }: FlagsOf<typeof options>,
@@ -103,7 +103,10 @@ async function sendCommands(
   return results
 }
 
-/** Undefined: all run. */
+/**
+ * Starts all nodes. Returns undefined if they all started in time, and otherwise a description of
+ * the problem.
+ */
 async function startedWithin(
   lab: GroupLab,
   seconds: number,
@@ -128,7 +131,7 @@ export type GroupSnapshot = ReturnType<ReturnType<typeof createSamples>['take']>
 function createSamples(lab: GroupLab, intervalSeconds: number) {
   const startMs = performance.now()
   const all: ReturnType<typeof look>[] = []
-  /** By term. */
+  /** The ids of the leaders seen in each term. */
   const leaders = new Map<number, Set<string>>()
 
   function look() {
@@ -157,7 +160,7 @@ function createSamples(lab: GroupLab, intervalSeconds: number) {
     all,
     take,
     stop: () => clearInterval(timer),
-    /** Null: no term had two leaders. */
+    /** Describes a term that had more than one leader, or returns null if there was none. */
     violation(): string | null {
       const [found] = [...leaders].filter(([, ids]) => ids.size > 1)
       return found === undefined

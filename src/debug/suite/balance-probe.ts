@@ -1,4 +1,4 @@
-/** Repeats the test of a hierarchy of clusters, and collects the figures that it prints. */
+/** Runs the cluster hierarchy test repeatedly and collects the metrics that it prints. */
 import { join } from 'node:path'
 import { eachLine } from '../logs/each-line.ts'
 import { openSession, utc, writeReport, writeText } from '../report.ts'
@@ -15,7 +15,7 @@ const figures = {
 
 type Figures = Readonly<Record<keyof typeof figures, number | null>>
 
-/** Diagnostics of the control plane. */
+/** The environment variables that turn on the control plane's diagnostics. */
 const SWITCHES = ['RAFT', 'GOSSIP_SCHED', 'PEER_DIAL_POLICY', 'SUMMARY_INGRESS'].map(
   (name) => `MPREG_DEBUG_${name}=1`,
 )

@@ -1,6 +1,7 @@
 /**
- * Repeats tests and leaves the evidence: a log of each run, the verdict of each test, and texts
- * that point to causes. A run that takes too long is ended with all its processes.
+ * Runs tests repeatedly and saves the evidence: a log of each run, the result of each test, and the
+ * log messages that hint at causes. A run that times out is killed together with all of its
+ * processes.
  */
 import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -26,7 +27,10 @@ import { vitestFolder, vitestRun } from './vitest.ts'
 
 const OUTPUT_DIR = 'artifacts/debug/pytest_evidence'
 const SLUG_CHARACTERS_MAX = 110
-/** Timers of Node.js for longer than this, 24 days, end at once. */
+/**
+ * The longest delay that Node.js timers support, about 24 days. A timer with a longer delay fires
+ * immediately.
+ */
 const TIMER_MS_MAX = 2 ** 31 - 1
 
 const options = {
@@ -114,10 +118,13 @@ export interface EvidenceRun extends Spec {
   readonly short_failure_line: string | null
   readonly pytest_failed_lines: readonly string[]
   readonly pattern_hits: readonly SignatureCount[]
-  /** Of every test that ran. */
+  /** The result of every test that ran. */
   readonly tests: readonly TestResult[]
   readonly leaks: RunnerLog['leaks']
-  /** Processes that still ran when the runner had ended; they were ended too. */
+  /**
+   * The processes that were still running after the test runner exited. The harness has killed
+   * them.
+   */
   readonly left_behind: readonly Survivor[]
   readonly passed: boolean
 }
@@ -224,7 +231,10 @@ function leakIn([leak]: RunnerLog['leaks'], [survivor]: readonly Survivor[]): st
   return survivor === undefined ? null : `process ${survivor.pid} left behind: ${survivor.command}`
 }
 
-/** The end of the command, or of its time (0: no limit), or of the patience of who started it. */
+/**
+ * Waits until the command exits, the timeout expires, or the caller aborts through `signal`. A
+ * timeout of 0 means no limit.
+ */
 export async function endOf(
   ended: Promise<number | null>,
   timeoutSeconds: number,
@@ -246,7 +256,7 @@ export async function endOf(
     : { ...first, timedOut: false }
 }
 
-/** The first lines of a log: how to run it again. */
+/** Returns the header lines of a log, which show how to repeat the run. */
 export function headerOf(
   spec: Omit<Spec, 'run_index' | 'cycle_index'> & Partial<Spec>,
   plan: Plan,
@@ -295,7 +305,10 @@ function reportOf(plan: Plan, folder: string, runs: readonly EvidenceRun[]) {
   }
 }
 
-/** The tests that failed; all that were wanted if none is named. */
+/**
+ * Returns the ids of the failed tests, or all targets of the run if no individual test is reported
+ * as failed.
+ */
 function failedIds({ targets, tests }: EvidenceRun): readonly string[] {
   const named = tests.filter(({ status }) => status === 'failed').map(({ id }) => id)
   return named.length > 0 ? named : targets

@@ -1,5 +1,5 @@
 /**
- * How often each test passed, failed and ran out of time, over several reports of the evidence
+ * Counts how often each test passed, failed and timed out across several reports of the evidence
  * harness.
  */
 import { basename, dirname, resolve } from 'node:path'
@@ -17,7 +17,10 @@ interface Counted {
   readonly nodeid: string
 }
 
-/** What is read of a run. Reports of the Python tools have neither `passed` nor `tests`. */
+/**
+ * The fields of a run that this tool reads. Reports from the Python tools have neither `passed` nor
+ * `tests`.
+ */
 interface ReportedRun {
   readonly run_index?: number
   readonly targets?: readonly string[]
@@ -100,7 +103,10 @@ function outcomesOf(file: string, document: unknown): Counted[] {
   )
 }
 
-/** A run fails although its tests pass if one of them does not exist or leaves something open. */
+/**
+ * Returns the outcome of a whole run. A run can fail even though its tests pass, if a requested
+ * test does not exist or a test leaks a resource.
+ */
 function outcomeOf({ exit_code: code, passed = code === 0, timed_out: timedOut }: ReportedRun) {
   if (timedOut === true) return 'timeout'
   return passed ? 'pass' : 'fail'
@@ -111,7 +117,10 @@ function ofSingle(run: ReportedRun): (readonly [string, Outcome])[] {
   return (run.targets ?? []).map((target) => [target, outcome] as const)
 }
 
-/** A failure that names no test counts for all of them. */
+/**
+ * Returns the outcome of each test in a batch run. A failure that names no test counts as a failure
+ * of all of them.
+ */
 function ofBatch(run: ReportedRun): (readonly [string, Outcome])[] {
   const { pytest_failed_lines: lines = [], targets = [], tests = [] } = run
   if (tests.length > 0) {

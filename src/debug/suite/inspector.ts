@@ -1,24 +1,34 @@
 /**
- * Asks a Node.js process what it does, by its inspector. That answers even while a function blocks
- * the event loop, because V8 interrupts the function for it.
+ * Uses the inspector to find out what a Node.js process is doing. The inspector responds even while
+ * a function blocks the event loop, because V8 interrupts the function.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 
 export interface Activity {
-  /** Functions that run now, the innermost first; empty for a process that waits. */
+  /** The current call stack, innermost function first. It is empty if the process is idle. */
   readonly stack: readonly string[]
-  /** What keeps the process alive, such as `TCPServerWrap`; of a process that is not blocked. */
+  /**
+   * The resources that keep the process alive, such as `TCPServerWrap`. They are only listed if the
+   * process is not blocked.
+   */
   readonly resources: readonly string[]
-  /** Functions by their share of the processor time. */
+  /** The functions that used the most CPU time, with their share of it. */
   readonly hottest: readonly { readonly share: number; readonly where: string }[]
 }
 
-/** A function that runs is interrupted at once; a process that waits runs none. */
+/**
+ * How long to wait for the debugger to pause. A running function is interrupted immediately, so a
+ * process that does not pause in this time is idle.
+ */
 const PAUSE_MS = 1_000
 const ANSWER_MS = 5_000
 const HOTTEST_MAX = 10
 
-/** @param url of the inspector, as the process prints it */
+/**
+ * Collects the call stack, the active resources and a CPU profile of a process.
+ *
+ * @param url The inspector URL that the process prints.
+ */
 export async function inspectProcess(url: string, sampleSeconds: number): Promise<Activity> {
   const session = await openSession(url)
   try {
@@ -35,7 +45,7 @@ export async function inspectProcess(url: string, sampleSeconds: number): Promis
     const stack = frames.map(({ functionName, location, url: script }) =>
       place(functionName, script || scripts.get(location.scriptId) || '', location.lineNumber),
     )
-    // Without this, a process that waits would pause at its next function.
+    // Disable the debugger, or an idle process would pause as soon as it runs its next function.
     await session.ask('Debugger.disable')
     const resources = frames.length > 0 ? [] : await activeResources(session)
     return { stack, resources, hottest: await profile(session, sampleSeconds) }
@@ -92,7 +102,9 @@ async function profile(session: Session, seconds: number): Promise<Activity['hot
     .map(([where, count]) => ({ share: count / samples.length, where }))
 }
 
-/** Lines count from 1 for people. */
+/**
+ * Formats a source location. The inspector counts lines from 0, but they are shown counting from 1.
+ */
 function place(functionName: string, url: string, line: number): string {
   return `${functionName || '(anonymous)'} ${url}${url === '' ? '' : `:${line + 1}`}`.trim()
 }
@@ -103,7 +115,7 @@ class Session {
   readonly #listeners = new Map<string, (parameters: Record<string, unknown>) => void>()
   #last = 0
 
-  /** @param socket an open one */
+  /** @param socket A socket that is already open. */
   constructor(socket: WebSocket) {
     this.#socket = socket
     socket.onmessage = ({ data }) => {

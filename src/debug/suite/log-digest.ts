@@ -1,4 +1,4 @@
-/** The failures of a test run in a few lines, from its log. */
+/** Summarises the failures in the log of a test run in a few lines. */
 
 import { writeReport } from '../report.ts'
 import { defineTool } from '../tool.ts'

@@ -1,4 +1,4 @@
-/** Whether the tests that a manifest names exist. */
+/** Checks that the tests named in a manifest exist. */
 import { join } from 'node:path'
 import { openSession, readReport, utc, writeReport, writeText } from '../report.ts'
 import { CannotJudgeError, defineTool, folderOption, type ToolRun } from '../tool.ts'
@@ -23,7 +23,7 @@ export const manifestCheck = defineTool({
     const listing = { folder, runnerArgs: plan.runner_args }
     const listed = await listTests(plan.tests, { ...listing, isRun: false }, run)
     const missing = plan.tests.filter((test) => !listed.ids.some((id) => covers(test, id)))
-    // The names of tests with parameters are known only when their file has been loaded.
+    // The names of parameterised tests are only known once their file has been loaded.
     const rendered =
       missing.length === 0 ? listed : await listTests(missing, { ...listing, isRun: true }, run)
     const runs = plan.tests.map((nodeid) => {
@@ -66,7 +66,7 @@ export const manifestCheck = defineTool({
 interface Listing {
   readonly folder: string
   readonly runnerArgs: readonly string[]
-  /** Files are loaded, which takes longer than reading them. */
+  /** If true, the test files are loaded, which is slower than parsing them statically. */
   readonly isRun: boolean
 }
 
@@ -94,7 +94,8 @@ async function listTests(
   const listed = (await readReport(output).catch(() => undefined)) as
     | readonly { readonly name: string; readonly file: string }[]
     | undefined
-  // Reading the files fails for tests that a function declares; then they must be loaded.
+  // Static parsing fails for tests that are declared inside a function. That is not an error,
+  // because the caller then loads the files instead.
   if (listed === undefined && isRun)
     throw new CannotJudgeError(`the tests could not be listed; ${log} has the output`)
   return { ids: (listed ?? []).map(({ file, name }) => testIdOf(file, name.split(' > '))), command }

@@ -1,6 +1,6 @@
 /**
- * What to run, how often and how: a manifest, which is a file kept with the project, or the flags
- * of a command line.
+ * Describes which tests to run, how, and how often. A plan comes either from a manifest (a file
+ * kept with the project) or from command-line flags.
  */
 import { nearestName } from '../../telemetry/index.ts'
 import { readReport } from '../report.ts'
@@ -9,29 +9,33 @@ import { normalTestId } from './test-id.ts'
 
 export interface Plan {
   readonly preset: string | null
-  /** With those of the preset before them. */
+  /** The ids of the tests to run, starting with those of the preset. */
   readonly tests: readonly string[]
-  /** One process for each test, or one for all. */
+  /** `single` starts one process per test, and `batch` starts one process for all tests. */
   readonly run_mode: 'single' | 'batch'
   readonly repeat_count: number
-  /** For each run; 0: none. */
+  /** The timeout of each run, or 0 for no limit. */
   readonly timeout_seconds: number
   readonly output_dir: string
   readonly runner_args: readonly string[]
   readonly env_overrides: readonly { readonly key: string; readonly value: string }[]
   readonly stop_on_failure: boolean
   readonly run_full_suite: boolean
-  /** A run fails too if its tests leave ports, timers or processes open. */
+  /** If true, a run also fails if its tests leak ports, timers or processes. */
   readonly find_leaks: boolean
 }
 
 const LONG_TESTS = 'test/debug/fabrics.long.test.ts'
 const STAR_OF_TWENTY = `${LONG_TESTS}::discovery::twenty nodes in a star converge`
-/** Arguments for the runner that find the long tests, unless others are given. */
+/**
+ * The runner arguments used with a preset unless others are given. They make Vitest find the long
+ * tests.
+ */
 const PRESET_RUNNER_ARGS = ['--config=vitest.long.config.ts']
 
 /**
- * Lists of long tests that are wanted often.
+ * Named lists of long tests that are run often.
+ *
  * @internal
  */
 export const presets: Readonly<Record<string, readonly string[]>> = {
@@ -43,7 +47,7 @@ export const presets: Readonly<Record<string, readonly string[]>> = {
   ],
 }
 
-/** Keys of a manifest with the older names of some. */
+/** Maps the older names of some manifest keys to their current names. */
 const aliases: Readonly<Record<string, string>> = {
   repeat: 'repeat_count',
   timeout: 'timeout_seconds',
@@ -74,13 +78,15 @@ const members: Readonly<Record<keyof Plan, readonly [Kind, string]>> = {
 
 export interface ReadManifest {
   readonly plan: Plan
-  /** A sentence for each key that has no meaning. */
+  /** One warning for each unknown key. */
   readonly warnings: readonly string[]
 }
 
 /**
- * @param defaults of the tool, for what the manifest leaves out
- * @throws CannotJudgeError naming what is wrong with it
+ * Reads and validates a manifest.
+ *
+ * @param defaults The tool's defaults for keys that the manifest omits.
+ * @throws {CannotJudgeError} If the manifest is invalid. The message says what is wrong.
  */
 export async function readManifest(file: string, defaults: PlanInput = {}): Promise<ReadManifest> {
   const document = await readReport(file).catch((error: unknown) => {
@@ -105,12 +111,20 @@ export async function readManifest(file: string, defaults: PlanInput = {}): Prom
   return { plan: planOf({ ...defaults, ...given } as PlanInput, file), warnings }
 }
 
-/** As people write it: overrides are texts, and numbers may be too small. */
+/**
+ * A plan as the user writes it: environment overrides are `KEY=VALUE` strings, and numbers may be
+ * below their minimum.
+ */
 type PlanInput = Partial<Omit<Plan, 'env_overrides'>> & {
   readonly env_overrides?: readonly string[]
 }
 
-/** @throws CannotJudgeError */
+/**
+ * Validates the user's input and fills in the defaults.
+ *
+ * @throws {CannotJudgeError} If the preset is unknown, an override is malformed, or no test is
+ *   named.
+ */
 export function planOf(input: PlanInput, source = 'the command line'): Plan {
   const {
     env_overrides: overrides = [],

@@ -1,6 +1,6 @@
 /**
- * Whether the tests that there are, and their verdicts, depend on the order of their files: then
- * files leave something behind that others see.
+ * Checks whether the set of tests, or their results, depend on the order of the test files. If they
+ * do, some file leaves state behind that affects other files.
  */
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -82,7 +82,11 @@ export const orderAudit = defineTool({
   },
 })
 
-/** @throws CannotJudgeError if a file can not be loaded */
+/**
+ * Lists or runs the tests in a child process, with the files in the task's order.
+ *
+ * @throws {CannotJudgeError} If a file cannot be loaded.
+ */
 async function answerIn(
   task: Omit<OrderTask, 'output'>,
   label: string,
@@ -91,7 +95,7 @@ async function answerIn(
 ) {
   const log = join(folder, `${label}.log`)
   const output = join(folder, `${label}.json`)
-  // Sources run as they are; what is installed is compiled.
+  // The worker is a `.ts` file in a checkout and a compiled `.js` file in the installed package.
   const worker = fileURLToPath(
     new URL(
       import.meta.url.endsWith('.ts') ? './order-worker.ts' : './order-worker.js',
@@ -126,7 +130,10 @@ async function answerIn(
   return { run, tests }
 }
 
-/** Tests whose verdict depends on the order, with the verdicts by the label of the run. */
+/**
+ * Returns the tests whose result depends on the order, each with its results keyed by the label of
+ * the run.
+ */
 function waveringIn(answers: ReadonlyMap<string, OrderAnswer['tests']>) {
   const verdicts = new Map<string, Record<string, string>>()
   for (const [label, tests] of answers) {

@@ -1,6 +1,6 @@
 /**
- * Lists or runs tests with the files in a given order, all in one process. Vitest has no option for
- * the order of files, only an interface for programs.
+ * Lists or runs tests with the files in a given order, all in one process. This script exists
+ * because Vitest can only control the order of files through its programmatic API.
  *
  *     node order-worker.ts '{"files":[…],"runnerArgs":[…],"mode":"list","output":"out.json"}'
  */
@@ -15,15 +15,17 @@ export interface OrderTask {
   readonly files: readonly string[]
   readonly runnerArgs: readonly string[]
   readonly mode: 'list' | 'run'
-  /** Also shuffles the tests within each file. */
+  /** If set, the tests within each file are also shuffled with this seed. */
   readonly seed?: number
   readonly output: string
 }
 
 export interface OrderAnswer {
-  /** In the order of the files. The state of a test that was only listed is `pending`. */
+  /**
+   * The tests, in the order of their files. A test that was only listed has the state `pending`.
+   */
   readonly tests: readonly { readonly id: string; readonly state: string }[]
-  /** Files that could not be loaded, with the error. */
+  /** The files that could not be loaded, each with its error. */
   readonly broken: readonly string[]
 }
 

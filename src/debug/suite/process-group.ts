@@ -1,13 +1,19 @@
-/** A command with a process group of its own, so that it ends with all that it started. */
+/**
+ * Runs a command in its own process group, so that it can be ended together with every process that
+ * it started.
+ */
 import { spawn } from 'node:child_process'
 import { appendFileSync, closeSync, openSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { listeningPorts, type ProcessRow, processTable, readOrNothing } from './process-table.ts'
 
-/** Between SIGTERM and SIGKILL. */
+/** The time between SIGTERM and SIGKILL. */
 const GRACE_MS = 5_000
 const LOOK_MS = 100
-/** Marks all descendants, also those that left the group. */
+/**
+ * The environment variable that marks all descendants of the command, including those that have
+ * left the group.
+ */
 const MARK = 'MPREG_DEBUG_RUN'
 
 export interface Survivor {
@@ -17,13 +23,19 @@ export interface Survivor {
 }
 
 export class ProcessGroup {
-  /** 0 if the command could not be started: that is also the group of the kernel's threads. */
+  /**
+   * The command's process id, or 0 if it could not be started. Note that 0 is also the process
+   * group of kernel threads.
+   */
   readonly pid: number
-  /** The exit code of the command; null if a signal ended it, or if it could not be started. */
+  /**
+   * Resolves with the command's exit code, or with null if it was ended by a signal or could not be
+   * started.
+   */
   readonly ended: Promise<number | null>
   /**
-   * Begins with the mark of the run that this one is part of, if any, so that both find its
-   * processes.
+   * The value that marks this run's processes. If this run is nested in another, the value starts
+   * with the outer run's mark, so that both runs find these processes.
    */
   readonly #mark = `${process.env[MARK] ?? ''}/${process.pid}-${performance.now()}`
 
@@ -50,7 +62,7 @@ export class ProcessGroup {
     })
   }
 
-  /** Processes of the group, and those that it started and put elsewhere. */
+  /** Returns the processes in the group, and any descendants that have moved to another group. */
   members(): ProcessRow[] {
     const table = processTable()
     const since = table.find(({ pid }) => pid === process.pid)?.started ?? 0
@@ -63,14 +75,14 @@ export class ProcessGroup {
     )
   }
 
-  /** What still runs though the command has ended. */
+  /** Returns the processes that are still running after the command has exited. */
   survivors(): Survivor[] {
     const rows = this.members()
     const ports = listeningPorts(rows.map(({ pid }) => pid))
     return rows.map(({ command, pid }) => ({ pid, ports: ports.get(pid) ?? [], command }))
   }
 
-  /** Ends all of them: SIGTERM, five seconds, SIGKILL. */
+  /** Ends all member processes. Sends SIGTERM first, and SIGKILL after five seconds. */
   async end(): Promise<void> {
     const deadline = performance.now() + GRACE_MS
     this.#send('SIGTERM')
@@ -85,13 +97,16 @@ export class ProcessGroup {
       try {
         process.kill(pid, signal)
       } catch {
-        // It has ended meanwhile.
+        // The process has already exited.
       }
     }
   }
 }
 
-/** Without what a test runner sets for its own workers: this may run in one. */
+/**
+ * Returns this process's environment without the variables that a test runner sets for its workers,
+ * because this code may itself be running in such a worker.
+ */
 function ownEnvironment(): NodeJS.ProcessEnv {
   return {
     NO_COLOR: '1',

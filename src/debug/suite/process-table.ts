@@ -1,23 +1,32 @@
-/** The processes of this machine: from /proc on Linux, elsewhere from `ps`. */
+/** Lists the processes on this host, using /proc on Linux and `ps` elsewhere. */
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 
 export interface ProcessRow {
   readonly pid: number
   readonly ppid: number
-  /** Process group. */
+  /** The process group id. */
   readonly group: number
-  /** `R` runs, `S` sleeps, `D` waits for a disk, `T` is stopped, `Z` has ended. */
+  /**
+   * The process state: `R` running, `S` sleeping, `D` waiting for disk, `T` stopped, or `Z` exited
+   * (a zombie).
+   */
   readonly state: string
-  /** Rises from process to process; 0 where it is not known. */
+  /**
+   * The start time in clock ticks, which is higher for processes that started later. It is 0 if
+   * unknown.
+   */
   readonly started: number
-  /** Processor time since its start. */
+  /** The CPU time used since the process started. */
   readonly cpu_seconds: number
   readonly memory_mb: number
   readonly command: string
 }
 
-/** What `getconf CLK_TCK` and `getconf PAGESIZE` are on every Linux that Node.js runs on. */
+/**
+ * The values of `getconf CLK_TCK` and `getconf PAGESIZE`, which are assumed to be the same on every
+ * Linux that Node.js runs on.
+ */
 const TICKS_PER_SECOND = 100
 const PAGE_BYTES = 4096
 const LISTENS = '0A'
@@ -31,7 +40,7 @@ export function processTable(): ProcessRow[] {
 
 function rowOfProc(pid: number): ProcessRow | undefined {
   const stat = readOrNothing(`/proc/${pid}/stat`)
-  // The name is in parentheses, and may contain blanks and parentheses.
+  // The command name is in parentheses and may itself contain spaces and parentheses.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   const [state = '', ppid, group] = fields
   if (state === '') return undefined
@@ -49,7 +58,7 @@ function rowOfProc(pid: number): ProcessRow | undefined {
     started: startTicks,
     cpu_seconds: (user + system) / TICKS_PER_SECOND,
     memory_mb: Math.round((pages * PAGE_BYTES) / 2 ** 20),
-    // Most readers look at few processes.
+    // The command line is read lazily, because most callers only look at a few processes.
     get command() {
       const line = readOrNothing(`/proc/${pid}/cmdline`).replaceAll('\0', ' ').trim()
       return line || stat.slice(stat.indexOf('('), stat.lastIndexOf(')') + 1)
@@ -81,7 +90,10 @@ function tableOfPs(): ProcessRow[] {
   })
 }
 
-/** Ports that processes listen on, by process. Known on Linux only; empty elsewhere. */
+/**
+ * Returns the ports that each process listens on, keyed by process id. This only works on Linux;
+ * elsewhere the lists are empty.
+ */
 export function listeningPorts(pids: readonly number[]): ReadonlyMap<number, readonly number[]> {
   const ports = new Map<string, number>()
   for (const file of ['/proc/net/tcp', '/proc/net/tcp6']) {
@@ -105,7 +117,7 @@ function descriptorsOf(pid: number): string[] {
   try {
     return readdirSync(`/proc/${pid}/fd`).map((name) => readlinkSync(`/proc/${pid}/fd/${name}`))
   } catch {
-    // It has ended meanwhile.
+    // The process has already exited.
     return []
   }
 }

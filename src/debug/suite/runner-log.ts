@@ -1,5 +1,5 @@
 /**
- * What the output of a test runner reports: failures with their errors, and the summary. Reads
+ * Extracts the failures, their errors and the summary from the output of a test runner. Supports
  * Vitest and pytest.
  */
 import { stripVTControlCharacters } from 'node:util'
@@ -9,25 +9,25 @@ import { createSignatureCounter, type Signature, type SignatureCount } from './s
 
 export interface RunnerFailure {
   readonly nodeid: string
-  /** The first line of its error; may be empty. */
+  /** The first line of the failure's error message. It may be empty. */
   readonly detail: string
 }
 
 export interface RunnerLog {
   readonly total_lines: number
-  /** Tests that failed. */
+  /** The tests that failed. */
   readonly failures: readonly RunnerFailure[]
-  /** Files that could not be loaded, and errors outside of tests. */
+  /** The files that could not be loaded, and errors raised outside of tests. */
   readonly errors: readonly RunnerFailure[]
-  /** The lines that name a failure, as they are. */
+  /** The lines that report a failure, verbatim. */
   readonly failed_lines: readonly string[]
-  /** The line that says most about the first failure. */
+  /** The most informative line about the first failure. */
   readonly short_failure_line: string | null
   readonly summary_line: string | null
   readonly pattern_hits: readonly SignatureCount[]
   /**
-   * Ports, timers and processes that tests left open, as Vitest's `--detectAsyncLeaks` reports
-   * them.
+   * The ports, timers and processes that tests leaked, as reported by Vitest's
+   * `--detectAsyncLeaks`.
    */
   readonly leaks: readonly { readonly resource: string; readonly file: string }[]
 }
@@ -40,7 +40,11 @@ const SUMMARY =
 const OUTSIDE_OF_TESTS = /^⎯+ (Unhandled (?:Rejection|Error)|Uncaught Exception) ⎯+$/
 const LEAK = /^(\w+) leaking in (.+)$/
 
-/** @throws CannotJudgeError for a log that is not there */
+/**
+ * Reads and parses the log of a test runner.
+ *
+ * @throws {CannotJudgeError} If the log does not exist or cannot be read.
+ */
 export async function readRunnerLog(
   file: string,
   options: { readonly signatures?: readonly Signature[] } = {},
@@ -52,7 +56,8 @@ export async function readRunnerLog(
   let summary: string | null = null
 
   const total = await eachLine(file, (raw) => {
-    // What is kept of a line must not keep all that was read with it.
+    // Copy the line, so that a retained substring does not keep the whole chunk that was read in
+    // memory.
     const line = copiedText(raw.includes('\u001b') ? stripVTControlCharacters(raw) : raw)
     signatures.add(line)
     if (SUMMARY.test(line)) summary = line.trim()
@@ -75,13 +80,16 @@ export async function readRunnerLog(
   }
 }
 
-/** Collects what failed, line by line. */
+/** Collects the failures in a log, one line at a time. */
 class FailureReader {
   readonly ofTests: RunnerFailure[] = []
   readonly outsideOfTests: RunnerFailure[] = []
-  /** The lines that name a failure, as they are. */
+  /** The lines that report a failure, verbatim. */
   readonly lines: string[] = []
-  /** Tests that wait for the error that follows: Vitest names all that fail alike before it. */
+  /**
+   * Failed tests whose error message has not been read yet. Vitest lists all tests that failed with
+   * the same error before it prints that error.
+   */
   #waiting: { readonly nodeid: string; readonly list: RunnerFailure[] }[] = []
 
   take(line: string): void {
@@ -101,7 +109,10 @@ class FailureReader {
     } else if (line.trim() !== '') this.#explain(line.trim())
   }
 
-  /** The log ends: what still waits has no error. */
+  /**
+   * Called at the end of the log. Failures that are still waiting for their error message get an
+   * empty one.
+   */
   end(): void {
     this.#explain('')
   }
@@ -113,8 +124,8 @@ class FailureReader {
 }
 
 /**
- * Reads ` FAIL |project| file > suite > test`; without a test, it is a file that could not be
- * loaded.
+ * Parses ` FAIL |project| file > suite > test`. A line without a test name refers to a file that
+ * could not be loaded.
  */
 function failedInVitest(line: string): { readonly nodeid: string; readonly isTest: boolean } {
   const [file = '', ...titles] = line

@@ -1,4 +1,7 @@
-/** Texts in the output of tests that point to a cause. Errors of this product keep them. */
+/**
+ * Signatures are messages in test output that hint at a cause. MPREG's error messages keep this
+ * wording.
+ */
 export interface SignatureCount {
   readonly label: string
   readonly count: number
@@ -24,7 +27,7 @@ const signatures = {
 
 export type Signature = keyof typeof signatures
 
-/** Counts how often each occurs. */
+/** Creates a counter for the occurrences of each signature. */
 export function createSignatureCounter(
   labels: readonly Signature[] = Object.keys(signatures) as Signature[],
 ) {
@@ -36,7 +39,9 @@ export function createSignatureCounter(
         if (found !== null) counts.set(label, (counts.get(label) ?? 0) + found.length)
       }
     },
-    /** Those that occur, or all. */
+    /**
+     * Returns the counts of the signatures that occurred, or of every signature if `all` is true.
+     */
     counts: (all = false): SignatureCount[] =>
       [...counts]
         .map(([label, count]) => ({ label, count }))

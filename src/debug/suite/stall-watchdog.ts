@@ -1,6 +1,6 @@
 /**
- * Runs tests and watches their log. If it stops growing, the tool writes down what every process of
- * the run does, names the function that blocks, and ends the run.
+ * Runs tests and watches their log. If the log stops growing, the tool records what every process
+ * of the run is doing, identifies the blocking function, and ends the run.
  */
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -70,7 +70,7 @@ export async function watchForStall(
   const folder = openSession(limits.outputDir)
   const log = join(folder, 'pytest_watchdog.log')
   const timeoutSeconds = limits.timeoutSeconds || plan.timeout_seconds
-  // The inspector of each worker gets a port of its own.
+  // Give each worker's inspector its own port.
   const runnerArgs = [...plan.runner_args, '--execArgv=--inspect-port=0']
   const command = vitestRun({
     targets: plan.tests,
@@ -128,7 +128,7 @@ export async function watchForStall(
   writeReport(file, report)
   const ending = end.kind === 'ended' ? `exit_code=${exitCode}` : end.kind
   return {
-    // Exit codes of runners other than 0 and 1 mean that tests could not run.
+    // A runner exit code other than 0 or 1 means that the tests could not run.
     exitCode: exitCode === 0 || exitCode === 1 ? exitCode : 2,
     report,
     lines: [
@@ -194,7 +194,7 @@ async function captureStall(group: ProcessGroup, folder: string, log: string, li
     `${['pid\tppid\t%cpu\tmemory_mb\tstate\tcpu_seconds\tcommand', ...rows].join('\n')}\n`,
   )
 
-  // Without workers of its own, the runner does the work itself.
+  // If the runner has no worker processes, inspect the runner itself, because it runs the tests.
   const members = group.members().filter(({ command }) => /(?:^|\/)node(?:\.exe)? /.test(command))
   const workers = members.length > 1 ? members.filter(({ pid }) => pid !== group.pid) : members
   const loads = workers
@@ -222,7 +222,7 @@ async function captureStall(group: ProcessGroup, folder: string, log: string, li
     ps_snapshot_path: psFile,
     sample_path: hottest?.file ?? null,
     hottest_worker_pid: loads[0]?.pid ?? null,
-    // The function that blocks it; null if it waits.
+    // The function that blocks the busiest worker, or null if that worker is idle.
     blocked_in: hottest?.activity?.stack[0] ?? null,
     worker_cpu_snapshots: loads,
   }
@@ -233,7 +233,10 @@ interface Sample {
   readonly activity: Activity | undefined
 }
 
-/** Writes what a process does into a file; what went wrong, if it can not be asked. */
+/**
+ * Writes what a process is doing to a file. If the process cannot be inspected, writes the error
+ * instead.
+ */
 async function sampleProcess(
   pid: number,
   folder: string,
@@ -267,7 +270,10 @@ function activityLines(pid: number, { hottest, resources, stack }: Activity): st
 const OPEN_MS = 3_000
 const LOOK_MS = 50
 
-/** SIGUSR1 opens the inspector of a Node.js process, which then writes its address into the log. */
+/**
+ * Sends SIGUSR1, which makes a Node.js process open its inspector and print the URL to the log.
+ * Returns that URL.
+ */
 async function openInspector(pid: number, log: string): Promise<string> {
   const { size } = statSync(log)
   process.kill(pid, 'SIGUSR1')
@@ -280,7 +286,7 @@ async function openInspector(pid: number, log: string): Promise<string> {
   }
 }
 
-/** The first that the log has after its first `start` bytes. */
+/** Returns the first inspector URL that appears in the log after byte offset `start`. */
 async function inspectorUrl(log: string, start: number): Promise<string | undefined> {
   let url: string | undefined
   const take = (line: string): void => {

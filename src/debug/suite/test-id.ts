@@ -1,6 +1,6 @@
 /**
- * Names of tests as manifests and reports have them: `<file>::<suite>::<test>`. Suites may nest. A
- * file alone names all its tests, and a suite all tests in it.
+ * Test ids as used in manifests and reports: `<file>::<suite>::<test>`. Suites may be nested. An id
+ * that ends at a file or suite selects all tests in it.
  */
 import { relative, sep } from 'node:path'
 
@@ -14,30 +14,35 @@ export function parseTestId(id: string): TestId {
   return { file, names }
 }
 
-/** An id as people write it, such as `./test/a.test.ts`, as reports have it. */
+/** Converts an id as a user writes it, such as `./test/a.test.ts`, to the form used in reports. */
 export function normalTestId(id: string): string {
   const { file, names } = parseTestId(id.trim())
   return testIdOf(file, names)
 }
 
-/** @param file absolute, as Vitest gives it, or relative to the working directory */
+/**
+ * Builds a test id from a file and the names of the suites and the test.
+ *
+ * @param file An absolute path, as Vitest reports it, or a path relative to the working directory.
+ */
 export function testIdOf(file: string, names: readonly string[]): string {
   return [relative(process.cwd(), file).replaceAll(sep, '/'), ...names].join('::')
 }
 
-/** Whether `id` names the test or something that contains it. */
+/** Returns whether `id` names the test itself, or a file or suite that contains it. */
 export function covers(id: string, testId: string): boolean {
   return testId === id || testId.startsWith(`${id}::`)
 }
 
 /**
- * The pattern for Vitest's `-t`, which it compares with the names joined by ` > `. Undefined if a
- * whole file is wanted: the pattern applies to all files, so then all run as a whole.
+ * Returns the pattern for Vitest's `-t` option, which Vitest matches against the suite and test
+ * names joined by ` > `. Returns undefined if any id selects a whole file. The pattern would apply
+ * to every file, so in that case all of the files run in full.
  */
 export function namePattern(ids: readonly string[]): string | undefined {
   const names = ids.map((id) => parseTestId(id).names)
   if (names.some(({ length }) => length === 0)) return undefined
-  // A name may contain the separator of ids itself.
+  // Accept both separators, because a test name may itself contain `::`.
   const wanted = names.map((path) => path.map(escaped).join('(?: > |::)'))
   return `^(?:${[...new Set(wanted)].join('|')})(?:$| > )`
 }

@@ -1,4 +1,4 @@
-/** Verdicts of single tests, from the report that Vitest writes in JSON. */
+/** Reads the results of individual tests from Vitest's JSON report. */
 import { readReport } from '../report.ts'
 import { CannotJudgeError } from '../tool.ts'
 import { covers, testIdOf } from './test-id.ts'
@@ -7,7 +7,7 @@ export interface TestResult {
   readonly id: string
   readonly status: 'passed' | 'failed'
   readonly duration_ms: number
-  /** The first line of the error; null if it passed. */
+  /** The first line of the error message, or null if the test passed. */
   readonly error: string | null
 }
 
@@ -27,8 +27,8 @@ interface VitestReport {
 }
 
 /**
- * Tests that ran, and files that could not be loaded. Empty if the run ended before Vitest wrote
- * its report.
+ * Returns the tests that ran and the files that could not be loaded. The list is empty if the run
+ * ended before Vitest wrote its report.
  */
 export async function readTestResults(file: string): Promise<TestResult[]> {
   let report: VitestReport
@@ -56,7 +56,7 @@ export async function readTestResults(file: string): Promise<TestResult[]> {
   })
 }
 
-/** Ids that select no test. */
+/** Returns the targets that match no test. */
 export function unknownTargets(
   targets: readonly string[],
   tests: readonly Pick<TestResult, 'id'>[],

@@ -1,10 +1,14 @@
-/** Command lines for the Vitest of the project that the tool runs in. */
+/** Builds command lines for the Vitest that is installed in the project in which the tool runs. */
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { CannotJudgeError } from '../tool.ts'
 import { namePattern, parseTestId } from './test-id.ts'
 
-/** @throws CannotJudgeError where there is none */
+/**
+ * Returns the folder of the project's Vitest package.
+ *
+ * @throws {CannotJudgeError} If Vitest is not installed in the project.
+ */
 export function vitestFolder(): string {
   try {
     return dirname(
@@ -19,10 +23,10 @@ export function vitestFolder(): string {
 }
 
 export interface VitestRun {
-  /** Ids of tests; none: all tests. */
+  /** The ids of the tests to run. An empty list runs all tests. */
   readonly targets: readonly string[]
   readonly runnerArgs: readonly string[]
-  /** Where Vitest writes its report in JSON. */
+  /** The file to which Vitest writes its JSON report. */
   readonly reportFile: string
 }
 

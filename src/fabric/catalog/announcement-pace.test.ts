@@ -21,7 +21,7 @@ describe('how often a node announces', () => {
   })
 
   it.each([
-    // ttl, g, hint, queued, catalog, node
+    // Columns: TTL, gossip interval, nodes, queued messages, catalog interval, node interval.
     [120, 0.5, 1, 0, 2, 2],
     [120, 0.5, 20, 0, 5, Math.sqrt(20) * 0.5],
     [120, 1, 16, 0, 8, 4],

@@ -623,7 +623,7 @@ describe('any row of deltas', () => {
 })
 
 function oneOfEach(name: string, advertised_at: number): CatalogDelta {
-  // Of two nodes, as some kinds have one entry for a node.
+  // The entries belong to two nodes, because some kinds allow only one entry per node.
   const owner = { node_id: name === 'new' ? N2 : N1, advertised_at }
   return deltaSample({
     sent_at: advertised_at,

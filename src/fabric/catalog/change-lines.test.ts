@@ -15,7 +15,7 @@ import type { ChangeSource } from './changes.ts'
 
 const GOSSIP: ChangeSource = { kind: 'gossip', from: N1 }
 
-/** What a catalog writes under a scope while it takes in these updates. */
+/** Returns the lines that a catalog logs under a scope while it applies these updates. */
 function linesOf(scope: string, ...updates: readonly Partial<CatalogDelta>[]): string[] {
   const env = createVirtualEnv({ seed: 1, startWall: 100 })
   const lines: string[] = []

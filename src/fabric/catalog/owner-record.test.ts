@@ -65,7 +65,8 @@ describe('the history of a record', () => {
     record.epoch = 1
     record.version = 600
     const node = { cluster_id: 'c', node_id: 'ws://n1:1' }
-    // As they come off the wire: functions of high versions before topics of low ones.
+    // Removals arrive from the wire grouped by kind, so high versions of one kind come before low
+    // versions of another.
     for (let i = 0; i < 100; i++)
       record.noteRemoval('queues', { ...node, queue_name: `q${i}` }, 500 + i)
     for (let i = 0; i < 200; i++) record.noteRemoval('topics', `t${i}`, 100 + i)

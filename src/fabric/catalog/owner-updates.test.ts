@@ -22,7 +22,7 @@ import { createCatalogPolicy } from './policy.ts'
 const SYNC: ChangeSource = { kind: 'sync', from: 'ws://third:1' }
 const HEARSAY: ChangeSource = { kind: 'gossip', from: 'ws://third:1' }
 
-/** The catalog of another node, as the source of its record. */
+/** Creates the catalog of another node, which is the source of that node's record. */
 function ownerSample(env: VirtualEnv, nodeId = N1): Catalog {
   return catalogSample({ env, nodeId, instanceId: `i-${nodeId}` }).catalog
 }
@@ -456,7 +456,7 @@ describe('any order of owner updates', () => {
           expect(inOrder.generation).toBe(generation)
           for (const owner of owners) {
             const { nodeId } = owner.local
-            // A process that offers nothing yet has not taken the place of the one before.
+            // A process that has not offered anything yet has not replaced its predecessor.
             if (owner.local.version === 0) continue
             expect(inOrder.ownerStamp(nodeId)).toMatchObject({
               epoch: owner.local.epoch,

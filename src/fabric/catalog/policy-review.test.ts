@@ -16,7 +16,10 @@ import { createCatalogPolicy } from './policy.ts'
 const GOSSIP: ChangeSource = { kind: 'gossip', from: N1 }
 const FERN = { cluster_id: 'fern' } as const
 
-/** Cluster fern may not announce what begins with one of `denied`, which a test may change. */
+/**
+ * Sets up a policy under which cluster fern may not announce names that start with a prefix in
+ * `denied`. A test may change that set.
+ */
 function reviewed() {
   const denied = new Set<string>()
   const refused: string[] = []

@@ -7,8 +7,8 @@ const url = 'ws://127.0.0.1:9001'
 const policy = { retries: 2, baseDelaySeconds: 0.5, timeoutSeconds: 1 }
 
 /**
- * `dialOnce` answers each attempt with what the script says: a connection, or an error after the
- * attempt's whole timeout.
+ * `dialOnce` handles each attempt as the script says. It returns a connection, or fails after the
+ * attempt's full timeout.
  */
 function attempts(
   script: readonly ('answers' | 'refuses' | 'is silent')[],

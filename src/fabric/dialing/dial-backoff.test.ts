@@ -21,7 +21,8 @@ describe('back-off between rounds', () => {
     [20, 0.1, 2.984, 22.36],
   ])('with g=5, n=%d, c=%d starts at %d s and ends at %d s', (n, c, base, cap) => {
     const { baseSeconds, capSeconds } = backoffBounds({ targets: n, connectedRatio: c }, 5)
-    // 4.2875 lies between two numbers of four digits.
+    // The exact value 4.2875 lies halfway between two four-digit values, so it is compared with a
+    // tolerance.
     expect(Math.abs(baseSeconds - base)).toBeLessThan(0.00051)
     expect(rounded(capSeconds)).toBe(cap)
   })

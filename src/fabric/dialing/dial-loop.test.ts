@@ -19,11 +19,11 @@ type Behaviour =
 interface FabricOptions extends Partial<DialingOptions> {
   readonly environment?: Record<string, string>
   readonly debugScopes?: readonly string[]
-  /** Node ids whose accepted link is enough. */
+  /** Returns true for nodes whose inbound link is sufficient, so that they need no dial. */
   readonly preferAccepted?: (nodeId: string) => boolean
 }
 
-/** A node's dialing among scripted peers, in virtual time. */
+/** Sets up the dialing of one node against scripted peers, in virtual time. */
 function fabric({
   environment = {},
   debugScopes = [],
@@ -109,7 +109,7 @@ function fabric({
       departures: { isDeparted: (nodeId) => departed.has(nodeId) },
       directory: {
         nodes,
-        /** With this node. */
+        /** The number of nodes, including this one. */
         get size() {
           return directory.size + 1
         },

@@ -43,15 +43,18 @@ interface Member {
   readonly gossip: Gossip
   readonly sync: Sync | undefined
   readonly links: BusLinks
-  /** Every frame that reached it, oldest first. */
+  /** Every frame that this member received, oldest first. */
   readonly seen: GossipMessage[]
   readonly diagnostics: string[]
 }
 
 interface MemberOptions {
-  /** Without, it behaves as a node of the Python implementation: no records, only gossip. */
+  /**
+   * Whether the member syncs records. If not, it only gossips, like a node of the Python
+   * implementation.
+   */
   readonly syncs?: boolean
-  /** Seconds its wall clock is ahead. */
+  /** How many seconds the member's wall clock is ahead. */
   readonly clockOffset?: number
   readonly frameBytesMax?: number
   readonly options?: Partial<GossipOptions>
@@ -114,7 +117,7 @@ function fabric(): Fabric {
           nodeId: id,
           nodeName: `name-${id}`,
           clusterId: CLUSTER,
-          // A node of the Python implementation knows of no extensions.
+          // A node of the Python implementation supports no extensions.
           links: syncs
             ? links
             : Object.assign(links, { has: () => false, connectedWith: () => [] }),
@@ -168,7 +171,7 @@ function nodeEntry(member: Pick<Member, 'id' | 'env'>): NodeEntry {
   return { ...shared(member), resources: [], capabilities: ['rpc'], transport_endpoints: [] }
 }
 
-/** What a node does when it registers functions. */
+/** Announces functions, as a node does when it registers them. */
 function offer(member: Member, ...names: string[]): void {
   for (const name of names) member.catalog.local.set('functions', functionEntry(member, name))
   member.catalog.local.set('nodes', nodeEntry(member))
@@ -261,7 +264,8 @@ describe('gossip messages', () => {
     expect(snapshot).toMatchObject({ ttl: 0, max_hops: 0, hop_count: 0 })
     expect(snapshot?.message_id).toMatch(/^a:snapshot:/)
     await net.time.advance(5_000)
-    // What was queued before anybody was connected went its own way.
+    // Messages queued before any peer was connected travel separately, so check only for the
+    // snapshot.
     expect(c.seen.every(({ message_id }) => message_id !== snapshot?.message_id)).toBe(true)
   })
 
@@ -623,7 +627,7 @@ describe('between nodes that sync records and nodes that do not', () => {
     const net = fabric()
     const [r1, r2] = [net.add('r1'), net.add('r2')]
     const [t1, t2] = [net.add('t1', { syncs: true }), net.add('t2', { syncs: true })]
-    // r1 - t1 - t2 - r2: only the middle link syncs.
+    // The topology is r1 - t1 - t2 - r2, and only the middle link syncs records.
     net.bus.link('r1', 't1')
     net.bus.link('t1', 't2')
     net.bus.link('t2', 'r2')
@@ -643,7 +647,7 @@ describe('between nodes that sync records and nodes that do not', () => {
           .map(({ id }) => `${member.id} lacks ${id}`),
       )
     expect(missing()).toEqual([])
-    // Nothing of an owner with a record went over the link that syncs.
+    // No entry of an owner with a versioned record was gossiped over the link that syncs.
     for (const { seen } of [t1, t2]) {
       const between = seen.filter(({ sender_id }) => sender_id.startsWith('t'))
       for (const { payload, message_type } of between) {
@@ -689,7 +693,7 @@ describe('between nodes that sync records and nodes that do not', () => {
   })
 })
 
-/** For those who go by time stamps, a node announces again what it offers. */
+/** Announces a node's entries again, for peers that rely on timestamps. */
 function offerAgain(member: Member): void {
   const draft = draftDelta()
   for (const { kind, entry } of member.catalog.entriesOf(member.id))
@@ -746,7 +750,7 @@ describe('gossip in any mesh', () => {
         async (edges, origin) => {
           const net = fabric()
           for (let i = 0; i < 8; i++) net.add(`n${i}`)
-          // A chain keeps it connected within the hop limit, by way of its middle.
+          // Linking every node to n4 keeps the mesh connected within the hop limit.
           for (let i = 0; i < 8; i++) net.bus.link(`n${i}`, 'n4')
           for (const [a, b] of edges) net.bus.link(`n${a}`, `n${b}`)
           await net.time.advance(2_000)

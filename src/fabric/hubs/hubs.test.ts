@@ -7,15 +7,15 @@ import { Hubs } from './hubs.ts'
 const HUBS = ['ws://hub-1:7400', 'ws://hub-2:7400', 'ws://hub-3:7400']
 
 /**
- * A node of cluster `own`, and what it does about its links. Other nodes are of the cluster that
- * their host names.
+ * Creates a node of cluster `own` and records what it does with its links. Every other node belongs
+ * to the cluster named by its host.
  */
 function node(role: 'hub' | 'leaf', own = 'oslo', list: readonly string[] = HUBS) {
   const env = createVirtualEnv({ seed: 1 })
   const linked = new Map<string, string>()
   const silent = new Set<string>()
   const dead = new Set<string>()
-  /** What has passed over links, by node. */
+  /** The number of bytes received from each node. */
   const received = new Map<string, number>()
   const done: string[] = []
   const announced: (readonly [readonly string[], readonly string[]])[] = []

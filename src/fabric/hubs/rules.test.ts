@@ -1,6 +1,6 @@
 /**
- * The rules of hubs as functions: a registry, a hierarchy of three tiers, zones, and what clusters
- * subscribe to.
+ * Tests the pure functions behind hubs: the registry, the three-tier hierarchy, zones, and the
+ * subscriptions of clusters.
  */
 import { describe, expect, it } from 'vitest'
 import {

@@ -2,7 +2,10 @@ import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../base/index.ts'
 import { createAlarms } from './alarms.ts'
 
-/** Timers of a process that stands still: nothing fires until `goOn`. */
+/**
+ * Creates the timers of a process that can be frozen. While it is frozen, no timer fires until
+ * `goOn` is called.
+ */
 function stallable() {
   const env = createVirtualEnv({ seed: 1 })
   let stalled = false

@@ -37,7 +37,7 @@ describe('the broadcast queue', () => {
     queue.add('c', 'c')
     expect(queue.take(2)).toEqual(['c', 'a'])
     queue.add('d', 'd')
-    // All but d were sent once.
+    // Every event except d has been sent once.
     expect(queue.take(1)).toEqual(['d'])
     expect(queue.take(3)).toHaveLength(3)
   })
@@ -111,7 +111,7 @@ describe('the broadcast queue', () => {
           const { added_total, replaced_total, dropped_total, finished_total, waiting } =
             queue.snapshot()
           expect(added_total).toBe(replaced_total + dropped_total + finished_total + waiting)
-          // What waits can all be taken.
+          // Every queued event can be taken.
           expect(queue.take(1_000)).toHaveLength(waiting)
         },
       ),

@@ -41,7 +41,7 @@ interface Sent {
   readonly message: SwimMessage
 }
 
-/** One member whose neighbours are played by the test. */
+/** Creates a single member whose neighbours are simulated by the test. */
 function lone(
   options: MembershipOptions = {},
   links: string[] = [B, C, D],
@@ -89,7 +89,7 @@ function lone(
     linked,
     roundTrips,
     connect,
-    /** For `ms` nothing of this node runs; then what was due. */
+    /** Freezes this node for `ms`, then runs the timers that came due. */
     async standStill(ms: number) {
       stalled = true
       await env.advance(ms)
@@ -98,13 +98,10 @@ function lone(
       waiting = []
       for (const fn of due) fn()
     },
-    /** `peer` brings news. */
+    /** Delivers membership updates from `peer`. */
     hear: (peer: string, updates: readonly MembershipEvent[], kind: ProbeKind = 'news') =>
       membership.receive(peer, from(peer).probe(kind, 'x', SELF, updates)),
-    /**
-     * The answers of `peer` to all probes it was sent from now on, until the returned function is
-     * called.
-     */
+    /** Delivers the ack from `peer` for the probe `message`, with optional updates. */
     answer(peer: string, message: SwimMessage, updates: readonly MembershipEvent[] = []) {
       membership.receive(peer, from(peer).ack(message.payload.probe_id, SELF, peer, updates))
     },
@@ -128,7 +125,7 @@ function lone(
 const until = (env: VirtualEnv, condition: () => boolean, ms = 10_000) =>
   env.runUntil(condition, ms)
 
-/** B is silent: probed, and found suspect. */
+/** Leaves the probes of B unanswered until B becomes suspect. */
 async function suspectB(options: MembershipOptions = {}) {
   const node = lone(options, [B])
   await until(node.env, () => node.membership.stateOf(B) === 'suspect')
@@ -348,7 +345,7 @@ describe('a probe', () => {
     const { to: relay, message } = asked[0] as Sent
     const { probe_id: id, target_node: target } = message.payload
     expect(asked.map(({ to }) => to)).not.toContain(target)
-    // Somebody who was not asked has no say.
+    // An ack from a node that was not asked to relay is ignored.
     const stranger = ['ws://e:1', 'ws://f:1', B, C, D].find(
       (id) => id !== target && !asked.some(({ to }) => to === id),
     ) as string
@@ -385,7 +382,7 @@ describe('a probe', () => {
       relays_asked: 1,
       nacks: 1,
     })
-    // The relay was there, so nothing speaks against this node's own health.
+    // The relay responded, so there is no evidence that this node itself is unhealthy.
     expect(membership.snapshot().awareness.local_health).toBe(0)
   })
 
@@ -404,7 +401,7 @@ describe('a probe', () => {
     await until(env, () => probesOf(B).length > 0)
     answer(B, probesOf(B).at(-1)?.message as SwimMessage)
     expect(membership.stateOf(B)).toBe('failed')
-    // It hears of it, and comes back by its own word.
+    // B is told that it was declared failed, and recovers by refuting that itself.
     expect(newsTo(B)).toContainEqual(
       expect.objectContaining({ event_type: 'node_failed', node_id: B }),
     )
@@ -526,7 +523,7 @@ describe('an event that a broadcast missed', () => {
     const { env, hear, probesOf, answer } = lone({}, [D], [B, C])
     const views = () => probesOf(D, 'view').flatMap(({ message }) => message.payload.updates ?? [])
     let answered = 0
-    /** D answers, so that there is no news of itself. */
+    /** Advances time while D answers its probes, so that no events about D arise. */
     async function pass(ms: number) {
       for (let passed = 0; passed < ms; passed += 100) {
         await env.advance(100)

@@ -3,7 +3,7 @@ import { goodbyeBudget } from './goodbye-budget.ts'
 
 describe('the goodbye budget', () => {
   it.each([
-    // known, active, unconnected -> dials, at once
+    // Columns: known, active and unconnected peers, then the expected dials and their concurrency.
     [0, 0, 0, 0, 2],
     [1, 0, 1, 1, 2],
     [8, 3, 5, 5, 3],

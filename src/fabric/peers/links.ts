@@ -1,10 +1,10 @@
 /**
- * The open links to peers, at most one dialed and one accepted per node id, and the sending of
- * frames over them.
+ * Holds the open links to peers and sends frames over them. Each node id has at most one dialed and
+ * one accepted link.
  *
- * The dialed link is preferred: a reference node reads more on a link it accepted. If sending to a
- * peer keeps failing, its circuit breaker stops it for a while; a new link starts with a closed
- * one.
+ * The dialed link is preferred, because a node of the Python implementation allows larger frames on
+ * a link that it accepted. If sending to a peer keeps failing, its circuit breaker blocks further
+ * sends for a while. A new link resets the breaker to closed.
  */
 import type { Cancel, Env, LogScope } from '../../base/index.ts'
 import {
@@ -39,8 +39,8 @@ export type PeerExtension =
   | 'hub/1'
   | 'leaf/1'
 /**
- * Of every node; `batches/1`, and what a node is towards hubs (`hub/1`, `leaf/1`), come with its
- * settings.
+ * The extensions that every node announces. `batches/1` and the hub roles (`hub/1`, `leaf/1`)
+ * depend on the node's settings.
  */
 export const PEER_EXTENSIONS: readonly PeerExtension[] = [
   'sync/1',
@@ -57,40 +57,45 @@ export const PEER_EXTENSIONS: readonly PeerExtension[] = [
 
 export type LinkKind = 'dialed' | 'accepted'
 
-/** One connection whose other side is known. The identity is set once and never changes. */
+/** A connection whose peer has been identified. The identity is set once and never changes. */
 export interface PeerLink {
   readonly kind: LinkKind
   readonly nodeId: string
   readonly clusterId: string
-  /** Empty until the peer has sent it. */
+  /** The peer's instance id, or an empty string until the peer has sent it. */
   readonly instanceId: string
-  /** Name of the credential the peer presented; only on accepted links. */
+  /** The name of the credential that the peer presented. Set only on accepted links. */
   readonly credential: string | undefined
   readonly connection: Connection
   readonly isOpen: boolean
 }
 
-/** A link with the state that this room needs. */
+/** A link with the additional state that the `peers` module keeps. */
 export interface OwnedLink extends PeerLink {
   instanceId: string
-  /** Replaced or closed: whatever still arrives on it is ignored, its end included. */
+  /**
+   * True once the link has been replaced or closed. Anything that still arrives on it is ignored,
+   * including its close event.
+   */
   gone: boolean
-  /** The last error that the peer answered with: it explains more than the close that follows. */
+  /**
+   * The last error that the peer replied with. It is more informative than the close that follows.
+   */
   complaint: string
   readonly status: ReturnType<typeof newStatusTrack>
 }
 
-/** The last STATUS that was sent over a link. */
+/** Creates the state that tracks the last STATUS sent over a link. */
 export function newStatusTrack() {
   return {
-    /** Id of the last STATUS whose answer is still to come. */
+    /** The id of the last STATUS, while its reply is outstanding. */
     awaitedU: '',
     sentAtMs: Number.NEGATIVE_INFINITY,
-    /** Digest of the members of the last STATUS whose changes are sent at once. */
+    /** A digest of those fields of the last STATUS whose changes are sent promptly. */
     signature: '',
     /**
-     * The wall clock less the monotonic one when it was sent, s: another one now means that the
-     * wall clock was set.
+     * The wall clock minus the monotonic clock when the STATUS was sent, in seconds. If the
+     * difference has changed since, the wall clock was set.
      */
     clockOffset: 0,
   }
@@ -106,71 +111,82 @@ interface PeerState {
   extensions: ReadonlySet<string>
   roundTripMs: number | undefined
   lastRoundTripMs: number | undefined
-  /** When it was measured last. */
+  /** When the round trip was last measured, in monotonic milliseconds. */
   roundTripAtMs: number | undefined
   readonly breaker: CircuitBreaker
   sent: number
   failed: number
 }
 
-/** The links as other rooms see them. */
+/** The interface through which other modules use the links. */
 export interface PeerSender {
-  /** Node ids with an open identified link, in order. */
+  /** Returns the sorted ids of the nodes with an open, identified link. */
   connected(): readonly string[]
-  /** Those of them that announced an extension, in order. */
+  /** Returns the sorted ids of the connected nodes that announced an extension. */
   connectedWith(extension: PeerExtension): readonly string[]
   isConnected(nodeId: string): boolean
-  /** False: no link, too large for the link, closed, or stopped by the breaker. Never throws. */
+  /**
+   * Sends a frame to a peer. Returns false if there is no open link, the frame is too large for the
+   * link, or the circuit breaker is open. Never throws.
+   */
   send(nodeId: string, frame: OutboundObject): boolean
   has(nodeId: string, extension: PeerExtension): boolean
-  /** Size that a frame to the peer should not exceed, bytes. */
+  /** Returns the size, in bytes, that a frame to the peer should not exceed. */
   frameBytesMax(nodeId: string): number
   /**
-   * Round trip of its link, ms, smoothed where it is measured often; undefined before the first
-   * measurement.
+   * Returns the round-trip time of the peer's link in milliseconds, smoothed if it is measured
+   * repeatedly. Returns undefined before the first measurement.
    */
   roundTripMs(nodeId: string): number | undefined
-  /** What the last answer of the peer took, ms. */
+  /** Returns the round-trip time of the peer's last reply, in milliseconds. */
   lastRoundTripMs(nodeId: string): number | undefined
   /**
-   * Measures the round trip of its link now, ms; undefined: there is no link, or no answer in time.
+   * Measures the round-trip time of the peer's link now, in milliseconds. Resolves with undefined
+   * if there is no link or no reply arrives in time.
    */
   measureRoundTrip(nodeId: string): Promise<number | undefined>
   /**
-   * When an answer of the peer last measured it, monotonic; undefined: never, or only pings of the
-   * transport did.
+   * Returns the monotonic time at which a reply from the peer last measured the round trip. Returns
+   * undefined if it was never measured, or only by transport pings.
    */
   roundTripAtMs(nodeId: string): number | undefined
-  /** Unsent bytes for the peer; undefined without a link. */
+  /** Returns the number of unsent bytes for the peer, or undefined if there is no link. */
   bufferedBytes(nodeId: string): number | undefined
-  /** Bytes that have arrived over its links, also of messages that are not complete. */
+  /**
+   * Returns the number of bytes received over the peer's links, including those of incomplete
+   * messages.
+   */
   receivedBytes(nodeId: string): number
   /**
-   * Share of the frames for the peer that were sent, 0 to 1; undefined without a link or a frame.
+   * Returns the fraction of frames for the peer that were sent successfully, from 0 to 1. Returns
+   * undefined if there is no link or no frame has been sent yet.
    */
   deliveryRatio(nodeId: string): number | undefined
   clusterOf(nodeId: string): string | undefined
 }
 
-/** What gossip and sync need of links. */
+/** The part of `PeerSender` that gossip and sync use. */
 export type MeshLinks = Pick<
   PeerSender,
   'clusterOf' | 'connected' | 'connectedWith' | 'frameBytesMax' | 'has' | 'isConnected' | 'send'
 >
 
 export interface LinkTableOptions {
-  /** Largest frame to any peer except reference nodes that dialed this one, bytes. */
+  /**
+   * The largest frame sent to any peer, in bytes. A lower limit applies to nodes of the Python
+   * implementation that dialed this node.
+   */
   readonly frameBytesMax: number
   readonly breaker?: {
     readonly failureThreshold?: number
     readonly recoveryTimeoutMs?: number
     readonly successThreshold?: number
   }
-  /** Called when the breaker of a peer changes. */
+  /** Called when a peer's circuit breaker changes state. */
   readonly onBreaker?: ((nodeId: string, state: CircuitState) => void) | undefined
 }
 
-/** One peer's links, for the operator. */
+/** One peer's links, as shown to the operator. */
 export interface LinkView {
   readonly node_url: string
   readonly cluster_id: string
@@ -184,17 +200,20 @@ export interface LinkView {
   readonly breaker: CircuitState
 }
 
-/** Weight of a new sample, as TCP smooths its round trip (RFC 6298, alpha). */
+/**
+ * The weight of a new round-trip sample. It is the value that TCP uses for smoothing (alpha in RFC
+ * 6298).
+ */
 const ROUND_TRIP_GAIN = 1 / 8
 /**
- * Of a shorter one: what took longer before was a busy node, such as one that starts, and not the
- * way.
+ * The weight of a sample below the current estimate. It is higher because the earlier, slower
+ * samples reflect a busy node, such as one that is starting, rather than the network path.
  */
 const SHORTER_GAIN = 1 / 2
 
 /**
- * As a value where the connection takes values, else as text.
- * @throws MessageTooLargeError
+ * Sends a frame as an object if the connection accepts objects, and otherwise as text.
+ * @throws {MessageTooLargeError} If the frame exceeds the connection's size limit.
  */
 export function transmit(connection: Connection, frame: OutboundObject): boolean {
   return connection.sendObject === undefined
@@ -209,9 +228,9 @@ export class LinkTable implements PeerSender {
   readonly #options: LinkTableOptions
   readonly #log: LogScope
   readonly #peers = new Map<string, PeerState>()
-  /** Links that were replaced by a newer one and end a little later. */
+  /** Links that were replaced by a newer one and will be closed shortly. */
   readonly #superseded = new Map<OwnedLink, Cancel>()
-  /** Node ids in order; undefined after a change. */
+  /** The cached, sorted list of node ids. It is reset to undefined when the peers change. */
   #sorted: readonly string[] | undefined
   readonly #sortedWith = new Map<PeerExtension, readonly string[]>()
   #acceptedCount = 0
@@ -230,7 +249,7 @@ export class LinkTable implements PeerSender {
     this.#log = env.log.scope('core.connection')
   }
 
-  // What other rooms see
+  // Methods for other modules
 
   connected(): readonly string[] {
     this.#sorted ??= [...this.#peers.keys()].sort(compareCodePoints)
@@ -347,7 +366,7 @@ export class LinkTable implements PeerSender {
     return this.#peers.get(nodeId)?.clusterId
   }
 
-  // What this room needs
+  // Methods used within the `peers` module
 
   get(nodeId: string): Readonly<PeerState> | undefined {
     return this.#peers.get(nodeId)
@@ -361,14 +380,14 @@ export class LinkTable implements PeerSender {
     return this.#acceptedCount
   }
 
-  /** The link for frames to the peer. */
+  /** Returns the link over which frames are sent to the peer. */
   best(nodeId: string): OwnedLink | undefined {
     return bestOf(this.#peers.get(nodeId))
   }
 
   /**
-   * Adds a link; one of the same kind is replaced and ends a little later. True when it is the
-   * peer's first.
+   * Adds a link. An existing link of the same kind is replaced and closed shortly afterwards.
+   * Returns true if this is the peer's first link.
    */
   add(link: OwnedLink): boolean {
     const { nodeId, kind } = link
@@ -419,7 +438,10 @@ export class LinkTable implements PeerSender {
     })
   }
 
-  /** Removes a link. True when it was the peer's last; replaced links do not count. */
+  /**
+   * Removes a link. Returns true if it was the peer's last one, not counting links that have been
+   * replaced.
+   */
   remove(link: OwnedLink): boolean {
     const peer = this.#peers.get(link.nodeId)
     link.gone = true
@@ -434,7 +456,7 @@ export class LinkTable implements PeerSender {
     return true
   }
 
-  /** Ends the replaced links of a node. */
+  /** Closes a node's replaced links immediately. */
   endSuperseded(nodeId: string, reason: string): void {
     for (const link of [...this.#superseded.keys()])
       if (link.nodeId === nodeId) this.#end(link, reason)
@@ -452,18 +474,18 @@ export class LinkTable implements PeerSender {
     this.#sortedWith.clear()
   }
 
-  /** Stores what the peer sent about itself. */
+  /** Stores the instance id and extensions that a peer announced. */
   learn(nodeId: string, instanceId: string, extensions: readonly string[]): void {
     const peer = this.#peers.get(nodeId)
     if (peer === undefined) return
     if (instanceId !== '') peer.instanceId = instanceId
-    // Nearly every STATUS equals the last one.
+    // Nearly every STATUS announces the same extensions as the previous one.
     if (sameMembers(peer.extensions, extensions)) return
     peer.extensions = extensions.length === 0 ? NONE : new Set(extensions)
     this.#sortedWith.clear()
   }
 
-  /** A measured round trip, ms. */
+  /** Records a measured round-trip time, in milliseconds. */
   noteRoundTrip(nodeId: string, ms: number): void {
     const peer = this.#peers.get(nodeId)
     if (peer === undefined) return
@@ -474,7 +496,7 @@ export class LinkTable implements PeerSender {
     peer.roundTripMs = before === undefined ? ms : before + gain * (ms - before)
   }
 
-  /** The linked node that presented this credential. */
+  /** Returns the id of the linked node that presented this credential. */
   nodeOfCredential(name: string): string | undefined {
     for (const { nodeId, accepted } of this.#peers.values())
       if (accepted?.credential === name && accepted.isOpen) return nodeId
@@ -520,25 +542,35 @@ function bestOf(peer: PeerState | undefined): OwnedLink | undefined {
   return peer.accepted?.isOpen ? peer.accepted : undefined
 }
 
-/** Reference nodes cut links they dialed at 1 MiB. */
+/**
+ * Returns true if a link has a 1 MiB frame limit, which nodes of the Python implementation enforce
+ * on links that they dialed.
+ */
 function isNarrow(peer: PeerState, link: OwnedLink): boolean {
   return link.kind === 'accepted' && peer.extensions.size === 0
 }
 
 /**
- * Round trips come from answered statuses and probes. A reference node that dialed this one answers
- * neither: for it, they come from pings.
+ * Returns a peer's round-trip time, which normally comes from replies to statuses and probes. A
+ * node of the Python implementation that dialed this node answers neither, so transport pings are
+ * used for it.
  */
 function roundTripOf({ accepted, dialed, roundTripMs }: PeerState): number | undefined {
   return roundTripMs ?? dialed?.connection.roundTripMs ?? accepted?.connection.roundTripMs
 }
 
-/** @param list without repetitions; with them, it counts as different */
+/**
+ * Returns true if a set and a list have the same members.
+ * @param list A list without duplicates. A list that has duplicates counts as different.
+ */
 function sameMembers(set: ReadonlySet<string>, list: readonly string[]): boolean {
   return set.size === list.length && list.every((item) => set.has(item))
 }
 
-/** A character is one to three bytes, so that most texts need no counting. */
+/**
+ * Returns true if a text takes more than `bytes` bytes in UTF-8. A character takes one to three
+ * bytes, so most texts need not be encoded.
+ */
 function exceeds(text: string, bytes: number): boolean {
   if (text.length > bytes) return true
   return text.length * 3 > bytes && new TextEncoder().encode(text).byteLength > bytes

@@ -7,8 +7,8 @@ const SELF = 'ws://self:1'
 const PEER = 'ws://peer:1'
 
 /**
- * Views of a node that knows one peer, which it is not linked to and which has not been heard for
- * so long.
+ * Returns the views of a node that knows one peer. The peer is not linked and was last heard from
+ * `ageSeconds` ago.
  */
 function views(
   status: string,

@@ -28,7 +28,9 @@ import type { Liveness, PeersDeps, PeersOptions, RoleHandler } from './ports.ts'
 
 type Json = Record<string, unknown>
 
-/** As much of a catalog as this room needs: nodes and functions, observers, departure. */
+/**
+ * Creates the parts of a catalog that this module needs: nodes, functions, observers and departure.
+ */
 function fakeCatalog() {
   const observers: ((change: CatalogChange) => void)[] = []
   const nodes = new Map<string, NodeEntry>()
@@ -127,11 +129,11 @@ interface NodeOptions {
   readonly clusterId?: string
   readonly instanceId?: string
   readonly tokens?: Readonly<Record<string, string>>
-  /** What connections say that others open to it. */
+  /** The protocol that inbound connections to this node report. */
   readonly protocol?: string
 }
 
-/** Somebody on a bare connection, who writes frames by hand. */
+/** A peer on a raw connection, whose frames the test writes directly. */
 interface RawPeer {
   readonly connection: Connection
   readonly frames: Json[]
@@ -283,7 +285,7 @@ function world(): World {
   }
 }
 
-/** Frames in short: `STATUS`, `r:STATUS`, `1003 text`, or the role. */
+/** Abbreviates each frame to `STATUS`, `r:STATUS`, `1003 text`, or its role. */
 const brief = (frames: readonly Json[]): string[] =>
   frames.map((frame) => {
     const error = frame.error as { code: number; message: string } | null | undefined
@@ -607,7 +609,7 @@ describe('recorded frames of reference nodes', () => {
 })
 
 describe('connections inside one process', () => {
-  /** Both ends of a connection that hands frames over as they are. */
+  /** Creates both ends of a connection that passes frames as objects, without encoding them. */
   function objectPair(env: VirtualEnv): readonly [Connection, Connection] {
     const handlers: (ConnectionHandlers | undefined)[] = []
     const ends: Connection[] = []
@@ -1405,7 +1407,8 @@ describe('what clients are shown', () => {
     expect(a.peers.views.hiddenPeers()).toMatchObject([
       { url: RAW, reason: 'disconnected', stale_after_seconds: 2 },
     ])
-    // Others find it alive: that the own link ended says nothing about it.
+    // Other nodes report the peer as alive, so the loss of this node's link does not mean that the
+    // peer is down.
     a.liveness.set(RAW, 'alive')
     expect(a.peers.views.listPeers()).toMatchObject([{ url: RAW, status: 'unknown', load: null }])
     expect(a.peers.views.loadScoreOf(RAW)).toBeUndefined()

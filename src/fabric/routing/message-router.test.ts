@@ -25,8 +25,8 @@ const CLUSTERS: Readonly<Record<string, string>> = {
 }
 
 /**
- * A node of the cluster `home`, linked to NEAR and PYTHON of its own cluster, and to FAR of `away`.
- * The cluster `shut` is not allowed.
+ * Sets up a node of the cluster `home`. It is linked to NEAR and PYTHON in its own cluster, and to
+ * FAR in `away`. The cluster `shut` is not allowed.
  */
 function setUp() {
   const lines: string[] = []
@@ -120,7 +120,7 @@ describe('a message of a system', () => {
     expect(router.send(message, { node: UNLINKED })).toBe(NEAR)
     linked.delete(NEAR)
     expect(router.send(message, { node: UNLINKED })).toBeUndefined()
-    // Python nodes find the name of the node in the payloads of caches.
+    // Python nodes can relay cache messages, because they read the target node from the payload.
     expect(router.send({ ...message, type: 'cache' }, { node: UNLINKED })).toBe(PYTHON)
   })
 

@@ -17,7 +17,10 @@ import { keyText } from '../catalog/kinds.ts'
 import type { OwnerUpdate } from '../catalog/owner-record.ts'
 import { createModels, type Model, restored, shortened } from './alike.ts'
 
-/** A record of functions by name; `words` make one differ from another of the same name. */
+/**
+ * Builds a record with the given functions. `words` distinguishes functions that have the same
+ * name.
+ */
 function recordOf(
   nodeId: string,
   functions: readonly { readonly name: string; readonly words: string; readonly version: number }[],
@@ -137,7 +140,7 @@ describe('functions that two nodes have in common', () => {
           all.every((_, i) => i === 8 || knows(member, `only.${i}`)),
       )
     expect(await eventually(net, knowsAll, 10_000)).toBe(true)
-    // Each of the nine records has 40 functions of 300 bytes, and eight others need them.
+    // Each of the nine records has 40 functions of 300 bytes, and eight other nodes need them.
     const bytes = net.members.reduce(
       (sum, { sync }) => sum + sync.snapshot().bytes_sent_estimate,
       0,
@@ -184,7 +187,7 @@ describe('functions that two nodes have in common', () => {
       owners: [{ ...head, entries: [], alike }],
       model: { epoch: 3, version: 3, functions: 1 },
     })
-    // As many as no honest node refers to.
+    // No honest node would refer to this many entries.
     const countless = [{ version: 1, advertised_at: 0, first: 0, count: SYNC_ITEMS_MAX + 1 }]
     send({
       kind: 'state',

@@ -49,7 +49,7 @@ describe('the choice of who gets news', () => {
     const mutual = [...now].flatMap(([id, targets]) =>
       targets.filter((target) => now.get(target)?.includes(id)),
     )
-    // Of random choices it is one in seven.
+    // With random choices, only one in seven would be mutual.
     expect(mutual.length / (3 * ids.length)).toBeGreaterThan(0.6)
     expect(chosenAt(1_009)).toEqual(now)
     const later = chosenAt(1_010)

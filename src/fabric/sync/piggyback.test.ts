@@ -11,8 +11,8 @@ import type { SyncFrame } from '../../wire/index.ts'
 const BEAT_MS = (LEASE_SECONDS / 4) * 1_000
 
 /**
- * Nodes at rest, which send each other something else once a second, in random order, while
- * `isTalking`.
+ * Sets up idle nodes. While `isTalking` is true, they send each other an unrelated frame once a
+ * second, in random order.
  */
 async function atRest() {
   const state = { isTalking: true, isPiggybacked: false, alone: 0, along: 0 }
@@ -56,11 +56,12 @@ describe('beats and comparisons', () => {
       await net.time.advance(1_000)
       seenMs.push(...agesMs())
     }
-    // Chance misses some, which then get the next beat.
+    // Some nodes miss a heartbeat by chance, and then get the next one.
     expect(Math.max(...seenMs)).toBeLessThan(2.5 * BEAT_MS)
     expect(seenMs.filter((ms) => ms < 1.3 * BEAT_MS).length / seenMs.length).toBeGreaterThan(0.98)
     expect(state.along).toBeGreaterThan(0)
-    // The last peers of a pass may not be talked to within the second that a comparison waits here.
+    // The last peers of a pass may get no other frame within the second that a comparison waits in
+    // this test.
     expect(state.alone).toBeLessThan(state.along / 2)
   })
 

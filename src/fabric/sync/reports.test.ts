@@ -27,7 +27,7 @@ describe('what a node reports of itself', () => {
         expect(ageMs(catalog)).toBeLessThanOrEqual(4_000)
       }
     }
-    // It stops measuring, and lives on: what it said last gets old.
+    // The node stops measuring but stays alive, so its last report ages.
     owner.catalog.local.renew()
     await net.time.advance(10_000)
     for (const { catalog } of others) {

@@ -22,7 +22,7 @@ import {
   type SyncMessage,
 } from '../../wire/index.ts'
 
-// 100 and 300 nodes are in the long test.
+// The long test covers 100 and 300 nodes.
 describeSyncAmong(30)
 
 describe('a record', () => {
@@ -49,7 +49,7 @@ describe('a record', () => {
       )
       await net.time.advance(5_000)
     }
-    // Nor does it come back by a node that just joined.
+    // A node that has just joined does not bring it back either.
     const late = net.add('late')
     for (const { id } of net.members) net.bus.link(late.id, id)
     await net.time.advance(10_000)
@@ -191,7 +191,10 @@ describe('a record', () => {
     })
   })
 
-  /** Announces a record to `a` that only `other` can be asked for; when it was asked. */
+  /**
+   * Announces to `a` a record that only `other` can supply, and returns which peers were asked for
+   * it and when.
+   */
   async function askedAfter(first: 'does not answer' | 'is gone already') {
     const net = fabric()
     const a = net.add('a')
@@ -238,8 +241,8 @@ describe('rumors', () => {
     offer(a, 'press.start')
     await net.time.advance(900)
     const after = [a, b, c].map(({ sync }) => sync.snapshot().messages_received)
-    // The owner's neighbour gets the record; the next one gets its stamp, fetches it, and sends it
-    // to nobody.
+    // The owner's neighbour gets the record. The next node gets its stamp, fetches the record, and
+    // does not forward it.
     expect(
       after.map((kinds, i) => [
         kinds.state - (before[i]?.state ?? 0),

@@ -1,10 +1,13 @@
-/** The console: alerts as framed blocks. */
+/** The console alert channel, which prints each alert as a framed block. */
 import { printable } from '../../base/index.ts'
 import { type AlertBackend, type AlertNotification, refused } from '../../telemetry/index.ts'
 
 const WIDTH = 72
 
-/** @param print writes a record as it is; false when it was lost */
+/**
+ * Creates the console backend.
+ * @param print Writes text unchanged, and returns false if the write failed.
+ */
 export function createConsoleBackend(print: (record: string) => boolean): AlertBackend {
   return {
     send(notification) {

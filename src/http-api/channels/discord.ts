@@ -1,5 +1,6 @@
 /**
- * Discord, by a channel's webhook (discord.com/developers/docs/resources/webhook#execute-webhook).
+ * The Discord alert channel, which posts to a channel webhook
+ * (discord.com/developers/docs/resources/webhook#execute-webhook).
  */
 import type { AlertNotification } from '../../telemetry/index.ts'
 import { postingToWebhooks } from './http-post.ts'
@@ -11,7 +12,7 @@ export const discordBackend = postingToWebhooks((notification) => ({
   document: discordPayload(notification),
 }))
 
-/** Nobody is mentioned, whatever a cluster calls itself. */
+/** Builds the Discord message. Mentions are disabled, so that a cluster name cannot ping users. */
 function discordPayload({ subject, body }: AlertNotification): unknown {
   return {
     content: `**${subject}**\n${body}`.slice(0, CONTENT_CHARACTERS_MAX),

@@ -1,9 +1,9 @@
 /**
- * Mail, in plain text, over SMTP.
+ * The email alert channel, which sends plain-text mail over SMTP.
  *
- * nodemailer is loaded with the first mail: a node that sends none does not pay for it. Each mail
- * has a connection of its own; at the rate of alerts a kept one would be closed by the server in
- * between.
+ * nodemailer is loaded when the first mail is sent, so a node that sends none does not pay for it.
+ * Each mail uses a new connection, because alerts are so infrequent that the server would close an
+ * idle connection between them.
  */
 import { randomUUID } from 'node:crypto'
 import {
@@ -14,23 +14,28 @@ import {
   refused,
 } from '../../telemetry/index.ts'
 
-/** Submission (RFC 6409). */
+/** The mail submission port (RFC 6409). */
 const PORT = 587
-/** A connection that is given up must not linger for nodemailer's ten minutes. */
+/**
+ * The default timeout. With nodemailer's default, an abandoned connection would linger for ten
+ * minutes.
+ */
 const TIMEOUT_SECONDS = 30
 
 interface Progress {
-  /** The same for each attempt, so that a mail server recognises a repeated mail. */
+  /**
+   * The message id stays the same across attempts, so that a mail server can recognise a duplicate.
+   */
   readonly messageId: string
-  /** Who has not got it and may yet. */
+  /** The recipients that have not received the mail yet and can be retried. */
   waiting: readonly string[]
-  /** Who never will, and why. */
+  /** The recipients that were rejected permanently, each with the reason. */
   readonly refused: string[]
 }
 
 /**
- * How far notifications have come that are tried more than once: who has got a mail gets no second
- * one.
+ * The delivery progress of notifications that are being retried, so that no recipient gets the same
+ * mail twice.
  */
 const progress = new WeakMap<AlertNotification, Progress>()
 
@@ -63,7 +68,10 @@ export const emailBackend: AlertBackend = {
   },
 }
 
-/** Success is when all recipients have got it. Only those the server deferred are tried again. */
+/**
+ * Updates the progress after a send and returns the outcome. Delivery succeeds only if all
+ * recipients were accepted. Only the recipients that the server deferred are retried.
+ */
 function settled(known: Progress, { rejectedErrors = [], response }: Sent): DeliveryOutcome {
   const isLater = ({ responseCode = 0 }: Rejection): boolean =>
     responseCode >= 400 && responseCode < 500
@@ -108,12 +116,13 @@ function recipientsOf({ recipients, recipient }: ChannelConfig): readonly string
     .filter((address): address is string => typeof address === 'string' && address !== '')
 }
 
-/** Encrypted from the start (RFC 8314, 3.3). */
+/** The port for implicit TLS, which is encrypted from the start (RFC 8314, 3.3). */
 const IMPLICIT_TLS_PORT = 465
 
 /**
- * `use_ssl`: encrypted from the start, as port 465 is unless the channel says otherwise. `use_tls`:
- * STARTTLS, and no mail when the server can not. Neither: in the clear.
+ * Builds the nodemailer options. `use_ssl` selects implicit TLS, and is the default on port 465.
+ * Otherwise `use_tls`, which is on by default, requires STARTTLS, and no mail is sent if the server
+ * does not support it. If both are off, mail is sent unencrypted.
  */
 function transportOptions(config: ChannelConfig) {
   const { smtp_server, smtp_port, username, password, use_tls, use_ssl, timeout } = config
@@ -136,8 +145,8 @@ function transportOptions(config: ChannelConfig) {
 }
 
 /**
- * Without a reply of the server it is the network's fault; 4xx is SMTP's "try again later" (RFC
- * 5321, 4.2.1).
+ * Converts a send error to an outcome. Network errors, which have no server reply, are retriable.
+ * So are 4xx replies, which mean "try again later" in SMTP (RFC 5321, 4.2.1).
  */
 function failure(error: unknown): DeliveryOutcome {
   const { message, code, responseCode } = error as Error & { code?: string; responseCode?: number }
@@ -152,7 +161,7 @@ function failure(error: unknown): DeliveryOutcome {
   }
 }
 
-/** What nodemailer calls failures of the connection. */
+/** The error codes that nodemailer uses for connection failures. */
 const NETWORK_CODES: ReadonlySet<string> = new Set([
   'ECONNECTION',
   'ETIMEDOUT',

@@ -1,16 +1,16 @@
 /**
- * A file with one line of JSON for each notification.
+ * The file alert channel, which appends one line of JSON per notification.
  *
- * It is opened anew for each, so that it may be moved away at any time, as log rotation does;
- * keeping it short is that one's business.
+ * The file is reopened for every notification, so it can be moved away at any time, as log rotation
+ * does. Limiting its size is left to log rotation.
  */
 import { constants } from 'node:fs'
 import { appendFile } from 'node:fs/promises'
 import { type AlertBackend, type AlertNotification, refused } from '../../telemetry/index.ts'
 
 /**
- * As `a`, but a pipe that nobody reads fails at once: waiting for its reader would take a thread
- * away from the whole process.
+ * Like the `a` flag, but non-blocking, so that opening a pipe without a reader fails immediately.
+ * Waiting for a reader would block a thread that the whole process shares.
  */
 const APPENDING =
   constants.O_APPEND | constants.O_CREAT | constants.O_WRONLY | (constants.O_NONBLOCK ?? 0)
@@ -22,7 +22,8 @@ export const fileBackend: AlertBackend = {
       await appendFile(path, `${JSON.stringify(fileRecord(notification))}\n`, { flag: APPENDING })
       return { success: true, code: null, message: null, retriable: false }
     } catch (error) {
-      // A folder that is being moved and a disk that is full may be mended a moment later.
+      // The error is retriable, because a directory that is being moved or a full disk may be fine
+      // a moment later.
       return { success: false, code: null, message: (error as Error).message, retriable: true }
     }
   },

@@ -1,8 +1,8 @@
 /**
- * One JSON document posted to a URL: what all backends that speak HTTP share.
+ * Posts a JSON document to a URL. All HTTP-based alert backends share this code.
  *
- * Redirects are not followed: a POST that is redirected loses its body on the way, and would be
- * reported as delivered.
+ * Redirects are not followed, because a redirected POST loses its body and would still be reported
+ * as delivered.
  */
 import {
   type AlertBackend,
@@ -12,7 +12,7 @@ import {
   refused,
 } from '../../telemetry/index.ts'
 
-/** How much of an answer is read; one sentence is enough to show the error. */
+/** The maximum number of response bytes to read. One sentence is enough to show the error. */
 const ANSWER_BYTES_MAX = 2_048
 const ANSWER_CHARACTERS_MAX = 500
 
@@ -20,19 +20,19 @@ export interface HttpPost {
   readonly url: string
   readonly document: unknown
   readonly headers?: Readonly<Record<string, string>>
-  /** Default: any 2xx. */
+  /** Decides which status codes mean success. By default, any 2xx status does. */
   readonly isSuccess?: (status: number) => boolean
 }
 
 /**
- * Refusals that pass by themselves: the server waited in vain, or was asked too much (RFC 9110, RFC
- * 6585).
+ * The 4xx statuses that are transient: request timeout, too early, and too many requests (RFC 9110,
+ * RFC 6585).
  */
 const PASSING: ReadonlySet<number> = new Set([408, 425, 429])
 
 /**
- * Fails by an outcome, never by throwing. Network errors, 5xx, 429 and aborts are worth another
- * try.
+ * Posts the document. It never throws, and reports failures in the outcome instead. Network errors,
+ * aborts, 5xx responses and the statuses in `PASSING` are retriable.
  */
 export async function postJson(
   { url, document, headers, isSuccess = (status) => status < 300 }: HttpPost,
@@ -79,8 +79,8 @@ export async function postJson(
 }
 
 /**
- * `Retry-After` in seconds or as a date (RFC 9110, 10.2.3). The date is by the server's clock, and
- * so is what it is compared with.
+ * Parses `Retry-After`, which is either a number of seconds or a date (RFC 9110, 10.2.3). A date
+ * comes from the server's clock, so it is compared with the response's `Date` header.
  */
 function retryAfterMs(headers: Headers): number | undefined {
   const given = headers.get('retry-after')?.trim() ?? ''
@@ -92,7 +92,7 @@ function retryAfterMs(headers: Headers): number | undefined {
     : Math.max(0, at - (Number.isNaN(sentAt) ? Date.now() : sentAt))
 }
 
-/** A backend that posts to the `webhook_url` of its channels. */
+/** Creates a backend that posts to the `webhook_url` of each of its channels. */
 export function postingToWebhooks(
   postOf: (notification: AlertNotification, config: ChannelConfig) => Omit<HttpPost, 'url'>,
 ): AlertBackend {
@@ -112,7 +112,7 @@ function lowerCased(headers: Readonly<Record<string, string>> = {}): Record<stri
   )
 }
 
-/** The first part of an answer, without waiting for the rest. */
+/** Reads the start of a response body without waiting for the rest. */
 async function beginning(response: Response): Promise<string> {
   const decoder = new TextDecoder()
   let text = ''
@@ -125,7 +125,9 @@ async function beginning(response: Response): Promise<string> {
   return text.slice(0, ANSWER_CHARACTERS_MAX)
 }
 
-/** `fetch failed` says nothing; its cause does. */
+/**
+ * Describes an error including its cause, because the message `fetch failed` alone is not helpful.
+ */
 function reason(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   if (!(error.cause instanceof Error)) return error.message

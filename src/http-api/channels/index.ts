@@ -1,6 +1,6 @@
 /**
- * Alert channels: how a notification reaches a person. One file for each kind of place; the
- * notifier of telemetry decides what goes where.
+ * Alert channels deliver notifications to people. There is one file per kind of destination. The
+ * notifier in the telemetry module decides which notification goes to which channel.
  */
 import type { AlertBackend, AlertBackendName } from '../../telemetry/index.ts'
 import { createConsoleBackend } from './console.ts'
@@ -12,8 +12,8 @@ import { slackBackend } from './slack.ts'
 import { webhookBackend } from './webhook.ts'
 
 /**
- * Every backend there is.
- * @param print writes a record to the console; false when it was lost
+ * Creates all alert backends.
+ * @param print Writes text to the console, and returns false if the write failed.
  */
 export function createAlertBackends(
   print: (record: string) => boolean,

@@ -1,9 +1,10 @@
 /**
- * PagerDuty, by its Events API v2 (developer.pagerduty.com/docs/events-api-v2-overview).
+ * The PagerDuty alert channel, which uses the Events API v2
+ * (developer.pagerduty.com/docs/events-api-v2-overview).
  *
- * An alert opens an incident under its own id and that of its node. A repeated alert is the same
- * incident, and resolving it does not resolve the incident of another node. Reports of several
- * nodes about the same node are one incident.
+ * An incident is keyed by the alert id and the node id. A repeated alert therefore maps to the same
+ * incident, and resolving it does not resolve another node's incident. When several nodes report on
+ * the same node, their reports form one incident.
  */
 import { createHash } from 'node:crypto'
 import { printable } from '../../base/index.ts'
@@ -16,9 +17,12 @@ import {
 import type { Alert } from '../../wire/index.ts'
 import { postJson } from './http-post.ts'
 
-/** Accounts of the EU service region set `events_url`. */
+/** The default endpoint. Accounts in the EU service region override it with `events_url`. */
 const EVENTS_URL = 'https://events.pagerduty.com/v2/enqueue'
-/** PagerDuty takes 1,024; what is cut says so behind it. */
+/**
+ * PagerDuty accepts 1,024 characters. The rest is reserved for the note that is appended to a
+ * truncated summary.
+ */
 const SUMMARY_CHARACTERS_MAX = 980
 const DEDUP_KEY_CHARACTERS_MAX = 255
 
@@ -61,7 +65,7 @@ function dedupKey(alertId: string, node: string | undefined): string {
     : createHash('sha256').update(key).digest('hex')
 }
 
-/** PagerDuty knows four. */
+/** Maps alert severities to the four that PagerDuty supports. */
 const SEVERITIES: Readonly<Record<Alert['severity'], string>> = {
   info: 'info',
   warning: 'warning',

@@ -1,5 +1,5 @@
 /**
- * Slack, by an incoming webhook
+ * The Slack alert channel, which posts to an incoming webhook
  * (docs.slack.dev/messaging/sending-messages-using-incoming-webhooks).
  */
 
@@ -14,8 +14,8 @@ export const slackBackend = postingToWebhooks((notification) => ({
 }))
 
 /**
- * A body that is a JSON object is the message itself; any other is its text. Without a template the
- * alert is an attachment.
+ * Builds the Slack message. A templated body that is a JSON object is used as the whole message,
+ * and any other templated body as its text. Without a template, the alert is sent as an attachment.
  */
 function slackPayload({ alert, body, node, templated }: AlertNotification): unknown {
   if (templated) return parsedObject(body) ?? { text: body }

@@ -1,6 +1,6 @@
 /**
- * Webhooks of one's own: the alert's ten fields and the node that sends it as JSON, with its
- * wording where a template gives one.
+ * The generic webhook alert channel. It posts the alert's ten fields and the sending node as JSON,
+ * plus the formatted subject and body if a template is configured.
  */
 import type { AlertNotification, ChannelConfig } from '../../telemetry/index.ts'
 import { postingToWebhooks } from './http-post.ts'
@@ -10,7 +10,10 @@ export const webhookBackend = postingToWebhooks((notification, config) => ({
   headers: headersOf(config),
 }))
 
-/** An aggregate comes in the shape of an alert, with the aggregate itself beside it. */
+/**
+ * Builds the webhook payload. An aggregated notification has the same fields as a single alert,
+ * plus an `aggregate` field.
+ */
 function webhookPayload({
   alert,
   aggregate,

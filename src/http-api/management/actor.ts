@@ -1,33 +1,39 @@
-/** Whoever asks, as the rest of the API sees them. */
+/** The caller of a request, as the rest of the management API sees it. */
 import type { Visitor } from '../../transport/index.ts'
 import type { ManagementRole } from '../../wire/index.ts'
 import type { FoundHolder } from '../holders.ts'
 
 export interface Actor {
-  /** For people. */
+  /** The display name. */
   readonly name: string
   readonly role: ManagementRole
   readonly permissions: readonly string[]
-  /** To be sent with whatever changes something; null where no cookie says who asks. */
+  /**
+   * The CSRF token that must accompany every change, or null if the caller is not authenticated by
+   * a cookie.
+   */
   readonly csrfToken: string | null
-  /** All who share it share a rate. */
+  /** The rate-limit key. Actors with the same key share one limit. */
   readonly key: string
-  /** False once the token is not accepted any more. Absent: there is none. */
+  /**
+   * Returns false once the actor's token is no longer accepted. It is absent if the actor has no
+   * token.
+   */
   readonly isValid?: (() => boolean) | undefined
 }
 
-/** What of a request says who asks. */
+/** The parts of a request that identify the caller. */
 export interface Credentials extends Visitor {
   readonly host: string | undefined
   readonly origin: string | undefined
   readonly authorization: string | undefined
   readonly cookie: string | undefined
   readonly csrfToken: string | undefined
-  /** `X-API-Key` */
+  /** The value of the `X-API-Key` header. */
   readonly apiKey: string | undefined
-  /** Whose token or key is shown, if it has a name. */
+  /** The holder of the presented token or key, if it is a named credential. */
   readonly holder: FoundHolder
   readonly isChange: boolean
-  /** It changes nothing this time. */
+  /** Whether the request is a dry run, which changes nothing. */
   readonly isDryRun?: boolean
 }

@@ -1,11 +1,11 @@
 /**
- * Who asks, and what they may.
+ * Authenticates callers and determines their permissions.
  *
- * Programs of this machine read and acknowledge without a token, as long as the service listens for
- * this machine only and the operator allows it. Elsewhere `monitoring_token` is an admin's and
- * `monitoring_read_token` a reader's; persons and programs have tokens of their own (holders.ts). A
- * browser turns its token into a session (sessions.ts): a cookie, which other pages can make it
- * send, and a second secret, which they can not.
+ * Local applications may read and acknowledge without a token, provided that the service listens
+ * only on loopback and the operator allows it. Otherwise `monitoring_token` grants admin access and
+ * `monitoring_read_token` grants read access. Users and applications can also have their own tokens
+ * (holders.ts). A browser exchanges its token for a session (sessions.ts). The session consists of
+ * a cookie, which other websites can make the browser send, and a CSRF token, which they cannot.
  */
 
 import { isLoopbackHost, KeyedRateLimiter } from '../../base/index.ts'
@@ -20,19 +20,19 @@ import { createSessions, type SessionDeps, type Sessions } from './sessions.ts'
 import { createSignInCodes, type SignInCodes } from './sign-in-codes.ts'
 
 export interface ActorOptions extends SessionDeps {
-  /** The address that is listened on. */
+  /** The address that the service listens on. */
   readonly host: string
   readonly token: string | null
   readonly readToken: string | null
   readonly tokenRequired: boolean
   readonly allowedOrigins: readonly string[]
-  /** Programs of this machine read and acknowledge without a token. Default: true. */
+  /** Whether local applications may read and acknowledge alerts without a token. Default: true. */
   readonly localAccess?: boolean
-  /** Undefined: nobody has a token of his own. */
+  /** Looks up named credentials. It is absent if the node has none. */
   readonly findHolder?: FindHolder | undefined
   /**
-   * What operators may change of nodes, besides acknowledging. {@link ADMINISTER} among it is for
-   * admins.
+   * The permissions that operators have for changing nodes, in addition to acknowledging. If the
+   * list contains {@link ADMINISTER}, only admins get that permission.
    */
   readonly operatorPermissions: readonly string[]
 }
@@ -40,26 +40,26 @@ export interface ActorOptions extends SessionDeps {
 const OPERATORS: TokenHolder = { name: 'monitoring_token', role: 'admin', isValid: () => true }
 const READERS: TokenHolder = { name: 'monitoring_read_token', role: 'reader', isValid: () => true }
 const READER_PERMISSIONS = ['read'] as const
-/** What only admins may. */
+/** The permission that only admins have. */
 const ADMINISTER = 'administer'
-/** Of operators, and of programs of this machine. */
+/** The base permissions of operators and of local applications. */
 const OPERATOR_PERMISSIONS = ['read', 'read_changes', 'acknowledge'] as const
-/** Wrong tokens that one address can show in a minute. */
+/** The number of wrong tokens that one address may present per minute. */
 const FAILURES_PER_MINUTE = 10
 const ADDRESSES_MAX = 10_000
 /**
- * A token this long can not be found by trying, so that limit does not hold for it. Signed tokens
- * are longer.
+ * A token of this length cannot be guessed, so `FAILURES_PER_MINUTE` does not apply to it. Signed
+ * tokens are longer than this.
  */
 const UNGUESSABLE_CHARACTERS = 32
 
 export class Actors {
-  /** Whether there is a token to sign in with. */
+  /** Whether the node has any token that users can sign in with. */
   readonly canSignIn: boolean
   readonly #allowedOrigins: readonly string[]
   readonly #host: string
   readonly #tokenRequired: boolean
-  /** Only programs of this machine can connect. */
+  /** Whether the service listens only on loopback, so that only local applications can connect. */
   readonly #loopback: boolean
   readonly #localAccess: boolean
   readonly #findHolder: FindHolder | undefined
@@ -68,8 +68,8 @@ export class Actors {
   readonly #sessions: Sessions
   readonly #codes: SignInCodes
   /**
-   * Pages that may change something or use a session: not all of them where `*` lets all pages
-   * read.
+   * The origins that may make changes or use a session. `*` is excluded, because it allows only
+   * reads.
    */
   readonly #trustedOrigins: readonly string[]
   readonly #failures: KeyedRateLimiter
@@ -103,11 +103,14 @@ export class Actors {
     }
   }
 
-  /** @throws RequestRefusal 401, 403 or 429 */
+  /**
+   * Authenticates a request and returns its actor.
+   * @throws {RequestRefusal} With status 401, 403 or 429 if the request is not admitted.
+   */
   identify(credentials: Credentials): Actor {
     const { apiKey, authorization, csrfToken, isChange } = credentials
     const isKeyShown = apiKey !== undefined && this.#findHolder !== undefined
-    // Where there is nothing to compare it with, a token is as good as none.
+    // If the node has no tokens to compare against, a presented token is ignored.
     if (isKeyShown || (authorization !== undefined && this.canSignIn))
       return this.#holderOf(bearerOf(authorization), credentials)
     const session = this.#sessions.of(credentials)
@@ -121,7 +124,7 @@ export class Actors {
       }
       return session
     }
-    // By a certificate.
+    // A holder at this point was identified by a client certificate.
     if (credentials.holder !== undefined) return this.#holderOf(undefined, credentials)
     return this.#anonymous(credentials)
   }
@@ -149,9 +152,9 @@ export class Actors {
   }
 
   /**
-   * Turns a token into a session.
-   * @returns the actor, and the cookie to set.
-   * @throws RequestRefusal
+   * Exchanges a token for a session.
+   * @returns The actor and the cookie to set.
+   * @throws {RequestRefusal} If the token or the origin is not accepted.
    */
   async signIn(
     shown: string,
@@ -167,7 +170,10 @@ export class Actors {
     )
   }
 
-  /** Called before {@link identify}, where several processes serve the port. */
+  /**
+   * Picks up a session that another process opened or ended, when several processes serve the same
+   * port. Call it before {@link identify}.
+   */
   followSession(credentials: Pick<Credentials, 'address' | 'cookie'>): Promise<void> {
     return this.#sessions.follow(credentials, async (token) => {
       const found = await this.#findHolder?.({ authorization: `Bearer ${token}` })
@@ -177,8 +183,8 @@ export class Actors {
   }
 
   /**
-   * A code for the token shown, with which a browser can sign in once.
-   * @throws RequestRefusal
+   * Issues a one-time sign-in code for the presented token, for use by a browser.
+   * @throws {RequestRefusal} If the token is not accepted, or the node has no tokens.
    */
   codeFor(credentials: Credentials): ReturnType<SignInCodes['issue']> {
     this.#refuseWithoutToken()
@@ -186,8 +192,9 @@ export class Actors {
   }
 
   /**
-   * Turns a code into a session. Undefined: it was used, or is too old.
-   * @throws RequestRefusal
+   * Exchanges a sign-in code for a session. Returns undefined if the code is unknown, already used
+   * or expired.
+   * @throws {RequestRefusal} If the session cannot be opened.
    */
   enter(
     code: string,
@@ -199,22 +206,25 @@ export class Actors {
 
   /**
    * Ends the session, if there is one.
-   * @returns the cookie to set
+   * @returns The cookie to set.
    */
   signOut(credentials: Credentials): string {
     return this.#sessions.end(credentials)
   }
 
-  /** The tokens of the service are as good as a holder's. */
+  /**
+   * Returns the built-in holder if the token is `monitoring_token` or `monitoring_read_token`, and
+   * `holder` otherwise.
+   */
   #matching(shown: string | undefined, holder: FoundHolder): FoundHolder {
     if (this.#operators.matches(shown)) return OPERATORS
     return this.#readers.matches(shown) ? READERS : holder
   }
 
   /**
-   * After too many wrong tokens, an address gets the same answer for a right one, so that nobody
-   * can try many. Behind a proxy all visitors have one address: a long token is therefore admitted
-   * even then, or any visitor could lock the operators out.
+   * Returns the actor for a presented token. After too many wrong tokens, an address is refused
+   * even for a correct one, which prevents brute-force guessing. Long tokens are exempt: behind a
+   * proxy all visitors share one address, so any visitor could otherwise lock the operators out.
    */
   #holderOf(
     shown: string | undefined,
@@ -230,8 +240,8 @@ export class Actors {
       )
     }
     if (holder !== undefined && 'role' in holder) return this.#actorOf(holder, address)
-    // Nobody guesses a token that was valid once: it must not keep out others who come through the
-    // same proxy.
+    // A token that was once valid is not a guess, so it does not count as a failure. Otherwise it
+    // could lock out other users behind the same proxy.
     if (holder !== undefined) throw new RequestRefusal(401, holder.refusal)
     this.#failures.tryTake(address)
     throw new RequestRefusal(
@@ -244,8 +254,8 @@ export class Actors {
     const { isValid, name, role } = holder
     return {
       name,
-      // As in release 0.2.0, whose programs may ask for this word. The permissions say that it may
-      // do more.
+      // `monitoring_token` reports the role `operator`, as in release 0.2.0, because applications
+      // may check for that value. Its permissions are still those of an admin.
       role: holder === OPERATORS ? 'operator' : role,
       permissions: this.#permissions[role],
       csrfToken: null,
@@ -255,8 +265,8 @@ export class Actors {
   }
 
   /**
-   * Browsers name the page's origin with every change, and with whatever pages of other origins
-   * ask.
+   * Refuses requests from untrusted origins. Browsers send `Origin` with every change and with
+   * every cross-origin request.
    */
   #refuseOtherPage({ host: asked, origin }: Credentials): void {
     if (
@@ -271,7 +281,10 @@ export class Actors {
     )
   }
 
-  /** @throws RequestRefusal 409 */
+  /**
+   * Checks that the node has a token to sign in with.
+   * @throws {RequestRefusal} With status 409 if it has none.
+   */
   #refuseWithoutToken(): void {
     if (!this.canSignIn)
       throw new RequestRefusal(409, 'this node has no token to sign in with: set monitoring_token')
@@ -293,8 +306,9 @@ export class Actors {
 }
 
 /**
- * Spaces are no part of a token. Beside an API key its length says nothing: the holder may be that
- * of the key.
+ * Returns whether a token is too long to guess. A value that contains whitespace does not count as
+ * a token. If an API key is also present, the token's length is irrelevant, because the holder may
+ * have been found through the key.
  */
 function isUnguessable(token: string | undefined, apiKey: string | undefined): boolean {
   if (token === undefined || apiKey !== undefined) return false

@@ -1,6 +1,6 @@
 /**
- * What every answer below `/mgmt/v1` has in common: its frame, how it is sent, and what a refusal
- * looks like.
+ * What all responses under `/mgmt/v1` share: their envelope, how they are sent, and the format of
+ * errors.
  */
 import { createHash } from 'node:crypto'
 import { promisify } from 'node:util'
@@ -18,13 +18,13 @@ export interface AnswerDeps {
 }
 
 /**
- * The members of a large answer as parts of its JSON text, in their order. A text of hundreds of
- * kilobytes costs several times as much to make and to copy as its parts.
+ * The fields of a large response, as consecutive pieces of JSON text. Building and copying one
+ * string of hundreds of kilobytes costs several times as much as handling its pieces.
  */
 export class LargeMembers {
   readonly parts: readonly (string | Buffer)[]
 
-  /** @param parts without the braces around them all */
+  /** @param parts The pieces of JSON text, without the enclosing braces. */
   constructor(parts: readonly (string | Buffer)[]) {
     this.parts = parts
   }
@@ -32,12 +32,15 @@ export class LargeMembers {
 
 /** These show the payloads of messages, which must stay as their senders wrote them. */
 const MESSAGE_PATHS = /\/(?:messages|dead-letters)$/
-/** Below this a compressed answer takes as many packets as the plain one. */
+/**
+ * The minimum size for compression. A smaller response needs the same number of packets either way.
+ */
 const COMPRESSED_FROM = 1_400
 /**
- * In the order of preference, each with what takes least time for the list of nodes; a small window
- * takes least memory, too. They are looked up when needed: a Node.js that is too old, and says so,
- * has only one of them.
+ * The supported encodings in order of preference. Each uses the parameters that compress the node
+ * list fastest, and a small window also uses the least memory. The zlib functions are looked up
+ * lazily: an outdated Node.js has only one of them, and must still get far enough to report that it
+ * is too old.
  */
 const ENCODINGS = [
   {
@@ -57,7 +60,10 @@ const ENCODINGS = [
   },
 ] as const
 
-/** @param members without `request_id` and `observed_at`, which come first */
+/**
+ * Sends a successful response.
+ * @param members The response fields. `request_id` and `observed_at` are added in front of them.
+ */
 export async function sendAnswer(
   { clock, random }: AnswerDeps,
   request: FastifyRequest,
@@ -81,8 +87,8 @@ export async function sendAnswer(
   const json = JSON.stringify(members)
   const text = MESSAGE_PATHS.test(request.routeOptions.url ?? '') ? json : maskCredentials(json)
   const tag = `W/"${createHash('sha1').update(text).digest('base64url')}"`
-  // Browsers must not store it: they would show the age of what is unchanged as that of the whole
-  // answer. Programs that remember the tag may.
+  // Browsers must not cache the response, because after a 304 they would show the old `observed_at`
+  // as its age. Applications can still revalidate with the ETag.
   reply.headers({ 'X-Request-Id': id, 'Cache-Control': 'no-store', ETag: tag })
   if (request.headers['if-none-match'] === tag) return reply.code(304).send()
   return sendText(
@@ -92,7 +98,7 @@ export async function sendAnswer(
   )
 }
 
-/** Compressed where that is understood and worth it. */
+/** Sends a body, compressed if the client supports it and the body is large enough. */
 export async function sendText(
   request: FastifyRequest,
   reply: FastifyReply,
@@ -105,7 +111,10 @@ export async function sendText(
   return reply.header('Content-Encoding', encoding.name).send(await encoding.compress(text))
 }
 
-/** RFC 9110, 12.5.3. `q=0` rules out; `*` stands for those that are not named. */
+/**
+ * Returns whether the client accepts an encoding (RFC 9110, 12.5.3). `q=0` excludes an encoding,
+ * and `*` stands for all that are not listed.
+ */
 export function takes({ headers }: FastifyRequest, encoding: 'gzip' | 'zstd'): boolean {
   const codings = new Map<string, boolean>()
   for (const one of String(headers['accept-encoding'] ?? '').split(',')) {
@@ -155,7 +164,10 @@ export function sendRefusal(
     .send(JSON.stringify(body))
 }
 
-/** The client's own id for the request is kept, so that it finds the answer in its own records. */
+/**
+ * Returns the request id. An id supplied by the client is kept, so that the client can find the
+ * response in its own logs.
+ */
 function requestId({ headers }: FastifyRequest, random: Pick<Random, 'ulid'>): string {
   const given = headers['x-request-id']
   return typeof given === 'string' && /^[\w.:-]{1,128}$/.test(given)

@@ -1,11 +1,15 @@
-/** The path of something that changes a node, and what may be done there over plain HTTP. */
+/**
+ * Builds the route for a command that changes a node, and restricts what is allowed over plain
+ * HTTP.
+ */
 import type { ActionPermission } from '../../wire/index.ts'
 import { RequestRefusal } from '../errors.ts'
 import type { ManagementRoute } from './route.ts'
 import type { ManagementCommand } from './views.ts'
 
 /**
- * For what people do about problems. It changes no node, so it needs no `mgmt_enabled`, and no TLS.
+ * The permission for responding to problems, such as acknowledging them. It changes no node, so it
+ * requires neither `mgmt_enabled` nor TLS.
  */
 export const ACKNOWLEDGE: ActionPermission = 'acknowledge'
 
@@ -16,7 +20,7 @@ export function commandRoute(
   return {
     ...command,
     reply({ actor, body, credentials: { address, isSecure }, idempotencyKey, params, query }) {
-      // What changes nodes must not be ordered with a token that whoever listens has read.
+      // Changes to nodes must not be authorized by a token that an eavesdropper could have read.
       const isSafe = allowInsecure || isSecure
       if (!isSafe && command.permission !== ACKNOWLEDGE) {
         throw new RequestRefusal(
@@ -25,7 +29,8 @@ export function commandRoute(
         )
       }
       const { name = '', permissions: all = [] } = actor ?? {}
-      // Such a path may lead to an action that changes nodes: that which takes something back.
+      // Drop the other permissions on an insecure connection, because an acknowledge-level route
+      // can lead to an undo action that changes nodes.
       const permissions = isSafe ? all : all.filter((one) => one === ACKNOWLEDGE)
       return run({ params, query, body, actor: name, address, permissions, idempotencyKey })
     },

@@ -1,38 +1,44 @@
 /**
- * `GET /mgmt/v1/events`: what happens, as server-sent events.
+ * `GET /mgmt/v1/events` streams management events as server-sent events.
  *
- * A reader that was away names the last event it has, and gets those since; where some are lost it
- * gets a `gap`, and reads everything anew. So does one that reads too slowly: what it has not taken
- * is dropped, and the node's memory is safe. Each event is written as text once, however many read.
+ * A client that reconnects sends the id of the last event it received, and gets all events since
+ * then. If some of them are no longer available, it gets a `gap` event and must reload its state. A
+ * client that reads too slowly also gets a `gap`: its backlog is dropped to protect the node's
+ * memory. Each event is serialized once, however many clients receive it.
  */
 import type { ServerResponse } from 'node:http'
 import type { Cancel, Env } from '../../base/index.ts'
 import type { ManagementEvent } from '../../wire/index.ts'
 import type { EventViews } from './views.ts'
 
-/** Empty lists let everything through. */
+/** Selects the events for a client. An empty list matches everything. */
 export interface EventFilter {
   readonly types: readonly string[]
-  /** Types that the reader may not see. */
+  /** The event types that the client is not allowed to see. */
   readonly hidden: readonly string[]
   readonly clusters: readonly string[]
   readonly nodes: readonly string[]
-  /** False once the token of the reader is not accepted any more. Default: it always is. */
+  /**
+   * Returns false once the client's token is no longer accepted. If it is absent, the client is
+   * always allowed.
+   */
   readonly isAllowed?: (() => boolean) | undefined
 }
 
 export type EventStream = ReturnType<typeof createEventStream>
 
-/** Events that wait for a reader that does not take them. */
+/** The maximum number of events that are buffered for a slow client. */
 const WAITING_MAX = 1_000
 const HEARTBEAT_MS = 15_000
-/** After which a browser that lost its connection comes back. */
+/** How long a browser waits before it reconnects. */
 const RETRY_MS = 2_000
 
 interface Reader {
   readonly response: ServerResponse
   readonly filter: EventFilter
-  /** Texts that wait until the connection takes more; undefined: it takes some now. */
+  /**
+   * The events buffered until the connection drains, or undefined while the connection is writable.
+   */
   waiting: string[] | undefined
   hasGap: boolean
 }
@@ -89,9 +95,10 @@ export function createEventStream({ clock, random, timers }: Env, events: EventV
 
   return {
     /**
-     * Serves a reader until it is gone.
-     * @param after the last event it has; undefined: it begins
-     * @param closed called once when it has gone
+     * Streams events to a client until it disconnects.
+     * @param after The id of the last event that the client received, or undefined for a new
+     *   client.
+     * @param closed Called once when the client has disconnected.
      */
     open(
       response: ServerResponse,
@@ -103,7 +110,7 @@ export function createEventStream({ clock, random, timers }: Env, events: EventV
       response.writeHead(200, {
         'Content-Type': 'text/event-stream; charset=utf-8',
         'Cache-Control': 'no-store',
-        // Proxies that collect answers would hold events back.
+        // A buffering proxy would delay the events.
         'X-Accel-Buffering': 'no',
         'X-Content-Type-Options': 'nosniff',
       })
@@ -111,7 +118,7 @@ export function createEventStream({ clock, random, timers }: Env, events: EventV
       write(reader, `retry: ${RETRY_MS}\n\n`)
       if (missed === undefined) write(reader, notice(after === undefined ? 'hello' : 'gap'))
       else for (const event of missed) if (isWanted(event, filter)) write(reader, frameOf(event))
-      // In the same turn as it was asked what was missed: nothing comes between.
+      // Register the client in the same tick as the replay, so that no event can fall in between.
       readers.add(reader)
       if (readers.size === 1) follow()
       response.on('drain', () => takesMore(reader))
@@ -121,7 +128,7 @@ export function createEventStream({ clock, random, timers }: Env, events: EventV
         closed()
       })
     },
-    /** Ends all. */
+    /** Closes all streams. */
     close() {
       for (const { response } of readers) response.destroy()
     },

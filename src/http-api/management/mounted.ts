@@ -1,9 +1,9 @@
 /**
- * The dashboard and its API below a path of another web server.
+ * Mounts the dashboard and its API under a path of another web server.
  *
- * That server is public, and behind a proxy every visitor seems to be on this machine. So every
- * request needs a token or a session here, whatever `monitoring_local_access` and
- * `monitoring_require_token` say.
+ * That server is public, and behind a proxy every visitor appears to be local. Every request
+ * therefore needs a token or a session, regardless of `monitoring_local_access` and
+ * `monitoring_require_token`.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createAccess } from '../access.ts'
@@ -13,16 +13,16 @@ import { createWebApp } from '../web-app.ts'
 import { type ManagementOptions, serveManagement } from './service.ts'
 
 export interface MountPlace {
-  /** Such as `/admin`. */
+  /** The path to mount under, such as `/admin`. */
   readonly prefix: string
-  /** Of the web server; 0: it has none. */
+  /** The port of the web server, or 0 if it has none. */
   readonly port: number
 }
 
 export interface MountedDashboard {
   /** Answers a request whose path begins with the prefix. */
   handle(request: IncomingMessage, response: ServerResponse): void
-  /** Ends the streams of events. */
+  /** Closes the dashboard's event streams. */
   close(): Promise<void>
 }
 

@@ -1,13 +1,14 @@
 /**
- * The list of nodes as columns, as JSON text. From one second to the next a few nodes have new
- * numbers, and none another name: only columns that have changed are written anew, and whoever asks
- * within the same second gets what is there.
+ * Serializes the node list to JSON in columnar form. From one second to the next, only the metrics
+ * of a few nodes change, and names do not. So only changed columns are serialized again, and
+ * requests within the same second get the cached text.
  */
 import { type NodeRow, nodeRow } from '../../wire/index.ts'
 
 /**
- * @param rows the same list for as long as nothing has changed
- * @returns an object, by the names of the members
+ * Serializes the node list.
+ * @param rows The nodes. Pass the same array for as long as nothing has changed.
+ * @returns A JSON object with one array per field name.
  */
 export type NodeColumnsText = (rows: readonly NodeRow[]) => Buffer
 
@@ -46,7 +47,8 @@ export function createNodeColumns(): NodeColumnsText {
 
 const END = Buffer.from('}')
 
-// Loops: they go over thousands of rows, for each column.
+// This function and the next use plain loops because they run over thousands of rows for each
+// column.
 
 function isSame(rows: readonly NodeRow[], { name, values }: Column): boolean {
   if (rows.length !== values.length) return false

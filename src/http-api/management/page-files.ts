@@ -1,6 +1,6 @@
 /**
- * `/ui/…`: the dashboard's files. They hold nothing of the node, so anybody may have them; what
- * they show, they ask for themselves.
+ * Serves the dashboard's static files under `/ui/…`. They contain no data about the node, so they
+ * need no authentication. The dashboard fetches its data separately.
  */
 import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
@@ -11,7 +11,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { RequestRefusal } from '../errors.ts'
 import { takes } from './answers.ts'
 
-/** The folder with the built page; undefined: there is none. */
+/** Resolves with the directory of the built dashboard, or with undefined if there is none. */
 export type PageFolder = () => Promise<string | undefined>
 
 interface PageFile {
@@ -30,8 +30,8 @@ const TYPES: Readonly<Record<string, string>> = {
   '.webmanifest': 'application/manifest+json',
 }
 /**
- * Scripts and styles of the node's own files only, so that no name that another node made up can
- * become one.
+ * The policy allows only the node's own scripts and styles, so that a name supplied by another node
+ * cannot inject either.
  */
 const CONTENT_POLICY = [
   "default-src 'none'",
@@ -53,14 +53,17 @@ const HEADERS = {
   'Referrer-Policy': 'no-referrer',
   'X-Content-Type-Options': 'nosniff',
 }
-/** Files with the hash of their content in their name: they never change. */
+/** The directory of files that have a content hash in their name, and therefore never change. */
 const HASHED = 'assets/'
 const INDEX = 'index.html'
 const compress = promisify(gzip)
 
-/** @param prefix precedes `/ui` and `/mgmt` in the addresses of a browser */
+/**
+ * Registers the routes that serve the dashboard.
+ * @param prefix The path that precedes `/ui` and `/mgmt` in browser URLs.
+ */
 export function servePage(app: FastifyInstance, folder: PageFolder, prefix = ''): void {
-  /** Of the hashed ones: others are read anew each time. */
+  /** Only hashed files are cached. All others are read on every request. */
   const known = new Map<string, Promise<PageFile | undefined>>()
 
   async function find(
@@ -80,7 +83,7 @@ export function servePage(app: FastifyInstance, folder: PageFolder, prefix = '')
     }
     const file = name === '' || name === INDEX ? undefined : await read(path.join(place, name))
     if (file !== undefined) return { name, file }
-    // Each view of the page is an address of its own.
+    // Every dashboard view has its own URL, so any other path serves index.html.
     const index = await read(path.join(place, INDEX), prefix)
     return index && { name: INDEX, file: index }
   }
@@ -111,16 +114,19 @@ export function servePage(app: FastifyInstance, folder: PageFolder, prefix = '')
   app.get('/ui/*', serve)
 }
 
-/** Below the folder, and none of the hidden ones. */
+/** Matches only paths inside the dashboard directory, and no hidden files. */
 const FILE_NAME = /^(?:[\w-][\w.-]*\/)*[\w-][\w.-]*$/
 
 /**
- * The start of an address in index.html. Scripts and styles find the other files from their own
- * place.
+ * Matches the start of a `/ui/` or `/mgmt/` URL in index.html. Scripts and styles need no
+ * rewriting, because they refer to other files by relative paths.
  */
 const ADDRESS = /="(?=\/(?:ui|mgmt)\/)/g
 
-/** @param prefix is put before each {@link ADDRESS} */
+/**
+ * Reads and compresses a file. Resolves with undefined if it does not exist.
+ * @param prefix Inserted before each URL that {@link ADDRESS} matches.
+ */
 async function read(file: string, prefix = ''): Promise<PageFile | undefined> {
   let plain: Buffer
   try {

@@ -1,12 +1,12 @@
 /**
- * Lists in pages. A cursor names the key of the last row shown, so that the next page goes on from
- * there, whatever has come or gone since.
+ * Cursor pagination. A cursor holds the key of the last row returned, so the next page continues
+ * from there even if rows were added or removed in between.
  */
 import type { ManagementPage } from '../../wire/index.ts'
 import { RequestRefusal } from '../errors.ts'
 import { type MonitorRequest, queryCount, queryText } from '../route.ts'
 
-/** For the query parameters of a route that answers a list. */
+/** The descriptions of the query parameters of a paginated route. */
 export const PAGE_QUERY = {
   limit: 'Largest number of rows; without it 100',
   cursor: 'The next_cursor of the page before',
@@ -16,8 +16,9 @@ const LIMIT = 100
 export const LIMIT_MAX = 1_000
 
 /**
- * @param keyOf by which the rows are in order, ascending
- * @throws RequestRefusal 400
+ * Returns the requested page of `rows`.
+ * @param keyOf Returns a row's sort key. The rows must be in ascending order of this key.
+ * @throws {RequestRefusal} With status 400 if `limit` or `cursor` is invalid.
  */
 export function pageOf<T>(
   request: Pick<MonitorRequest, 'query'>,
@@ -34,9 +35,10 @@ export function pageOf<T>(
 }
 
 /**
- * For rows that are chosen where they are.
- * @returns `after`: the key of the last one shown; empty: from the first on.
- * @throws RequestRefusal 400
+ * Parses the pagination parameters, for routes whose data source selects the rows itself.
+ * @returns The limit, and in `after` the key of the last row of the previous page. `after` is empty
+ *   for the first page.
+ * @throws {RequestRefusal} With status 400 if `limit` or `cursor` is invalid.
  */
 export function askedPage(
   request: Pick<MonitorRequest, 'query'>,
@@ -49,12 +51,15 @@ export function askedPage(
   }
 }
 
-/** @param next the key of the last one shown; null: there are no more */
+/**
+ * Builds the pagination metadata of a response.
+ * @param next The key of the last row returned, or null if there are no more rows.
+ */
 export function pageAfter(limit: number, total: number, next: string | null): ManagementPage {
   return { limit, next_cursor: next && Buffer.from(next).toString('base64url'), total }
 }
 
-/** A key for rows of which the latest come first. */
+/** Returns a key that sorts rows from newest to oldest. */
 export function latestFirst(at: number, id: string): string {
   return `${String(TIME_MAX_MS - Math.round(at * 1000)).padStart(TIME_DIGITS, '0')} ${id}`
 }

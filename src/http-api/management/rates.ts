@@ -1,7 +1,4 @@
-/**
- * How much one actor may ask for, so that a script that runs wild does not take the node's time
- * from all others.
- */
+/** Per-actor rate limits, so that a runaway script cannot starve the node's other callers. */
 import { type Clock, KeyedRateLimiter } from '../../base/index.ts'
 import { RequestRefusal } from '../errors.ts'
 import type { Actor } from './actor.ts'
@@ -22,7 +19,10 @@ export type Rates = ReturnType<typeof createRates>
 const READS_PER_MINUTE = 600
 const CHANGES_PER_MINUTE = 30
 const STREAMS_MAX = 5
-/** Programs of this machine have no names: all of them together count as so many actors. */
+/**
+ * Local applications without a token are anonymous, so they share one allowance that is this many
+ * times that of a single actor.
+ */
 const ACTORS_OF_THIS_MACHINE = 10
 const ACTORS_MAX = 10_000
 
@@ -38,7 +38,10 @@ export function createRates(clock: Pick<Clock, 'monotonic'>) {
   const streams = new Map<string, number>()
 
   return {
-    /** @throws TooManyRequests */
+    /**
+     * Counts a request against the actor's rate limit.
+     * @throws {TooManyRequests} If the limit is exceeded.
+     */
     admit({ key }: Pick<Actor, 'key'>, isChange: boolean) {
       const rate = isChange ? changes : reads
       const cost = key === '' ? 1 / ACTORS_OF_THIS_MACHINE : 1
@@ -50,9 +53,9 @@ export function createRates(clock: Pick<Clock, 'monotonic'>) {
       )
     },
     /**
-     * Counts one more open stream.
-     * @returns how to count it no more.
-     * @throws TooManyRequests
+     * Counts a newly opened event stream against the actor's limit.
+     * @returns A function to call when the stream closes.
+     * @throws {TooManyRequests} If the actor has too many open streams.
      */
     openStream({ key }: Pick<Actor, 'key'>): () => void {
       const open = streams.get(key) ?? 0

@@ -1,4 +1,6 @@
-/** A path below `/mgmt/v1`: who may ask for it, what it takes, and how it is answered. */
+/**
+ * The definition of a route under `/mgmt/v1`: its required permission, its input and its handler.
+ */
 import { RequestRefusal } from '../errors.ts'
 import type { MonitorRequest, MonitorRoute } from '../route.ts'
 import type { NodeIdentity } from '../views.ts'
@@ -6,45 +8,49 @@ import type { Actor, Credentials } from './actor.ts'
 import type { Actors } from './actors.ts'
 import type { ManagementOrder, ManagementViews } from './views.ts'
 
-/** What the paths answer from. */
+/** The data and services that management routes use. */
 export interface ManagementContext {
   readonly views: ManagementViews
   readonly actors: Actors
-  /** `mgmt_enabled` */
+  /** The value of the `mgmt_enabled` setting. */
   readonly changesEnabled: boolean
-  /** The path that precedes `/mgmt` and `/ui` in the addresses of a browser. */
+  /** The path that precedes `/mgmt` and `/ui` in browser URLs. */
   readonly prefix: string
   identity(): NodeIdentity
-  /** The OpenAPI document as JSON text. */
+  /** Returns the OpenAPI document as JSON text. */
   openapi(): Promise<string>
 }
 
 export interface ManagementRoute
   extends Pick<MonitorRoute, 'answer' | 'body' | 'description' | 'path' | 'query'> {
   readonly method: 'GET' | 'POST' | 'DELETE'
-  /** That the actor must have; null: anybody may ask. */
+  /** The permission that the actor must have, or null if the route is public. */
   readonly permission: string | null
-  /** Called when an actor asks who has not got the permission. */
+  /** Called when an actor without the permission requests the route. */
   denied?(order: Pick<ManagementOrder, 'actor' | 'address' | 'params'>, why: string): void
   /**
-   * The members of the answer beside `request_id` and `observed_at`, or a {@link TextAnswer}.
-   * @throws RequestRefusal
+   * Handles a request. Returns the response fields other than `request_id` and `observed_at`, or a
+   * {@link TextAnswer}.
+   * @throws {RequestRefusal} To answer with an error status.
    */
   reply(request: ManagementRequest): object | Promise<object>
 }
 
 export interface ManagementRequest extends Omit<MonitorRequest, 'accept' | 'by' | 'gone'> {
-  /** Undefined where anybody may ask. */
+  /** The authenticated caller, or undefined on a public route. */
   readonly actor: Actor | undefined
   readonly credentials: Credentials
-  /** The header of this name. */
+  /** The value of the `Idempotency-Key` header. */
   readonly idempotencyKey: string | undefined
   setCookie(cookie: string): void
 }
 
 type Asked = Pick<MonitorRequest, 'query'>
 
-/** All values of a query parameter that can be repeated: any of them will do. */
+/**
+ * Returns all non-empty values of a repeatable query parameter. Filters treat the values as
+ * alternatives.
+ */
 export function queryTexts({ query }: Asked, name: string): readonly string[] {
   const given = query[name]
   return (Array.isArray(given) ? given : [given]).filter(
@@ -53,8 +59,8 @@ export function queryTexts({ query }: Asked, name: string): readonly string[] {
 }
 
 /**
- * The same, of which each must be one of `known`.
- * @throws RequestRefusal 400
+ * Like `queryTexts`, but every value must be one of `known`.
+ * @throws {RequestRefusal} With status 400 for any other value.
  */
 export function queryWords<T extends string>(
   request: Asked,
@@ -74,8 +80,8 @@ export function queryWords<T extends string>(
 }
 
 /**
- * A query parameter that is a number of 0 or more.
- * @throws RequestRefusal 400
+ * Parses a query parameter as a non-negative number. Returns undefined if it is absent.
+ * @throws {RequestRefusal} With status 400 if the value is invalid.
  */
 export function queryNumber(request: Asked, name: string): number | undefined {
   const [given] = queryTexts(request, name)

@@ -1,10 +1,10 @@
 /**
- * The management API at `/mgmt/v1`, and the dashboard that uses it at `/ui/`: the fabric as this
- * node knows it.
+ * Serves the management API at `/mgmt/v1` and the dashboard that uses it at `/ui/`. Both show the
+ * fabric as this node knows it.
  *
- * actors.ts says who may ask, routes/ what is answered, event-stream.ts how events are sent. What
- * changes a node is offered by the node ({@link ManagementViews.commands}) and served here where
- * `mgmt_enabled` is set.
+ * actors.ts handles authentication, routes/ contains the handlers, and event-stream.ts sends
+ * events. Commands that change a node are supplied by the node ({@link ManagementViews.commands})
+ * and are served only if `mgmt_enabled` is set.
  */
 import type {
   FastifyError,
@@ -61,10 +61,10 @@ export interface ManagementOptions extends Omit<ActorOptions, 'clock' | 'operato
   readonly pageFolder: PageFolder
   readonly holders: RequestHolders
   readonly proxies: TrustedProxies
-  /** `mgmt_enabled` */
+  /** The value of the `mgmt_enabled` setting. */
   readonly changesEnabled: boolean
   identity(): NodeIdentity
-  /** Durations of answers, ms, by path. */
+  /** Response times in milliseconds, by path pattern. */
   readonly requests: Map<string, Histogram>
 }
 
@@ -72,8 +72,8 @@ const FAILURE_LOG_INTERVAL_MS = 60_000
 const READING: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS'])
 const EVENTS_PATH = '/events'
 /**
- * Of operators who may change nodes. Programs of release 0.2.0 look for `drain` before they drain
- * one.
+ * The additional permissions that are granted when changes are enabled. `drain` is included because
+ * applications written for release 0.2.0 check for it before they drain a node.
  */
 const CHANGE_PERMISSIONS: readonly (ActionPermission | 'drain')[] = [
   'operate',
@@ -81,7 +81,10 @@ const CHANGE_PERMISSIONS: readonly (ActionPermission | 'drain')[] = [
   'drain',
 ]
 
-/** @param app a scope of its own: what is set on it holds for these paths only */
+/**
+ * Registers the management API and the dashboard.
+ * @param app A separate Fastify scope, so that its hooks and parsers apply only to these paths.
+ */
 export function serveManagement(app: FastifyInstance, options: ManagementOptions): void {
   const service = new ManagementService(options)
   takeJson(app)
@@ -186,7 +189,7 @@ class ManagementService {
       if (pattern !== undefined) recordDuration(this.#options.requests, pattern, reply.elapsedTime)
       done()
     })
-    // Open streams would hold up the stop.
+    // Close the event streams first, because they would delay shutdown.
     app.addHook('preClose', (done) => {
       this.#stream.close()
       done()
@@ -207,7 +210,7 @@ class ManagementService {
     app.get(url, { exposeHeadRoute: false }, (request, reply) => this.#follow(request, reply))
   }
 
-  /** For other methods of known paths, and for paths that are not there. */
+  /** Adds the catch-all routes for unknown paths, and for unsupported methods on known paths. */
   addOtherPaths(app: FastifyInstance): void {
     const known = [...new Set([...this.#routes, EVENTS].map(({ path }) => MANAGEMENT_ROOT + path))]
     const onRequest: onRequestHookHandler = (request, reply, done) => {
@@ -244,8 +247,8 @@ class ManagementService {
   }
 
   /**
-   * Who asks, if that is allowed and not too often.
-   * @throws RequestRefusal
+   * Authenticates the caller, applies the rate limit, checks the permission, and returns the actor.
+   * @throws {RequestRefusal} If any of these checks fails.
    */
   #admitted(
     credentials: Credentials,
@@ -298,14 +301,14 @@ class ManagementService {
     return sendAnswer(this.#answers, request, reply, answer)
   }
 
-  /** Sends events until the reader goes. */
+  /** Streams events until the client disconnects. */
   #follow(request: FastifyRequest, reply: FastifyReply): void {
     const actor = this.#admitted(this.#credentialsOf(request), 'read')
     const asked = asMonitorRequest(request, reply)
     refuseUnknownParameters(EVENTS, Object.keys(asked.query))
     const mayReadChanges = actor.permissions.includes('read_changes')
-    // A browser that reconnects by itself says it in the header, and repeats the address it began
-    // with.
+    // The header takes precedence: a browser that reconnects automatically sends the latest id
+    // there, while its URL still has the original one.
     const after =
       String(request.headers['last-event-id'] ?? '') || queryTexts(asked, 'last_event_id')[0]
     const closed = this.#rates.openStream(actor)
@@ -356,7 +359,11 @@ function credentialsOf({
   }
 }
 
-/** @throws RequestRefusal 400 */
+/**
+ * Returns the `Idempotency-Key` header, if present.
+ * @throws {RequestRefusal} With status 400 unless it consists of 1 to 128 printable ASCII
+ *   characters.
+ */
 function idempotencyKeyOf({ headers }: FastifyRequest): string | undefined {
   const { 'idempotency-key': key } = headers
   if (key === undefined || (typeof key === 'string' && /^[\x20-\x7e]{1,128}$/.test(key))) return key

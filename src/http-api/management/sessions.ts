@@ -1,6 +1,7 @@
 /**
- * Sessions of browsers: the token is shown once, and a cookie that no script can read stands for
- * it. They end with the process, with their token, or after half a day.
+ * Browser sessions. The token is presented once, and an HttpOnly cookie stands in for it
+ * afterwards. A session ends when the process ends, when its token becomes invalid, or after twelve
+ * hours.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -12,27 +13,32 @@ import type { Actor, Credentials } from './actor.ts'
 export interface SessionDeps {
   readonly clock: Clock
   /**
-   * That the service listens on. Browsers send cookies to all ports of a host, so each node has a
-   * name of its own for its.
+   * Returns the port that the service listens on. It is part of the cookie name, because browsers
+   * send cookies to all ports of a host and each node needs its own cookie.
    */
   port(): number
-  /** The path that precedes `/mgmt` and `/ui` in the addresses of a browser. Default: none. */
+  /** The path that precedes `/mgmt` and `/ui` in browser URLs. Default: none. */
   readonly prefix?: string
-  /** `mgmt_allow_insecure`: browsers elsewhere get a cookie over plain HTTP too. */
+  /**
+   * The `mgmt_allow_insecure` setting, which lets remote browsers get a session cookie over plain
+   * HTTP.
+   */
   readonly allowInsecure: boolean
-  /** Undefined: no other process serves this port. */
+  /** The shared session store. It is set only if other processes serve the same port. */
   readonly sharedSessions?: SharedSessions | undefined
 }
 
-/** What another process needs to take up a session. It checks the token itself. */
+/**
+ * The data that another process needs to adopt a session. That process verifies the token itself.
+ */
 export interface SharedSession {
   readonly token: string
   readonly csrfToken: string
-  /** Unix seconds. */
+  /** The expiry time in Unix seconds. */
   readonly endsAt: number
 }
 
-/** The sessions of all processes that serve one port, by the secrets of their cookies. */
+/** The sessions of all processes that serve one port, keyed by the secret in their cookie. */
 export interface SharedSessions {
   put(secret: string, session: SharedSession): void
   get(secret: string): SharedSession | undefined
@@ -42,7 +48,9 @@ export interface SharedSessions {
 interface Session {
   readonly actor: Actor
   readonly untilMs: number
-  /** It ends with its shared record. */
+  /**
+   * Whether the session has a shared record. If so, the session ends when that record is removed.
+   */
   readonly isShared: boolean
 }
 
@@ -54,7 +62,7 @@ const SECRET_BYTES = 24
 
 export function createSessions(deps: SessionDeps) {
   const { allowInsecure, clock, port, prefix = '', sharedSessions } = deps
-  /** By the secret in the cookie, the oldest first. */
+  /** The sessions by cookie secret, oldest first. */
   const sessions = new Map<string, Session>()
   const cookieName = () => `mpreg_session_${port()}`
   const cookieOf = (secret: string, seconds: number) =>
@@ -84,8 +92,9 @@ export function createSessions(deps: SessionDeps) {
 
   return {
     /**
-     * Takes up a session that another process has opened, and ends one that it has ended.
-     * @param holderOf undefined for a token that is not valid
+     * Adopts a session that another process has opened, or drops one that another process has
+     * ended.
+     * @param holderOf Resolves a token to its actor, or to undefined if the token is invalid.
      */
     async follow(
       credentials: Pick<Credentials, 'cookie'>,
@@ -102,14 +111,21 @@ export function createSessions(deps: SessionDeps) {
     },
     wasShown: (credentials: Pick<Credentials, 'cookie'>): boolean =>
       shown(credentials) !== undefined,
-    /** Undefined: none is shown, or it has ended. */
+    /**
+     * Returns the actor of the request's session, or undefined if there is no session cookie or the
+     * session has ended.
+     */
     of(credentials: Pick<Credentials, 'cookie'>): Actor | undefined {
       const secret = shown(credentials)
       const session = secret === undefined ? undefined : sessions.get(secret)
       if (session === undefined || clock.monotonic() >= session.untilMs) return undefined
       return session.actor.isValid?.() === false ? undefined : session.actor
     },
-    /** @throws RequestRefusal where the browser would not keep the cookie */
+    /**
+     * Opens a session and returns its actor and the cookie to set.
+     * @throws {RequestRefusal} If a remote browser uses plain HTTP and `allowInsecure` is off. The
+     *   browser would not store the secure cookie.
+     */
     open(
       holder: Actor,
       { host, origin }: Pick<Credentials, 'host' | 'origin'>,
@@ -132,7 +148,10 @@ export function createSessions(deps: SessionDeps) {
         cookie: `${cookieOf(secret, LIFE_SECONDS)}${isLocal || isPlain ? '' : '; Secure'}`,
       }
     },
-    /** @returns what removes the cookie */
+    /**
+     * Ends the request's session.
+     * @returns The `Set-Cookie` value that removes the cookie.
+     */
     end(credentials: Pick<Credentials, 'cookie'>): string {
       const secret = shown(credentials)
       if (secret !== undefined) {

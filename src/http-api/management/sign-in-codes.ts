@@ -1,6 +1,7 @@
 /**
- * Codes that stand for a token once, and for a minute. A command that knows the token opens a
- * browser with one: addresses are kept in histories and logs, where no token belongs.
+ * One-time codes that stand in for a token for one minute. A command that has the token opens the
+ * browser with such a code, because URLs end up in histories and logs, where a token must not
+ * appear.
  */
 import { randomBytes } from 'node:crypto'
 import type { Clock } from '../../base/index.ts'
@@ -13,7 +14,7 @@ const CODES_MAX = 100
 const CODE_BYTES = 24
 
 export function createSignInCodes(clock: Pick<Clock, 'monotonic'>) {
-  /** The oldest first. */
+  /** The outstanding codes, oldest first. */
   const codes = new Map<string, { readonly holder: Actor; readonly untilMs: number }>()
   return {
     issue(holder: Actor): { readonly code: string; readonly lifeSeconds: number } {
@@ -25,7 +26,7 @@ export function createSignInCodes(clock: Pick<Clock, 'monotonic'>) {
       codes.set(code, { holder, untilMs: clock.monotonic() + LIFE_SECONDS * 1000 })
       return { code, lifeSeconds: LIFE_SECONDS }
     },
-    /** Undefined: it was used, or is too old. */
+    /** Redeems a code. Returns undefined if it is unknown, already used or expired. */
     take(code: string): Actor | undefined {
       const found = codes.get(code)
       codes.delete(code)

@@ -1,9 +1,9 @@
 /**
- * What the management API needs to see of a node: the fabric as the node knows it, and questions it
- * can pass on to other nodes.
+ * The interface that the management API needs from a node: the node's view of the fabric, and
+ * queries that it can forward to other nodes.
  *
- * What is known already is returned at once. A promise means that other nodes are asked; it
- * resolves with what came in time.
+ * Methods that need only local data return synchronously. A method that returns a promise queries
+ * other nodes, and resolves with the answers that arrived in time.
  */
 import type { TSchema } from 'typebox'
 import type { Cancel, LogLevel } from '../../base/index.ts'
@@ -46,197 +46,247 @@ import type {
 
 export interface ManagementViews {
   readonly problems: ProblemViews
-  /** Planned work, whose problems notify nobody. The one that ends first comes first. */
+  /**
+   * Returns the silences, which suppress notifications during planned work. The one that ends
+   * soonest comes first.
+   */
   silences(): readonly Silence[]
-  /** By their ids. Asked often: it stands for a second. */
+  /** Returns all nodes, sorted by id. It is called often, so the result is cached for a second. */
   nodes(): readonly NodeRow[]
-  /** Undefined: no such node is known. */
+  /** Resolves with the details of a node, or with undefined if the node is unknown. */
   node(nodeId: string): Promise<NodeDetail | undefined>
-  /** What tools for finding faults read of a node. Undefined: it does not answer. */
+  /**
+   * Resolves with the data that debugging tools read from a node, or with undefined if the node
+   * does not answer.
+   */
   debug(nodeId: string): Promise<object | undefined>
   /**
-   * The latest lines of its log. Undefined: it is not known, or does not answer.
-   * @throws RequestRefusal for whoever may not read them
+   * Resolves with a node's latest log lines, or with undefined if the node is unknown or does not
+   * answer.
+   * @throws {RequestRefusal} If the caller may not read them.
    */
   log(nodeId: string, question: NodeLogQuestion): Promise<NodeLog | undefined>
   readonly settings: SettingsViews
-  /** By their ids. */
+  /** Returns all clusters, sorted by id. */
   clusters(): readonly ClusterRow[]
   edges(): readonly ClusterEdge[]
   /**
-   * Undefined: the cluster is not known.
-   * @param from a cluster; default: the node's own
+   * Resolves with the route between two clusters, or with undefined if a cluster is unknown.
+   * @param from The source cluster. It defaults to the node's own.
    */
   route(from: string | undefined, to: string): Promise<RouteAnswer | undefined>
-  /** What nodes report of the links between clusters. Undefined: link-state routing is off. */
+  /**
+   * Returns the links between clusters as nodes report them, or undefined if link-state routing is
+   * off.
+   */
   linkState(): LinkStateView | undefined
-  /** By their names, as {@link topics} are. */
+  /** Resolves with all functions, sorted by name. {@link topics} are sorted the same way. */
   functions(): Promise<Gathered<FunctionRow>>
   topics(): Promise<Gathered<TopicRow>>
-  /** By their names, then by their clusters. */
+  /** Resolves with all queues, sorted by name and then by cluster. */
   queues(): Promise<Gathered<QueueRow>>
-  /** @param nodeId where several nodes have a queue of this name; undefined: any of them */
+  /**
+   * Resolves with the details of a queue, or with undefined if it is not found.
+   * @param nodeId Selects the node if several have a queue of this name. By default, any of them is
+   *   used.
+   */
   queue(cluster: string, name: string, nodeId?: string): Promise<QueueDetail | undefined>
-  /** The first messages that wait in a queue. Undefined: no node answers that has it. */
+  /**
+   * Resolves with the first waiting messages of a queue, or with undefined if no node that has the
+   * queue answers.
+   */
   messages(
     cluster: string,
     name: string,
     limit: number,
   ): Promise<{ readonly rows: readonly MessageRow[]; readonly total: number } | undefined>
   /**
-   * @param asked `after` is the `next` of the answer before.
-   * @returns as {@link messages}
+   * Resolves with one page of a queue's dead letters, or with undefined as {@link messages} does.
+   * @param asked The page to fetch. `after` is the `next` value of the previous page.
    */
   deadLetters(
     cluster: string,
     name: string,
     asked: { readonly after: string; readonly error: string | null; readonly limit: number },
   ): Promise<DeadLetterPage | undefined>
-  /** What systems show: what their definitions declare. */
+  /** Returns the tables and charts that the systems declare in their definitions. */
   systems(): readonly SystemPage[]
-  /** The rows of one of their tables, in any order. */
+  /** Resolves with the rows of one system table, in no particular order. */
   listed(type: string): Promise<Gathered<SystemRow>>
-  /** What systems explain. */
+  /** The kinds of resources that systems can explain. */
   readonly kinds: readonly { readonly kind: string; readonly subject: string }[]
-  /** Something of a kind that a system explains. Undefined: no node with the system answers. */
+  /**
+   * Resolves with a system's explanation of a resource, or with undefined if no node that runs the
+   * system answers.
+   */
   explained(kind: string, name: string): Promise<Resolution | undefined>
-  /** Undefined: nothing is known of the name. */
+  /** Resolves with where a call or message would go, or with undefined if the name is unknown. */
   resolve(question: ResolveQuestion): Promise<Resolution | undefined>
-  /** The latest first. */
+  /** Resolves with the recorded calls, newest first. */
   calls(
     outcome: CallOutcomeKind | undefined,
   ): Promise<{ readonly calls: readonly CallRow[]; readonly known_since: number }>
-  /** By the id of a request or a trace; undefined: not known. */
+  /**
+   * Resolves with the trace of a call, given its request id or trace id, or with undefined if the
+   * id is unknown.
+   */
   call(id: string): Promise<CallStory | undefined>
-  /** The latest first. */
+  /** Returns the changes in a time range, newest first. */
   changes(
     since: number,
     until: number,
   ): { readonly changes: readonly Change[]; readonly known_since: number }
-  /** Who changed what, on the nodes of this cluster; the latest first. */
+  /** Resolves with the audit records of this cluster's nodes, newest first. */
   audit(since: number, until: number): Promise<Gathered<AuditRecord>>
-  /** Signed tokens, as the nodes of this cluster know them; those that expire last come first. */
+  /** Resolves with the signed tokens that this cluster's nodes know, latest expiry first. */
   tokens(): Promise<Gathered<TokenRow>>
   /**
-   * Those that connected last come first.
-   * @throws RequestRefusal for a node that is not known
+   * Resolves with the connected clients, most recently connected first.
+   * @throws {RequestRefusal} If the filter names an unknown node.
    */
   clients(filter: ClientsFilter): Promise<Gathered<ClientRow> & { readonly connected: number }>
-  /** Undefined: the scope names what is not there. */
+  /**
+   * Resolves with metric values over time, or with undefined if the scope names something that does
+   * not exist.
+   */
   timeline(question: TimelineQuestion): Promise<Timeline | undefined>
   readonly events: EventViews
-  /** Where the same can be read once this node does not answer. */
+  /**
+   * Returns the names and monitoring URLs of the connected nodes, which can be used if this node
+   * stops answering.
+   */
   pages(): NonNullable<Whoami['pages']>
-  /** What changes a node: served where `mgmt_enabled` is set. */
+  /** The commands that change a node. They are served only if `mgmt_enabled` is set. */
   readonly commands: readonly ManagementCommand[]
-  /** What `/actions` lists. */
+  /** The actions that `/actions` lists. */
   readonly actions: readonly OfferedAction[]
 }
 
 export interface SettingsViews {
   /**
-   * Undefined: no such node is known.
-   * @throws RequestRefusal for one that does not answer, or is of another cluster
+   * Resolves with the settings of a node, or with undefined if the node is unknown.
+   * @throws {RequestRefusal} If the node does not answer or belongs to another cluster.
    */
   of(nodeId: string): Promise<NodeSettings | undefined>
-  /** Between the nodes of this cluster. `unknown`: nodes that do not say. */
+  /**
+   * Resolves with the settings that differ between the nodes of this cluster. `unknown` lists the
+   * nodes that did not report their settings.
+   */
   differences(): Promise<{
     readonly differences: readonly SettingDifference[]
     readonly unknown: readonly string[]
   }>
 }
 
-/** Something that changes a node. Whoever offers it, checks the order and writes the audit. */
+/**
+ * A command that changes a node. Its implementation is responsible for validating the request and
+ * writing the audit log.
+ */
 export interface ManagementCommand {
   readonly method: 'POST' | 'DELETE'
-  /** Below `/mgmt/v1`, with parameters as `{id}`. */
+  /** The path relative to `/mgmt/v1`, with parameters written as `{id}`. */
   readonly path: string
   readonly description: string
-  /** One word: operators get it, and `/whoami` lists it. */
+  /**
+   * The required permission, as a single word. It is granted to operators and listed by `/whoami`.
+   */
   readonly permission: string
   readonly query?: Readonly<Record<string, string>>
   readonly body?: TSchema
   readonly answer?: TSchema
   /**
-   * @returns the members of the answer.
-   * @throws RequestRefusal
+   * Runs the command.
+   * @returns The fields of the response.
+   * @throws {RequestRefusal} To answer with an error status.
    */
   run(order: ManagementOrder): Promise<object>
-  /** Called when somebody known asks who may not, for the audit. */
+  /** Called when an identified caller lacks the permission, so that the attempt can be audited. */
   denied?(order: Pick<ManagementOrder, 'actor' | 'address' | 'params'>, why: string): void
 }
 
 export interface ManagementOrder {
   readonly params: Readonly<Record<string, string>>
   readonly query: Readonly<Record<string, unknown>>
-  /** The parsed JSON. */
+  /** The parsed JSON body. */
   readonly body: unknown
-  /** Who gives it, for the audit. */
+  /** The name of the caller, for the audit log. */
   readonly actor: string
   readonly address: string
-  /** What they may do. */
+  /** The caller's permissions. */
   readonly permissions: readonly string[]
-  /** `Idempotency-Key`: repeated with it, an order is carried out once. */
+  /**
+   * The `Idempotency-Key` header. A request that is repeated with the same key is carried out only
+   * once.
+   */
   readonly idempotencyKey?: string | undefined
 }
 
 export interface ProblemViews {
-  /** Looks again, unless that was done a moment ago: the answers after it are those of now. */
+  /**
+   * Re-evaluates the problems unless that was done a moment ago, so that subsequent calls return
+   * current data.
+   */
   refresh(): void
   health(): FabricHealth
-  /** The worst first. */
+  /** Returns the current problems, most severe first. */
   present(): readonly Problem[]
-  /** Of the last 24 hours, the latest first. */
+  /** Returns the problems that ended in the last 24 hours, newest first. */
   past(): readonly Problem[]
   find(id: string): Problem | undefined
-  /** Undefined: it does not last. */
+  /** Acknowledges a problem. Returns undefined if the problem is unknown or already over. */
   acknowledge(id: string, by: Acknowledging): Problem | undefined | Promise<Problem | undefined>
-  /** Takes an acknowledgement back. Undefined: the problem does not last. */
+  /** Withdraws an acknowledgement. Returns undefined if the problem is unknown or already over. */
   withdraw(id: string, by: Acknowledging): Problem | undefined | Promise<Problem | undefined>
 }
 
-/** Who takes note of a problem, or takes that back. */
+/** Describes who acknowledges a problem or withdraws an acknowledgement. */
 export interface Acknowledging {
   readonly actor: string
-  /** From where. */
+  /** The caller's network address. */
   readonly address: string
   readonly note?: string
-  /** Unix seconds. Default: until the problem is over. */
+  /**
+   * When the acknowledgement expires, in Unix seconds. By default, it lasts until the problem is
+   * over.
+   */
   readonly until?: number
 }
 
 export interface EventViews {
-  /** Those after an id, the oldest first; undefined when some of them are lost. */
+  /**
+   * Returns the events after the given id, oldest first, or undefined if some of them are no longer
+   * available.
+   */
   after(eventId: string): readonly ManagementEvent[] | undefined
   readonly oldestId: string | null
-  /** Called within the turn in which something happens. */
+  /** Subscribes to new events. The observer is called synchronously when an event occurs. */
   observe(observer: (event: ManagementEvent) => void): Cancel
 }
 
-/** Questions of other nodes have it too, so it consists of JSON. */
+/** A request for log lines. It is also sent to other nodes, so it contains only JSON values. */
 export interface NodeLogQuestion {
-  /** The lowest; null: all. */
+  /** The minimum level, or null for all levels. */
   readonly level: LogLevel | null
-  /** A prefix; null: all. */
+  /** The scope prefix, or null for all scopes. */
   readonly scope: string | null
-  /** At most so many, the latest. */
+  /** The maximum number of lines. The most recent ones are returned. */
   readonly limit: number
   readonly asker: LogAsker
 }
 
 /**
- * `holder`: has shown a token. `machine`: a program of the machine of the node that is asked,
- * without one.
+ * The kind of caller that requests log lines. A `holder` has presented a token. A `machine` is an
+ * application without a token that runs on the same machine as the queried node.
  */
 export type LogAsker = 'holder' | 'machine' | 'anybody'
 
 export interface DeadLetterPage {
   readonly rows: readonly DeadLetterRow[]
-  /** Of all dead letters of the queue. */
+  /** All dead letters of the queue, grouped by error. */
   readonly errors: readonly DeadLetterGroup[]
-  /** With the error that was asked for. */
+  /** The number of dead letters that match the requested error. */
   readonly total: number
-  /** Null: there are no more. */
+  /** The cursor of the next page, or null if there are no more. */
   readonly next: string | null
 }
 
@@ -245,7 +295,10 @@ export interface LinkStateView {
   readonly entries: readonly LinkStateEntry[]
 }
 
-/** What several nodes have answered. */
+/**
+ * Rows that were collected from several nodes, with how many nodes were asked and how many
+ * answered.
+ */
 export interface Gathered<T> {
   readonly rows: readonly T[]
   readonly asked: number
@@ -253,16 +306,19 @@ export interface Gathered<T> {
 }
 
 export interface ClientsFilter {
-  /** Name or URL; undefined: all nodes. */
+  /** The name or URL of a node, or undefined for all nodes. */
   readonly node: string | undefined
-  /** In the address, the program or the credential; empty: any. */
+  /**
+   * Text to search for in the client's address, program name or credential. An empty string matches
+   * all clients.
+   */
   readonly text: string
 }
 
 export interface ResolveQuestion {
   readonly kind: 'function' | 'topic' | 'queue'
   readonly name: string
-  /** The cluster from which it is called; default: this node. */
+  /** The caller's cluster. By default, the call is resolved from this node. */
   readonly from: string | undefined
   readonly version: string | undefined
   readonly resource: string | undefined
@@ -271,14 +327,17 @@ export interface ResolveQuestion {
 export interface CallStory {
   readonly trace_id: string | null
   readonly call: CallRow | null
-  /** By their beginning. */
+  /** The spans, sorted by start time. */
   readonly spans: readonly CallSpan[]
 }
 
 export interface TimelineQuestion {
   /** `fabric`, `cluster:ID`, `node:ID`, `queue:CLUSTER/NAME` or `system:NAME`. */
   readonly scope: string
-  /** `TIMELINE_METRICS`, and `SYSTEM.NAME` for metrics that systems declare. */
+  /**
+   * The metric names: any of `TIMELINE_METRICS`, or `SYSTEM.NAME` for a metric that a system
+   * declares.
+   */
   readonly metrics: readonly string[]
   readonly since: number
   readonly until: number

@@ -1,10 +1,10 @@
 /**
- * Every metric of the node itself, in the order of the exposition; its systems declare theirs.
+ * All metrics of the node itself, in exposition order. Systems declare their own metrics, and
  * docs/metrics.md is generated from both.
  *
- * Names say the unit, counters end in `_total` (added when printed), and a metric without a source
- * in some node is absent there. The numbers are those of the JSON endpoints: a metric reads the
- * same snapshots and keeps no count of its own.
+ * Names include the unit, and counters end in `_total`, which is added on output. A metric is
+ * omitted on a node that has no source for it. The values match those of the JSON endpoints,
+ * because metrics read the same snapshots and keep no counts of their own.
  */
 import type { Metric, MetricSection } from '../../telemetry/index.ts'
 import { fabricMetrics } from './fabric-metrics.ts'

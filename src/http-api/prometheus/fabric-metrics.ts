@@ -1,4 +1,4 @@
-/** The control plane: federation links, peers, membership, gossip, catalog and routes. */
+/** The control plane metrics: federation links, peers, membership, gossip, catalog and routes. */
 import {
   counter,
   counterBy,
@@ -10,7 +10,10 @@ import {
 import type { FabricCounts } from './figures.ts'
 import type { MetricSources } from './sources.ts'
 
-/** Absent before the control plane runs. */
+/**
+ * Wraps a reader of control plane counters. The metric is omitted until the control plane is
+ * running.
+ */
 function fabric<T>(read: (counts: FabricCounts) => T): (sources: MetricSources) => T | undefined {
   return ({ figures }) =>
     figures.node.fabric === undefined ? undefined : read(figures.node.fabric)

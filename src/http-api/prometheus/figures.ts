@@ -1,42 +1,45 @@
 /**
- * The counters the Prometheus metrics are read from, in the shape in which a node's `snapshot()`
- * already has them. Only members that some metric reads are named; a part a node does not have is
- * undefined, and its metrics are then absent.
+ * The counters that the Prometheus metrics read, in the shape that a node's `snapshot()` returns.
+ * Only fields that some metric uses are declared. If a node lacks a component, its field is
+ * undefined and its metrics are omitted.
  */
 import type { Histogram } from '../../base/index.ts'
 import type { MonitoredSystem } from '../../wire/index.ts'
 
 type Counts<K extends string> = { readonly [name in K]: number }
-/** Counts by the name of a reason, verdict or kind. */
+/** Counts keyed by the name of a reason, verdict or kind. */
 type CountsByName = Readonly<Record<string, number>>
 
 export interface NodeFigures {
   readonly node: NodeCounts
-  /** Null or undefined where not measured. */
+  /** The process statistics, if they are measured. */
   readonly process?: ProcessFigures | undefined
   /** Durations of operations in milliseconds. */
   readonly durations?: Readonly<Partial<Record<MonitoredSystem, Histogram>>> | undefined
-  /** Of all listeners and dials together. */
+  /** The transport counters, summed over all inbound and outbound connections. */
   readonly transport?: TransportCounts | undefined
   readonly log?: { readonly lines: CountsByName; readonly dropped: number } | undefined
-  /** Foreign nodes by what the federation policy made of them; undefined: not counted. */
+  /**
+   * The number of nodes from other clusters, by the verdict of the federation policy. It is
+   * undefined if these are not counted.
+   */
   readonly federationDecisions?: CountsByName | undefined
-  /** What telemetry remembers. */
+  /** The sizes of the telemetry stores. */
   readonly stores?: StoreFigures | undefined
-  /** Alert notifications by what became of them. */
+  /** The number of alert notifications, by outcome. */
   readonly notifications?:
     | { readonly sent: number; readonly failed: number; readonly rate_limited: number }
     | undefined
 }
 
-/** By the name of the store. */
+/** The current and maximum number of entries, by store name. */
 export type StoreFigures = Readonly<
   Record<string, { readonly entries: number; readonly max: number }>
 >
 
 export interface NodeCounts
   extends Counts<'uptime_seconds' | 'connections' | 'connections_total' | 'functions'> {
-  /** Frames received, by role. */
+  /** The number of frames received, by role. */
   readonly frames: CountsByName
   readonly rpc: Counts<
     | 'requests_total'
@@ -130,7 +133,7 @@ export interface ReachCounts {
   readonly pubsub: Counts<
     'deliveries' | 'relayed' | 'copies_sent' | 'copies_failed' | 'copies_waiting'
   >
-  /** Messages of systems, by what became of them. */
+  /** The number of system messages, by outcome. */
   readonly messages: CountsByName
   readonly malformed: number
   readonly refused: CountsByName

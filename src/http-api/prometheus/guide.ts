@@ -1,9 +1,12 @@
-/** docs/metrics.md, written from the catalogue. */
+/** Generates docs/metrics.md from the metric catalogue. */
 import type { Metric, MetricSection } from '../../telemetry/index.ts'
 import { metricSections } from './catalogue.ts'
 import { BUCKET_BOUNDS_SECONDS, OVERFLOW_LABEL, SERIES_MAX } from './render.ts'
 
-/** @param ofSystems what the systems declare */
+/**
+ * Renders the metrics guide as Markdown.
+ * @param ofSystems The metric sections that the systems declare.
+ */
 export function renderMetricsGuide(ofSystems: readonly MetricSection<never>[]): string {
   return `${[intro(), ...[...metricSections, ...ofSystems].map(({ title, metrics }) => section(title, metrics))].join('\n\n')}\n`
 }

@@ -1,6 +1,6 @@
 /**
- * The node as a process and a server: identity, health, resources, connections, log, alerts, and
- * this service itself.
+ * The metrics of the node as a process and a server: identity, health, resources, connections, log,
+ * alerts, and the monitoring service itself.
  */
 import {
   counter,

@@ -1,9 +1,9 @@
 /**
- * The text formats Prometheus reads: its own (version 0.0.4) and OpenMetrics 1.0.
+ * Renders the two text formats that Prometheus reads: its own (version 0.0.4) and OpenMetrics 1.0.
  *
- * They differ in little: OpenMetrics names a counter's family without `_total`, has UNIT lines,
- * escapes quotes in help texts, and ends with `# EOF`, by which a reader sees that nothing was cut
- * off. https://prometheus.io/docs/instrumenting/exposition_formats/ and the OpenMetrics
+ * The formats differ only slightly. OpenMetrics names a counter's family without `_total`, has UNIT
+ * lines, escapes quotes in help texts, and ends with `# EOF`, which lets a reader detect
+ * truncation. See https://prometheus.io/docs/instrumenting/exposition_formats/ and the OpenMetrics
  * specification, section "Text format".
  */
 import { Histogram } from '../../base/index.ts'
@@ -18,22 +18,26 @@ export const EXPOSITION_TYPES: Readonly<Record<ExpositionFormat, string>> = {
 }
 
 /**
- * Series of one metric. Beyond it they are one with the label value `other`, so that no peer can
- * make a scrape grow without end.
+ * The maximum number of series per metric. Further series are merged into one with the label value
+ * `other`, so that no peer can make a scrape grow without limit.
  */
 export const SERIES_MAX = 100
 export const OVERFLOW_LABEL = 'other'
 
 /**
- * Upper bounds of the buckets of every histogram, seconds: from a local call to one that waits for
- * a slow remote.
+ * The upper bucket bounds of every histogram, in seconds. They range from a local call to a call
+ * that waits for a slow remote node.
  */
 export const BUCKET_BOUNDS_SECONDS = [
   0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30,
 ] as const
 const BUCKET_BOUNDS_MS = BUCKET_BOUNDS_SECONDS.map((bound) => bound * 1000)
 
-/** @param book of the exposition before: what keeps the series `other` of a counter from falling */
+/**
+ * Renders metric readings in an exposition format.
+ * @param book The series state from the previous scrape, which keeps a counter's `other` series
+ *   from decreasing.
+ */
 export function renderReadings(
   readings: readonly MetricReading[],
   format: ExpositionFormat,
@@ -81,7 +85,10 @@ function pushHistogram(
   )
 }
 
-/** Series with equal labels become one as well: a duplicate would void the whole exposition. */
+/**
+ * Limits the samples to `SERIES_MAX` series. Samples with equal labels are merged too, because a
+ * duplicate series would invalidate the whole exposition.
+ */
 function bounded(samples: readonly Sample[], overflow: Overflow): readonly Sample[] {
   const kept = new Map<string, Sample>()
   for (const sample of samples) {
@@ -117,7 +124,7 @@ function escapeHelp(text: string, format: ExpositionFormat): string {
   return format === 'openmetrics' ? escaped.replaceAll('"', '\\"') : escaped
 }
 
-/** Bounds always have a fraction, as OpenMetrics asks: `1.0`. */
+/** Formats a bucket bound with a decimal point, such as `1.0`, as OpenMetrics requires. */
 function boundText(bound: number): string {
   return Number.isInteger(bound) ? `${bound}.0` : String(bound)
 }

@@ -13,7 +13,7 @@ describe('series of a counter', () => {
         const counts = new Map<string, number>()
         let before = new Map<string, number>()
         for (const added of steps) {
-          // Those that are not in a step are gone, and begin anew when they come back.
+          // Series that are absent from a step are removed, and start from zero when they return.
           for (const name of [...counts.keys()]) if (!(name in added)) counts.delete(name)
           for (const [name, more] of Object.entries(added))
             counts.set(name, (counts.get(name) ?? 0) + more)

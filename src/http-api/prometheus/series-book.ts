@@ -1,10 +1,10 @@
 /**
- * Which series of a counter stand by themselves, and which are one called `other`, from one
- * exposition to the next.
+ * Remembers, from one scrape to the next, which series of a counter are exposed individually and
+ * which are merged into the `other` series.
  *
- * A reader takes a counter that falls for one that began anew, and adds all of it once more. So
- * what a series has brought into `other` stays there when it goes, and one that stands by itself
- * gives its place away only by disappearing.
+ * Prometheus interprets a decreasing counter as a reset, and counts its whole value again. So
+ * whatever a series has contributed to `other` stays there after the series disappears, and an
+ * individually exposed series keeps its slot until it disappears.
  */
 import { Histogram } from '../../base/index.ts'
 import type { MetricValue, Sample } from '../../telemetry/index.ts'
@@ -12,11 +12,11 @@ import type { MetricValue, Sample } from '../../telemetry/index.ts'
 export type SeriesBook = ReturnType<typeof createSeriesBook>
 
 interface Page {
-  /** Series that stand by themselves, by their labels. */
+  /** The label keys of the series that are exposed individually. */
   readonly own: Set<string>
-  /** Those in `other`, as they were read last. */
+  /** The last values of the series that are merged into `other`. */
   others: Map<string, MetricValue>
-  /** What series that are gone have left in `other`. */
+  /** The total that removed or reset series have contributed to `other`. */
   left: MetricValue | undefined
 }
 
@@ -24,7 +24,7 @@ export function createSeriesBook(seriesMax: number, otherLabel: string) {
   const pages = new Map<string, Page>()
 
   return {
-    /** At most so many series as the book allows, none twice. */
+    /** Returns at most `seriesMax` series, with no duplicate labels. */
     bounded(metric: string, samples: readonly Sample[]): readonly Sample[] {
       const series = withoutTwins(samples)
       const page = pages.get(metric) ?? { own: new Set(), others: new Map(), left: undefined }
@@ -33,8 +33,8 @@ export function createSeriesBook(seriesMax: number, otherLabel: string) {
       for (const key of own) if (!series.has(key)) own.delete(key)
       const labels = (samples[0]?.labels ?? ['']).map(() => otherLabel)
       const otherKey = JSON.stringify(labels)
-      // A series that is really called so is part of `other` from the start, or that would fall
-      // when it goes.
+      // A series whose label really is `other` is merged from the start. Otherwise `other` would
+      // decrease when that series disappears.
       const hasOther = page.others.size > 0 || page.left !== undefined || series.has(otherKey)
       if (series.size <= seriesMax && !hasOther) {
         for (const key of series.keys()) own.add(key)
@@ -50,7 +50,8 @@ export function createSeriesBook(seriesMax: number, otherLabel: string) {
 }
 
 /**
- * Chooses the series that stand by themselves: those that did, then new ones while there is room.
+ * Chooses the series to expose individually: first those that already were, and then new ones while
+ * there is room.
  */
 function fillOwn(
   { others, own }: Page,
@@ -64,7 +65,7 @@ function fillOwn(
   }
 }
 
-/** Series by their labels; what has the same ones is added up. */
+/** Groups samples by their labels, and sums the samples that have the same labels. */
 function withoutTwins(samples: readonly Sample[]): ReadonlyMap<string, Sample> {
   const series = new Map<string, Sample>()
   for (const sample of samples) {
@@ -75,7 +76,10 @@ function withoutTwins(samples: readonly Sample[]): ReadonlyMap<string, Sample> {
   return series
 }
 
-/** The value of `other`, with what series that are gone, or began anew, have left there. */
+/**
+ * Computes the value of `other`, including the past contributions of series that have disappeared
+ * or been reset.
+ */
 function addedUp(page: Page, series: ReadonlyMap<string, Sample>): MetricValue | undefined {
   const others = new Map(
     [...series].filter(([key]) => !page.own.has(key)).map(([key, { value }]) => [key, value]),

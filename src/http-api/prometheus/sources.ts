@@ -1,6 +1,4 @@
-/**
- * Everything a metric of the node itself may be read from, each taken once for a whole exposition.
- */
+/** All data sources for the node's own metrics. Each is read once per scrape. */
 import type { Histogram } from '../../base/index.ts'
 import type {
   Alert,
@@ -25,6 +23,6 @@ export interface MetricSources {
     readonly cluster_id: string
     readonly version: string
   }
-  /** Durations of this service's answers in milliseconds, by route pattern. */
+  /** The service's response times in milliseconds, by route pattern. */
   readonly requests: ReadonlyMap<string, Histogram>
 }

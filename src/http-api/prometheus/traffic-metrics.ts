@@ -1,4 +1,4 @@
-/** RPC, publish/subscribe, and what all systems have in common. */
+/** The metrics for RPC and publish/subscribe, and those that all systems have in common. */
 import {
   counter,
   counterBy,
@@ -11,7 +11,7 @@ import {
 import { MONITORED_SYSTEMS, type SystemMetrics } from '../../wire/index.ts'
 import type { MetricSources } from './sources.ts'
 
-/** One series for each system the node has. */
+/** Creates a reader that yields one series for each system that the node runs. */
 function perSystem(
   read: (metrics: SystemMetrics) => number,
 ): (sources: MetricSources) => Iterable<readonly [string, number | undefined]> {
@@ -26,7 +26,7 @@ const rpc = ({ figures }: MetricSources) => figures.node.rpc
 const workers = ({ figures }: MetricSources) => figures.node.workers
 const pubsub = ({ figures }: MetricSources) => figures.node.pubsub
 const backlog = ({ figures }: MetricSources) => figures.node.pubsub.backlog_stats
-/** Between nodes. */
+/** These two read the counters of traffic between nodes. */
 const remoteRpc = ({ figures }: MetricSources) => figures.node.reach?.rpc
 const remotePubsub = ({ figures }: MetricSources) => figures.node.reach?.pubsub
 

@@ -1,4 +1,4 @@
-/** `/alerts…`: what fires, what has fired, and acknowledging it. */
+/** `/alerts…` lists current and past alerts, and lets operators acknowledge them. */
 import {
   type Alert,
   monitoringAnswers,
@@ -54,7 +54,7 @@ export function alertRoutes(context: MonitorContext): MonitorRoute[] {
   ]
 }
 
-/** Known alerts listed when an unknown one was acknowledged. */
+/** The maximum number of active alert ids to list in the error for an unknown alert. */
 const ALERTS_NAMED_MAX = 50
 
 function activeIds(alerts: readonly Alert[]): string[] {

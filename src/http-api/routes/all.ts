@@ -1,6 +1,6 @@
 /**
- * Every route, in the order of the index: first those of the protocol in its order, then further
- * ones.
+ * Returns all routes in index order. The routes of the Python implementation's protocol come first,
+ * in that protocol's order, followed by the additional ones.
  */
 import type { MonitorContext } from '../context.ts'
 import type { MonitorRoute } from '../route.ts'

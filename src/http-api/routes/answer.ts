@@ -1,9 +1,12 @@
-/** What the routes have in common. */
+/** Helpers that all routes share. */
 import { monitoringAnswers } from '../../wire/index.ts'
 import type { MonitorContext } from '../context.ts'
 import type { MonitorRoute } from '../route.ts'
 
-/** The frame of nearly every answer: `status` first, `timestamp` last. */
+/**
+ * Wraps fields in the envelope that nearly every response has, with `status` first and `timestamp`
+ * last.
+ */
 export function answer<T extends object>(
   { clock }: Pick<MonitorContext, 'clock'>,
   members: T,
@@ -12,8 +15,8 @@ export function answer<T extends object>(
 }
 
 /**
- * A path that is asked for without parameters in the query, and whose answer the protocol
- * describes.
+ * Defines a GET route that takes no query parameters and whose response schema is defined by the
+ * protocol.
  */
 export function get(
   path: keyof typeof monitoringAnswers,

@@ -1,4 +1,4 @@
-/** `/config…`: the policies in force, the version of the settings, and what is wrong with them. */
+/** `/config…` reports the active policies, the version of the settings, and any errors in them. */
 import type {
   ConfigurationStatus,
   ConfigurationValidation,
@@ -56,7 +56,7 @@ function configurationValidation({ views }: MonitorContext): ConfigurationValida
   return { is_valid: errors.length === 0, errors, warnings, configuration_version: version }
 }
 
-/** The share of the policies that apply; all of none. */
+/** Returns the percentage of policies that are active, or 100 if there are no policies. */
 function compliancePercent({
   policies_active: active,
   policies_total: total,

@@ -1,6 +1,6 @@
 /**
- * Pictures of the process: what uses its processor, and what is in its memory. They hold it up, and
- * show secrets: only with the token.
+ * Routes for CPU profiles and heap snapshots. These stall the process and expose secrets, so they
+ * always require the token.
  */
 import { EvidenceRefusedError } from '../../telemetry/index.ts'
 import type { MonitorContext } from '../context.ts'
@@ -52,7 +52,11 @@ export function evidenceRoutes({ views }: MonitorContext): MonitorRoute[] {
     },
   ]
 
-  /** @throws RequestRefusal 409 while another is being taken, 503 where none can be */
+  /**
+   * Takes a profile or snapshot.
+   * @throws {RequestRefusal} With status 409 if another one is in progress, or 503 if this node
+   *   cannot take one.
+   */
   async function taken<T>(
     request: MonitorRequest,
     take: (evidence: EvidenceViews, gone: AbortSignal) => T | Promise<T>,
@@ -71,6 +75,7 @@ export function evidenceRoutes({ views }: MonitorContext): MonitorRoute[] {
 function refusalOf(error: unknown, gone: AbortSignal): unknown {
   if (error instanceof EvidenceRefusedError)
     return new RequestRefusal(error.code === 'EVIDENCE_BUSY' ? 409 : 503, error.message)
-  // The result is not used; this keeps a client that hung up from being logged as a failure.
+  // The client never sees this refusal. It only prevents a disconnect from being logged as a server
+  // failure.
   return gone.aborted ? new RequestRefusal(400, 'the client is gone') : error
 }

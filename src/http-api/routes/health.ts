@@ -1,4 +1,4 @@
-/** `/health…`: how the node, and each cluster it knows, is doing. */
+/** `/health…` reports the health of the node and of each cluster that it knows. */
 import type {
   ClusterHealth,
   FederationHealth,
@@ -33,7 +33,7 @@ export function healthRoutes(context: MonitorContext): MonitorRoute[] {
   ]
 }
 
-/** Known clusters listed when an unknown one was asked for. */
+/** The maximum number of known clusters to list in the error for an unknown cluster. */
 const CLUSTERS_NAMED_MAX = 50
 
 export function unknownCluster({ views }: MonitorContext, id: string): RequestRefusal {

@@ -1,4 +1,7 @@
-/** The log: its switches, and its latest lines. */
+/**
+ * The default number of lines that the log routes return. These routes serve the log's settings and
+ * its latest lines.
+ */
 import { LOG_LINES_MAX, logLevels, parseLogLevel } from '../../telemetry/index.ts'
 import { type LogChange, logChange, monitoringAnswers } from '../../wire/index.ts'
 import type { MonitorContext } from '../context.ts'
@@ -7,7 +10,7 @@ import { type MonitorRoute, queryCount, queryText } from '../route.ts'
 import { answer, get } from './answer.ts'
 
 export const LINES_SHOWN = 200
-/** Query parameters of routes that answer log lines. */
+/** The query parameters of the routes that return log lines. */
 export const LINES_QUERY = {
   scope: 'Only lines of scopes that begin so',
   level: `Only lines of at least this level: ${logLevels.join(', ')}`,
@@ -50,7 +53,10 @@ export function logRoutes(context: MonitorContext): MonitorRoute[] {
   ]
 }
 
-/** @throws RequestRefusal 400 */
+/**
+ * Validates the body of a log change request.
+ * @throws {RequestRefusal} With status 400 if it is invalid.
+ */
 function requestedChange(body: unknown): LogChange {
   if (typeof body !== 'object' || body === null || Array.isArray(body)) {
     throw new RequestRefusal(400, 'the body must be a JSON object', ['level', 'debug_scopes'])
@@ -74,8 +80,8 @@ function requestedChange(body: unknown): LogChange {
 }
 
 /**
- * In any case.
- * @throws RequestRefusal 400
+ * Parses a log level, ignoring case.
+ * @throws {RequestRefusal} With status 400 if the level is unknown.
  */
 export function knownLevel(level: unknown): NonNullable<ReturnType<typeof parseLogLevel>> {
   const known = typeof level === 'string' ? parseLogLevel(level) : undefined

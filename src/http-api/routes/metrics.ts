@@ -1,4 +1,4 @@
-/** `/metrics…`: what the systems of the node do, and how fast. */
+/** `/metrics…` reports the activity and performance of the node's systems. */
 import {
   type FederationMetrics,
   MONITORED_SYSTEMS,
@@ -12,7 +12,7 @@ import type { MetricSources } from '../prometheus/sources.ts'
 import { type MonitorRoute, TextAnswer } from '../route.ts'
 import { answer, get } from './answer.ts'
 
-/** Results of requests over connections that one answer holds. */
+/** The maximum number of transport request results in one response. */
 const CORRELATIONS_MAX = 100
 
 export function metricsRoutes(context: MonitorContext): MonitorRoute[] {
@@ -60,7 +60,8 @@ export function metricsRoutes(context: MonitorContext): MonitorRoute[] {
 }
 
 /**
- * Paths that the protocol of the Python implementation does not have; they come last in the index.
+ * Returns the metrics routes that the Python implementation does not have. They come last in the
+ * index.
  */
 export function furtherMetricsRoutes(context: MonitorContext): MonitorRoute[] {
   return [
@@ -143,8 +144,8 @@ function performance({ views }: MonitorContext): object {
 }
 
 /**
- * The format an `Accept` header prefers to JSON; undefined when it prefers none. A scraper names
- * its versions; a browser does not.
+ * Returns the exposition format that an `Accept` header asks for, or undefined if JSON should be
+ * sent. A scraper names specific formats and versions, which a browser does not.
  */
 function expositionAsked(accept: string): ExpositionFormat | undefined {
   if (/\bapplication\/openmetrics-text\b/i.test(accept)) return 'openmetrics'

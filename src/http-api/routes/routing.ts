@@ -1,4 +1,4 @@
-/** `/routing…`: why a message goes where it goes. */
+/** `/routing…` explains how messages are routed. */
 import { monitoringAnswers } from '../../wire/index.ts'
 import type { MonitorContext } from '../context.ts'
 import { RequestRefusal } from '../errors.ts'

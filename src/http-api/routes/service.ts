@@ -2,7 +2,7 @@ import type { MonitorContext } from '../context.ts'
 import { JSON_TYPE, type MonitorRoute, TextAnswer } from '../route.ts'
 import { answer, get } from './answer.ts'
 
-/** The version of this surface, as the Python implementation numbers it. */
+/** The version of this API, as numbered by the Python implementation. */
 const SURFACE_VERSION = '1.0.0'
 
 export function indexRoutes(context: MonitorContext): MonitorRoute[] {

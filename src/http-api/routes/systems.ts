@@ -1,4 +1,4 @@
-/** The systems of the node: what each is, how it does, and what it counts. */
+/** Returns the routes that describe the node's systems, with their health and counters. */
 import { systemHealth } from '../../telemetry/index.ts'
 import type { SystemOverview } from '../../wire/index.ts'
 import type { MonitorContext } from '../context.ts'

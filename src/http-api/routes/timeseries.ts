@@ -1,13 +1,13 @@
-/** `/metrics/timeseries`: how a number changed over the last hours. */
+/** `/metrics/timeseries` reports how a metric changed over the last hours. */
 import { monitoringAnswers, TIMESERIES_METRICS, type TimeseriesPoint } from '../../wire/index.ts'
 import type { MonitorContext } from '../context.ts'
 import { RequestRefusal } from '../errors.ts'
 import { type MonitorRoute, queryCount, queryText } from '../route.ts'
 import { answer } from './answer.ts'
 
-/** A year. */
+/** The longest time range, which is one year. */
 const HOURS_MAX = 8_784
-/** A week. */
+/** The coarsest resolution, which is one week. */
 const MINUTES_MAX = 10_080
 
 export function timeseriesRoutes(context: MonitorContext): MonitorRoute[] {
@@ -49,8 +49,8 @@ export function timeseriesRoutes(context: MonitorContext): MonitorRoute[] {
 }
 
 /**
- * One point for each stretch of `seconds` that has any: the mean value, at the time of its last
- * point. Buckets begin at multiples of their length.
+ * Downsamples points into buckets of `seconds`, which are aligned to multiples of their length.
+ * Each non-empty bucket yields its mean value, with the timestamp of its last point.
  * @internal
  */
 export function meanPerBucket(

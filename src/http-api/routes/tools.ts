@@ -1,4 +1,7 @@
-/** For those who look after the node: explanations, the doctor's facts, and event timelines. */
+/**
+ * Returns the routes for operators: explanations, the facts that `mpreg doctor` evaluates, and
+ * event timelines.
+ */
 import { monitoringAnswers } from '../../wire/index.ts'
 import type { MonitorContext } from '../context.ts'
 import { RequestRefusal } from '../errors.ts'
@@ -73,7 +76,7 @@ function explainRoute(
     path: `/explain/${kind}`,
     description,
     query: { name: `The ${subject}` },
-    // Explanations of all kinds have one form.
+    // All kinds of explanations share one schema.
     answer: monitoringAnswers['/explain/function'],
     async reply(request) {
       const name = requiredQuery(request, 'name')
@@ -82,7 +85,7 @@ function explainRoute(
   }
 }
 
-/** A function is asked for as a call asks for it. */
+/** Defines `/explain/function`, which accepts the same constraints as a call. */
 function explainFunctionRoute(context: MonitorContext, description: string): MonitorRoute {
   return {
     method: 'GET',
@@ -116,7 +119,10 @@ function explainFunctionRoute(context: MonitorContext, description: string): Mon
   }
 }
 
-/** @throws RequestRefusal 404 */
+/**
+ * Wraps an explanation in a response.
+ * @throws {RequestRefusal} With status 404 if there is no explanation.
+ */
 function explained(
   context: MonitorContext,
   kind: string,

@@ -18,7 +18,7 @@ function row(inHand: readonly Partial<ClientMessages>[], calls = 0): ClientRow {
   }
 }
 
-/** @param held by node */
+/** @param held The messages that the client holds, keyed by node. */
 function control(
   client: ClientRow | undefined,
   held: Readonly<Record<string, readonly HeldMessage[]>> = {},

@@ -1,6 +1,6 @@
 /**
- * Disconnects clients of this node. What they have of queues goes to other consumers, whichever
- * node has the queue.
+ * Disconnects clients of this node. The queue messages that they hold go to other consumers,
+ * whichever node has the queue.
  */
 import { counted, mapConcurrently } from '../../base/index.ts'
 import { ownCall, ownCaller } from '../../rpc/index.ts'
@@ -17,30 +17,39 @@ import type { OwnClients } from './own-clients.ts'
 export interface HeldQuestion {
   readonly queue: string
   readonly consumer: string
-  /** Nodes repeat their answer to an equal question for a moment: another number gets a new one. */
+  /**
+   * Nodes briefly cache their answer to an identical query. A different value here forces a fresh
+   * answer.
+   */
   readonly at: number
 }
 
 export interface ClientControlDeps {
   readonly running: Pick<RunningFabric, 'fabric' | 'host' | 'nodeId' | 'remote'>
   readonly own: Pick<OwnClients, 'session'>
-  /** With its messages of all nodes. Undefined: it has disconnected. */
+  /**
+   * Returns the client's row, including the messages that it holds from all nodes, or undefined if
+   * the client has disconnected.
+   */
   rowOf(clientId: string): Promise<ClientRow | undefined>
-  /** Undefined: the node does not answer. */
+  /** Asks a node which messages a consumer holds. Returns undefined if the node does not answer. */
   heldBy(nodeId: string, question: HeldQuestion): Promise<readonly HeldMessage[] | undefined>
 }
 
-/** What becomes of messages of one queue. */
+/** What a disconnect does to the messages of one queue. */
 interface Effect {
   readonly queue: string
   back: number
   dead: number
-  /** They return when their time to acknowledge ends. */
+  /** Messages that return to the queue only when their acknowledgement timeout expires. */
   later: number
 }
 
 const ANSWER_MS = 5_000
-/** Messages of one queue: a node refuses calls beyond rpc_requests_per_connection_max. */
+/**
+ * How many messages of one queue are returned concurrently. A node refuses calls beyond
+ * `rpc_requests_per_connection_max`.
+ */
 const AT_ONCE = 100
 const REJECT = 'queue_nack'
 
@@ -51,7 +60,7 @@ export class ClientControl {
     this.#deps = deps
   }
 
-  /** @throws Error when it has disconnected */
+  /** @throws {Error} If the client has already disconnected. */
   async preview(clientId: string): Promise<string> {
     const row = await this.#connected(clientId)
     const effects = await this.#effects(row.in_hand, async () => true)
@@ -63,7 +72,7 @@ export class ClientControl {
     return [`${titleOf(row)} is disconnected`, ...messages, ...calls].join('; ')
   }
 
-  /** @throws Error when it has disconnected */
+  /** @throws {Error} If the client has already disconnected. */
   async disconnect(clientId: string, reason: string | null) {
     const row = await this.#connected(clientId)
     const why = reason === null ? '' : `: ${reason}`
@@ -83,8 +92,9 @@ export class ClientControl {
   }
 
   /**
-   * By queue.
-   * @param giveBack false: the consumer has the message no more
+   * Counts, per queue, what happens to the messages that the client holds.
+   * @param giveBack Returns a message to its queue. Resolves with false if the consumer no longer
+   *   holds the message.
    */
   async #effects(
     all: readonly ClientMessages[],
@@ -110,7 +120,7 @@ export class ClientControl {
     return [...effects.values()].filter(({ back, dead, later }) => back + dead + later > 0)
   }
 
-  /** As the consumer itself would. */
+  /** Rejects a message on the consumer's behalf, as the consumer itself would. */
   async #giveBack(
     { consumer, node_id: node, queue }: ClientMessages,
     { attempt, id }: HeldMessage,
@@ -140,7 +150,7 @@ export class ClientControl {
   }
 }
 
-/** `mailer 4711 on host-3 (10.0.0.7:54321)` */
+/** Describes a client, for example `mailer 4711 on host-3 (10.0.0.7:54321)`. */
 function titleOf({ address, program }: ClientRow): string {
   return program === null ? `the client ${address}` : `${program} (${address})`
 }

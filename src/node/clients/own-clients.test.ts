@@ -14,7 +14,7 @@ function session(id: string, name?: string, more: object = {}) {
   return { connection, connectedAt: Number(id), inFlight: { size: 0 }, isPeer: false, ...more }
 }
 
-/** @param asked of each consumer: its connection and the node to which it is connected */
+/** @param asked For each consumer, its connection id and the node to which it is connected. */
 function clientsOf(
   sessions: readonly object[],
   asked: Readonly<Record<string, readonly [connectionId: string, node: string]>>,

@@ -8,10 +8,13 @@ type FabricParts = Parameters<typeof createFabricCensus>[2]
 interface Known {
   readonly name: string
   readonly version?: string
-  /** Seconds since its start. */
+  /** Seconds since the node started. */
   readonly up?: number
   readonly isGone?: boolean
-  /** Seconds since its last sign of life; it has no link. Default: it is linked. */
+  /**
+   * Seconds since the last sign of life from a node that has no link. If omitted, the node is
+   * linked.
+   */
   readonly silent?: number
 }
 

@@ -27,7 +27,7 @@ const suspicion = (code: string, subject: string, severity: Suspicion['severity'
 function reporting(nodes: number) {
   const env = createVirtualEnv({ seed: 1 })
   const sent: { readonly atMs: number; readonly report: SelfReport | undefined }[] = []
-  /** Neighbours that were told at once. */
+  /** The neighbours that were notified immediately. */
   const signs: string[] = []
   const startMs = env.clock.monotonic()
   let source: () => SelfReport | undefined = () => undefined

@@ -4,8 +4,8 @@ import type { Fabric } from '../wiring/fabric.ts'
 import { SilentLinks } from './silent-links.ts'
 
 /**
- * Links to nodes that failure detection takes for alive. Something comes from `talking` ones each
- * second, and the `cut` ones answer nothing.
+ * Creates links to nodes that failure detection considers alive. The `talking` nodes send something
+ * every second, and the `cut` nodes never answer.
  */
 function createLinks(
   ids: readonly string[],

@@ -1,7 +1,7 @@
 /**
- * What a leaf leaves to its hubs: functions that no node of its cluster has, publications for other
- * clusters, and questions about all clusters. If the first hub finds no way for a call, the second
- * one is asked: the hubs may be split from each other.
+ * The work that a leaf delegates to its hubs: calls of functions that no node in its cluster has,
+ * publications for other clusters, and queries about all clusters. If the first hub finds no route
+ * for a call, the second is tried, because the hubs may be partitioned from each other.
  */
 
 import type { Env } from '../../base/index.ts'
@@ -33,15 +33,18 @@ export interface HubCallsDeps {
   clusterOf(nodeId: string): string | undefined
   readonly calls: Pick<Forwarder, 'functionAt'>
   readonly callNode: CallNode
-  /** A known node that has the function. */
+  /** Returns a known node that has the function. */
   next(selector: Selector): FunctionEntry | undefined
-  /** Resolves when this node knows what linked ones have announced; undefined: there are none. */
+  /**
+   * Resolves when this node has caught up with the announcements of linked nodes. Returns undefined
+   * if there is nothing to wait for.
+   */
   level(): Promise<void> | undefined
 }
 
 export type HubCalls = ReturnType<typeof createHubCalls>
 
-/** How long one hub has to answer a question, ms. */
+/** How long each hub has to answer a query. */
 const PATIENCE_MS = 2_000
 
 export function createHubCalls(deps: HubCallsDeps) {
@@ -49,7 +52,10 @@ export function createHubCalls(deps: HubCallsDeps) {
   const log = env.log.scope('fabric.hub_hierarchy')
   const unwanted = createUnwantedTopics(env.clock)
 
-  /** Any function of a hub: which one, and where it runs, is up to the hub. */
+  /**
+   * Builds a catalog entry that points at a hub. The hub decides which matching function is called
+   * and where it runs.
+   */
   function entryAt(
     hub: string,
     { constraintText, fun, functionId, resources }: Selector,
@@ -67,7 +73,10 @@ export function createHubCalls(deps: HubCallsDeps) {
   }
 
   return {
-    /** A function as hubs find it; undefined: no hub is linked, or it has to be in this cluster. */
+    /**
+     * Returns a function that is called through the hubs. Returns undefined if no hub is linked, or
+     * if the call must run in this cluster.
+     */
     find(selector: Selector, explain: () => NotFoundExplanation): RemoteFunction | undefined {
       const { fun, targetCluster } = selector
       const [first] = hubs.uplinks()
@@ -88,7 +97,7 @@ export function createHubCalls(deps: HubCallsDeps) {
               log.debug(`call handed to hub fun=${fun} hub=${hub} outcome=${failure ?? 'answered'}`)
             if (failure === undefined) return answer
           }
-          // A node of this cluster may have announced it a moment ago.
+          // A node of this cluster may have announced the function a moment ago.
           await deps.level()
           const found = deps.next(selector)
           if (found !== undefined) return deps.calls.functionAt(found).call(cmd, args, kwargs, call)
@@ -105,9 +114,9 @@ export function createHubCalls(deps: HubCallsDeps) {
     },
 
     /**
-     * Has a hub answer a question that nodes answer for themselves, such as `catalog_query`: it
+     * Sends a query that nodes normally answer locally, such as `catalog_query`, to a hub, which
      * knows all clusters.
-     * @returns undefined when no hub answers
+     * @returns The answer, or undefined if no hub answers.
      */
     async ask(fun: string, request: Readonly<Record<string, unknown>>, parent?: Call) {
       for (const hub of hubs.uplinks()) {
@@ -130,15 +139,16 @@ export function createHubCalls(deps: HubCallsDeps) {
     },
 
     /**
-     * The hubs that get a publication; empty: none is linked, or nobody in other clusters wants the
-     * topic.
+     * Returns the hubs that get a publication. The list is empty if no hub is linked, or if no
+     * other cluster subscribes to the topic.
      */
     hubsFor(topic: string) {
       const all = hubs.publicationHubs()
-      // Hubs that are split from each other do not know what the others' clusters want.
+      // Hubs that are partitioned from each other do not know the subscriptions of each other's
+      // clusters, so an unwanted topic is skipped only when there is a single hub to send to.
       return all.length === 1 && unwanted.has(topic) ? NO_HUBS : all
     },
-    /** Handles what hubs say to their leaves. */
+    /** Handles the notices that hubs send to their leaves. */
     receive(from: string, { payload }: Frame) {
       const notice = readHubNotice(payload)
       if (notice?.kind === 'linked') hubs.linkedHubsReceived(from, notice.hubs)
@@ -152,8 +162,8 @@ const NO_HUBS: readonly string[] = []
 const NOT_FOUND = 'fabric_route_not_found'
 
 /**
- * Why a call could not be placed; undefined: it was, or the rules of a node forbid it. Such a call
- * has not run anywhere.
+ * Returns the error code if a call could not be routed, in which case it has not run anywhere.
+ * Returns undefined if the call was routed, or if a node's rules refused it.
  */
 function wayFailure(answer: unknown, fun: string): string | undefined {
   if (!(answer instanceof RawJson) || !answer.text.startsWith('{"error":"fabric_')) return undefined

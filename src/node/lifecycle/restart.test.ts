@@ -4,7 +4,7 @@ import type { DrainState } from '../../wire/index.ts'
 import { Drain } from './drain.ts'
 import { Restart } from './restart.ts'
 
-/** A node that has a call to end, and counts how often it was stopped. */
+/** Creates a node that has one call to finish, and records each time it is stopped. */
 function node() {
   const env = createVirtualEnv({ seed: 1 })
   const left: DrainState['left'] = [{ what: 'running call of long', count: 1 }]
@@ -30,7 +30,7 @@ it('ends the process when the latest order says so, and not before that', async 
   await env.advance(1_000)
   restart.begin(5_000)
   await env.advance(4_000)
-  // Whoever stops the node now gives what is left its time.
+  // If the node were stopped now, the remaining work would still get time to finish.
   expect([stops.length, drain.hasLeftService]).toEqual([0, false])
   await env.advance(2_000)
   expect([stops.length, drain.hasLeftService]).toEqual([1, true])

@@ -1,6 +1,6 @@
 /**
- * The restart of a node: it is drained, and its process ends in such a way that whatever supervises
- * it starts it again.
+ * Restarts a node. The node is drained, and its process then exits in a way that makes its
+ * supervisor start it again.
  */
 import type { Env } from '../../base/index.ts'
 import { watchRequests } from '../runtime/running-requests.ts'
@@ -8,28 +8,31 @@ import type { Drain } from './drain.ts'
 import { leaveService } from './graceful-stop.ts'
 
 /**
- * EX_TEMPFAIL of sysexits.h. It is a failure, because many supervisors start nothing again that has
- * ended well.
+ * EX_TEMPFAIL from sysexits.h. A failure code is used because many supervisors do not restart a
+ * process that exited successfully.
  */
 export const RESTART_EXIT_CODE = 75
-/** What else the program does may keep the process for so long after the node has stopped. */
+/** How long the application's other work may keep the process alive after the node has stopped. */
 const PROGRAM_ENDS_MS = 10_000
 
 export interface RestartDeps {
   readonly env: Pick<Env, 'clock' | 'timers'>
   readonly drain: Drain
-  /** Undefined: nobody would start the process again. */
+  /** The supervisor that would restart the process, or undefined if there is none. */
   readonly supervisor: string | undefined
-  /** Ends the process so that it is started again. See {@link endForRestart}. */
+  /** Ends the process so that it is restarted. See {@link endForRestart}. */
   end(): Promise<void>
-  /** Somebody has stopped it by a signal, and wants it to stay so. */
+  /**
+   * True if the node is being stopped deliberately, for example by a signal, and so should stay
+   * stopped.
+   */
   isStopping(): boolean
 }
 
 export class Restart {
   readonly supervisor: string | undefined
   readonly #deps: RestartDeps
-  /** How many there were: only the latest one ends the process. */
+  /** Counts restart requests. Only the latest one ends the process. */
   #orders = 0
 
   constructor(deps: RestartDeps) {
@@ -39,8 +42,8 @@ export class Restart {
   }
 
   /**
-   * The node ends what it has begun, at most for that long. Whoever lets it take work meanwhile
-   * ends the restart.
+   * Gives the node up to `longestMs` to finish its work, then restarts it. Putting the node back
+   * into service in the meantime cancels the restart.
    */
   begin(longestMs: number): void {
     this.#deps.drain.isRestarting = true
@@ -57,9 +60,9 @@ export class Restart {
   }
 }
 
-/** @param stop of the node */
+/** @param stop Stops the node. */
 export async function endForRestart(stop: () => Promise<void>): Promise<void> {
-  // A program may end itself with a code of its own.
+  // The application may exit with its own code, so the code is overridden on exit.
   process.once('exit', () => {
     process.exitCode = RESTART_EXIT_CODE
   })

@@ -12,7 +12,7 @@ const WARNING = 'eu_avg_latency_ms_warning'
 const ERROR = 'eu_avg_latency_ms_error'
 
 describe('an acknowledged alert', () => {
-  /** Runs of one node. */
+  /** Creates a node that can be started several times on the same storage. */
   function createNode() {
     const env = createVirtualEnv({ seed: 1 })
     const data = createMemoryData()
@@ -21,7 +21,7 @@ describe('an acknowledged alert', () => {
       async start() {
         const alerts = new Alerts(env, { thresholds })
         await keepAcknowledgements({ env, alerts, keys: openMemoryStorage(data).keys })
-        /** Active alerts after a latency was measured. */
+        /** Measures a latency and returns the active alerts. */
         async function measure(avg_latency_ms: number): Promise<string[]> {
           alerts.check({ cluster_id: 'eu', avg_latency_ms })
           await env.advance(1_000)

@@ -4,11 +4,11 @@ import { type ContributorDeps, contributorTo } from './contributors.ts'
 const NOW = 1_700_000_000
 
 interface Failures {
-  /** Of the slowest function, in the time of all; default: most of it. */
+  /** The slowest function's share of the total call time. By default it takes most of the time. */
   readonly share?: number
   readonly rpc?: number
   readonly queue?: number
-  /** Of the calls, those of one function. */
+  /** How many of the failed calls belong to the function `quote`. */
   readonly quote?: number
   readonly refused?: string
 }

@@ -10,12 +10,12 @@ import { NodeTelemetry } from './telemetry.ts'
 
 const MINUTES = 10
 const MINUTE_MS = 60_000
-/** Together enough to fill every store of events well before the end. */
+/** Together, these two rates fill every event store well before the test ends. */
 const PEERS_PER_SECOND = 6
 const CALLS_PER_PEER = 20
 /**
- * Of what can be reached, between two looks at full stores. What keeps a hundred bytes of each call
- * would grow by three times as much.
+ * The allowed growth of reachable memory between two measurements taken while the stores are full.
+ * A leak of a hundred bytes per call would grow by three times as much.
  */
 const GROWTH_BYTES_MAX = 1_000_000
 
@@ -24,8 +24,8 @@ type ConnectionEvent = Parameters<
 >[0]
 
 /**
- * What a running node measures, in virtual time, of a fabric whose peers come and go as the test
- * says.
+ * Sets up the telemetry of a running node in virtual time. The test controls when peers connect and
+ * disconnect.
  */
 function setup() {
   const env = createVirtualEnv({ seed: 36 })
@@ -77,8 +77,8 @@ function setup() {
   } as const
 
   /**
-   * A second of peers that come, are called, and are lost, and of publications; one call in ten
-   * fails.
+   * Simulates one second of publications and of peers that connect, are called and are lost. One
+   * call in ten fails.
    */
   function work(second: number): void {
     for (let number = 0; number < PEERS_PER_SECOND; number++) {
@@ -159,8 +159,8 @@ describe('what telemetry remembers', () => {
       idle.running_requests?.entries,
       idle.alert_history?.entries,
     ]).toEqual([0, 0, 0])
-    // Of what it does itself there is so much: a look at each of four systems every ten seconds,
-    // and the start.
+    // These are the node's own housekeeping events: one for the start, and one check of each of
+    // four systems every ten seconds.
     expect([idle.upkeep_events?.entries, idle.chains?.entries, idle.timelines?.entries]).toEqual([
       241, 241, 241,
     ])

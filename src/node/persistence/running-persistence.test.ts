@@ -13,7 +13,7 @@ it('what a node knows of others is stored fresh, also after quiet hours and at i
     settings: { persistenceConfig: { mode: 'memory' }, fabricCatalogTtlSeconds: 120 },
   } as unknown as SystemHost)
   const empty = Object.fromEntries(CATALOG_KINDS.map((kind) => [kind, []]))
-  // Renewed lifetimes are no change.
+  // Renewing the TTL of entries does not count as a change.
   const snapshotDocument = (now: number) => ({ generated_at: now, ...empty })
   persistence.join?.({
     ...{ nodeId: 'ws://a', catalog: { generation: 1, snapshotDocument } },

@@ -1,15 +1,15 @@
 /**
- * Runs inside a worker thread: imports the module of a registered function and calls one of its
+ * Runs inside a worker thread. It imports the module of a registered function and calls one of its
  * exports.
  *
- * What it throws comes back as data: the copy between threads keeps neither the class of an error
- * nor what was added to it.
+ * Errors are returned as plain data, because copying an error between threads loses its class and
+ * its custom properties.
  */
 import { describeThrown, isAnswered } from '../../base/index.ts'
 import type { RpcErrorObject } from '../../wire/index.ts'
 
 export interface WorkerTask {
-  /** `file:` URL. */
+  /** The module's `file:` URL. */
   readonly module: string
   readonly exported: string
   readonly args: readonly unknown[]
@@ -22,7 +22,7 @@ export interface WorkerFailure {
   readonly name: string
   readonly message: string
   readonly stack: string | undefined
-  /** The function's own answer, when it threw one. */
+  /** Set if the function threw an RPC error of its own. */
   readonly rpc?: RpcErrorObject
   /** Whether that error answered a call that the function made. */
   readonly isAnswer: boolean
@@ -69,7 +69,10 @@ function stackOf(error: unknown): string | undefined {
   }
 }
 
-/** By shape, not by class: the user's module may have loaded another copy of this package. */
+/**
+ * Recognizes an RPC error by its shape rather than its class, because the user's module may have
+ * loaded another copy of this package.
+ */
 function rpcObjectOf(error: unknown): RpcErrorObject | undefined {
   if (typeof error !== 'object' || error === null) return undefined
   try {
@@ -79,7 +82,7 @@ function rpcObjectOf(error: unknown): RpcErrorObject | undefined {
     const object = { code: number as number, message, details: copyable(details ?? null) }
     return explanation === undefined ? object : { ...object, explanation: copyable(explanation) }
   } catch {
-    // What can not be read has no answer of its own.
+    // A value whose properties cannot be read is not treated as an RPC error.
     return undefined
   }
 }
@@ -90,8 +93,8 @@ function copyable(value: unknown): unknown {
 }
 
 /**
- * Why a value can not leave the thread. Sending it to find out would cost the thread: Piscina lets
- * that error end it.
+ * Returns why a value cannot be copied out of the thread, if it cannot. Simply trying to send it is
+ * not an option, because Piscina lets that error terminate the thread.
  */
 function cloneProblem(value: unknown): string | undefined {
   if (

@@ -33,7 +33,7 @@ const gone = (id: string) =>
 const stuck = (id: string) =>
   suspicion('queue_unattended', 'orders', { node: 'b', effects: [`peer:${id}`] })
 
-/** Nodes that are linked to each other, each with what the rules say of its own facts. */
+/** Creates linked nodes, each with the findings that the rules derive from its own facts. */
 function createFabric(env: Env, ...ids: readonly string[]) {
   const found = new Map<string, readonly Suspicion[]>(ids.map((id) => [id, []]))
   const failed = new Set<string>()
@@ -311,7 +311,8 @@ describe('the problems that a node knows', () => {
     await env.advance(11_000)
     expect(b.problems.present()).toMatchObject([{ acknowledged: { by: 'ada, from 10.0.0.1' } }])
 
-    // With an end, all count it as new again by themselves.
+    // If an acknowledgement has an expiry, every node treats the problem as new again once it
+    // passes.
     c.acknowledge(c.problems.present()[0]?.id ?? '', {
       ...{ actor: 'bob', address: '10.0.0.2', note: 'until noon' },
       until: env.clock.wall() + 60,
@@ -328,13 +329,13 @@ describe('the problems that a node knows', () => {
     a.acknowledge(a.problems.present()[0]?.id ?? '', { actor: 'ada', address: '10.0.0.1' })
     await env.advance(11_000)
 
-    // What is worse than what she knew of is news again.
+    // A problem that becomes more severe than when it was acknowledged counts as new again.
     found.set('b', [suspicion('clock_skewed', 'b', { severity: 'critical' })])
     await env.advance(16_000)
     for (const { problems } of nodes)
       expect(problems.present()).toMatchObject([{ severity: 'critical', acknowledged: null }])
 
-    // One that is started again, and has forgotten it, hears of it from the others.
+    // A node that restarts and loses the acknowledgement learns it from the other nodes.
     a.acknowledge(a.problems.present()[0]?.id ?? '', { actor: 'ada', address: '10.0.0.1' })
     await env.advance(31_000)
     await b.problems.stop()

@@ -1,4 +1,4 @@
-/** `node.queues`: the queues of the node itself, with the methods that clients have. */
+/** Implements `node.queues`: the node's own queues, extended with the client's methods. */
 import { isThenable, snakeCased } from '../../base/index.ts'
 import type {
   Client,
@@ -10,8 +10,8 @@ import type { NodeQueues as OwnQueues, ScheduleInit } from '../../systems/queue/
 import type { QueueConfig, QueueSchedule } from '../../wire/index.ts'
 
 /**
- * Methods of clients whose names the queues of a node do not use. They find a queue on whichever
- * node has it.
+ * The client methods whose names do not clash with those of the node's own queues. They find a
+ * queue on whichever node has it.
  */
 export type SharedMethod = 'deadLetters' | 'pause' | 'peek' | 'purge' | 'redrive' | 'resume'
 
@@ -28,19 +28,21 @@ export interface NodeQueues extends OwnQueues, Pick<QueueManagement, SharedMetho
   /** The same as `node.consumeBatch`. */
   readonly consumeBatch: Client['consumeBatch']
   /**
-   * Creates a queue on this node; false when the name is taken or there are too many.
-   * @throws QueueOptionError, QueueNameError
+   * Creates a queue on this node. Returns false if the name is taken or the node has too many
+   * queues.
+   * @throws {QueueOptionError} If an option is invalid.
+   * @throws {QueueNameError} If the name is invalid.
    */
   create(name: string, options?: QueueOptions): boolean
-  /** The same with the names of the wire, such as `max_retries`. */
+  /** Creates a queue on this node from options with their wire names, such as `max_retries`. */
   create(name: string, config?: Partial<QueueConfig>): boolean
   /** See {@link QueueManagement.schedule}. */
   schedule(
     ...given: Parameters<QueueManagement['schedule']>
   ): ReturnType<QueueManagement['schedule']>
   /**
-   * The same for a queue of this node, as its store has a schedule.
-   * @returns undefined when there is no such queue
+   * Adds a schedule, given in its stored form, to a queue of this node.
+   * @returns The schedule, or undefined if there is no such queue.
    */
   schedule(name: string, init: ScheduleInit): QueueSchedule | undefined
 }

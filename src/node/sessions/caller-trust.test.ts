@@ -5,7 +5,9 @@ import { createCallerTrust } from './caller-trust.ts'
 
 type Identity = NonNullable<ReturnType<Peers['identityOf']>>
 
-/** @param identity what the neighbour showed; undefined: this node dialed it */
+/**
+ * @param identity The identity that the neighbour presented, or undefined if this node dialed it.
+ */
 function trustFor(settings: SettingsInput, identity?: Identity, extensions = ['callers/1']) {
   const sender = {
     has: (_: string, extension: string) => extensions.includes(extension),

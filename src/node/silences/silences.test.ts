@@ -8,12 +8,12 @@ import { Silences } from './silences.ts'
 
 const HOUR = 3_600
 
-/** A frame arrives at a node. */
+/** Delivers a frame to a node. */
 function tell(part: FabricPart | undefined, from: string, payload: unknown): void {
   part?.frames?.['fabric-silences']?.(from, { payload } as never, undefined, {} as never)
 }
 
-/** Nodes in a row, each linked to the next one. */
+/** Creates nodes in a line, each linked to the next one. */
 function createRow(env: Env) {
   const parts = new Map<string, FabricPart>()
   const linked = new Map<string, Set<string>>()
@@ -63,7 +63,7 @@ describe('silences', () => {
     await c.set({ ...disks, by: 'ada', until: env.clock.wall() })
     expect([a, b, c].map((one) => one.running())).toEqual([[], [], []])
 
-    // One that was away knows only how it was before.
+    // A node that was disconnected knows only the earlier state of the silence.
     const again = start('d')
     await again.set({ ...disks, until: env.clock.wall() + HOUR })
     await env.advance(1_000)

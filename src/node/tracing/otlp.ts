@@ -1,10 +1,10 @@
 /**
- * Spans to a collector: recorded as text of the OTLP, and sent by the exporter of the OpenTelemetry
- * SDK, which knows its environment variables, tries again and gives up. Loaded only by a node that
- * was given a collector.
+ * Sends spans to a collector. They are encoded as OTLP JSON and sent by the OpenTelemetry SDK's
+ * exporter, which handles its own environment variables and retries. Only a node that has a
+ * collector configured loads this file.
  *
- * A collector that is out of reach costs its spans and one warning an interval, nothing else: the
- * queue is bounded, and so is the time that a stopping node waits for the last batch.
+ * An unreachable collector causes only lost spans and one warning per interval. The queue is
+ * bounded, and so is the time that a stopping node waits for the last batch.
  */
 import * as api from '@opentelemetry/api'
 import {
@@ -25,11 +25,11 @@ import { createSpanBatches, type SpanBatch } from './span-batches.ts'
 export interface OtlpOptions {
   /** Of the collector; `/v1/traces` is added unless it ends with that, or answers 404 with it. */
   readonly endpoint: string
-  /** Of the work that came without a context, the share that begins a trace. */
+  /** The fraction of operations without a trace context that start a new trace. */
   readonly sampleRatio: number
   /**
-   * Where the environment names no service: all nodes of a cluster are one (semantic conventions,
-   * Service).
+   * Used as the service name unless the environment sets one, so all nodes of a cluster form one
+   * service (semantic conventions, Service).
    */
   readonly clusterId: string
   readonly nodeName: string
@@ -40,7 +40,9 @@ export interface OtlpOptions {
 
 export interface OtlpSnapshot {
   readonly spans_exported: number
-  /** Lost: the collector was out of reach, refused them, or did not keep up. */
+  /**
+   * Spans that were lost because the collector was unreachable, refused them or did not keep up.
+   */
   readonly spans_lost: number
   readonly exports_failed: number
   readonly last_error: string | null
@@ -48,12 +50,12 @@ export interface OtlpSnapshot {
 
 export type Otlp = ReturnType<typeof createOtlp>
 
-/** Of a request: some 600 bytes a span. */
+/** The limits of one export request. A span takes about 600 bytes. */
 const SPANS_MAX = 512
 const BYTES_MAX = 512 * 1024
-/** Spans that become text together. */
+/** How many spans are serialized together. */
 const WRITTEN_AT_ONCE = 32
-/** Requests that wait for the one under way. */
+/** The maximum number of export requests that wait behind the one in flight. */
 const BATCHES_MAX = 16
 const EXPORT_INTERVAL_MS = 1_000
 const EXPORT_TIMEOUT_MS = 5_000
@@ -111,7 +113,7 @@ export function createOtlp({ clock, log, random, timers }: Env, options: OtlpOpt
       onEnd: batches.add,
     }),
     snapshot: (): OtlpSnapshot => ({ ...counts, last_error: lastError }),
-    /** Sends what is left, for a moment. */
+    /** Sends the remaining spans, waiting only briefly. */
     async stop() {
       let cancel = (): void => {}
       const impatience = new Promise<void>((resolve) => {
@@ -127,8 +129,8 @@ export function createOtlp({ clock, log, random, timers }: Env, options: OtlpOpt
 }
 
 /**
- * A base URL gets the path of traces, with or without a path of its own (OTLP Exporter, Endpoint
- * URLs).
+ * Appends the traces path to a base URL, whether or not that URL has a path of its own (OTLP
+ * Exporter, Endpoint URLs).
  */
 function tracesUrl(endpoint: string): URL {
   const url = new URL(endpoint)
@@ -136,7 +138,10 @@ function tracesUrl(endpoint: string): URL {
   return url
 }
 
-/** What the spans are of. The variables of the OpenTelemetry SDK win. */
+/**
+ * Returns the resource attributes of the spans. The OpenTelemetry SDK's environment variables take
+ * precedence.
+ */
 function resourceOf(options: OtlpOptions): Readonly<Record<string, string>> {
   const { clusterId, environment, nodeId, nodeName, version } = options
   const { OTEL_RESOURCE_ATTRIBUTES: attributes = '', OTEL_SERVICE_NAME: service = '' } = environment
@@ -150,7 +155,7 @@ function resourceOf(options: OtlpOptions): Readonly<Record<string, string>> {
   }
 }
 
-/** `key=value` pairs with commas between them, percent-encoded. What is no pair is left out. */
+/** Parses comma-separated, percent-encoded `key=value` pairs. Malformed entries are skipped. */
 function resourceAttributes(text: string): Readonly<Record<string, string>> {
   const pairs = text.split(',').flatMap((pair) => {
     const [, key, value] = /^\s*([^=\s]+)\s*=\s*(.*?)\s*$/.exec(pair) ?? []
@@ -164,11 +169,11 @@ function resourceAttributes(text: string): Readonly<Record<string, string>> {
   return Object.fromEntries(pairs)
 }
 
-/** What became of a batch. */
+/** The result of exporting a batch. */
 interface Outcome {
-  /** Undefined: the collector took all of it. */
+  /** Undefined if the collector accepted the whole batch. */
   readonly failure: string | undefined
-  /** Spans that were not taken. */
+  /** The number of spans that were not accepted. */
   readonly refused: number
   /** The collector answered 404. */
   readonly isNotFound?: boolean
@@ -192,8 +197,8 @@ function createFallingBack(appended: URL, given: URL): (batch: SpanBatch) => Pro
 }
 
 /**
- * Sends batches, one at a time; never rejects. One that is not answered keeps the process alive for
- * {@link EXPORT_TIMEOUT_MS} at most.
+ * Returns a function that sends one batch at a time and never rejects. An unanswered request keeps
+ * the process alive for at most {@link EXPORT_TIMEOUT_MS}.
  */
 function createExporter(url: string): (batch: SpanBatch) => Promise<Outcome> {
   const options = convertLegacyHttpOptions(
@@ -204,9 +209,9 @@ function createExporter(url: string): (batch: SpanBatch) => Promise<Outcome> {
       'Content-Type': 'application/json',
     },
   )
-  /** Of the batch under way. */
+  /** The number of spans in the batch that is in flight. */
   let spansUnderWay = 0
-  /** The collector took only a part of it. */
+  /** Set if the collector accepted only part of the batch. */
   let partial: Outcome | undefined
   const serializer = {
     serializeRequest: ({ body }: SpanBatch) => body,

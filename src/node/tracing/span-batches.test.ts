@@ -5,7 +5,7 @@ import { createSpanBatches } from './span-batches.ts'
 let env: ReturnType<typeof createVirtualEnv>
 let sent: string[]
 let lost: number
-/** Lets the batch under way end. */
+/** Completes the batch that is being exported. */
 let finish: () => void
 
 beforeEach(() => {

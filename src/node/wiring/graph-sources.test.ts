@@ -6,8 +6,8 @@ import { GraphSources, type GraphSourcesDeps } from './graph-sources.ts'
 const MIB = 2 ** 20
 
 /**
- * This node is a1 of cluster a; b1 and b2 of cluster b are linked to it, b3 is not, and c1 is of a
- * cluster further away.
+ * Sets up node a1 of cluster a. Nodes b1 and b2 of cluster b are linked to it, b3 is not, and c1
+ * belongs to a more distant cluster.
  */
 function world(costs: GraphSourcesDeps['neighbors']['costs'] = {}) {
   const env = createVirtualEnv({ seed: 1 })

@@ -24,7 +24,7 @@ describe('the table of components', () => {
 
   it('has no scope that nothing logs under', () => {
     const scopes = new Set(used.map(({ scope }) => scope))
-    // The root is the log itself.
+    // The scope `mpreg` is the root logger itself.
     expect(
       Object.keys(components).filter((scope) => !scopes.has(scope) && scope !== 'mpreg'),
     ).toEqual([])

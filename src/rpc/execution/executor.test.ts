@@ -89,7 +89,7 @@ function setUp(
     registry.add(describeFunction(name, fn, init, () => 'digest'))
   register('echo', (value: unknown) => value, { raw: true })
   register('echos', (...values: unknown[]) => values, { raw: true })
-  /** Sends a frame; the answer appears in the array returned once it is there. */
+  /** Sends a frame. The returned object holds the answer once it has arrived. */
   const send = (
     frame: Record<string, unknown> | string,
   ): { text: string | undefined; json: Answer } => {
@@ -441,7 +441,7 @@ describe('a function that throws', () => {
     run({ name: 'x', fun: 'failLater' })
     run({ name: 'x', fun: 'fail' }, { name: 'y', fun: 'echo', args: [1] })
     run({ name: 'x', fun: 'echo', args: [1] }, { name: 'y', fun: 'failLater', args: ['x'] })
-    // Its caller is wrong.
+    // These two failures are the caller's fault, so they are not reported.
     run({ name: 'x', fun: 'fit', args: ['no number'] })
     run({ name: 'x', fun: 'missing' })
     await env.advance(0)
@@ -997,14 +997,14 @@ describe('what is measured of requests', () => {
       { level: () => {}, ended: (_request, tookMs) => ended.push(tookMs) },
       { ...env, clock: { ...env.clock, monotonic: () => nowMs } },
     )
-    /** Time passes, and the turn does not end. */
+    /** Advances the clock without ending the event loop turn. */
     const work = (ms: number): void => {
       nowMs += ms
     }
     register('work', (ms: number) => work(ms), { raw: true })
     const cmds = [{ name: 'x', fun: 'work', args: [5] }]
     send({ cmds })
-    // The frame of the next one is read.
+    // This simulates the time it takes to read the next request's frame.
     work(2)
     send({ cmds })
     work(100)
@@ -1018,7 +1018,10 @@ describe('what is measured of requests', () => {
 })
 
 describe('a command of another node', () => {
-  /** @returns also what came of the commands, each an answer's text or an error's code */
+  /**
+   * @returns The setup, plus the outcome of each command as the text of its answer or the code of
+   *   its error.
+   */
   function serving(options: Partial<ExecutorOptions> = {}) {
     const all = setUp(options)
     const ended: unknown[] = []

@@ -1,4 +1,4 @@
-/** The error object that answers a failed request. */
+/** Builds the error object with which a failed request is answered. */
 import {
   encodeJson,
   errorLine,
@@ -10,8 +10,9 @@ import {
 } from '../../wire/index.ts'
 
 /**
- * An {@link RpcError}, or anything thrown with a numeric `code` and a `message`, is answered as it
- * is. Everything else becomes "execution failed" with one line of details.
+ * Converts a thrown value into an error object. An {@link RpcError}, or any value with a numeric
+ * `code` and a `message`, is passed on unchanged. Everything else becomes "execution failed", with
+ * one line of details.
  */
 export function failureObject(error: unknown, withStack: boolean): RpcErrorObject {
   const line = errorLine(error)
@@ -34,7 +35,7 @@ export function failureObject(error: unknown, withStack: boolean): RpcErrorObjec
       }
     }
   } catch {
-    // A getter threw: the thrown value can not be read.
+    // A getter threw, so the thrown value cannot be inspected.
   }
   return {
     code: RPC_CODES.executionFailed,
@@ -52,7 +53,10 @@ export function invitesRepeat({ code, details }: RpcErrorObject): boolean {
   return typeof details === 'string' && details.startsWith(NODE_STOPPING)
 }
 
-/** Details as they can be sent. An error is answered even if its details have no JSON form. */
+/**
+ * Converts error details into a form that can be sent. The error is reported even if its details
+ * cannot be encoded as JSON.
+ */
 function carriable(value: unknown): unknown {
   if (typeof value !== 'object' || value === null)
     return typeof value === 'function' || typeof value === 'symbol' ? String(value) : value

@@ -1,12 +1,12 @@
-/** The answer to a request that was made in this process. */
+/** Decodes the answer to a request that was made in this process. */
 import { markAnswered } from '../../base/index.ts'
 import { answeredError, parseJson, type RpcErrorObject, remoteFailure } from '../../wire/index.ts'
 
 /**
- * The result of a command.
- * @param raises whether a function that failed on another node throws; else its failure is the
- *   result
- * @throws RpcError as a client would get it
+ * Extracts the result of a command from an answer.
+ * @param raises Whether to throw if the function failed on another node. Otherwise the failure is
+ *   returned as the result.
+ * @throws {RpcError} The same error that a client would get.
  */
 export function resultIn(answer: string, command: string, raises = true): unknown {
   const { error, r } = parseJson(answer) as {

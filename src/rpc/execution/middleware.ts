@@ -1,10 +1,10 @@
 /**
- * Hooks around every call, for the user's own logging, authorisation and metrics.
+ * Hooks that run around every call, for the application's own logging, authorisation and metrics.
  *
- * `before` hooks run in registration order and refuse a call by throwing. `after` and `error` hooks
- * run in reverse order; they see the outcome and can not change it. If one of them fails, this is
- * reported and the call does not fail. A call that is aborted while its authorisation or a `before`
- * hook is awaited does not run.
+ * `before` hooks run in registration order, and refuse a call by throwing. `after` and `error`
+ * hooks run in reverse order. They see the outcome but cannot change it. If one of those fails, the
+ * failure is reported and the call is not affected. A call that is aborted while its authorisation
+ * or a `before` hook is being awaited does not run.
  */
 import { RPC_CODES, RpcError } from '../../wire/index.ts'
 import type { Call } from '../call.ts'
@@ -12,17 +12,19 @@ import type { RegisteredFunction } from '../functions/registry.ts'
 
 export interface CallMiddleware {
   /**
-   * A hook that throws refuses the call: an `RpcError` is answered as it is, anything else as
-   * "execution failed".
+   * Runs before the function, and refuses the call by throwing. An `RpcError` reaches the caller
+   * unchanged, and any other error is reported as "execution failed".
    */
   before?(call: Call, args: readonly unknown[]): void | Promise<void>
   /**
-   * This hook and the next two may be async. They are not awaited, and their results are ignored.
+   * Runs after the function has returned. This hook, `error` and `failed` may be async. They are
+   * not awaited, and their results are ignored.
    */
   after?(call: Call, outcome: { readonly result: unknown; readonly durationMs: number }): unknown
   error?(call: Call, outcome: { readonly error: unknown; readonly durationMs: number }): unknown
   /**
-   * Called when one of the two above throws or rejects. If this one fails, its error is dropped.
+   * Called when `after` or `error` throws or rejects. If this hook fails too, its error is
+   * discarded.
    */
   failed?(error: unknown): unknown
 }
@@ -31,8 +33,9 @@ export interface CallMiddleware {
 export class NotAuthorized extends RpcError {}
 
 /**
- * @throws RpcError 403 when the function's own authorisation refuses; the reason of the call's
- *   signal when it aborted before the function ran
+ * Runs a function with its authorisation hook and the middleware. Rejects with an `RpcError` of
+ * code 403 if the function's authorisation refuses, and with the signal's abort reason if the call
+ * is aborted before the function runs.
  */
 export async function runHooked(
   middleware: readonly CallMiddleware[],
@@ -80,7 +83,7 @@ function notify(
   }
 }
 
-/** Calls a hook that is not awaited. `failed` gets its error, at once or later. */
+/** Calls a hook without awaiting it. If the hook throws or rejects, `failed` gets the error. */
 function watch(hook: () => unknown, failed: (error: unknown) => void): void {
   try {
     const pending = hook()

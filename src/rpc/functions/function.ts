@@ -1,4 +1,7 @@
-/** Builds the functions that the registry holds from what a user passes to `register`. */
+/**
+ * Builds the registry's function records from the arguments that an application passes to
+ * `register`.
+ */
 import {
   formatVersion,
   isStandardSchema,
@@ -22,77 +25,88 @@ import { type Invoke, type RegisteredFunction, RegistrationError } from './regis
 import { buildSpec, type DocInit, type ExampleInit, type RpcSpec } from './spec.ts'
 import { type TypeInit, typeSpecOf } from './type-spec.ts'
 
-/** Which calls of a function get a result that is there already. */
+/** Controls when calls of a function get a cached result instead of running the function. */
 export interface ResultCaching {
-  /** How long a result is fresh. Default: for ever. */
+  /** How long a result stays fresh. By default it never expires. */
   readonly ttlSeconds?: number | undefined
   /**
-   * How long after that the old result is still returned, while a new one is computed. Default: 0.
+   * How long after `ttlSeconds` the stale result is still returned while a new one is computed.
+   * Defaults to 0.
    */
   readonly staleSeconds?: number | undefined
-  /** How long a result of null is kept. Default: 10, at most `ttlSeconds`. */
+  /** How long a null result is cached. Defaults to 10 seconds, and is capped at `ttlSeconds`. */
   readonly missSeconds?: number | undefined
   /**
-   * By which results are removed together: `node.cache.invalidate('tag=NAME')`. A function gets
-   * what the called one gets.
+   * Tags for invalidating results together, with `node.cache.invalidate('tag=NAME')`. If this is a
+   * function, it receives the same arguments as the cached function.
    */
   readonly tags?: readonly string[] | ((...args: never[]) => readonly string[]) | undefined
   /**
-   * Returns what the result depends on; it gets what the called function gets. Default: the
-   * arguments.
+   * Computes the cache key, by returning the values that the result depends on. It receives the
+   * same arguments as the cached function. By default the arguments themselves are the key.
    */
   readonly key?: ((...args: never[]) => unknown) | undefined
 }
 
 export interface FunctionOptions {
-  /** Global id of the function; default: its name. */
+  /** The global id of the function. Defaults to its name. */
   readonly functionId?: string | undefined
-  /** `MAJOR[.MINOR[.PATCH]]`, default `1.0.0`. */
+  /** The version of the function, as `MAJOR[.MINOR[.PATCH]]`. Defaults to `1.0.0`. */
   readonly version?: string | undefined
   /**
-   * Resources (data sets, GPUs) a call may require; the command's `locs` must all be among them.
+   * The resources that the function offers, such as data sets or GPUs. A call reaches the function
+   * only if all of its `locs` are among them.
    */
   readonly resources?: Iterable<string> | undefined
-  /** Default: the name up to its last dot. */
+  /** The namespace of the function. Defaults to its name up to the last dot. */
   readonly namespace?: string | undefined
   readonly tags?: Iterable<string> | undefined
-  /** How far the function is announced: `local`, `zone` (default), `region`, `global`. */
+  /** How widely the function is announced: `local`, `zone` (default), `region` or `global`. */
   readonly scope?: 'local' | 'zone' | 'region' | 'global' | undefined
   readonly capabilities?: Iterable<string> | undefined
   readonly doc?: DocInit | undefined
   readonly examples?: readonly ExampleInit[] | undefined
   /**
-   * Parameters in order, each a type word, a JSON Schema or a Standard Schema (zod, valibot,
-   * arktype); a call that does not fit them is refused. Without this, the names are read from the
-   * function's source and JavaScript's rules hold: a missing argument is `undefined`, a surplus one
-   * is ignored.
+   * The parameters in order, each given as a type name, a JSON Schema or a Standard Schema (zod,
+   * valibot, arktype). A call that does not match them is refused.
+   *
+   * Without this option, the names are read from the function's source and JavaScript's rules
+   * apply: a missing argument is `undefined`, and an extra one is ignored.
    */
   readonly params?: Readonly<Record<string, ParameterInit>> | undefined
-  /** Documents the result, which is not checked. */
+  /** The type of the result. It serves only as documentation, and the result is not validated. */
   readonly returns?: TypeInit | undefined
   /**
-   * Pass the running call (signal, deadline, caller) as first argument. Not for worker functions.
+   * Whether to pass the running call (signal, deadline, caller) as the first argument. This is not
+   * available for worker functions.
    */
   readonly withCall?: boolean | undefined
   /**
-   * Arguments arrive as `RawJson` where only their text is faithful (`1.0`, integers beyond 64-bit
-   * floats); the function passes them on. Not for worker functions.
+   * Whether arguments that parsing would change (`1.0`, or integers too large for a 64-bit float)
+   * arrive as `RawJson`. This is meant for functions that pass their arguments on, and is not
+   * available for worker functions.
    */
   readonly raw?: boolean | undefined
-  /** The `this` of a method. A bound function would hide the names of its parameters. */
+  /**
+   * The `this` value for a method. Use it instead of `bind`, because a bound function hides the
+   * names of its parameters.
+   */
   readonly thisArg?: object | undefined
-  /** Who may call: false answers 403. */
+  /** Decides whether a call is allowed. If it returns false, the caller gets a 403 error. */
   readonly authorize?:
     | ((call: Call, args: readonly unknown[]) => boolean | Promise<boolean>)
     | undefined
   /**
-   * Keeps results in the cache of the node, for all callers and for all nodes that have the
-   * function. A function with `withCall` needs `key` there.
+   * Caches results in the node's cache, where all callers and all nodes that have the function
+   * share them. A function that uses `withCall` must also set `cache.key`.
    */
   readonly cache?: ResultCaching | undefined
 }
 
-/** JavaScript accepts a string as a list of characters; its author means a list of names. */
+/**
+ * Treats a string as a list of names. JavaScript would iterate over its characters, which is never
+ * what the caller means.
+ */
 function namesOf(given: Iterable<string> | undefined): Iterable<string> | undefined {
   return typeof given === 'string' ? listedNames(given) : given
 }
@@ -127,9 +141,10 @@ const OPTIONS: OptionRules<FunctionOptions> = {
 type AnyFunction = (...args: never[]) => unknown
 
 /**
- * @param target a function, or a way to run one that lives elsewhere
- * @param digest see {@link buildSpec}
- * @throws RegistrationError
+ * Validates a registration and builds its record.
+ * @param target A function, or an invoker for a function that runs elsewhere.
+ * @param digest See {@link buildSpec}.
+ * @throws {RegistrationError} If the name, the version or an option is invalid.
  */
 export function describeFunction(
   name: string,
@@ -198,8 +213,8 @@ export function describeFunction(
 }
 
 /**
- * The parameters besides the running call. A function with rest parameters receives the running
- * call among them.
+ * Returns the parameters without the one for the running call. A function that has only a rest
+ * parameter receives the running call as its first element.
  */
 function withoutCall(own: readonly Parameter[] | undefined): readonly Parameter[] | undefined {
   return own?.[0]?.kind === 'var_positional' ? own : own?.slice(1)

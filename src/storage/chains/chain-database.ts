@@ -1,6 +1,6 @@
 /**
- * Chains in a SQLite file as the Python implementation writes it: either program goes on with the
- * file of the other one.
+ * Stores ledger chains in a SQLite file, in the same format as the Python implementation, so that
+ * either implementation can continue a file written by the other.
  */
 import { existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -21,15 +21,15 @@ import { repairChainFile } from './repair-chain-file.ts'
 
 export interface ChainFileOptions {
   readonly path: string
-  /** It has to be there, and is not changed. */
+  /** Opens the file for reading only. The file must already exist. */
   readonly isReadOnly?: boolean
 }
 
 export type ChainDatabase = ReturnType<typeof openChainDatabase>
 
-/** Another program may be writing at this moment. */
+/** How long to wait for a file lock, because another process may be writing to the ledger. */
 const PATIENCE_MS = 5_000
-/** Of blocks that are read at once: some have a record of a megabyte. */
+/** Size at which one read stops adding blocks. A single block can hold a record of a megabyte. */
 const READ_CHARACTERS_MAX = 4_000_000
 
 const TABLES = `
@@ -49,7 +49,10 @@ const TABLES = `
     FOREIGN KEY (chain_id) REFERENCES chains(chain_id) ON DELETE CASCADE
   );`
 
-/** @throws StorageError */
+/**
+ * Opens a ledger file, and creates it if needed unless `isReadOnly` is set.
+ * @throws {StorageError} If the file cannot be opened or is not a ledger.
+ */
 export function openChainDatabase({ isReadOnly = false, path }: ChainFileOptions) {
   if (isReadOnly && !existsSync(path))
     throw new StorageError('storage_missing', `there is no file ${path}`)
@@ -82,7 +85,10 @@ export function openChainDatabase({ isReadOnly = false, path }: ChainFileOptions
   }
   const statements = opened()
 
-  /** Whoever puts a copy in its place, or removes it, would lose what is written to the old one. */
+  /**
+   * The inode number reveals whether the file was removed or replaced while open. Anything written
+   * to the old file after that would be lost.
+   */
   const fileNumber = () => statSync(path, { throwIfNoEntry: false })?.ino
   const ownNumber = fileNumber()
 
@@ -131,14 +137,14 @@ export function openChainDatabase({ isReadOnly = false, path }: ChainFileOptions
   }
 
   return {
-    /** What the log of a node should say about the file. */
+    /** A warning about the file, for the node to log. */
     remark,
     chains: () => attempt(() => statements.chains.all() as unknown as readonly StoredChain[]),
     read: (...range: Parameters<typeof read>) => attempt(() => read(...range)),
     append: (...given: Parameters<typeof append>) => transact(() => append(...given)),
     save: (chain: ChainRow, blocks: readonly BlockRow[]) =>
       transact(() => {
-        // Its blocks go with it.
+        // Deleting the chain also deletes its blocks, through the cascading foreign key.
         statements.forget.run(chain.chain_id)
         append(chain, blocks, '')
       }),
@@ -147,8 +153,8 @@ export function openChainDatabase({ isReadOnly = false, path }: ChainFileOptions
 }
 
 /**
- * Reads the indexes of a ledger that is there, and makes a new file if one is damaged.
- * @returns what was done
+ * Checks the indexes of an existing ledger file, and rebuilds the file if an index is damaged.
+ * @returns A description of the repair, or undefined if nothing was repaired.
  */
 function repairedIndexes(path: string): string | undefined {
   if (!existsSync(path)) return undefined
@@ -160,7 +166,7 @@ function repairedIndexes(path: string): string | undefined {
     withDatabase(path, read, { timeout: PATIENCE_MS })
     return undefined
   } catch (error) {
-    // Other errors show when the file is used.
+    // Errors other than corruption will surface when the file is used.
     if (primaryCode(error) !== CORRUPT) return undefined
     const kept = repairChainFile(path, TABLES, PATIENCE_MS)
     if (kept === undefined) throw error
@@ -168,7 +174,10 @@ function repairedIndexes(path: string): string | undefined {
   }
 }
 
-/** A file that is no database, or has none of these tables, is left as it is. */
+/**
+ * Converts a SQLite error into a StorageError with advice that applies to ledgers. A file that is
+ * not a database, or lacks the ledger tables, is reported as foreign and left unchanged.
+ */
 function ledgerError(error: unknown, path: string): unknown {
   const known = storageError(error, path)
   if (!(known instanceof StorageError)) return known
@@ -186,7 +195,7 @@ function ledgerError(error: unknown, path: string): unknown {
     : new StorageError(known.code, `${path} ${remedy(said)}`, { cause: error })
 }
 
-/** What is said of the storage of a node does not help here. */
+/** Ledger-specific advice. The usual messages describe a node's storage and do not help here. */
 const REMEDIES: Partial<Record<StorageErrorCode, (said: string) => string>> = {
   storage_damaged: (said) =>
     `is damaged (${said}): put a copy of it in its place. If only an index is damaged, the next start of its node repairs that`,
@@ -201,8 +210,8 @@ function emptyRemark(path: string): string | undefined {
 }
 
 function prepareStatements(db: DatabaseSync, path: string, isReadOnly: boolean) {
-  // No write-ahead log: whenever nobody writes, the file alone is the whole ledger, and can be
-  // handed on.
+  // The ledger uses no write-ahead log, so between writes this one file holds the whole ledger and
+  // can be copied elsewhere.
   if (!isReadOnly) db.exec(`PRAGMA journal_mode = TRUNCATE; PRAGMA synchronous = FULL; ${TABLES}`)
   const limit = isReadOnly ? undefined : createSizeLimit(db, path, Number.POSITIVE_INFINITY)
   return { limit, ...prepared(db, STATEMENTS) }

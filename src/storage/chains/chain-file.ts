@@ -1,4 +1,4 @@
-/** Chains in a SQLite file, which a thread of its own has open. */
+/** Stores ledger chains in a SQLite file, which a dedicated worker thread keeps open. */
 import { statSync } from 'node:fs'
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import { errorOf, StorageError } from '../errors.ts'
@@ -14,8 +14,8 @@ interface Pending {
 }
 
 /**
- * @throws StorageError (by way of the promise) when the file can not be opened, or is none of a
- *   ledger
+ * Opens a ledger file in a worker thread. Rejects with StorageError if the file cannot be opened or
+ * is not a ledger.
  */
 export async function openChainFile(options: ChainFileOptions): Promise<ChainRows> {
   const { port1: port, port2 } = new MessageChannel()
@@ -51,7 +51,7 @@ export async function openChainFile(options: ChainFileOptions): Promise<ChainRow
     }
     worker.on('error', failed)
     worker.on('exit', () => {
-      // The end may be noticed before the last answers.
+      // The exit event can arrive before the worker's last replies, so read those first.
       for (
         let last = receiveMessageOnPort(port);
         last !== undefined;

@@ -1,4 +1,7 @@
-/** The thread that has the file of a ledger open: it waits for the disk, and nobody else has to. */
+/**
+ * The worker thread that keeps a ledger file open. It blocks on disk I/O so that the main thread
+ * does not have to.
+ */
 import { type MessagePort, workerData } from 'node:worker_threads'
 import { type Failure, failureOf } from '../errors.ts'
 import { type ChainDatabase, type ChainFileOptions, openChainDatabase } from './chain-database.ts'
@@ -13,7 +16,10 @@ export interface AskedRows {
   readonly args: readonly unknown[]
 }
 
-/** In the order of the questions; the first one says how opening went. */
+/**
+ * A reply from the worker. Replies are sent in request order, and the first one reports whether the
+ * file was opened.
+ */
 export type AnsweredRows = { readonly value: unknown } | Failure
 
 const { options, port } = workerData as ChainWorkerInit

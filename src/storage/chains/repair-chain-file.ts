@@ -1,6 +1,6 @@
 /**
- * Makes a new file of a ledger whose index is damaged. A ledger with a gap proves nothing, so it is
- * not repaired if a single row can not be read.
+ * Rebuilds a ledger file whose index is damaged. A ledger with a gap proves nothing, so the repair
+ * is abandoned if even one row cannot be read.
  */
 
 import { constants, copyFileSync, renameSync, rmSync } from 'node:fs'
@@ -10,8 +10,10 @@ import { withDatabase } from '../sqlite/database.ts'
 import { copyReadable } from '../sqlite/readable-rows.ts'
 
 /**
- * @param tables statements that make them
- * @returns where the damaged file is now; undefined: something is lost, and the file stays as it is
+ * Copies all rows into a new file, which then replaces the damaged one.
+ * @param tables The SQL statements that create the tables.
+ * @returns The path where the damaged file is kept, or undefined if some rows are unreadable, in
+ *   which case the file is left unchanged.
  */
 export function repairChainFile(
   path: string,
@@ -21,12 +23,14 @@ export function repairChainFile(
   const unfinished = `${path}.copying`
   rmSync(unfinished, { force: true })
   const copyAside = (source: DatabaseSync): string | undefined => {
-    // Python programs may have it open too: none writes while it is copied.
+    // Python processes may have the file open too. The exclusive lock stops them from writing
+    // during the copy.
     source.exec('BEGIN EXCLUSIVE')
     if (!withDatabase(unfinished, (target) => isCopied(source, target, tables))) return undefined
     const kept = datedPath(path, 'damaged')
     copyFileSync(path, kept, constants.COPYFILE_FICLONE)
-    // At no moment is there no ledger, for its node would begin another one.
+    // Replace the file atomically. If the ledger were missing even briefly, its node would start a
+    // new one.
     renameSync(unfinished, path)
     return kept
   }
@@ -37,7 +41,7 @@ export function repairChainFile(
   }
 }
 
-/** Whether that was everything. */
+/** Copies all readable rows, and returns whether every row was readable. */
 function isCopied(source: DatabaseSync, target: DatabaseSync, tables: string): boolean {
   target.exec(`PRAGMA journal_mode = OFF; PRAGMA synchronous = FULL; ${tables}; BEGIN`)
   const isWhole = ['chains', 'blocks'].every(

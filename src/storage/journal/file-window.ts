@@ -1,4 +1,4 @@
-/** Reads a file in large parts, so that pieces beside one another need one call. */
+/** Reads a file in large chunks, so that adjacent ranges need only one system call. */
 import { readSync } from 'node:fs'
 
 export const PART_BYTES = 2 ** 20
@@ -12,7 +12,10 @@ export class FileWindow {
     this.#file = file
   }
 
-  /** @param end of the bytes that are there: the file has at least `length` before it */
+  /**
+   * Returns `length` bytes, starting at the file offset `place`.
+   * @param end The offset at which the file's data ends. The requested range must lie before it.
+   */
   bytesAt(place: number, length: number, end: number): Buffer {
     if (place < this.#partAt || place + length > this.#partAt + this.#part.length) {
       const part = Buffer.allocUnsafe(Math.max(length, Math.min(PART_BYTES, end - place)))

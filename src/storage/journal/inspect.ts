@@ -1,4 +1,4 @@
-/** What an operator sees of a journal, also while its node runs. */
+/** Reports on a journal for operators. This also works while the journal's node is running. */
 import { closeSync, openSync } from 'node:fs'
 import { LiveLogs } from './live-logs.ts'
 import { scanJournal } from './scan.ts'
@@ -6,13 +6,13 @@ import { scanJournal } from './scan.ts'
 export interface JournalReport {
   readonly path: string
   readonly bytes: number
-  /** Entries of each log. */
+  /** The number of entries in each log. */
   readonly logs: readonly { readonly namespace: string; readonly count: number }[]
 }
 
 /**
- * Reads all of it.
- * @throws StorageError when it is damaged
+ * Reads the whole journal and summarizes it.
+ * @throws {StorageError} If the journal is damaged.
  */
 export function inspectJournal(path: string): JournalReport {
   const logs = new LiveLogs()

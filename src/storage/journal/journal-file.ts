@@ -1,7 +1,7 @@
 /**
- * The file of a journal. It grows by one write a record, into space that was filled with zeros
- * before: so nothing but the data has to reach the disk. The system waits for the disk within that
- * write (`O_DSYNC`), which spares a second call and two changes of threads.
+ * The file behind a journal. Each record is appended with one write, into space that was filled
+ * with zeros in advance, so only data and no file metadata has to reach the disk. The write itself
+ * waits for the disk (`O_DSYNC`), which saves a second system call and two thread switches.
  */
 import {
   closeSync,
@@ -22,20 +22,20 @@ import { type LiveLog, LiveLogs } from './live-logs.ts'
 import { type EncodedRecord, encodeRecord, type JournalChange } from './record.ts'
 import { JOURNAL_HEADER, scanJournal } from './scan.ts'
 
-/** Space that is made ready at once. */
+/** How much space is preallocated at a time. */
 const ROOM_BYTES = 2 ** 18
-/** Windows has none: there, a second call waits for the disk. */
+/** Windows has no `O_DSYNC`, so there each write is followed by a separate sync call. */
 const SYNCED_WRITES: number | undefined = constants.O_DSYNC
 
 export class JournalFile {
   readonly logs = new LiveLogs()
   readonly #isSynced: boolean
   #file: number
-  /** Where the next record goes. */
+  /** Offset at which the next record is written. */
   #end = JOURNAL_HEADER.length
-  /** Up to here the file is filled with zeros. */
+  /** Offset up to which the file has been preallocated with zeros. */
   #ready = JOURNAL_HEADER.length
-  /** Each write is followed by a call that waits for the disk. */
+  /** Whether each write needs a separate `fdatasync` call. */
   #isSyncedApart = false
 
   private constructor(file: number, isSynced: boolean) {
@@ -43,9 +43,12 @@ export class JournalFile {
     this.#isSynced = isSynced
   }
 
-  /** @throws StorageError, and what the file system reports (by way of the promise) */
+  /**
+   * Opens the journal file, and creates it if it does not exist. Rejects with StorageError or with
+   * a file system error.
+   */
   static async open(path: string, isSynced: boolean): Promise<JournalFile> {
-    // Of a node that was killed.
+    // Remove any temporary file left behind by a node that was killed.
     rmSync(unfinished(path), { force: true })
     if (!existsSync(path)) {
       const fresh = JournalFile.create(path, isSynced)
@@ -60,7 +63,7 @@ export class JournalFile {
       )
       found.#end = end
       found.#ready = fileBytes
-      // What is left of it must not follow the records that are written over it.
+      // Zero out the torn record, so that its remains do not follow the records written over it.
       if (isTorn) await found.#write(Buffer.alloc(fileBytes - end), end)
       await found.#sync()
       found.#reopen(path)
@@ -71,13 +74,16 @@ export class JournalFile {
     }
   }
 
-  /** One that is still to take the place of another. Until then no write waits for the disk. */
+  /**
+   * Creates a temporary file that will later be renamed to `path`. Its writes are not synced until
+   * then.
+   */
   static create(path: string, isSynced: boolean): JournalFile {
     writeFileSync(unfinished(path), JOURNAL_HEADER, { mode: 0o600 })
     return new JournalFile(openSync(unfinished(path), 'r+'), isSynced)
   }
 
-  /** Bytes that have no use any more. */
+  /** The number of bytes in the file that no longer hold live data. */
   get waste(): number {
     return this.#end - this.logs.bytes
   }
@@ -89,7 +95,10 @@ export class JournalFile {
     return encodeRecord({ isSynced: this.#isSynced, changes }, entries)
   }
 
-  /** @returns the bounds after each of its changes */
+  /**
+   * Appends a record to the file.
+   * @returns The log bounds after each change in the record.
+   */
   async append(record: EncodedRecord): Promise<LogBounds[]> {
     const place = this.#end
     const end = place + record.bytes
@@ -103,7 +112,7 @@ export class JournalFile {
     return this.logs.apply(record, place)
   }
 
-  /** Up to `max` entries from `position` on. */
+  /** Reads up to `max` entries, starting at `position`. */
   read(name: string, position: number, max: number): Buffer[] {
     const log = this.logs.all.get(name)
     if (log === undefined) return []
@@ -111,7 +120,10 @@ export class JournalFile {
     return this.#entries(log, start, Math.min(log.places.length, start + max))
   }
 
-  /** Takes over what is of use in another one now, which may grow meanwhile. */
+  /**
+   * Copies the entries and states that are live in `other` at the time of the call. `other` may
+   * keep growing during the copy.
+   */
   async copy(other: JournalFile): Promise<void> {
     const logs = [...other.logs.all].map(([name, log]) => ({
       ...log,
@@ -138,8 +150,8 @@ export class JournalFile {
   }
 
   /**
-   * Whoever opens `path` from now on finds this one; after a loss of power that is certain only
-   * once the directory is synced.
+   * Renames this file to `path`, replacing any file there. The rename is only certain to survive a
+   * power failure once the directory has been synced.
    */
   async takePlace(path: string): Promise<void> {
     await this.#sync()
@@ -151,13 +163,13 @@ export class JournalFile {
     closeSync(this.#file)
   }
 
-  /** Removes one that has taken no place. */
+  /** Closes and removes a temporary file that was never renamed into place. */
   discard(path: string): void {
     this.close()
     rmSync(unfinished(path), { force: true })
   }
 
-  /** From now on all writes wait for the disk, where they have to. */
+  /** If the journal is synced, reopens the file so that every later write waits for the disk. */
   #reopen(path: string): void {
     if (!this.#isSynced) return
     const file = openSync(path, constants.O_RDWR | (SYNCED_WRITES ?? 0))
@@ -197,14 +209,14 @@ export class JournalFile {
   }
 }
 
-/** Until a new file takes its place. */
+/** Returns the temporary path of a new file until it is renamed into place. */
 function unfinished(path: string): string {
   return `${path}.new`
 }
 
-/** Makes a change of names in the folder of `path` outlive a loss of power. */
+/** Syncs the directory that contains `path`, so that a rename in it survives a power failure. */
 export async function syncDirectory(path: string): Promise<void> {
-  // Windows keeps a journal of names by itself, and opens no folders.
+  // Windows journals directory changes itself, and does not allow opening a directory.
   if (process.platform === 'win32') return
   const folder = openSync(dirname(path), 'r')
   try {

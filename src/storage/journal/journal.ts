@@ -1,10 +1,11 @@
 /**
- * Logs in a file of their own, for whoever waits for each change by itself. This thread writes
- * them, with one write to the disk a change, and those that gather meanwhile share the next one. A
- * database in another thread costs several times as much: each thread has to wake the other.
+ * A journal keeps logs in a dedicated file, for callers that wait for each individual change. The
+ * calling thread writes the file with one disk write per change, and changes that arrive during a
+ * write share the next one. Using a database in another thread costs several times as much, because
+ * each thread has to wake the other.
  *
- * What was given up is left behind when a smaller file takes the place of this one. On a full disk,
- * writes wait until there is room again.
+ * Removed entries stay in the file until compaction replaces it with a smaller one. If the disk is
+ * full, writes wait until space is available again.
  */
 import { StorageError, type StorageErrorCode, storageClosed } from '../errors.ts'
 import type { LogBounds } from '../log-store.ts'
@@ -19,15 +20,15 @@ interface Pending {
   readonly reject: (error: unknown) => void
 }
 
-/** A smaller file is made when more than this, and more than half of the file, is of no use. */
+/** The file is compacted when its dead data exceeds both this size and half of the file. */
 const WASTE_BYTES = 2 ** 22
 
-/** Between two attempts to write to a full disk. */
+/** Delay between attempts to write to a full disk. */
 const FULL_PAUSE_MS = 1_000
 
 /**
- * @param isSynced what is answered survives a loss of power.
- * @throws StorageError (by way of the promise)
+ * Opens or creates a journal. Rejects with StorageError if that fails.
+ * @param isSynced Whether acknowledged writes must survive a power failure.
  */
 export async function openJournal(path: string, isSynced: boolean): Promise<OpenJournal> {
   try {
@@ -42,23 +43,23 @@ export class OpenJournal implements Journal {
   readonly #isSynced: boolean
   #file: JournalFile
   readonly #waiting: Pending[] = []
-  /** Until nothing waits any more. */
+  /** The running write loop, which resolves when no changes are left to write. */
   #writing: Promise<void> | undefined
-  /** Why nothing more is taken. */
+  /** The error with which new calls are rejected, once the journal has failed or been closed. */
   #refusal: unknown
-  /** Why writes wait. */
+  /** The reason why writes are currently stalled, if they are. */
   #trouble: string | undefined
   #endPause = (): void => {}
-  /** Written since a smaller file was begun, which gets them as well. */
+  /** Records written since compaction began. They must be appended to the compacted file too. */
   #missed: EncodedRecord[] | undefined
   #shrinking: Promise<void> | undefined
-  /** Of no use, in bytes, before a smaller file is made. */
+  /** The number of dead bytes above which the file is compacted. */
   #wasteMax = WASTE_BYTES
   #closed: Promise<void> | undefined
-  /** Puts the smaller file in its place, between two writes. */
+  /** A pending step that swaps in the compacted file. The write loop runs it between two writes. */
   #exchange: (() => Promise<void>) | undefined
 
-  /** Made by {@link openJournal}. */
+  /** Use {@link openJournal} to create an instance. */
   constructor(file: JournalFile, path: string, isSynced: boolean) {
     this.#file = file
     this.path = path
@@ -87,7 +88,7 @@ export class OpenJournal implements Journal {
     return this.#trouble
   }
 
-  /** Finishes the calls made before; whoever calls later is refused. */
+  /** Finishes the calls already made and rejects later ones. */
   readonly close = (): Promise<void> => {
     this.#closed ??= this.#end()
     return this.#closed
@@ -109,7 +110,8 @@ export class OpenJournal implements Journal {
       try {
         await (run === undefined ? this.#write(group) : run())
       } catch (error) {
-        // Nobody knows what of it is on the disk.
+        // It is unknown how much of the write reached the disk, so the journal rejects all further
+        // calls.
         this.#refusal = journalError(error, this.path)
         for (const { reject } of [...group, ...this.#waiting.splice(0)]) reject(this.#refusal)
       }
@@ -132,7 +134,10 @@ export class OpenJournal implements Journal {
       })
   }
 
-  /** An attempt that failed has left nothing behind: the next one writes to the same place. */
+  /**
+   * Appends a record, retrying while the disk is full. A failed attempt leaves nothing behind,
+   * because the next one writes to the same offset.
+   */
   async #appended(record: EncodedRecord): Promise<LogBounds[]> {
     for (;;) {
       try {
@@ -161,8 +166,8 @@ export class OpenJournal implements Journal {
       await this.#fill(smaller)
       this.#wasteMax = WASTE_BYTES
     } catch {
-      // The larger one still has all. Each attempt copies much, so the next one has to be worth
-      // more.
+      // Compaction failed, but the original file still has all the data. Each attempt copies a lot,
+      // so wait for twice as much dead data before trying again.
       smaller?.discard(this.path)
       this.#wasteMax = 2 * this.#file.waste
     }
@@ -194,7 +199,10 @@ export class OpenJournal implements Journal {
     })
   }
 
-  /** What was written before is there, or can not be known. */
+  /**
+   * Waits for earlier writes to finish. Rejects if the journal has already failed or been closed,
+   * because its contents can then no longer be determined.
+   */
   async #settled(): Promise<void> {
     if (this.#refusal !== undefined) throw this.#refusal
     await this.#writing

@@ -1,6 +1,6 @@
 /**
- * The logs of a journal as its records have left them: bounds and states, and where in the file
- * each entry is.
+ * The current state of a journal's logs after applying its records: each log's bounds and state,
+ * and the file offset of each entry.
  */
 import type { LogBounds } from '../log-store.ts'
 import type { JournalRecord } from './record.ts'
@@ -8,14 +8,14 @@ import type { JournalRecord } from './record.ts'
 export interface LiveLog {
   first: number
   state: string | null
-  /** Of each entry, in the file. */
+  /** The file offset of each entry. */
   places: number[]
-  /** In bytes. */
+  /** The length of each entry, in bytes. */
   lengths: number[]
 }
 
 export class LiveLogs {
-  /** Of all entries and states. */
+  /** Total size of all live entries and states. */
   bytes = 0
   readonly #logs = new Map<string, LiveLog>()
 
@@ -29,8 +29,9 @@ export class LiveLogs {
   }
 
   /**
-   * @param place of the record in the file.
-   * @returns the bounds after each of its changes
+   * Applies a record's changes to the logs.
+   * @param place The record's offset in the file.
+   * @returns The log bounds after each change.
    */
   apply({ changes, entriesAt }: JournalRecord, place: number): LogBounds[] {
     const bounds: LogBounds[] = []

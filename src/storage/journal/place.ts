@@ -1,6 +1,6 @@
 /**
- * Where the journals of a database are: beside it, each under a name that begins with that of the
- * database.
+ * Locates a database's journals. They are stored next to the database, with names that start with
+ * its file name.
  */
 import { existsSync, readdirSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'

@@ -1,39 +1,39 @@
 /**
- * Records of a journal. Each is one write to the disk, and so the unit that a power cut can tear:
- * it counts as a whole, or not at all.
+ * The format of journal records. Each record is one disk write, so it is the unit that a power
+ * failure can tear. A record is either applied completely or ignored.
  *
  *     marker | bytes that follow | their CRC-32 | head: JSON in one line | entries in UTF-8,
- *       without anything between them
+ *       without separators
  */
 import { crc32 } from 'node:zlib'
 
 /** What a record changes in one log. */
 export interface JournalChange {
   readonly log: string
-  /** Where a log begins that is new in this file; default: 1. */
+  /** The first position of a log that is new in this file. Defaults to 1. */
   readonly first?: number | undefined
   readonly from?: number | undefined
   readonly state?: string | undefined
-  /** Entries before this position are given up. */
+  /** Entries before this position are removed. */
   readonly trim?: number | undefined
-  /** Bytes of each entry that is added. */
+  /** The length of each added entry, in bytes. */
   readonly lengths: readonly number[]
 }
 
 export interface JournalHead {
-  /** All that was written before it was on the disk. */
+  /** Whether all earlier records had reached the disk before this one was written. */
   readonly isSynced: boolean
   readonly changes: readonly JournalChange[]
 }
 
 export interface JournalRecord extends JournalHead {
   readonly bytes: number
-  /** From the beginning of the record to its entries. */
+  /** Offset of the entries from the start of the record. */
   readonly entriesAt: number
 }
 
 const PREFIX_BYTES = 12
-/** No text in UTF-8 has these bytes. */
+/** Marks the start of a record. These bytes never occur in UTF-8 text. */
 export const MARKER = Buffer.from([0xff, 0x4d, 0x50, 0xfe])
 const NEWLINE = 10
 
@@ -41,7 +41,10 @@ export interface EncodedRecord extends JournalRecord {
   readonly data: Buffer
 }
 
-/** @param entries of all changes, in their order */
+/**
+ * Encodes a record for writing.
+ * @param entries The entries of all changes, in order.
+ */
 export function encodeRecord(
   head: JournalHead,
   entries: readonly (string | Uint8Array)[],
@@ -67,8 +70,9 @@ export function encodeRecord(
 }
 
 /**
- * @param bytesAt what a file has at a place, as far as it goes.
- * @returns undefined: there is no whole record at this place
+ * Decodes the record at the file offset `place`.
+ * @param bytesAt Reads a range of the file, and returns fewer bytes if the file ends first.
+ * @returns The record, or undefined if there is no complete record at that offset.
  */
 export function recordAt(
   place: number,
@@ -80,7 +84,8 @@ export function recordAt(
   const length = prefix.readUInt32BE(4)
   const sum = prefix.readUInt32BE(8)
   const body = bytesAt(place + PREFIX_BYTES, length)
-  // Of a torn one, only the marker may be there: the sum of nothing is 0.
+  // A torn record may consist of only the marker, followed by zeros. That would pass the checksum,
+  // because the CRC of no bytes is 0.
   if (length === 0 || body.length < length || crc32(body) !== sum) return undefined
   const headEnd = body.indexOf(NEWLINE)
   const head = JSON.parse(body.toString('utf8', 0, headEnd)) as JournalHead

@@ -4,19 +4,25 @@ import { StorageError } from '../errors.ts'
 import { FileWindow, PART_BYTES } from './file-window.ts'
 import { type JournalRecord, MARKER, recordAt } from './record.ts'
 
-/** How a journal begins: with its format. */
+/** The first line of every journal, which states its format version. */
 export const JOURNAL_HEADER = Buffer.from('mpreg journal 1\n')
 const ANY_FORMAT = /^mpreg journal (\d+)\n/
 
 export interface JournalEnd {
-  /** Where the next record goes. */
+  /** Offset at which the next record is written. */
   readonly end: number
   readonly fileBytes: number
-  /** Something follows the last record: a write that nobody was answered. */
+  /**
+   * Whether data follows the last complete record. Such data is a torn write that was never
+   * acknowledged.
+   */
   readonly isTorn: boolean
 }
 
-/** @throws StorageError: it is damaged, of others, or has another format */
+/**
+ * Calls `found` for each complete record in the file.
+ * @throws {StorageError} If the file is damaged, is not a journal, or has another format version.
+ */
 export function scanJournal(
   file: number,
   path: string,
@@ -34,7 +40,8 @@ export function scanJournal(
     end += record.bytes
   }
 
-  // Only the last write can be torn: one that was on the disk before another began is damaged.
+  // Only the last write can be torn. If a synced record follows the unreadable one, then the
+  // unreadable one had reached the disk and was damaged later.
   let isTorn = false
   for (let at = end; at < fileBytes; ) {
     const rest = bytesAt(at, PART_BYTES)

@@ -4,7 +4,7 @@ interface Entry {
   readonly value: string
   readonly expiresMs: number | null
 }
-/** By namespace, then by key. */
+/** Entries indexed by namespace, then by key. */
 export type KeyValueData = Map<string, Map<string, Entry>>
 
 export function createKeyValueMap(data: KeyValueData): KeyValueStore {
@@ -36,7 +36,7 @@ export function createKeyValueMap(data: KeyValueData): KeyValueStore {
   }
 }
 
-/** As databases sort texts: by their bytes in UTF-8. */
+/** Compares strings by their UTF-8 bytes, which is how the databases sort them. */
 function compareAsBytes(a: string, b: string): number {
   return Buffer.compare(Buffer.from(a), Buffer.from(b))
 }

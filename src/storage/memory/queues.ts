@@ -22,7 +22,7 @@ interface Message {
   attempt: number
   dueMs: number | null
   isTaken: boolean
-  /** Of the latest message of a key only. */
+  /** Set only on the latest message with a given replace key. */
   replaceable: Replaceable | undefined
 }
 interface QueueState {
@@ -168,7 +168,7 @@ export class MemoryQueues implements QueueStore {
     return known
   }
 
-  /** In the order of delivery. */
+  /** Returns the matching messages that the node has not taken, in delivery order. */
   #left({ messages }: QueueState, isWanted: (message: Message) => boolean): Message[] {
     return [...messages.values()]
       .filter((message) => !message.isTaken && isWanted(message))

@@ -1,6 +1,6 @@
 /**
- * Storage that ends with its process. The data stands apart from the storage, so that a simulated
- * node finds it again when it starts anew.
+ * In-memory storage, which is lost when the process exits. The data is a separate object from the
+ * storage, so that a simulated node can find it again after a restart.
  */
 import { answerOf, askedStores, type Call, calledStores } from '../calls.ts'
 import { storageClosed } from '../errors.ts'
@@ -19,7 +19,10 @@ export function createMemoryData(): MemoryData {
   return { keys: new Map(), logs: new Map(), queues: new Map() }
 }
 
-/** @param check called before each call of a store; what it throws is the answer */
+/**
+ * Opens an in-memory storage.
+ * @param check Runs before every store call. If it throws, the call fails with that error.
+ */
 export function openMemoryStorage(
   data: MemoryData = createMemoryData(),
   check: (call: Call) => void = () => {},

@@ -1,12 +1,13 @@
 /**
- * Records that prove that none of them was changed, removed or put elsewhere. Each has a number,
- * and a hash over itself and the hash of the one before.
+ * Hash-chained records, which make it possible to prove that no record was changed, removed or
+ * reordered. Each record has a sequence number and a hash that covers its content and the previous
+ * record's hash.
  */
 import crypto from 'node:crypto'
 
-/** Before the first record, and after the latest. */
+/** The current end of a chain, to which the next record links. An empty chain also has one. */
 export interface ChainEnd {
-  /** Of the latest record; 0: there is none. */
+  /** Number of the latest record, or 0 if there is none. */
   readonly no: number
   readonly hash: string
 }
@@ -15,13 +16,16 @@ export const CHAIN_START: ChainEnd = { no: 0, hash: '' }
 
 export interface ChainedRecord {
   readonly no: number
-  /** Hash of the record before. */
+  /** Hash of the previous record. */
   readonly after: string
   readonly hash: string
   readonly [name: string]: unknown
 }
 
-/** The line of a record that follows `end`. */
+/**
+ * Serializes a record as the line that follows `end`, and returns the line and the new end of the
+ * chain.
+ */
 export function sealed(
   record: object,
   end: ChainEnd,
@@ -32,7 +36,10 @@ export function sealed(
   return { line: `${text},"hash":"${hash}"}\n`, end: { no, hash } }
 }
 
-/** The record of a line without its line end; undefined: it is not as it was written. */
+/**
+ * Parses a line, given without its line ending. Returns undefined if the line was changed after it
+ * was written.
+ */
 export function unsealed(line: Buffer): ChainedRecord | undefined {
   const text = line.subarray(0, -SEAL_BYTES)
   const hash = crypto.hash('sha256', text)
@@ -40,12 +47,12 @@ export function unsealed(line: Buffer): ChainedRecord | undefined {
   try {
     return JSON.parse(line.toString()) as ChainedRecord
   } catch {
-    // Somebody has computed the hash of something else.
+    // The hash matches, but it was computed over something that is not a valid record.
     return undefined
   }
 }
 
-/** The same for text, as {@link unsealed} for bytes. */
+/** Like {@link unsealed}, but takes a string instead of bytes. */
 export function recordOfLine(line: string): ChainedRecord | undefined {
   return unsealed(Buffer.from(line))
 }

@@ -1,5 +1,5 @@
 /**
- * Chained records in files that are only ever appended to: one a day, with a line for each record.
+ * Stores hash-chained records in append-only files, with one file per day and one line per record.
  */
 import { constants } from 'node:fs'
 import { type FileHandle, mkdir, open, readdir, readFile, unlink } from 'node:fs/promises'
@@ -9,12 +9,15 @@ import { CHAIN_START, type ChainEnd, type ChainedRecord, sealed, unsealed } from
 export type RecordFiles = Awaited<ReturnType<typeof openRecordFiles>>
 
 export interface DatedRecord {
-  /** Unix seconds; decides in which file it is. */
+  /** The record's time in Unix seconds, which determines the file that it is written to. */
   readonly at: number
   readonly [name: string]: unknown
 }
 
-/** Beside the records: the number and hash of the latest, so that its removal is noticed. */
+/**
+ * A file next to the records that holds the number and hash of the latest record, so that removing
+ * that record can be detected.
+ */
 export const END_FILE = 'latest.json'
 const DAY_FILE = /^(\d{4}-\d\d-\d\d)\.jsonl$/
 
@@ -24,13 +27,16 @@ interface Waiting {
   readonly reject: (error: unknown) => void
 }
 
-/** @throws Error with the cause (by way of the promise) if the directory can not be made or read */
+/**
+ * Opens the record files in a directory. Rejects with the underlying error if the directory cannot
+ * be created or read.
+ */
 export async function openRecordFiles(directory: string) {
   await mkdir(directory, { recursive: true, mode: 0o700 })
   const found = await latestIn(directory)
   const noted = await notedEnd(directory)
   const endFile = await open(join(directory, END_FILE), constants.O_RDWR | constants.O_CREAT, 0o600)
-  // The numbers of records that are missing at the end stay free, so that everybody notices.
+  // If records are missing at the end, their numbers are not reused, so that the gap stays visible.
   let end = noted !== undefined && noted.no > found.end.no ? noted : found.end
   const waiting: Waiting[] = []
   let writing: Promise<void> | undefined
@@ -38,7 +44,7 @@ export async function openRecordFiles(directory: string) {
   let latestName = (await dayFiles(directory)).at(-1) ?? ''
 
   async function fileOf(name: string): Promise<FileHandle> {
-    // Somebody may have removed it meanwhile.
+    // Check the link count, because the open file may have been deleted in the meantime.
     if (day?.name === name && (await day.file.stat()).nlink > 0) return day.file
     await day?.file.close()
     day = undefined
@@ -50,8 +56,8 @@ export async function openRecordFiles(directory: string) {
   }
 
   /**
-   * The order of files is that of records, also when the clock goes back: then they stand in the
-   * file of a later day.
+   * Chooses the file for a record. File order must match record order, so if the clock goes back,
+   * records keep going to the later day's file.
    */
   function nameFor({ record: { at } }: Waiting, earliest = latestName): string {
     const name = dayFile(at)
@@ -85,8 +91,8 @@ export async function openRecordFiles(directory: string) {
   }
 
   /**
-   * Resolves when the record is on disk. Records that wait for the disk are written together.
-   * @throws Error with the cause (by way of the promise)
+   * Appends a record and resolves once it is on disk. Records that are waiting for the disk are
+   * written together. Rejects with the underlying error if the write fails.
    */
   function append(record: DatedRecord): Promise<ChainedRecord> {
     return new Promise((resolve, reject) => {
@@ -97,29 +103,29 @@ export async function openRecordFiles(directory: string) {
 
   return {
     directory,
-    /** The latest record when the files were opened; undefined: there was none. */
+    /** The latest record at the time the files were opened, or undefined if there was none. */
     latest: found.latest,
     /**
-     * What stood at the end of the latest file and is no record: the process ended while it was
-     * written.
+     * An incomplete line that was found at the end of the latest file, because the process exited
+     * while writing it.
      */
     torn: found.torn,
     append,
     /**
-     * The latest first, of those from `since` on, Unix seconds. Lines that are no record are left
-     * out.
+     * Yields the records from `since` to `until` (Unix seconds), newest first. Lines that are not
+     * valid records are skipped.
      */
     read: (since: number, until: number) => latestFirst(directory, since, until),
     /**
-     * Removes the files of days before that of `until`, and records that.
-     * @returns how many
+     * Removes the files of all days before the day of `until`, and appends a record of the removal.
+     * @returns The number of files removed.
      */
     async forget(until: number, record: DatedRecord): Promise<number> {
       const old = (await dayFiles(directory)).filter((name) => name < dayFile(until))
       const last = old.at(-1)
       if (last === undefined) return 0
       const removed = linesOf(await readFile(join(directory, last))).at(-1)
-      // Recorded first: whoever misses the files finds why.
+      // Record the removal first, so that missing files always have an explanation.
       await append({ ...record, removed_until: (removed && unsealed(removed)?.no) ?? 0 })
       for (const name of old) await unlink(join(directory, name))
       return old.length
@@ -138,18 +144,19 @@ async function appendWhole(file: FileHandle, text: string): Promise<void> {
     await file.appendFile(text)
     await file.datasync()
   } catch (error) {
-    // What was written in part is no record, and the next one begins a line of its own.
+    // Remove the partial write. It is not a valid record, and the next record must start on a new
+    // line.
     await file.truncate(size).catch(() => {})
     throw error
   }
 }
 
-/** Days with records, the oldest first. */
+/** Lists the names of the daily record files, oldest first. */
 export async function dayFiles(directory: string): Promise<string[]> {
   return (await readdir(directory)).filter((name) => DAY_FILE.test(name)).sort()
 }
 
-/** Without their ends. */
+/** Splits bytes into lines, without their line endings. */
 export function linesOf(bytes: Buffer): Buffer[] {
   const lines: Buffer[] = []
   let start = 0
@@ -163,13 +170,16 @@ export function linesOf(bytes: Buffer): Buffer[] {
 
 const LINE_END = 0x0a
 
-/** In UTC, so that the order of files is that of records wherever the node runs. */
+/**
+ * Returns the file name for a time. It uses UTC, so that file order matches record order in any
+ * time zone.
+ */
 function dayFile(at: number): string {
   const time = Math.min(Math.max(at, 0), LAST_SECOND)
   return `${new Date(time * 1000).toISOString().slice(0, 'YYYY-MM-DD'.length)}.jsonl`
 }
 
-/** Of the year 9999. */
+/** The last second of the year 9999. */
 const LAST_SECOND = 253_402_300_799
 
 async function latestIn(directory: string): Promise<{
@@ -197,8 +207,8 @@ async function latestIn(directory: string): Promise<{
 }
 
 /**
- * Number and hash of the latest record, as they were noted; undefined: that is missing, or was
- * changed.
+ * Reads the number and hash of the latest record from the end file. Returns undefined if that file
+ * is missing or invalid.
  */
 export async function notedEnd(directory: string): Promise<ChainEnd | undefined> {
   try {
@@ -210,22 +220,22 @@ export async function notedEnd(directory: string): Promise<ChainEnd | undefined>
 }
 
 /**
- * In place and in one write: there is no moment without it. If that fails, the file says what was
- * the end a moment ago.
+ * Overwrites the end file in place with a single write, so that it is never missing. If the write
+ * fails, the file still names a slightly earlier record.
  */
 async function noteEnd(file: FileHandle, { hash, no }: ChainEnd): Promise<void> {
   try {
     await file.write(`${JSON.stringify({ no, hash }).padEnd(END_BYTES - 1)}\n`, 0)
     await file.datasync()
   } catch {
-    // The records themselves are on disk.
+    // The failure is ignored, because the records themselves are already on disk.
   }
 }
 
 const END_BYTES = 128
 
 async function syncDirectory(directory: string): Promise<void> {
-  // Windows has no such thing.
+  // Windows cannot sync a directory, so errors are ignored.
   const folder = await open(directory, 'r').catch(() => undefined)
   await folder?.sync().catch(() => {})
   await folder?.close()
@@ -238,7 +248,7 @@ async function* latestFirst(
 ): AsyncGenerator<ChainedRecord> {
   const from = dayFile(since)
   for (const name of (await dayFiles(directory)).reverse()) {
-    // A record is in the file of its day, or of a later one.
+    // A record is in the file of its own day or a later one, so earlier files can be skipped.
     if (name < from) return
     for (const line of linesOf(await readFile(join(directory, name))).reverse()) {
       const record = unsealed(line)

@@ -1,32 +1,41 @@
 /**
- * One hash for chained records that follow one another, and proofs that a record is one of them.
+ * A seal is a single hash over a run of consecutive chained records. This file creates seals, and
+ * proofs that a record is covered by one.
  */
 import crypto from 'node:crypto'
 import { type MerkleProof, MerkleTree, type Sha256, verifyMerkleProof } from '../../base/index.ts'
 import type { ChainedRecord } from './record-chain.ts'
 
-/** For a place that whoever changes the records can not change too. */
+/**
+ * A seal is meant to be kept somewhere that a person who can alter the records cannot also alter.
+ */
 export interface RecordSeal {
-  /** Numbers of the first and the last. */
+  /** The numbers of the first and last sealed records. */
   readonly sealed_records: readonly [number, number]
-  /** Of a tree with the hashes of the records, as text. */
+  /** The root of a Merkle tree whose leaves are the records' hashes, as text. */
   readonly merkle_root: string
 }
 
-/** @param records at least one */
+/**
+ * Computes the seal for consecutive records.
+ * @param records At least one record.
+ */
 export function sealOf(records: readonly ChainedRecord[]): RecordSeal {
   const [first, last] = [records[0], records.at(-1)] as [ChainedRecord, ChainedRecord]
   return { sealed_records: [first.no, last.no], merkle_root: treeOf(records).root }
 }
 
-/** @param records all of the seal */
+/**
+ * Builds the Merkle proof that record `no` is covered by a seal.
+ * @param records All the records that the seal covers.
+ */
 export function recordProof(records: readonly ChainedRecord[], no: number): MerkleProof {
   return treeOf(records).proof(records.findIndex((record) => record.no === no))
 }
 
 /**
- * Whether a record is among those of a seal.
- * @param proof as somebody has sent it
+ * Checks whether a record is covered by a seal.
+ * @param proof The proof as received, not yet validated.
  */
 export function isSealed(
   { hash }: ChainedRecord,
@@ -51,7 +60,7 @@ function isProof(given: unknown): given is MerkleProof {
   )
 }
 
-/** Undefined: this is no seal. */
+/** Returns `data` as a seal, or undefined if it is not one. */
 export function recordSealIn(data: unknown): RecordSeal | undefined {
   const { merkle_root: root, sealed_records: range } = (data ?? {}) as Partial<RecordSeal>
   return Array.isArray(range) && range.length === 2 && typeof root === 'string'

@@ -1,13 +1,11 @@
-/**
- * Reads all chained records of a directory, and finds out whether they are those that were written.
- */
+/** Reads all chained records in a directory, and verifies that they have not been tampered with. */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ChainEnd, ChainedRecord } from './record-chain.ts'
 import { unsealed } from './record-chain.ts'
 import { dayFiles, END_FILE, linesOf, notedEnd } from './record-files.ts'
 
-/** All that are as they were written, the oldest first, with their lines. */
+/** Returns all intact records with their lines, oldest first. */
 export async function readRecords(
   directory: string,
 ): Promise<readonly { readonly record: ChainedRecord; readonly line: string }[]> {
@@ -25,12 +23,13 @@ export interface VerifiedRecords {
   readonly first: ChainedRecord | undefined
   readonly last: ChainedRecord | undefined
   /**
-   * One sentence each, with file and line; empty: nothing was changed, removed or put elsewhere.
+   * One sentence per problem, with its file and line. The list is empty if nothing was changed,
+   * removed or reordered.
    */
   readonly problems: readonly string[]
 }
 
-/** @throws Error with the cause (by way of the promise) if the directory can not be read */
+/** Verifies the whole chain. Rejects with the underlying error if the directory cannot be read. */
 export async function verifyRecords(directory: string): Promise<VerifiedRecords> {
   const problems: string[] = []
   const end = await notedEnd(directory)
@@ -67,8 +66,10 @@ export async function verifyRecords(directory: string): Promise<VerifiedRecords>
 }
 
 /**
- * @param end as the node has noted it.
- * @param isExplained whether that record was found, or a problem before it is reported
+ * Describes any mismatch between the last record found and the end file.
+ * @param end The end of the chain according to the end file.
+ * @param isExplained Whether the record named by `end` was found, or an earlier problem has already
+ *   been reported.
  */
 function endProblem(
   end: ChainEnd | undefined,

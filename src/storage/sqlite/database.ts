@@ -1,9 +1,9 @@
-/** Databases that are open for a moment, and statements by name. */
+/** Helpers for opening a database briefly and for preparing named statements. */
 import { statSync } from 'node:fs'
 import type { DatabaseSyncOptions, StatementSync } from 'node:sqlite'
 import { DatabaseSync } from './node-sqlite.ts'
 
-/** Closes the database when the work is done, or has failed. */
+/** Opens a database, runs `work`, and closes the database even if `work` throws. */
 export function withDatabase<T>(
   path: string,
   work: (db: DatabaseSync) => T,
@@ -17,7 +17,7 @@ export function withDatabase<T>(
   }
 }
 
-/** SQLite takes such a file for a new database. */
+/** Whether the file exists but is empty. SQLite treats such a file as a new database. */
 export function isEmptyFile(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.size === 0
 }

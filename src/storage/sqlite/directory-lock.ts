@@ -1,6 +1,7 @@
 /**
- * One node a directory. The lock is that of a small database beside the others: the system gives it
- * up when the process ends, however it ends, and whoever comes too late can still read who has it.
+ * Ensures that only one node uses a directory. The lock is a SQLite lock on a small database in
+ * that directory. The operating system releases it however the process exits, and a node that fails
+ * to get the lock can still read who holds it.
  */
 import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -12,8 +13,9 @@ import { isBusy, storageError } from './sqlite-error.ts'
 const LOCK_FILE = 'node.lock'
 
 /**
- * @param remedy what to do where there can be none.
- * @throws StorageError
+ * Creates a directory and any missing parents.
+ * @param remedy The advice to put in the error message if the directory cannot be created.
+ * @throws {StorageError} If the directory cannot be created.
  */
 export function makeDirectory(directory: string, remedy: string): void {
   try {
@@ -24,8 +26,8 @@ export function makeDirectory(directory: string, remedy: string): void {
 }
 
 /**
- * One by one: where none can be made, as below /proc, Node.js would try for ever to make all of
- * them.
+ * Creates the directories one at a time. The recursive `mkdir` of Node.js would loop forever where
+ * no directory can be created, such as under /proc.
  */
 function makeFolders(path: string): void {
   if (existsSync(path)) {
@@ -34,10 +36,10 @@ function makeFolders(path: string): void {
   }
   if (dirname(path) !== path) makeFolders(dirname(path))
   try {
-    // For its owner only: messages are nobody else's business.
+    // Only the owner gets access, because stored messages are private.
     mkdirSync(path, { mode: 0o700 })
   } catch (error) {
-    // Another process was faster.
+    // `EEXIST` means that another process created the directory first.
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
   }
 }
@@ -51,17 +53,21 @@ function noDirectory(directory: string, remedy: string, cause: Error): StorageEr
   return new StorageError('storage_not_writable', `${directory} ${why}; ${remedy}`, { cause })
 }
 
-/** The file that stands where a directory is needed. */
+/**
+ * Finds the file, if any, that occupies `path` or one of its parents where a directory is needed.
+ */
 function fileAbove(path: string): string | undefined {
   if (existsSync(path)) return statSync(path).isDirectory() ? undefined : path
   return dirname(path) === path ? undefined : fileAbove(dirname(path))
 }
 
 /**
- * @param node its name, for the errors of others
- * @param remedy what to do when another one has it
- * @returns how to give it up
- * @throws StorageError
+ * Locks a directory for this node.
+ * @param node This node's name, which appears in the errors of other nodes that try to lock the
+ *   directory.
+ * @param remedy The advice to put in the error message if another node holds the lock.
+ * @returns A function that releases the lock.
+ * @throws {StorageError} If the directory is in use or cannot be locked.
  */
 export function lockDirectory(
   directory: string,
@@ -72,7 +78,8 @@ export function lockDirectory(
   let db: DatabaseSync | undefined
   try {
     db = new DatabaseSync(path, { timeout: 0 })
-    // On a full disk there is no room for a journal, but for a page that is written again.
+    // Keep the rollback journal in memory. A full disk has no space for a journal file, but an
+    // existing page can still be overwritten.
     db.exec('PRAGMA journal_mode = MEMORY; BEGIN IMMEDIATE')
     noteOwner(db, node)
   } catch (error) {
@@ -90,7 +97,10 @@ export function lockDirectory(
   return () => held.close()
 }
 
-/** The lock holds also where its owner can not be written down, as on a full disk. */
+/**
+ * Records the lock's owner. The lock is held even if the owner cannot be written, for example on a
+ * full disk.
+ */
 function noteOwner(db: DatabaseSync, node: string): void {
   try {
     db.exec(
@@ -104,7 +114,10 @@ function noteOwner(db: DatabaseSync, node: string): void {
   db.exec('BEGIN IMMEDIATE')
 }
 
-/** The node that has a directory now. */
+/**
+ * Describes the node that currently holds a directory's lock, or returns undefined if the directory
+ * is not locked.
+ */
 export function ownerOf(directory: string): string | undefined {
   const path = join(directory, LOCK_FILE)
   if (!existsSync(path)) return undefined
@@ -126,7 +139,7 @@ function ownerIn(db: DatabaseSync): string {
       | undefined
     if (owner !== undefined) return `node ${owner.node} (process ${owner.pid})`
   } catch {
-    // It is being written at this moment.
+    // The owner is being written right now, so it cannot be read.
   }
   return 'another node'
 }

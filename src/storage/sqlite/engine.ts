@@ -1,6 +1,6 @@
 /**
- * The stores in one SQLite file, as the thread sees them that has the file open. Each group of
- * calls is one transaction.
+ * Implements the stores on one SQLite file. This code runs in the thread that has the file open,
+ * and executes each group of calls as one transaction.
  */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -27,29 +27,40 @@ import { syncLog, WriteBack } from './write-back.ts'
 export interface SqliteOptions {
   readonly directory: string
   readonly filename: string
-  /** Whose directory it is, for the error of another node that wants it too. */
+  /**
+   * The name of the node that owns the directory. It appears in the error that another node gets if
+   * it tries to use the same directory.
+   */
   readonly node: string
-  /** What survives: `OFF` and `NORMAL` a killed process, `FULL` and `EXTRA` a power cut too. */
+  /**
+   * The durability level. With `OFF` and `NORMAL`, data survives a killed process. With `FULL` and
+   * `EXTRA`, it also survives a power failure.
+   */
   readonly synchronous: Synchronous
-  /** False: a rollback journal instead, which is slower. */
+  /**
+   * Whether to use a write-ahead log. If false, SQLite uses a rollback journal, which is slower.
+   */
   readonly writeAheadLog: boolean
   /**
-   * Of the file; it stays below the free space of the disk in any case. Default: there is no other
-   * limit.
+   * The maximum file size. The file is always limited by the free disk space, and by default that
+   * is the only limit.
    */
   readonly bytesMax?: number | undefined
 }
 
 /**
- * A backup, or another tool that has the file open, may hold a lock at this moment.
+ * How long to wait for a lock, which a backup or another tool with the file open may hold. See
  * https://www.sqlite.org/c3ref/busy_timeout.html
  */
 const PATIENCE_MS = 5_000
-/** By the number that SQLite gives them. */
+/** The `synchronous` levels, indexed by their number in SQLite. */
 const LEVELS: readonly Synchronous[] = ['OFF', 'NORMAL', 'FULL', 'EXTRA']
 
 export interface OpenedFile {
-  /** Another one than asked for when that is a Python node's. */
+  /**
+   * The file actually in use. It differs from the requested path if that file belongs to a Python
+   * node.
+   */
   readonly path: string
   readonly remarks: readonly StorageRemark[]
 }
@@ -58,7 +69,8 @@ export type Engine = ReturnType<typeof openEngine>
 export type Answer = Outcome<unknown>
 
 /**
- * That a message was handed out need not outlive a power cut: it is not worth waiting for the disk.
+ * Methods whose transactions need not wait for the disk. They only read or hand out messages, and a
+ * handout does not have to survive a power failure.
  */
 const LIGHT: ReadonlySet<string> = new Set([
   'take',
@@ -87,8 +99,8 @@ function isPlainlyNew(call: Call): boolean {
 }
 
 /**
- * A message that finds none to replace has written nothing, so the other calls of its transaction
- * go on.
+ * Runs one call inside a transaction. A call that finds no message to replace has written nothing,
+ * so its error does not abort the other calls.
  */
 function answerWithin(stores: Stores, call: Call): Answer {
   try {
@@ -106,14 +118,19 @@ function isLight([, method, , changes]: Call): boolean {
   )
 }
 
-/** @throws StorageError */
+/**
+ * Opens the database, and returns the engine that runs calls against it.
+ * @throws {StorageError} If the database cannot be opened.
+ */
 export function openEngine(options: SqliteOptions) {
   const { synchronous, writeAheadLog } = options
   const { close, path, remarks, tables, undo } = openFile(options)
   const { begin, commit, db, limit, queues, stores, writeBack } = tables
   const isWaiting = synchronous === 'FULL' || synchronous === 'EXTRA'
 
-  /** All of it or nothing. */
+  /**
+   * Runs `work` atomically. On failure, both the database and the in-memory state are rolled back.
+   */
   function transact<T>(work: () => T): T {
     try {
       begin.run()
@@ -130,9 +147,9 @@ export function openEngine(options: SqliteOptions) {
   }
 
   /**
-   * A call that fails must not undo others, so new messages are stored one by one. In a full file
-   * the first one that finds no room is the last one that is tried: consumers, who make room, wait
-   * for as few transactions as possible.
+   * Retries a failed group so that one failing call does not undo the others. New messages are
+   * stored one at a time. Once one of them finds the file full, the rest fail without being tried,
+   * so that consumers, which free space, wait for as few transactions as possible.
    */
   function apart(calls: readonly Call[]): Answer[] {
     const others = calls.filter((call) => !isNew(call))
@@ -149,7 +166,7 @@ export function openEngine(options: SqliteOptions) {
     })
   }
 
-  /** New messages of one queue that follow one another are inserted together. */
+  /** Runs the calls in order. Consecutive new messages for the same queue are inserted together. */
   function answersOf(calls: readonly Call[]): Answer[] {
     const answers: Answer[] = []
     for (let at = 0; at < calls.length; ) {
@@ -168,7 +185,10 @@ export function openEngine(options: SqliteOptions) {
     return answers
   }
 
-  /** The answer to a call that failed is what it threw. */
+  /**
+   * Runs a group of calls as one transaction. The result for a failed call is the error that it
+   * threw.
+   */
   function run(calls: readonly Call[]): Answer[] {
     const mayWait = isWaiting && writeAheadLog && calls.every(isLight)
     if (mayWait) db.exec('PRAGMA synchronous = NORMAL')
@@ -191,7 +211,7 @@ export function openEngine(options: SqliteOptions) {
     remarks,
     run,
     status(): StorageStatus {
-      // Others fill the disk, and free it, while nothing is written here.
+      // Other programs can use or free disk space even while this storage writes nothing.
       limit.refresh()
       const row = db.prepare('PRAGMA synchronous').get() as { synchronous: number }
       return {
@@ -200,12 +220,12 @@ export function openEngine(options: SqliteOptions) {
         isDamaged: hasNotedDamage(path),
       }
     },
-    /** Does a part of what has time. True while there is more. */
+    /** Does one batch of background cleanup. Returns true if there is more to do. */
     tidy(): boolean {
       try {
         return queues.hasEnded && transact(() => queues.tidy())
       } catch {
-        // Another time: nobody waits for it.
+        // No caller is waiting for the cleanup, so it can be retried later.
         return false
       }
     },
@@ -215,7 +235,7 @@ export function openEngine(options: SqliteOptions) {
 
 /**
  * Locks the directory, repairs the file if it is damaged, and prepares its tables.
- * @throws StorageError
+ * @throws {StorageError} If any of these steps fails.
  */
 function openFile(options: SqliteOptions) {
   const { directory, filename, node } = options
@@ -255,7 +275,8 @@ function openFile(options: SqliteOptions) {
     if (loss !== undefined) remarks.push(loss)
     if (hasNotedDamage(path)) repair()
     const tables = opened()
-    // The frames behind a gap would be reported again after the next kill.
+    // Truncate the write-ahead log. Otherwise the frames after the gap would be reported again the
+    // next time the process is killed.
     if (loss !== undefined) tables.db.exec('PRAGMA wal_checkpoint(TRUNCATE)')
     const close = (): void => {
       tables.db.close()
@@ -268,11 +289,12 @@ function openFile(options: SqliteOptions) {
   }
 }
 
-/** What SQLite opens without an error, though data may be gone. */
+/** Detects possible data loss that SQLite does not report when it opens the file. */
 function silentLoss(path: string): StorageRemark | undefined {
   const remedy = 'stop the node and restore a backup with mpreg storage restore'
   if (isEmptyFile(path)) {
-    // A first start that was killed leaves the same, so the node must still start.
+    // A node that is killed during its first start also leaves an empty file, so this is only a
+    // warning.
     const text = `${path} was empty, so the node begins with nothing. If it has stored data before, ${remedy}`
     return { level: 'warn', text }
   }
@@ -286,7 +308,10 @@ function silentLoss(path: string): StorageRemark | undefined {
   }
 }
 
-/** @param undo receives what to do, should a transaction fail */
+/**
+ * Opens the database, migrates it, and creates the stores.
+ * @param undo Collects the steps that roll back in-memory state if a transaction fails.
+ */
 function openTables(path: string, options: SqliteOptions, undo: (() => void)[]) {
   const { bytesMax = Number.POSITIVE_INFINITY, synchronous, writeAheadLog } = options
   const db = new DatabaseSync(path, { timeout: PATIENCE_MS })

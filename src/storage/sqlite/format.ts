@@ -1,20 +1,20 @@
 /**
- * The format of the file, and how one of an earlier format becomes one of today.
+ * Defines the file format and migrates files from earlier formats.
  *
- * The file's own header says what it is: `application_id` that it is ours, `user_version` its
- * format. A format never changes once it is released: a change is a further entry of
- * {@link FORMATS}.
+ * The SQLite header identifies the file: `application_id` marks it as an MPREG database, and
+ * `user_version` is its format version. A released format never changes. To change the schema, add
+ * an entry to {@link FORMATS}.
  */
 
 import type { DatabaseSync } from 'node:sqlite'
 import { datedPath } from '../dated-path.ts'
 import { StorageError } from '../errors.ts'
 
-/** Turns the format before into this one. */
+/** Upgrades a database from the previous format to the next one. */
 export type Migration = (db: DatabaseSync) => void
 
 /**
- * "MPRG".
+ * The ASCII bytes of "MPRG".
  * @internal
  */
 export const APPLICATION_ID = 0x4d505247
@@ -52,9 +52,9 @@ export const FORMATS: readonly Migration[] = [
 ]
 
 /**
- * Makes an empty file one of ours, and brings one of an earlier format up to date, after a copy of
- * it was put beside it.
- * @throws StorageError for a file of others, or of a newer format
+ * Initializes an empty file, or migrates a file from an earlier format after saving a copy next to
+ * it.
+ * @throws {StorageError} If the file belongs to another program or has a newer format.
  */
 export function bringUpToDate(
   db: DatabaseSync,
@@ -78,8 +78,9 @@ export function bringUpToDate(
 }
 
 /**
- * The format of a database that is used as it is.
- * @throws StorageError when it is of others, or has another format
+ * Returns the format version of a database that will be used without migration.
+ * @throws {StorageError} If the database belongs to another program or is not in the current
+ *   format.
  */
 export function checkFormat(db: DatabaseSync, path: string): number {
   const format = formatOf(db, path)
@@ -94,9 +95,9 @@ export function checkFormat(db: DatabaseSync, path: string): number {
 }
 
 /**
- * Damage of an index shows when the node starts, and not when a queue needs it. That of the
- * messages is read to count them.
- * @throws whatever SQLite reports
+ * Reads the indexes, so that damage shows up when the node starts and not later when a queue needs
+ * one. The message index is not read here, because counting the messages already reads it.
+ * @throws Any error that SQLite reports.
  */
 export function readIndexes(db: DatabaseSync): void {
   db.exec(`
@@ -113,7 +114,7 @@ function newer(path: string, format: number, known: number): StorageError {
   )
 }
 
-/** 0: there is nothing in it yet. */
+/** Returns the file's format version, or 0 if the file is still empty. */
 function formatOf(db: DatabaseSync, path: string): number {
   const { application_id } = db.prepare('PRAGMA application_id').get() as { application_id: number }
   const { user_version } = db.prepare('PRAGMA user_version').get() as { user_version: number }

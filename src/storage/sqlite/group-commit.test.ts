@@ -29,7 +29,7 @@ describe('calls to the thread with the file', () => {
     expect(groups).toEqual([])
     expect(await Promise.all([first, ask(urgent)])).toEqual(['change', 'add'])
     expect(await ask(patient)).toBe('change')
-    // The thread need not know which of them could wait.
+    // The thread does not need to know which calls could wait.
     const change = patient.slice(0, 4)
     expect(groups).toEqual([[change, urgent], [change]])
     port1.close()
@@ -64,7 +64,7 @@ describe('calls to the thread with the file', () => {
   })
 })
 
-/** Two of its messages are worth a transaction. */
+/** Sets up a group commit with messages so long that two of them fill a transaction. */
 async function withLongMessages() {
   const { port1, port2: port } = new MessageChannel()
   onTestFinished(() => port1.close())
@@ -76,7 +76,9 @@ async function withLongMessages() {
     group,
     port,
     add: () => group.ask(['queues', 'add', 'jobs', message]),
-    /** Calls in the next group that is posted before the event loop goes on. */
+    /**
+     * Returns the number of calls in the next group that is posted before the event loop continues.
+     */
     async posted(): Promise<number> {
       await Promise.resolve()
       await new Promise((resolve) => process.nextTick(resolve))

@@ -1,10 +1,10 @@
 /**
- * Calls on their way to the thread that has the file. Those that gather while a transaction runs
- * share the next one, which makes them faster by an order of magnitude; each is answered when that
- * is committed.
+ * Batches calls for the thread that has the database open. Calls that arrive while a transaction is
+ * running share the next one, which makes them an order of magnitude faster. Each call resolves
+ * when its transaction commits.
  *
- * Callers rely on this: the calls of one callback and of its microtasks share a transaction, unless
- * one of them blocks or fails.
+ * Callers rely on this guarantee: calls made in one callback and its microtasks share a
+ * transaction, unless one of them blocks or fails.
  */
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
 import type { Call } from '../calls.ts'
@@ -21,16 +21,27 @@ interface Pending {
   readonly reject: (error: unknown) => void
 }
 
-/** Texts that may wait for the disk; more is refused, for its sender to slow down. */
+/**
+ * The maximum total size of message bodies waiting to be written. Further messages are rejected, so
+ * that the sender slows down.
+ */
 const WAITING_BYTES_MAX = 16 * 2 ** 20
-/** Texts that are worth a transaction without waiting for the end of the turn. */
+/**
+ * Once the waiting message bodies reach this size, a transaction starts without waiting for the end
+ * of the event loop turn.
+ */
 const GROUP_BYTES = 2 ** 16
-/** How long calls wait for others that may take their time. */
+/** How long non-urgent calls wait for other calls to share a transaction with. */
 const PATIENCE_MS = 3
-/** The thread answers when the disk does. */
+/**
+ * The timeout for a blocking call. It is long because the worker cannot reply until the disk does.
+ */
 const SLEEP_MS_MAX = 60_000
 
-/** @param signal rises with each answer */
+/**
+ * Groups calls into transactions and posts them to the worker thread.
+ * @param signal A shared counter that the worker increments with each reply.
+ */
 export class GroupCommit {
   readonly opened: Promise<OpenedFile>
   readonly #port: MessagePort
@@ -39,13 +50,15 @@ export class GroupCommit {
   #waitingBytes = 0
   #running: readonly Pending[] | undefined
   #isScheduled = false
-  /** Set while long messages wait for the end of the present callback. */
+  /** Set while a large batch is waiting to be posted at the end of the current callback. */
   #isScheduledWithinTurn = false
-  /** Somebody waits for one of them. */
+  /** Whether any waiting call is urgent, meaning that its caller is waiting for the result. */
   #isUrgent = false
-  /** Set while calls wait that may; the next group takes them along. */
+  /**
+   * The timer that runs while only non-urgent calls are waiting. Those calls join the next group.
+   */
   #patience: NodeJS.Timeout | undefined
-  /** Why nothing more is taken. */
+  /** The error with which new calls are rejected, once the storage has failed or been closed. */
   #end: unknown
 
   constructor(port: MessagePort, signal: Int32Array) {
@@ -61,7 +74,8 @@ export class GroupCommit {
         { asked: 'open', bytes: 0, resolve: (file) => resolve(file as OpenedFile), reject: refuse },
       ]
     })
-    // Whoever does not ask hears of it with the first call.
+    // Avoid an unhandled rejection. A caller that does not await `opened` gets the error from its
+    // first call.
     this.opened.catch(() => {})
     port.on('message', (packed) => this.#receive(packed))
   }
@@ -70,14 +84,17 @@ export class GroupCommit {
     return new Promise((resolve, reject) => this.#add(asked, resolve, reject))
   }
 
-  /** Calls that share a transaction. Each succeeds or fails by itself. */
+  /** Sends several calls that share a transaction. Each call succeeds or fails independently. */
   askAll(calls: readonly Call[]): Promise<readonly Outcome<unknown>[]> {
     return calls.length === 0
       ? Promise.resolve([])
       : new Promise((resolve) => this.#addAll(calls, resolve))
   }
 
-  /** This thread sleeps until it is done, and with it what was asked before. */
+  /**
+   * Makes a blocking call. The current thread sleeps until this call and all earlier ones have
+   * finished.
+   */
   call(call: Call): unknown {
     let outcome: Outcome<unknown> | undefined
     const settle = (settled: typeof outcome): void => {
@@ -106,15 +123,16 @@ export class GroupCommit {
 
   async close(): Promise<void> {
     if (this.#end !== undefined) return
-    // It may not even be open yet, and then fail to be.
+    // The file may still be opening, and opening may fail.
     const closed = this.ask('close').catch(() => {})
     this.#end = storageClosed()
     await closed
   }
 
-  /** The thread has ended: nothing is answered any more. */
+  /** Fails all outstanding calls, because the worker thread has exited. */
   fail(error: StorageError): void {
-    // Its end may be noticed before its last answers, which say more.
+    // The exit can be noticed before the worker's last replies, which are more informative, so read
+    // those first.
     for (let last = this.#receiveNow(); last !== undefined; last = this.#receiveNow())
       this.#receive(last)
     this.#end ??= error
@@ -127,7 +145,10 @@ export class GroupCommit {
     }
   }
 
-  /** After the turn, so that all connections that had something to say share the transaction. */
+  /**
+   * Schedules the next group for the end of the event loop turn, so that all connections with
+   * incoming data share one transaction.
+   */
   #schedule(): void {
     if (this.#waitingBytes >= GROUP_BYTES) this.#scheduleWithinTurn()
     if (this.#isScheduled || this.#running !== undefined || this.#waiting.length === 0) return
@@ -138,14 +159,14 @@ export class GroupCommit {
   }
 
   /**
-   * A turn that reads many long messages takes milliseconds. The thread stores the first ones
-   * meanwhile.
+   * Posts a group before the event loop turn ends. A turn that reads many large messages takes
+   * milliseconds, and the worker can store the first ones in the meantime.
    */
   #scheduleWithinTurn(): void {
     if (this.#isScheduledWithinTurn) return
     this.#isScheduledWithinTurn = true
-    // A tick that a microtask asks for runs after all microtasks, which may add calls to the
-    // transaction.
+    // A `nextTick` requested from a microtask runs after all other microtasks, which may still add
+    // calls to the transaction.
     queueMicrotask(() => process.nextTick(() => this.#postWithinTurn()))
   }
 
@@ -185,8 +206,8 @@ export class GroupCommit {
     const answers = unpackAnswers(packed)
     const group = this.#running ?? []
     this.#running = undefined
-    // The thread goes on while this one hands out the answers; after its first one there may be no
-    // thread to go on.
+    // Post the next group first, so that the worker is busy while this thread settles the results.
+    // The reply to `open` is an exception, because the worker may have exited after it.
     if (this.#isUrgent && group[0]?.asked !== 'open') this.#postNext()
     for (const [index, { reject, resolve }] of group.entries()) {
       const answer = answers[index] as PostedAnswer
@@ -200,7 +221,10 @@ export class GroupCommit {
     return (receiveMessageOnPort(this.#port) as { readonly message: Packed } | undefined)?.message
   }
 
-  /** Why so many bytes more are not taken now. */
+  /**
+   * Returns the error with which a call of this size must be rejected now, or undefined if the call
+   * can be accepted.
+   */
   #refusalOf(bytes: number): unknown {
     if (
       this.#end !== undefined ||
@@ -228,7 +252,7 @@ export class GroupCommit {
     if (!mayWait(pending.asked)) this.#isUrgent = true
   }
 
-  /** They are answered in their order, so one list takes all outcomes. */
+  /** Queues several calls. Their results arrive in order, so they can be appended to one array. */
   #addAll(calls: readonly Call[], resolve: (outcomes: readonly Outcome<unknown>[]) => void): void {
     const outcomes: Outcome<unknown>[] = []
     const settle = (outcome: Outcome<unknown>): void => {

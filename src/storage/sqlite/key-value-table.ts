@@ -2,7 +2,7 @@ import type { DatabaseSync } from 'node:sqlite'
 import type { KeyValue, KeyValueStore } from '../key-value-store.ts'
 import { prepared } from './database.ts'
 
-/** No character comes after it. */
+/** The highest Unicode code point, which sorts after every other character. */
 const LAST_CHARACTER = '\u{10FFFF}'
 
 const STATEMENTS = {
@@ -11,7 +11,8 @@ const STATEMENTS = {
   replace: 'INSERT OR REPLACE INTO pair (namespace, key, value, expires) VALUES (?, ?, ?, ?)',
   remove: 'DELETE FROM pair WHERE namespace = ? AND key = ?',
   prune: 'DELETE FROM pair WHERE namespace = ? AND expires <= ?',
-  // As a range, for LIKE and GLOB have wildcards.
+  // Prefixes are matched with a range, because LIKE and GLOB would interpret wildcards in the
+  // prefix.
   range: 'SELECT key, value FROM pair WHERE namespace = ? AND key >= ? AND key < ? ORDER BY key',
   next: 'SELECT key, value FROM pair WHERE namespace = ? AND key > ? AND (expires IS NULL OR expires > ?) ORDER BY key LIMIT ?',
 }
@@ -22,7 +23,8 @@ export function createKeyValueTable(db: DatabaseSync): KeyValueStore {
   return {
     get: (namespace, key, nowMs) =>
       (select.get(namespace, key, nowMs) as { value: string } | undefined)?.value,
-    // The column takes whole numbers only, and clocks have fractions.
+    // The expiry is rounded up, because the column accepts only integers and clock readings can be
+    // fractional.
     put: (namespace, key, value, expiresMs) =>
       void replace.run(namespace, key, value, expiresMs === null ? null : Math.ceil(expiresMs)),
     remove: (namespace, key) => remove.run(namespace, key).changes === 1,

@@ -1,6 +1,6 @@
 /**
- * What an operator does with the database of a node. Reading and copying also work while the node
- * runs.
+ * Maintenance operations that an operator runs on a node's database. Inspecting and copying also
+ * work while the node is running.
  */
 import { existsSync, renameSync, rmSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -19,7 +19,7 @@ import { walDamage } from './wal-damage.ts'
 
 export type StorageReport = ReturnType<typeof inspectDatabase>
 
-/** A node may be writing at this moment. */
+/** How long to wait for a lock, because a node may be writing to the database. */
 const PATIENCE_MS = 5_000
 
 const QUEUES = `SELECT name, (SELECT count(*) FROM message WHERE queue = number) AS messages,
@@ -28,8 +28,9 @@ const ENTRIES = `SELECT namespace, count(*) AS count FROM pair GROUP BY namespac
   UNION ALL SELECT name, next - first FROM log WHERE next > first ORDER BY namespace`
 
 /**
- * What SQLite finds in order may have a changed byte in a text. Most texts are JSON, and messages a
- * line of it with their payload below.
+ * Builds a SQL condition that checks a stored text for corruption, because SQLite's integrity check
+ * does not notice a changed byte in a value. Most values are JSON, and a message is one line of
+ * JSON followed by its payload.
  */
 const intact = (
   text: string,
@@ -50,19 +51,22 @@ interface QueueReport {
   readonly dead_letters: number
 }
 
-/** @throws StorageError */
+/**
+ * Summarizes a database and its journals.
+ * @throws {StorageError} If the database cannot be read.
+ */
 export function inspectDatabase(path: string) {
   return reading(path, (db) => ({
     path,
     format: checkFormat(db, path),
     bytes: sizeOf(db),
     disk: diskReport(dirname(path)),
-    /** The node that runs with it. */
+    /** The running node that has the database open, or null if there is none. */
     owner: ownerOf(dirname(path)) ?? null,
     queues: db.prepare(QUEUES).all() as unknown as readonly QueueReport[],
-    /** Pairs of key and value, and entries of logs, by what they are for. */
+    /** The number of key-value pairs in each namespace and of entries in each log. */
     entries: db.prepare(ENTRIES).all() as unknown as JournalReport['logs'],
-    /** Files beside the database, with logs of their own. */
+    /** The journal files next to the database, which hold additional logs. */
     journals: journalsOf(path).map(inspectJournal),
   }))
 }
@@ -73,9 +77,9 @@ function diskReport(folder: string) {
 }
 
 /**
- * Reads all of it.
- * @returns what is wrong.
- * @throws StorageError when it can not even be opened
+ * Reads the whole database and its journals to check for damage.
+ * @returns A description of each problem found.
+ * @throws {StorageError} If the database cannot be opened.
  */
 export function verifyDatabase(path: string): string[] {
   return reading(path, (db, gap) => {
@@ -97,7 +101,7 @@ function damagedPages(db: DatabaseSync): string[] {
     for (const row of db.prepare('PRAGMA integrity_check').iterate())
       if (row.integrity_check !== 'ok') found.push(...String(row.integrity_check).split('\n'))
   } catch (error) {
-    // After some kinds of damage it can not go on.
+    // Some kinds of damage abort the integrity check itself.
     if (primaryCode(error) !== CORRUPT) throw error
     found.push((error as Error).message)
   }
@@ -110,8 +114,9 @@ function damagedTexts(db: DatabaseSync): string[] {
 }
 
 /**
- * @returns what was done, for people; undefined: there is nothing to repair.
- * @throws StorageError
+ * Repairs a damaged database, accepting any data loss.
+ * @returns A human-readable description of the repair, or undefined if there was nothing to repair.
+ * @throws {StorageError} If the database is missing, in use, or cannot be repaired.
  */
 export function mendDatabase(path: string): string | undefined {
   checkExists(path)
@@ -133,9 +138,10 @@ function damageIn(journal: string): string[] {
 }
 
 /**
- * Copies it as it is at one moment, without its journals: a copy of them would have forgotten what
- * was promised since. It may also be the ledger of a node, a file of its own.
- * @throws StorageError
+ * Copies a consistent snapshot of the database. Journals are left out, because a restored journal
+ * would lack the commitments that the node made after the copy. `path` may also be a node's ledger,
+ * which is a separate file.
+ * @throws {StorageError} If `target` already exists or the copy fails.
  */
 export function copyDatabase(path: string, target: string): void {
   if (existsSync(target))
@@ -154,10 +160,11 @@ function isLedger(db: DatabaseSync): boolean {
 }
 
 /**
- * Puts a copy in the place of a node's database, or where there is none yet.
- * @param isForced also where there is one, which is then kept beside it
- * @returns where that is.
- * @throws StorageError
+ * Restores a backup as a node's database.
+ * @param isForced Whether to replace an existing database, which is then kept next to the new one.
+ * @returns The path where the replaced database is kept, or undefined if there was none.
+ * @throws {StorageError} If the backup is unusable, the directory is in use, or a database exists
+ *   and `isForced` is false.
  */
 export function restoreDatabase(
   source: string,
@@ -181,7 +188,10 @@ export function restoreDatabase(
   })
 }
 
-/** @throws StorageError */
+/**
+ * Verifies a backup before it is restored.
+ * @throws {StorageError} If the backup is missing, damaged or otherwise unusable.
+ */
 function checkBackup(path: string): void {
   let problem: string | undefined
   try {
@@ -196,7 +206,10 @@ function checkBackup(path: string): void {
     )
 }
 
-/** What is said of a node's own file does not help here. */
+/**
+ * Replaces an error's advice with advice for backups. The usual messages describe a node's own
+ * database and do not help here.
+ */
 function backupError(error: unknown, path: string): unknown {
   const { code } = error as Partial<StorageError>
   const remedies: Readonly<Record<string, string>> = {
@@ -211,9 +224,9 @@ function backupError(error: unknown, path: string): unknown {
 }
 
 /**
- * Gives space back to the disk.
- * @returns bytes before and after.
- * @throws StorageError
+ * Returns the database's unused space to the file system.
+ * @returns The size in bytes before and after.
+ * @throws {StorageError} If the database is missing, in use, or cannot be compacted.
  */
 export function compactDatabase(path: string): { readonly before: number; readonly after: number } {
   checkExists(path)
@@ -235,10 +248,14 @@ function sizeOf(db: DatabaseSync): number {
   return bytes
 }
 
-/** @throws StorageError */
+/**
+ * Checks that the database file exists.
+ * @throws {StorageError} If the file is missing or inaccessible.
+ */
 function checkExists(path: string): void {
   try {
-    // Undefined: it is not there. Without the right to look into its folder, this throws.
+    // `statSync` returns undefined if the file is missing, but throws if there is no permission to
+    // access its directory.
     if (statSync(path, { throwIfNoEntry: false }) !== undefined) return
   } catch (error) {
     throw storageError(error, path)
@@ -249,13 +266,16 @@ function checkExists(path: string): void {
   )
 }
 
-/** @param read also gets the damage of the write-ahead log, if it has any */
+/**
+ * Opens the database, runs `read`, and converts errors to StorageError.
+ * @param read Receives the database and a description of any damage to its write-ahead log.
+ */
 function reading<T>(path: string, read: (db: DatabaseSync, gap: string | undefined) => T): T {
   checkExists(path)
   try {
     const gap = walDamage(path)
-    // A connection that may write removes the log when it closes, and the node could not report the
-    // loss.
+    // A writable connection deletes the write-ahead log when it closes, and the node could then not
+    // report the data loss.
     const readOnly = gap !== undefined
     return withDatabase(path, (db) => read(db, gap), { readOnly, timeout: PATIENCE_MS })
   } catch (error) {

@@ -1,14 +1,17 @@
 /**
- * `node:sqlite`, loaded without the ExperimentalWarning that Node.js 22 prints for it in each
- * thread. The operator can do nothing about that warning. Import the class from here; a static
- * import of the module would also end Node.js 18 and 20 before node-version.ts can say why.
+ * Loads `node:sqlite` without the ExperimentalWarning that Node.js 22 prints for it in each thread,
+ * which operators can do nothing about. Always import the class from here. A static import of the
+ * module would also crash Node.js 18 and 20 before node-version.ts can explain why.
  */
 import type * as Sqlite from 'node:sqlite'
 
 export type DatabaseSync = Sqlite.DatabaseSync
 export const { DatabaseSync } = loadQuietly()
 
-/** Loading is synchronous, so no other warning is lost. */
+/**
+ * Suppresses warnings while the module loads. Loading is synchronous, so no unrelated warning is
+ * lost.
+ */
 function loadQuietly(): typeof Sqlite {
   const { emitWarning } = process
   process.emitWarning = () => {}

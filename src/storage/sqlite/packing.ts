@@ -1,8 +1,8 @@
 /**
- * Calls and answers on their way between threads. What is posted is cloned, and that takes many
- * times as long for objects, or for a typed array, as for one flat list of numbers and texts. So
- * the frequent ones, new messages and removals, become such values after a number that says what
- * follows.
+ * Encodes the calls and results that travel between threads. Posted values are cloned, and cloning
+ * objects or a typed array takes many times longer than cloning one flat array of numbers and
+ * strings. The frequent calls, which add and remove messages, are therefore flattened into such
+ * values, each preceded by a numeric type tag.
  */
 import type { Call } from '../calls.ts'
 import type { Failure } from '../errors.ts'
@@ -13,7 +13,7 @@ export type PostedAnswer = { readonly value: unknown } | { readonly failure: Fai
 export type Packed = readonly unknown[]
 
 const ANYTHING = 0
-/** Names the queue of the calls that follow. */
+/** The tag that sets the queue for the calls that follow it. */
 const QUEUE = 1
 const ADD = 2
 const ADD_WITH_KEY = 3

@@ -1,11 +1,11 @@
 /**
- * Databases of the Python implementation, whose file may have the very name that ours would get.
- * What one holds is taken over once, into a new file beside it; the old one stays as it was, and
- * whoever goes back finds it.
+ * Imports a database of the Python implementation, which may have the same file name that this
+ * implementation would use. Its contents are copied once into a new file next to it. The original
+ * is left unchanged, so that it is still usable after a switch back to Python.
  *
- * Messages and configurations are taken over as they are written there: JSON objects, whose payload
- * stays the same to the byte. What was remembered to recognise duplicates is not: the
- * implementations reckon it differently, and it matters for minutes only.
+ * Messages and configurations are imported as stored, as JSON objects, and payloads stay
+ * byte-for-byte identical. Deduplication state is not imported, because the two implementations
+ * compute it differently and it only matters for a few minutes.
  */
 import {
   closeSync,
@@ -22,19 +22,23 @@ import { idAfter } from '../message-id.ts'
 import { prepared, withDatabase } from './database.ts'
 import { bringUpToDate } from './format.ts'
 
-/** The file to use where `path` is asked for. */
+/**
+ * Returns the file to use in place of `path`. That is the imported copy if `path` is a Python
+ * database, and otherwise `path` itself.
+ */
 export function importedBeside(path: string): string {
   const { dir, ext, name } = parse(path)
   const own = join(dir, `${name}.imported${ext}`)
-  // Also when the old file was deleted: what was taken over is the node's state.
+  // Keep using the imported file even if the original was deleted, because it now holds the node's
+  // state.
   if (existsSync(own) && (!existsSync(path) || maybePython(path))) return own
   if (!maybePython(path)) return path
   const unfinished = `${own}.unfinished`
   const copy = `${own}.source`
   for (const left of [unfinished, copy]) removeDatabase(left)
   try {
-    // The log or journal of a node that was killed belongs to the file, and reading it would change
-    // both.
+    // Work on a copy. The write-ahead log or journal of a killed node is part of the database, and
+    // opening the original would modify both files.
     for (const suffix of ['', '-wal', '-journal'])
       if (existsSync(path + suffix)) copyFileSync(path + suffix, copy + suffix)
     if (!importDatabase(copy, unfinished)) return path
@@ -46,7 +50,8 @@ export function importedBeside(path: string): string {
 }
 
 /**
- * A database that names no application. https://www.sqlite.org/fileformat2.html#the_database_header
+ * Whether the file is a SQLite database without an application id. See
+ * https://www.sqlite.org/fileformat2.html#the_database_header
  */
 function maybePython(path: string): boolean {
   if (!existsSync(path)) return false
@@ -81,7 +86,10 @@ interface PythonMessage {
   readonly priority: number
 }
 
-/** False when the source is something else. */
+/**
+ * Imports `source` into `target`. Returns false if the source is not a database of the Python
+ * implementation.
+ */
 function importDatabase(source: string, target: string): boolean {
   return withDatabase(target, (db) => {
     db.prepare('ATTACH ? AS python').run(source)
@@ -121,7 +129,7 @@ function importQueues(db: DatabaseSync): void {
       isByPriority: (JSON.parse(config) as { queue_type?: string }).queue_type === 'priority',
     })
   }
-  // What was in flight has no place among the others, and goes first.
+  // In-flight messages have no sequence number, and are sorted first.
   const messages = `SELECT queue_name AS queue, status, CAST(message AS TEXT) AS message, CAST(in_flight AS TEXT) AS in_flight, updated_at
     FROM python.queue_messages ORDER BY seq IS NOT NULL, seq`
   let id = 0
@@ -148,7 +156,10 @@ function importQueues(db: DatabaseSync): void {
   }
 }
 
-/** As queues write it, with what is known. */
+/**
+ * Builds a dead-letter record in the format that queues write, from the little that the Python
+ * database records.
+ */
 function letterText(attempts: number, diedAt: number): string {
   const detail = 'taken over from a Python node, which did not record the reason'
   return JSON.stringify({

@@ -1,7 +1,7 @@
 /**
- * Queues in SQLite. That a message was handed out is not written anywhere: of each rank a queue
- * remembers from where on its messages are still with the store. Most messages are kept by the node
- * that sent them, and cost one insertion and one deletion.
+ * Stores queues in SQLite. Handing out a message is not written to disk. Instead, each queue
+ * remembers, per rank, the range of ids that the store still holds. Most messages are kept by the
+ * node as soon as they are sent, and cost only one insert and one delete.
  */
 import type { DatabaseSync } from 'node:sqlite'
 import { nothingToReplace, queueEnded } from '../errors.ts'
@@ -24,28 +24,37 @@ import { ReplaceKeys } from './replace-keys.ts'
 
 interface Served {
   readonly number: number
-  /** By rank, of ranks that have messages with the store. */
+  /** The range of messages that the store still holds, for each rank that has any. */
   readonly unread: Map<number, Unread>
-  /** Fingerprints that were added since somebody looked whether there are too many. */
+  /** The number of fingerprints added since their size limit was last checked. */
   unchecked: number
 }
 
-/** Messages that nobody has taken: those after the first id, up to the last one. */
+/**
+ * The id range of messages that the node has not taken yet. `afterId` is exclusive and `lastId` is
+ * inclusive.
+ */
 interface Unread {
   readonly afterId: number
   readonly lastId: number
 }
 
 const REMOVED_AT_ONCE = 1_000
-/** Rows of one statement: each costs a third less than by itself. */
+/**
+ * The number of rows in one multi-row insert. Each row costs a third less than in a statement of
+ * its own.
+ */
 const ROWS_AT_ONCE = 16
-/** Between the texts of a row. A Unicode character that means that. */
+/** Separates the keys that share one row. It is the Unicode record separator character. */
 const SEPARATOR = '\u001e'
-/** Of the fingerprints of a queue. Of a busier one the oldest are removed before they end. */
+/**
+ * The maximum total length of a queue's fingerprints. Above this limit, the oldest ones are removed
+ * before they expire.
+ */
 const FINGERPRINT_CHARACTERS_MAX = 10_000_000
 const FINGERPRINTS_UNCHECKED_MAX = 50_000
 const FINGERPRINTS_REMOVED_AT_ONCE = 10_000
-/** Of messages handed out at once. */
+/** The limit on the total length of the message bodies returned by one call. */
 const CHARACTERS_MAX = 4 * 2 ** 20
 
 const STATEMENTS = {
@@ -78,7 +87,7 @@ const STATEMENTS = {
   removePair: 'DELETE FROM pair WHERE namespace = ? AND key = ?',
   addFingerprint: 'INSERT OR IGNORE INTO fingerprint (queue, ends, text) VALUES (?, ?, ?)',
   pruneFingerprints: 'DELETE FROM fingerprint WHERE queue = ? AND ends <= ?',
-  // Node.js 22.18 can not bind numbered parameters.
+  // The queue is bound twice, because Node.js 22.18 cannot bind numbered parameters.
   removeFingerprints: `DELETE FROM fingerprint WHERE queue = ? AND (ends, text) IN (
      SELECT ends, text FROM fingerprint WHERE queue = ? AND ends <= ? ORDER BY ends, text LIMIT ${FINGERPRINTS_REMOVED_AT_ONCE})`,
   lastOfTooMany: `SELECT max(ends) AS ends FROM (SELECT ends, sum(length(text)) OVER (ORDER BY ends DESC) AS characters FROM fingerprint WHERE queue = ?)
@@ -86,7 +95,11 @@ const STATEMENTS = {
   fingerprints: 'SELECT text, ends AS endsMs FROM fingerprint WHERE queue = ? ORDER BY ends',
 }
 
-/** @param onRollback takes what to do, should the running transaction fail */
+/**
+ * The SQLite implementation of the queue store.
+ * @param onRollback Registers a step that undoes an in-memory change if the current transaction
+ *   fails.
+ */
 export class SqliteQueueTables implements QueueStore {
   readonly #onRollback: (undo: () => void) => void
   readonly #sql
@@ -157,7 +170,10 @@ export class SqliteQueueTables implements QueueStore {
     return this.#add(queue, message.body, message)
   }
 
-  /** As {@link QueueStore.add} one after another, for messages without `mustReplace`. */
+  /**
+   * Has the same effect as calling {@link QueueStore.add} for each message in turn. The messages
+   * must not set `mustReplace`.
+   */
   addAll(queue: string, messages: readonly NewMessage[]): Added[] {
     const of = this.#find(queue)
     const ids = messages.map(({ sentMs }) => this.#nextId(sentMs))
@@ -177,11 +193,15 @@ export class SqliteQueueTables implements QueueStore {
   take(queue: string, max: number, nowMs: number): Taken {
     const of = this.#served.get(queue)
     if (of === undefined) return { messages: [], next: null, dueMs: null }
-    // Half of them, or what was due long ago would keep more urgent messages waiting.
+    // Delayed messages get at most half of the batch. Otherwise long-overdue messages would hold up
+    // more urgent ones.
     const dueMax = of.unread.size > 0 ? Math.ceil(max / 2) : max
     const messages: TakenMessage[] = []
     let charactersLeft = CHARACTERS_MAX
-    /** False when there may be more. */
+    /**
+     * Adds rows to the batch. Returns false if the batch filled up, in which case more rows may
+     * remain.
+     */
     function takeAll(rows: Iterable<unknown>): boolean {
       for (const row of rows as Iterable<Omit<TakenMessage, 'sentMs'>>) {
         messages.push({ ...row, sentMs: sentMsOf(row.id) })
@@ -276,12 +296,12 @@ export class SqliteQueueTables implements QueueStore {
     return Number(this.#sql.removeFingerprints.run(number, number, nowMs).changes)
   }
 
-  /** There may be something to tidy. */
+  /** Whether deleted queues may have left rows to clean up. */
   get hasEnded(): boolean {
     return this.#hasEnded
   }
 
-  /** Removes some of what ended queues have left. True while there is more. */
+  /** Removes one batch of rows left by deleted queues. Returns true if there may be more. */
   tidy(): boolean {
     const queue = this.#sql.ended.get() as { number: number } | undefined
     this.#hasEnded = queue !== undefined
@@ -316,7 +336,7 @@ export class SqliteQueueTables implements QueueStore {
   #add(queue: string, body: string, message: Omit<NewMessage, 'body'>): Added {
     const of = this.#find(queue)
     const { replaceable } = message
-    // Before any write, so that the transaction can go on.
+    // Check this before writing anything, so that the transaction can continue after the error.
     if (replaceable?.mustReplace && !this.#replaceKeys.hasUndelivered(of.number, replaceable.key))
       throw nothingToReplace()
     const id = this.#nextId(message.sentMs)
@@ -326,8 +346,8 @@ export class SqliteQueueTables implements QueueStore {
   }
 
   /**
-   * The keys under which senders may repeat what they sent: those of a transaction in one row,
-   * which costs a fraction.
+   * Stores the messages' idempotency keys. Keys that are added together share one row, which is
+   * much cheaper than one row each.
    */
   #addKeys(of: Served, messages: readonly Omit<NewMessage, 'body'>[]): void {
     let texts = ''
@@ -370,7 +390,10 @@ export class SqliteQueueTables implements QueueStore {
     return { id, name, isRemoved }
   }
 
-  /** Who has a message that was added. */
+  /**
+   * Decides whether the node or the store holds a newly added message, and records its fingerprint
+   * and delay.
+   */
   #place(
     of: Served,
     id: number,
@@ -399,9 +422,9 @@ export class SqliteQueueTables implements QueueStore {
   }
 
   /**
-   * Ids of messages that were sent together follow one another, and a range of them is removed at
-   * once.
-   * @returns where it ends
+   * Removes a run of consecutive ids with a single range delete. Messages that were sent together
+   * have consecutive ids.
+   * @returns The index of the first change after the run.
    */
   #removeRange(changes: readonly QueueChange[], from: number): number {
     const firstId = changes[from]?.[1] as number
@@ -417,7 +440,7 @@ export class SqliteQueueTables implements QueueStore {
   }
 
   #bury(queue: number, id: number, letter: string): void {
-    // Out first: in a full file its pages are what the letter is written to.
+    // Delete the message first, so that in a full file the dead letter can reuse its pages.
     const message = this.#sql.extract.get(id) as { body: string } | undefined
     if (message === undefined) return
     this.#sql.removeDeliveries.run(id, id)
@@ -432,7 +455,9 @@ function highest(unread: ReadonlyMap<number, Unread>): number | null {
   return found
 }
 
-/** All messages that a queue has, as after a restart. */
+/**
+ * Returns unread ranges that cover all of a queue's messages, which is the state after a restart.
+ */
 function allOf(db: DatabaseSync, queue: number): Map<number, Unread> {
   const nextRank = db.prepare('SELECT min(rank) AS rank FROM message WHERE queue = ? AND rank > ?')
   const lastOf = db.prepare('SELECT max(id) AS id FROM message WHERE queue = ? AND rank = ?')

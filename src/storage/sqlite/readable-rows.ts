@@ -1,7 +1,7 @@
 /**
- * Copies the rows of a damaged table that can be read. SQLite stops at a damaged page, so the table
- * is read from both ends. For the rows between, an index says which there are, and each is read by
- * itself.
+ * Copies the readable rows of a damaged table. SQLite stops at a damaged page, so the table is
+ * scanned from both ends. An index then identifies the rows in between, and each of those is read
+ * individually.
  */
 import type { DatabaseSync, SQLInputValue } from 'node:sqlite'
 import { CONSTRAINT, CORRUPT, IOERR, primaryCode } from './sqlite-error.ts'
@@ -9,12 +9,15 @@ import { CONSTRAINT, CORRUPT, IOERR, primaryCode } from './sqlite-error.ts'
 export type Row = readonly SQLInputValue[]
 
 export interface Unreadable {
-  /** What the index has of each row that can not be read. */
+  /** The index columns of each unreadable row. */
   readonly rows: readonly Row[]
-  /** False: there may be more, because the index is damaged too, or there is none. */
+  /**
+   * Whether `rows` is complete. It may not be if the index is damaged too, or if there is no index.
+   */
   readonly isAll: boolean
   /**
-   * Keys of the last row before the damage and of the first one after it; undefined: there is none.
+   * The keys of the last row before the damage (`after`) and of the first row after it (`before`).
+   * Each is undefined if there is no such row.
    */
   readonly after: Row | undefined
   readonly before: Row | undefined
@@ -22,16 +25,17 @@ export interface Unreadable {
 
 export interface DamagedTable {
   readonly name: string
-  /** That has all rows. */
+  /** The name of an index that covers all rows. */
   readonly index?: string
-  /** Columns of the index that say what a row was. */
+  /** The index columns that identify a lost row. */
   readonly known?: string
 }
 
 /**
- * @param source the damaged database
- * @param target has the same table
- * @returns undefined: all of it was copied
+ * Copies all readable rows of one table.
+ * @param source The damaged database.
+ * @param target A database that has the same table.
+ * @returns What could not be read, or undefined if every row was copied.
  */
 export function copyReadable(
   source: DatabaseSync,
@@ -45,7 +49,7 @@ export function copyReadable(
   const { wr } = target
     .prepare("SELECT wr FROM pragma_table_list WHERE schema = 'main' AND name = ?")
     .get(table) as { wr: number }
-  // Without a row id, the primary key is the order of the table.
+  // A table without rowids is ordered by its primary key.
   const keys = wr === 1 ? columns.filter(({ pk }) => pk > 0).map(({ name }) => name) : ['rowid']
   const insert = target.prepare(
     `INSERT OR REPLACE INTO ${table} (${names}) VALUES (${names.map(() => '?')})`,
@@ -57,14 +61,15 @@ export function copyReadable(
     try {
       insert.run(...row)
     } catch (error) {
-      // Bytes changed in a way that SQLite reads, as a text where a number has to be.
+      // Corruption can leave a row readable but invalid, for example with text in a numeric column.
       if (primaryCode(error) !== CONSTRAINT) throw error
       hasNonsense = true
     }
   }
 
   /**
-   * @returns the key of the last row that can be read, and whether it is the last one of the table
+   * Copies the rows that a query selects.
+   * @returns The key of the last readable row, and whether the query ran to its end.
    */
   function copy(sql: string, ...values: Row): { readonly last: Row | undefined; isAll: boolean } {
     let last: Row | undefined
@@ -100,7 +105,10 @@ export function copyReadable(
   return { rows, isAll, after: up.last, before: down.last }
 }
 
-/** @returns false when it ended at a damaged page */
+/**
+ * Passes each row of a query to `take`.
+ * @returns False if reading stopped at a damaged page.
+ */
 function readRows(
   db: DatabaseSync,
   sql: string,
@@ -123,7 +131,7 @@ function readRows(
 
 function rowsOf(db: DatabaseSync, sql: string, values: Row): Iterator<SQLInputValue[]> {
   const rows = db.prepare(sql)
-  // Numbers may be larger than those of JavaScript.
+  // Stored integers may exceed JavaScript's safe integer range.
   rows.setReadBigInts(true)
   rows.setReturnArrays(true)
   return rows.iterate(...values) as Iterator<unknown> as Iterator<SQLInputValue[]>

@@ -1,6 +1,6 @@
 /**
- * Copies what can be read of a damaged database into a new file, which takes its place. The damaged
- * one stays beside it.
+ * Repairs a damaged database by copying everything readable into a new file, which replaces it. The
+ * damaged file is kept next to the new one.
  */
 import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import type { DatabaseSync } from 'node:sqlite'
@@ -13,9 +13,9 @@ import { placeRestored, restoredCopy } from './restored.ts'
 import { storageError } from './sqlite-error.ts'
 
 export interface Repaired {
-  /** Where the damaged file is now. */
+  /** The path where the damaged file is kept. */
   readonly kept: string
-  /** What could not be read. */
+  /** Descriptions of the data that could not be read. */
   readonly losses: readonly string[]
 }
 
@@ -25,19 +25,24 @@ export function repairedText(path: string, { kept, losses }: Repaired): string {
 }
 
 /**
- * Others can be made again: what is in the cache has a source, and the fabric sends its catalog.
+ * Namespaces whose entries can be recreated. Cached values can be reloaded from their source, and
+ * the fabric sends its catalog again.
  */
 const REPLACEABLE = /^mpreg:(?:cache|fabric)/
 const RECENT_PUBLICATIONS = 'pubsub.backlog'
 
-/** A node that meets damage while it runs leaves this, so that its next start repairs the file. */
+/**
+ * The path of a marker file that a running node creates when it finds damage, so that the database
+ * is repaired at the next start.
+ */
 const noteOf = (path: string): string => `${path}.to-repair`
 
 export function noteDamage(path: string): void {
   try {
     writeFileSync(noteOf(path), '')
   } catch {
-    // The error of the call says what to do.
+    // The failure is ignored, because the error from the original call already tells the operator
+    // what to do.
   }
 }
 
@@ -46,10 +51,10 @@ export function hasNotedDamage(path: string): boolean {
 }
 
 /**
- * Nobody else may use the file meanwhile.
- * @param isAnyLossMeant false: where more is lost than messages and what can be made again, the
- *   file stays as it is
- * @throws StorageError
+ * Repairs the database. No other process may use the file during the repair.
+ * @param isAnyLossMeant Whether any data loss is acceptable. If false, the file is left unchanged
+ *   when anything other than messages and recreatable data would be lost.
+ * @throws {StorageError} If the repair fails or would lose too much.
  */
 export function repairDatabase(path: string, isAnyLossMeant: boolean): Repaired {
   const unfinished = `${path}.copying`
@@ -91,7 +96,7 @@ function repairError(error: unknown, path: string): unknown {
 }
 
 interface Losses {
-  /** Of what a node must not forget without notice, as its rules. */
+  /** Losses of data that a node must not forget silently, such as its rules. */
   readonly grave: string[]
   readonly others: string[]
 }
@@ -102,7 +107,7 @@ function copyAll(path: string, to: string): Losses {
     checkFormat(source, path)
     withDatabase(to, (target) => {
       bringUpToDate(target, to)
-      // Nobody needs the new file before it is whole.
+      // No journal is needed, because the new file is not used until it is complete.
       target.exec('PRAGMA journal_mode = OFF; PRAGMA synchronous = FULL; BEGIN')
       copyQueues(source, target, losses)
       copyPairs(source, target, losses)
@@ -128,7 +133,7 @@ function copyQueues(source: DatabaseSync, target: DatabaseSync, { others }: Loss
   ]
   for (const table of tables) {
     const unreadable = copyReadable(source, target, table)
-    // Without its name, a queue keeps its messages under another one.
+    // If a queue's name was lost, its messages are kept under a generated name.
     const nameless = target
       .prepare(
         `SELECT DISTINCT queue FROM ${table.name} WHERE queue NOT IN (SELECT number FROM queue)`,
@@ -148,7 +153,7 @@ function copyQueues(source: DatabaseSync, target: DatabaseSync, { others }: Loss
     others.push('which messages were sent lately, so that a repetition may count as a new message')
 }
 
-/** How many of which queue, as far as the index says it. */
+/** Describes how many rows each queue lost, as far as the index shows. */
 function lostOf(target: DatabaseSync, what: string, unreadable: Unreadable): string[] {
   const counts = new Map<unknown, number>()
   for (const [queue] of unreadable.rows) counts.set(queue, (counts.get(queue) ?? 0) + 1)
@@ -185,12 +190,13 @@ function copyPairs(source: DatabaseSync, target: DatabaseSync, { grave, others }
 }
 
 /**
- * A log with a gap would be read as if there were none. It keeps its state, and its reader finds
- * that the entries are gone.
+ * Copies the logs. A gap in a log would go unnoticed, so an incomplete log loses all its entries.
+ * It keeps its state, which lets its reader detect that the entries are gone.
  */
 function copyLogs(source: DatabaseSync, target: DatabaseSync, { grave, others }: Losses): void {
   if (copyReadable(source, target, { name: 'log' }) !== undefined)
-    // Among them may be votes and rules, whose owner must not begin anew.
+    // The lost logs may hold votes and rules, and their owners must not start again from empty
+    // state.
     throw new StorageError(
       'storage_damaged',
       'the list of logs can not be read: restore a backup with mpreg storage restore, or move the file away to begin anew',

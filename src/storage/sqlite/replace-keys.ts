@@ -1,6 +1,7 @@
 /**
- * The latest message of each `replace_key`. The table is no part of the format: the last release
- * skips it, and rows of messages that have ended meanwhile are removed when the file is opened.
+ * Tracks the latest message for each `replace_key`. The table is not part of the versioned file
+ * format. The previous release ignores it, so rows for messages that were removed in the meantime
+ * are deleted when the file is opened.
  */
 import type { DatabaseSync } from 'node:sqlite'
 import type { Replaceable } from '../queue-store.ts'
@@ -25,15 +26,21 @@ export interface KeyedMessage {
   readonly name: string
   readonly rank: number
   readonly attempt: number
-  /** Unix ms; null: it is not delayed. */
+  /** The due time in Unix milliseconds, or null if the message is not delayed. */
   readonly due: number | null
-  /** 1: the node has it. Of a message that is not delayed, 0 proves nothing. */
+  /**
+   * 1 if the node holds the message. For a message that is not delayed, 0 does not prove that the
+   * store holds it.
+   */
   readonly isHeld: number
 }
 
 export class ReplaceKeys {
   readonly #sql
-  /** Until then, removing a message costs nothing more. */
+  /**
+   * Whether any replace key has been stored. Until then, removing a message needs no extra
+   * statement.
+   */
   #isUsed: boolean
 
   constructor(db: DatabaseSync) {
@@ -47,8 +54,8 @@ export class ReplaceKeys {
   }
 
   /**
-   * Makes a message the latest of its key.
-   * @returns the one that was
+   * Makes a message the latest one for its key.
+   * @returns The message that was the latest before, if any.
    */
   exchange(queue: number, id: number, { key, name }: Replaceable): KeyedMessage | undefined {
     const before = this.#sql.latest.get(queue, key) as KeyedMessage | undefined
@@ -57,7 +64,7 @@ export class ReplaceKeys {
     return before
   }
 
-  /** The messages of these ids have ended. */
+  /** Deletes the keys of the removed messages in this id range. */
   remove(firstId: number, lastId: number): void {
     if (this.#isUsed) this.#sql.remove.run(firstId, lastId)
   }

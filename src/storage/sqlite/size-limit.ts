@@ -1,6 +1,7 @@
 /**
- * How large the file may become. On a full disk nothing can be acknowledged either, and nobody
- * could drain the queues; so what is new is refused while there is still room for everything else.
+ * Limits the size of the database file. On a completely full disk, acknowledgements could not be
+ * written either, so consumers could not drain the queues. New data is therefore rejected while
+ * there is still space for all other writes.
  */
 import { dirname } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'
@@ -11,8 +12,9 @@ import { checkpointPages } from './write-back.ts'
 const INTERVAL_MS = 1_000
 
 /**
- * @param writesBack the log is written back between checkpoints, and may be longer while the disk
- *   has room
+ * Creates a size limit that tracks the free disk space.
+ * @param writesBack Whether the write-ahead log is synced between checkpoints. If so, the log may
+ *   grow longer while the disk has space.
  */
 export function createSizeLimit(
   db: DatabaseSync,
@@ -30,22 +32,25 @@ export function createSizeLimit(
 
   const bytes = (): number => (pageCount.get() as { page_count: number }).page_count * pageBytes
 
-  /** Follows the free space of the disk, at most once a second. */
+  /** Recomputes the limit from the free disk space, at most once per second. */
   function refresh(): void {
     const nowMs = performance.now()
     if (nowMs - refreshedMs < INTERVAL_MS) return
     refreshedMs = nowMs
     disk = diskSpace(folder)
     limitBytes = Math.min(bytesMax, bytes() + Math.max(0, disk.freeBytes - disk.keptFreeBytes))
-    // It holds for this connection only. A limit below the present size is none: SQLite then stays
-    // at that size.
+    // The limit applies only to this connection. If it is below the current size, SQLite keeps the
+    // file at its current size.
     db.exec(`PRAGMA max_page_count = ${Math.max(1, Math.floor(limitBytes / pageBytes))}`)
     if (writesBack) db.exec(`PRAGMA wal_autocheckpoint = ${checkpointPages(disk)}`)
   }
 
   return {
     refresh,
-    /** Bytes in use: the file may be larger, and has that much room inside. */
+    /**
+     * Reports the bytes in use. The file may be larger, in which case the difference is free space
+     * inside it.
+     */
     read(): Pick<StorageStatus, 'bytes' | 'bytesMax' | 'disk'> {
       const { freelist_count: free } = freeCount.get() as { freelist_count: number }
       return { bytes: bytes() - free * pageBytes, bytesMax: Math.floor(limitBytes), disk }

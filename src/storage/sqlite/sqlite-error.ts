@@ -1,4 +1,4 @@
-/** What SQLite reports, as errors that say what to do. */
+/** Converts SQLite errors into storage errors that tell the operator what to do. */
 import { dirname } from 'node:path'
 import { diskOf, isDiskFull } from '../disk-space.ts'
 import { StorageError, type StorageErrorCode } from '../errors.ts'
@@ -17,7 +17,7 @@ export function isBusy(error: unknown): boolean {
   return primaryCode(error) === BUSY
 }
 
-/** What the file system says of a place where nothing can be written. */
+/** File system error codes that mean that a path cannot be written. */
 const NOT_WRITABLE: ReadonlySet<unknown> = new Set([
   'EACCES',
   'EPERM',
@@ -27,7 +27,9 @@ const NOT_WRITABLE: ReadonlySet<unknown> = new Set([
   'ENOENT',
 ])
 
-/** Errors that are neither SQLite's nor the file system's stay as they are. */
+/**
+ * Converts a SQLite or file system error into a StorageError. Other errors are returned unchanged.
+ */
 export function storageError(error: unknown, path: string): unknown {
   const { code: systemCode, message: said } = error as {
     readonly code?: unknown
@@ -38,7 +40,7 @@ export function storageError(error: unknown, path: string): unknown {
   else if (NOT_WRITABLE.has(systemCode)) code = CANTOPEN
   if (code === undefined) return error
   const options = { cause: error }
-  // SQLite reports some writes that find no room as other failures of the disk.
+  // SQLite reports some out-of-space failures as general I/O errors.
   if ((code === FULL || code === IOERR) && isDiskFull(dirname(path))) {
     return new StorageError(
       'storage_full',
@@ -57,7 +59,10 @@ const notWritable: Trouble = (said) => [
   'storage_not_writable',
   `can not be written (${said}): give this user the right to write there, or name another directory with --persistence-dir`,
 ]
-/** What follows the path. */
+/**
+ * For each SQLite result code, the storage error code and the message text that follows the file
+ * path.
+ */
 const TROUBLES: Readonly<Record<number, Trouble>> = {
   [FULL]: () => [
     'storage_full',

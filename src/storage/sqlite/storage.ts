@@ -1,6 +1,7 @@
 /**
- * Storage in a SQLite file, which a thread of its own has open: SQLite waits for the disk, and at
- * its checkpoints for milliseconds, while this thread goes on with its calls.
+ * Storage in a SQLite file that a dedicated worker thread keeps open. SQLite blocks on the disk,
+ * for milliseconds during checkpoints, and the worker lets the calling thread keep running in the
+ * meantime.
  */
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -45,9 +46,9 @@ export function openSqliteStorage(options: SqliteOptions): Storage {
 
   const journals = new Map<string, Promise<OpenJournal>>()
   async function openJournal(name: string): Promise<OpenJournal> {
-    // Rejects where the storage could not be opened, or is closed.
+    // This rejects if the storage could not be opened or has been closed.
     await group.ask('status')
-    // Most nodes have none, and do not load this.
+    // Most nodes use no journal, so the module is loaded on demand.
     const journal = await import('../journal/journal.ts')
     return journal.openJournal(
       journalPath(file.path, name),
@@ -73,7 +74,7 @@ export function openSqliteStorage(options: SqliteOptions): Storage {
     opened,
     status: () => group.ask('status') as Promise<StorageStatus>,
     async close() {
-      // First, for the directory is given up with the database.
+      // Close the journals first, because closing the database releases the directory lock.
       for (const journal of journals.values()) {
         await journal.then(
           (opened) => opened.close(),

@@ -1,6 +1,6 @@
 /**
- * Finds damage in the middle of a write-ahead log. SQLite takes the first frame with a wrong
- * checksum for the end of the log, and drops all later transactions without an error.
+ * Detects damage in the middle of a write-ahead log. SQLite treats the first frame with a bad
+ * checksum as the end of the log, and silently drops all later transactions. See
  * https://www.sqlite.org/fileformat2.html#the_write_ahead_log
  */
 
@@ -9,22 +9,26 @@ import { datedPath } from '../dated-path.ts'
 
 const HEADER_BYTES = 32
 const FRAME_HEADER_BYTES = 24
-/** SQLite's default, for a log whose header is damaged. */
+/** SQLite's default page size, which is assumed if the log's header is damaged. */
 const USUAL_PAGE_BYTES = 4096
 
-/** @returns what is wrong with the log of this database; undefined: nothing, or there is no log */
+/**
+ * Checks a database's write-ahead log.
+ * @returns A description of the damage, or undefined if the log is intact or does not exist.
+ */
 export function walDamage(database: string): string | undefined {
   const log = `${database}-wal`
   if (!existsSync(log)) return undefined
   const gap = gapIn(log)
-  // A running node may have filled the gap while it was read. Damage stays where it is.
+  // Read the log twice. A running node may have been writing the gap during the first read, whereas
+  // real damage stays at the same offset.
   if (gap === undefined || gapIn(log)?.offset !== gap.offset) return undefined
   return `${log} is damaged at byte ${gap.offset}: the transactions from there on (at least ${gap.transactions}) can not be read, and the messages that they stored are lost`
 }
 
 /**
- * Copies the log before SQLite writes over it.
- * @returns where; undefined: the disk has no room for it
+ * Saves a copy of the write-ahead log before SQLite overwrites it.
+ * @returns The path of the copy, or undefined if it could not be made, for example on a full disk.
  */
 export function keepWal(database: string): string | undefined {
   const kept = datedPath(`${database}-wal`, 'damaged')
@@ -38,13 +42,16 @@ export function keepWal(database: string): string | undefined {
 }
 
 interface Gap {
-  /** Of the first frame with a wrong checksum, or 0 for the header. */
+  /** Offset of the first frame with a bad checksum, or 0 if the header is damaged. */
   readonly offset: number
-  /** Intact commits behind it. */
+  /** The number of intact commits after the damage. */
   readonly transactions: number
 }
 
-/** A killed process leaves a broken frame only at the end, with no intact commit behind it. */
+/**
+ * Finds a broken frame that is followed by intact commits. That indicates damage, because a killed
+ * process leaves a broken frame only at the end of the log.
+ */
 function gapIn(log: string): Gap | undefined {
   const file = openSync(log, 'r')
   try {
@@ -57,7 +64,7 @@ function gapIn(log: string): Gap | undefined {
       FRAME_HEADER_BYTES + (isSound ? header.readUInt32BE(8) : USUAL_PAGE_BYTES),
     )
     const summed = [frame.subarray(0, 8), frame.subarray(FRAME_HEADER_BYTES)]
-    // Frames with another salt are left from before the log began anew.
+    // Frames with a different salt are left over from before the log was last restarted.
     let salt = isSound ? header.readBigUInt64BE(16) : undefined
     let offset = isSound ? undefined : 0
     let before = header.readBigUInt64BE(24)
@@ -79,7 +86,7 @@ function gapIn(log: string): Gap | undefined {
 }
 
 /**
- * Both words of the checksum, continued from `before`.
+ * Computes both 32-bit words of the checksum, continuing from `before`. See
  * https://www.sqlite.org/fileformat2.html#checksum_algorithm
  */
 function checksum(parts: readonly Buffer[], before: bigint, isBigEndian: boolean): bigint {

@@ -1,6 +1,6 @@
 /**
- * The thread that has the file. It takes groups of calls from a port, and answers each when it is
- * committed.
+ * The worker thread that keeps the database open. It receives groups of calls on a message port,
+ * and replies to each group once it has been committed.
  */
 import type { MessagePort } from 'node:worker_threads'
 import { workerData } from 'node:worker_threads'
@@ -17,11 +17,14 @@ import { type Packed, type PostedAnswer, packAnswers, unpackCalls } from './pack
 export interface WorkerInit {
   readonly options: SqliteOptions
   readonly port: MessagePort
-  /** Rises with each answer, for a thread that sleeps until there is one. */
+  /**
+   * A shared counter that is incremented with each reply, to wake a thread that is blocked waiting
+   * for one.
+   */
   readonly signal: Int32Array
 }
 
-/** What the thread is asked for: calls, or the end. */
+/** A request to the worker: a packed group of calls, or a control command. */
 export type Posted = Packed | 'open' | 'status' | 'close'
 
 const { options, port, signal } = workerData as WorkerInit
@@ -38,7 +41,7 @@ function posted(answer: Answer): PostedAnswer {
   return 'error' in answer ? { failure: failureOf(answer.error) } : answer
 }
 
-/** Between the groups, a part at a time. */
+/** Runs the background cleanup in small steps between groups of calls. */
 function tidy(): void {
   isTidying = engine?.tidy() ?? false
   if (isTidying) setImmediate(tidy)

@@ -1,41 +1,50 @@
 /**
- * At `NORMAL`, SQLite waits for the disk at checkpoints only, and all calls of the storage wait
- * with it. So checkpoints are four times as rare as by default, and the write-ahead log goes to the
- * disk in the background between them. That keeps each one short, and a power cut loses no more
- * than with the default.
+ * With `synchronous = NORMAL`, SQLite waits for the disk only at checkpoints, but all storage calls
+ * wait with it. Checkpoints therefore run a quarter as often as by default, and the write-ahead log
+ * is synced in the background between them. This keeps each checkpoint short, and a power failure
+ * loses no more data than with the default setting.
  */
 import { open } from 'node:fs/promises'
 import type { Call } from '../calls.ts'
 import type { DiskSpace } from '../disk-space.ts'
 
-/** 16 MB of the log. https://www.sqlite.org/pragma.html#pragma_wal_autocheckpoint */
+/**
+ * The checkpoint interval, which is 16 MB of log. See
+ * https://www.sqlite.org/pragma.html#pragma_wal_autocheckpoint
+ */
 const CHECKPOINT_PAGES = 4_000
 const CHECKPOINT_PAGES_DEFAULT = 1_000
 /**
- * Room that the longer log needs: for itself, and for the pages that its checkpoint adds to the
- * database.
+ * The disk space that the longer log needs, both for itself and for the pages that its checkpoint
+ * adds to the database.
  */
 const ROOM_BYTES = 2 ** 25
 /**
- * Growth of the log between two write-backs. It is an estimate, and therefore only half of what
- * SQLite leaves between its checkpoints by default.
+ * How much the log may grow between two background syncs. The growth is only estimated, so this is
+ * half of SQLite's default checkpoint interval.
  */
 const WRITE_BACK_BYTES = 2 ** 21
-/** What a transaction adds to the log besides the texts of its calls: about three pages. */
+/**
+ * The overhead that a transaction adds to the log on top of the strings in its calls: about three
+ * pages.
+ */
 const TRANSACTION_BYTES = 3 * 4_096
 
 export class WriteBack {
   readonly #sync: () => Promise<void>
-  /** Committed since the latest write-back began. */
+  /** Estimated bytes committed since the latest background sync began. */
   #bytes = 0
   #isRunning = false
 
-  /** @param sync brings the log to the disk: see {@link syncLog} */
+  /** @param sync Flushes the write-ahead log to disk. See {@link syncLog}. */
   constructor(sync: () => Promise<void>) {
     this.#sync = sync
   }
 
-  /** A transaction with these calls was committed. */
+  /**
+   * Accounts for a committed transaction, and starts a background sync once enough has been
+   * written.
+   */
   committed(calls: readonly Call[]): void {
     this.#bytes += TRANSACTION_BYTES + textLength(calls)
     if (this.#bytes >= WRITE_BACK_BYTES && !this.#isRunning) void this.#run()
@@ -45,14 +54,15 @@ export class WriteBack {
     this.#isRunning = true
     while (this.#bytes >= WRITE_BACK_BYTES) {
       this.#bytes = 0
-      // The next checkpoint waits for the disk itself, and meets the same failure.
+      // A failure can be ignored here. The next checkpoint syncs the log too, and will hit the same
+      // error.
       await this.#sync().catch(() => {})
     }
     this.#isRunning = false
   }
 }
 
-/** Characters of all texts in a value. */
+/** Returns the total length of all strings in a value, including nested ones. */
 function textLength(value: unknown): number {
   if (typeof value === 'string') return value.length
   if (typeof value !== 'object' || value === null) return 0
@@ -63,8 +73,8 @@ function textLength(value: unknown): number {
 }
 
 /**
- * Pages of the log between two checkpoints. On a nearly full disk, a long log would take the room
- * of messages, and of what must stay free.
+ * Returns the checkpoint interval in log pages. A nearly full disk gets the shorter default,
+ * because a long log would use space that is needed for messages and for the reserve.
  */
 export function checkpointPages({
   freeBytes,
@@ -73,9 +83,13 @@ export function checkpointPages({
   return freeBytes - keptFreeBytes < ROOM_BYTES ? CHECKPOINT_PAGES_DEFAULT : CHECKPOINT_PAGES
 }
 
-/** @param path of the database */
+/**
+ * Flushes a database's write-ahead log to disk.
+ * @param path The path of the database, not of the log.
+ */
 export async function syncLog(path: string): Promise<void> {
-  // Closing a file ends all locks that the process has on it. SQLite has none on its log.
+  // Closing a file releases all of the process's locks on it. That is safe here, because SQLite
+  // holds no locks on the log file.
   const log = await open(`${path}-wal`, 'r+')
   await log.datasync().finally(() => log.close())
 }

@@ -1,6 +1,6 @@
 /**
- * The list of clusters that a file or a server of one's own has: `{"clusters": [...]}`. Unusable
- * entries are reported with the reason.
+ * Parses the cluster list that a file or a custom server provides, in the form `{"clusters":
+ * [...]}`. Each unusable entry is reported with a reason.
  */
 import { isObject, memberAt } from '../../base/index.ts'
 import { textIn } from './json-answer.ts'
@@ -8,10 +8,13 @@ import { FOUND_MAX, type FoundCluster, type SourceAnswer } from './source.ts'
 
 const SCORE_MAX = 100
 const REQUIRED = ['cluster_id', 'server_url', 'bridge_url'] as const
-/** Longer texts are no ids and no URLs. */
+/** The maximum length of a text field. Anything longer cannot be a real id or URL. */
 const TEXT_MAX = 1_000
 
-/** @throws Error when there is no list */
+/**
+ * Extracts the usable clusters from a parsed document.
+ * @throws {Error} If the document contains no list.
+ */
 export function listedClusters(
   document: unknown,
   source: string,
@@ -33,7 +36,7 @@ export function listedClusters(
   return { clusters, omitted }
 }
 
-/** The cluster, or what is wrong with it. */
+/** Parses one entry. Returns the cluster, or a description of what is wrong with the entry. */
 function listed(entry: unknown, source: string): FoundCluster | string {
   if (!isObject(entry)) return 'is not an object'
   const missing = REQUIRED.filter((field) => !textIn(entry, field)?.trim())
@@ -61,7 +64,10 @@ function listed(entry: unknown, source: string): FoundCluster | string {
   }
 }
 
-/** Some directories keep all their values as texts. */
+/**
+ * Parses a health score. Numeric strings are accepted, because some registries store all values as
+ * strings.
+ */
 function scoreOf(value: unknown): number | undefined {
   const score = typeof value === 'string' && value.trim() !== '' ? Number(value) : value
   return typeof score === 'number' && score >= 0 && score <= SCORE_MAX ? score : undefined
@@ -69,7 +75,7 @@ function scoreOf(value: unknown): number | undefined {
 
 const TEXTS_MAX = 64
 
-/** The texts among the members. */
+/** Returns an object's string-valued properties, within the limits on length and count. */
 export function textsOf(value: unknown): Readonly<Record<string, string>> {
   if (!isObject(value)) return {}
   const texts = Object.entries(value).filter(

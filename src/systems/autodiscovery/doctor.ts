@@ -1,6 +1,6 @@
 /**
- * The doctor's rules for sources: one that does not help, and clusters that were found and are
- * refused.
+ * Doctor rules for discovery sources. They report a source that is failing, and discovered clusters
+ * that are refused.
  */
 import {
   commands,
@@ -21,11 +21,14 @@ const discoveryTrouble = record({ source: text, since: time, reason: text })
 export type DiscoveryTrouble = FactsOf<typeof discoveryTrouble>
 
 const refusedCluster = record({
-  /** The address, where the source knows no more. */
+  /** The cluster's id, or its address if the source knows only that. */
   cluster: text,
   url: text,
   source: text,
-  /** Rules of this node; otherwise it was dialled. */
+  /**
+   * True if this node's own rules exclude the cluster. False if the cluster was dialled and the
+   * link was refused.
+   */
   by_own_rules: flag,
   reason: text,
 })
@@ -37,7 +40,10 @@ const autodiscoveryFacts = record({
 })
 export type AutodiscoveryFacts = FactsOf<typeof autodiscoveryFacts>
 
-/** A registry may list hundreds that are none of this node's business. */
+/**
+ * The maximum number of refused clusters to report. A registry may list hundreds of clusters that
+ * are irrelevant to this node.
+ */
 const REFUSED_MAX = 50
 
 export function discoveryTroubles(
@@ -49,7 +55,7 @@ export function discoveryTroubles(
   )
 }
 
-/** One entry a cluster. */
+/** Lists the discovered clusters that are refused, with one entry per cluster. */
 export function refusedClusters(facts: FoundFacts): RefusedCluster[] {
   const nodes = foundNodes(facts)
   const linked = new Set(
@@ -101,7 +107,8 @@ export const autodiscoveryDoctor = doctorOf(autodiscoveryFacts, [
       nodes.flatMap(({ node_id: node, refused_clusters: all = [] }) =>
         all.map((refused) => ({ ...refused, node })),
       ),
-    // A registry for many clusters lists some that this one has nothing to do with.
+    // A refusal by this node's own rules is only informational, because a shared registry normally
+    // lists unrelated clusters too.
     severity: ({ by_own_rules: isOwnRule }) => (isOwnRule ? 'info' : 'warning'),
     subject: ({ cluster }) => cluster,
     summary: ({ cluster, node, reason, source }) =>

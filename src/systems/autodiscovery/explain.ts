@@ -1,4 +1,4 @@
-/** Where a cluster was found, and what became of it. */
+/** Explains where a cluster was discovered, and whether its nodes were linked. */
 import { isSameNodeUrl } from '../../base/index.ts'
 import {
   didYouMean,
@@ -8,7 +8,10 @@ import {
 } from '../../telemetry/index.ts'
 import { type FoundFacts, type FoundNode, foundNodes } from './outcome.ts'
 
-/** @param asked the id of a cluster, or the URL of a node */
+/**
+ * Builds the explanation for one cluster or node.
+ * @param asked A cluster id or a node URL.
+ */
 export function explainFound(facts: FoundFacts, asked: string): Explanation {
   const all = foundNodes(facts)
   const meant = all.filter(

@@ -19,7 +19,7 @@ const cluster = (
   discovery_source: 'test',
 })
 
-/** Sources that answer what they are given; an error is thrown. */
+/** Creates sources that return the given answers. An answer that is an error is thrown. */
 function finding(...answers: (readonly FoundCluster[] | Error | Partial<SourceAnswer>)[]) {
   const logged: string[] = []
   const log: LogScope = { ...silentLog, warn: (text) => logged.push(text), scope: () => log }

@@ -1,7 +1,7 @@
 /**
- * Asks all sources again and again, and merges what they list. Each has a pace of its own: one that
- * reports changes is asked again at once, one that fails less and less often. A failed question
- * changes nothing: what its source listed last stays.
+ * Polls all sources and merges their results. Each source has its own schedule: one that can report
+ * changes is queried again right away, and one that fails is retried with increasing back-off. A
+ * failed query changes nothing, so the source's last results are kept.
  */
 import {
   type Cancel,
@@ -16,9 +16,9 @@ import type { FoundCluster, Source, SourceAnswer } from './source.ts'
 
 export interface FinderDeps {
   readonly env: Pick<Env, 'clock' | 'timers' | 'random' | 'log'>
-  /** Without a link, a node asks more often. */
+  /** Whether the node has no links. Such a node polls more often. */
   isAlone(): boolean
-  /** The list of what is found has changed. */
+  /** Called when the set of discovered nodes changes. */
   changed(): void
 }
 
@@ -27,33 +27,42 @@ export interface SourceStatus {
   readonly protocol: string
   readonly knowsClusters: boolean
   readonly clusters: readonly FoundCluster[]
-  /** Of its last good answer, Unix seconds; undefined: there was none. */
+  /**
+   * Time of the source's last successful response, in Unix seconds, or undefined if there has been
+   * none.
+   */
   readonly answeredAt: number | undefined
-  /** Undefined: its last answer was good as a whole. */
+  /** The source's current problem, or undefined if its last response was fully usable. */
   readonly trouble: SourceTrouble | undefined
   readonly counts: SourceCounts
 }
 
 export interface SourceTrouble {
-  /** Unix seconds. */
+  /** When the problem began, in Unix seconds. */
   readonly since: number
   readonly reason: string
-  /** The answer was used in part. */
+  /** Whether part of the response was still usable. */
   readonly isPartial: boolean
 }
 
 export interface SourceCounts {
-  /** Good answers. */
+  /** The number of successful responses. */
   readonly answers: number
   readonly errors: number
   readonly found: number
   readonly lost: number
 }
 
-/** Below, a source itself advises against the cluster. */
+/**
+ * Clusters with a lower health score are ignored, because the source itself considers them
+ * unhealthy.
+ */
 const SCORE_MIN = 50
 const ALONE_SECONDS = 2
-/** After a reported change: a source that changes all the time is not asked all the time. */
+/**
+ * The pause after a source reports a change, so that a constantly changing source is not queried
+ * continuously.
+ */
 const CHANGE_PAUSE_SECONDS = 1
 const RETRY_SECONDS_MIN = 1
 const REASON_MAX = 500
@@ -178,7 +187,7 @@ export class Finder {
     this.#changed()
   }
 
-  /** A fault is logged when it begins, however often it is met. */
+  /** Records a source's problem. It is logged only when it begins, not each time it recurs. */
   #report(one: Watched, text: string, isPartial: boolean): void {
     const reason = printable(text, REASON_MAX)
     if (one.trouble?.isPartial !== isPartial)
@@ -203,9 +212,9 @@ function keyOf({ cluster_id, server_url }: FoundCluster): string {
 }
 
 /**
- * What is found, each node once, in an order that differs from node to node: not all should dial
- * the first.
- * @param isWanted whether to dial nodes of a cluster
+ * Returns the URLs of all discovered nodes, without duplicates. The order differs from node to
+ * node, so that they do not all dial the same node first.
+ * @param isWanted Decides whether the nodes of a cluster should be dialled.
  */
 export function foundUrls(
   sources: readonly SourceStatus[],

@@ -1,7 +1,7 @@
 /**
- * autodiscovery: finds nodes and clusters in the registries that others keep: files, HTTP, the DNS,
- * Consul, etcd, Kubernetes. What is found is a seed: the dialler links it, and the rules of the
- * federation decide. Start at source.ts, then finder.ts.
+ * The autodiscovery module finds nodes and clusters in external registries: files, HTTP, DNS,
+ * Consul, etcd and Kubernetes. Each result is only a seed. The dialler connects to it, and the
+ * federation rules decide whether the link is allowed. Start reading at source.ts, then finder.ts.
  */
 export { listedClusters } from './cluster-list.ts'
 export { sourceIo } from './io.ts'

@@ -1,7 +1,4 @@
-/**
- * How sources reach the outside world: HTTP, the DNS and files. Everything is bounded, in time and
- * in size.
- */
+/** The I/O that sources use: HTTP, DNS and files. Every operation is limited in time and size. */
 import { lookup, Resolver } from 'node:dns/promises'
 import { isIP } from 'node:net'
 import { describeThrown, hostForUrl } from '../../base/index.ts'
@@ -9,7 +6,8 @@ import { FileError, readTextFile } from '../../files/index.ts'
 import { SourceError } from './source.ts'
 import { type SrvRecord, srvOverTcp } from './srv-over-tcp.ts'
 
-// An import of node:http also loads the client behind `fetch`, which takes 20 ms.
+// These are loaded without `import`, because importing node:http also loads the client behind
+// `fetch`, which takes 20 ms.
 const { request: requestHttp } = process.getBuiltinModule('node:http')
 const { request: requestHttps } = process.getBuiltinModule('node:https')
 
@@ -18,15 +16,18 @@ export type SourceIo = typeof sourceIo
 export interface HttpAsk {
   readonly signal: AbortSignal
   readonly method?: 'GET' | 'POST' | 'PUT' | 'DELETE'
-  /** Undefined ones are left out. */
+  /** Request headers. Those with an undefined value are omitted. */
   readonly headers?: Readonly<Record<string, string | undefined>>
-  /** Sent as JSON. */
+  /** The request body, which is sent as JSON. */
   readonly body?: object | undefined
-  /** PEM file with certificate authorities, in place of those of the system. */
+  /** A PEM file of certificate authorities to trust instead of the system's. */
   readonly caFile?: string | null | undefined
-  /** Default: {@link ANSWER_MS_MAX}. */
+  /** The request timeout. Defaults to {@link ANSWER_MS_MAX}. */
   readonly timeoutMs?: number
-  /** An answer that does not end by itself is cut here. */
+  /**
+   * For streaming responses, returns true once enough has been received. The response is then cut
+   * off.
+   */
   isEnough?(text: string): boolean
 }
 
@@ -38,19 +39,22 @@ export interface HttpAnswer {
 
 export interface DnsAsk {
   readonly signal: AbortSignal
-  /** `ADDRESS:PORT`; undefined: those of the system. */
+  /** The name server, as `ADDRESS:PORT`. By default, the system's name servers are used. */
   readonly server?: string | undefined
   readonly timeoutMs?: number | undefined
   readonly useTcp?: boolean | undefined
 }
 
 export const ANSWER_MS_MAX = 10_000
-/** A thousand clusters take less than a tenth of it. */
+/** The maximum response size. A list of a thousand clusters needs less than a tenth of it. */
 const ANSWER_BYTES_MAX = 16 * 1024 * 1024
 const DNS_MS_MAX = 2_000
 
 export const sourceIo = {
-  /** @throws SourceError when there is no whole answer; one with an error status is an answer */
+  /**
+   * Makes an HTTP request. A response with an error status is returned like any other.
+   * @throws {SourceError} If no complete response arrives.
+   */
   async request(url: string, ask: HttpAsk): Promise<HttpAnswer> {
     const { caFile, signal, timeoutMs = ANSWER_MS_MAX } = ask
     const ca = caFile ? await sourceIo.read(caFile) : undefined
@@ -65,16 +69,16 @@ export const sourceIo = {
     })
   },
   /**
-   * None for a name without such records.
-   * @throws SourceError when no name server answers
+   * Looks up SRV records. Returns an empty list if the name has none.
+   * @throws {SourceError} If no name server responds.
    */
   srv: (name: string, ask: DnsAsk): Promise<readonly SrvRecord[]> =>
     ask.useTcp === true
       ? overTcp(name, ask)
       : resolved(name, ask, (resolver) => resolver.resolveSrv(name)),
   /**
-   * IPv4 and IPv6.
-   * @throws SourceError when no name server answers
+   * Looks up a name's IPv4 and IPv6 addresses.
+   * @throws {SourceError} If no name server responds.
    */
   async addresses(name: string, ask: DnsAsk): Promise<readonly string[]> {
     if (ask.server === undefined) return await lookedUp(name, ask)
@@ -84,13 +88,14 @@ export const sourceIo = {
     ])
     const found = families.flatMap((family) => (family.status === 'fulfilled' ? family.value : []))
     const failed = families.find((family) => family.status === 'rejected')
-    // Some name servers answer for one family with an error.
+    // Some name servers return an error for one address family, so fail only if no address was
+    // found.
     if (found.length === 0 && failed !== undefined) throw failed.reason
     return found
   },
   /**
-   * Undefined: there is no such file.
-   * @throws FileError
+   * Reads a text file. Returns undefined if it does not exist.
+   * @throws {FileError} If the file cannot be read.
    */
   async read(path: string): Promise<string | undefined> {
     try {
@@ -151,7 +156,10 @@ function exchange(
   })
 }
 
-/** By way of the system, which also reads its file of hosts and completes short names. */
+/**
+ * Resolves a name with the system resolver, which also reads the hosts file and expands short
+ * names.
+ */
 async function lookedUp(
   name: string,
   { signal, timeoutMs = ANSWER_MS_MAX }: DnsAsk,
@@ -190,8 +198,8 @@ async function resolved<T>(
 }
 
 /**
- * A resolver takes addresses only.
- * @param server `HOST`, `HOST:PORT` or `[IPv6]:PORT`
+ * Resolves a name server's host name, because `Resolver` accepts only IP addresses.
+ * @param server `HOST`, `HOST:PORT` or `[IPv6]:PORT`.
  */
 async function addressesOf(server: string, signal: AbortSignal): Promise<readonly string[]> {
   const [, host, port = ''] = /^([^[:]+)(:\d+)?$/.exec(server) ?? []
@@ -201,7 +209,10 @@ async function addressesOf(server: string, signal: AbortSignal): Promise<readonl
   return addresses.map((address) => `${hostForUrl(address)}${port}`)
 }
 
-/** A name without records is an answer. */
+/**
+ * Returns an empty list if the error only means that the name has no records. Throws SourceError
+ * for any other error.
+ */
 function noneOr(name: string, error: unknown): readonly never[] {
   const { code } = error as NodeJS.ErrnoException
   if (code === 'ENOTFOUND' || code === 'ENODATA') return []

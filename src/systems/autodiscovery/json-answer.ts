@@ -1,13 +1,14 @@
 /**
- * Reads the JSON of servers of others: what is not as their documentation has it is an error that
- * names the place.
+ * Helpers for reading JSON responses from third-party servers. A response that does not match the
+ * server's documentation causes an error that says where the mismatch is.
  */
 import { memberAt } from '../../base/index.ts'
 import { SourceError } from './source.ts'
 
 /**
- * @param url of the answer, for the error.
- * @throws SourceError
+ * Parses a response body as JSON.
+ * @param url The response's URL, for the error message.
+ * @throws {SourceError} If the body is not JSON.
  */
 export function jsonOf(text: string, url: string): unknown {
   try {
@@ -17,7 +18,10 @@ export function jsonOf(text: string, url: string): unknown {
   }
 }
 
-/** @throws SourceError unless there is a list at the path */
+/**
+ * Returns the array at a path in a response.
+ * @throws {SourceError} If there is no array at that path.
+ */
 export function listIn(
   answer: unknown,
   url: string,
@@ -35,7 +39,7 @@ export function textIn(value: unknown, ...path: readonly string[]): string | und
   return typeof found === 'string' ? found : undefined
 }
 
-/** A port that can be dialled. */
+/** Returns the value at a path if it is a valid port number. */
 export function portIn(value: unknown, ...path: readonly string[]): number | undefined {
   const found = memberAt(value, ...path)
   return typeof found === 'number' && Number.isInteger(found) && found > 0 && found < 65_536

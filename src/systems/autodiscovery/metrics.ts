@@ -1,4 +1,6 @@
-/** What sources list, and how they answer. */
+/**
+ * Metrics for discovery sources: how many nodes each one lists, and how often it responds or fails.
+ */
 import { counterBy, gaugeBy, type MetricSection } from '../../telemetry/index.ts'
 import type { SourceStatus } from './finder.ts'
 import type { RegistrationStatus } from './registrar.ts'

@@ -1,6 +1,6 @@
 /**
- * Makes a source of what a user has configured. What is not given is as it usually is where the
- * source runs.
+ * Creates a source from the user's configuration. Omitted options get the conventional defaults for
+ * that kind of source.
  */
 import { hostForUrl } from '../../base/index.ts'
 import type { SourceIo } from './io.ts'
@@ -13,7 +13,9 @@ import { httpListSource } from './sources/http-list.ts'
 import { kubernetesSource } from './sources/kubernetes.ts'
 import { staticFileSource } from './sources/static-file.ts'
 
-/** Nodes of the own cluster come and go more often than clusters. */
+/**
+ * Peers are polled more often than clusters, because the nodes of a cluster come and go more often.
+ */
 const PEERS_INTERVAL_SECONDS = 15
 
 const OPENERS: Readonly<Record<string, (config: SourceConfig, io: SourceIo) => Source>> = {
@@ -37,7 +39,10 @@ const OPENERS: Readonly<Record<string, (config: SourceConfig, io: SourceIo) => S
   kubernetes: kubernetesSource,
 }
 
-/** @throws SourceError for a protocol that does not exist, or a source that lacks what it needs */
+/**
+ * Creates the source for a configuration entry.
+ * @throws {SourceError} If the protocol is unknown or a required option is missing.
+ */
 export function openSource(config: SourceConfig, io: SourceIo): Source {
   const open = Object.hasOwn(OPENERS, config.protocol) ? OPENERS[config.protocol] : undefined
   if (open !== undefined) return open(config, io)
@@ -45,9 +50,10 @@ export function openSource(config: SourceConfig, io: SourceIo): Source {
 }
 
 /**
- * An entry of the setting `peers`. `dns+srv://_mpreg._tcp.shop.example` stands for the nodes of its
- * SRV records, `dns+ws://mpreg:7400` for those at the addresses of a name. With
- * `?server=127.0.0.1:8600`, another name server is asked than that of the machine.
+ * Creates a source for a DNS entry in the `peers` setting. `dns+srv://_mpreg._tcp.shop.example`
+ * stands for the nodes in that name's SRV records, and `dns+ws://mpreg:7400` for the nodes at that
+ * name's addresses. Adding `?server=127.0.0.1:8600` queries that name server instead of the
+ * system's.
  */
 export function dnsPeerSource(url: string, io: SourceIo): Source {
   const { hostname, port, protocol, searchParams } = new URL(url)
@@ -58,7 +64,7 @@ export function dnsPeerSource(url: string, io: SourceIo): Source {
       name: hostname,
       scheme,
       server,
-      // Certificates have names.
+      // With TLS, keep the host names, because certificates are checked against them.
       resolvesHosts: server !== undefined && scheme === 'ws',
       intervalSeconds: PEERS_INTERVAL_SECONDS,
       ...(!protocol.startsWith('dns+srv') && { port: Number(port) }),

@@ -1,6 +1,6 @@
 /**
- * What has become of each node that a source lists: linked, waiting, or refused, and by whose
- * rules.
+ * Determines the status of each node that a source lists: linked, waiting or refused, and which
+ * side's rules refused it.
  */
 import type { DialExplanation } from '../../fabric/index.ts'
 import type { FabricHost } from '../contract/index.ts'
@@ -12,7 +12,7 @@ export interface FoundFacts {
   readonly sources: readonly SourceStatus[]
   readonly dialing: Pick<FabricHost['dialing'], 'explain'>
   resolve(url: string): string
-  /** Whether the rules of this node admit a cluster. */
+  /** Whether this node's rules allow a cluster. */
   isAllowed(clusterId: string): boolean
 }
 
@@ -20,12 +20,12 @@ export type OutcomeCode = 'own_node' | 'linked' | 'not_allowed' | 'refused' | 'w
 
 export interface FoundNode {
   readonly cluster: FoundCluster
-  /** Name of the source. */
+  /** The name of the source that lists the node. */
   readonly source: string
-  /** As far as it is known: a source may list addresses only. */
+  /** The node's cluster, or null if it is unknown. Some sources list only addresses. */
   readonly clusterId: string | null
   readonly code: OutcomeCode
-  /** A sentence without its subject. */
+  /** The status as a sentence without a subject, such as "is linked". */
   readonly text: string
   readonly dial: DialExplanation | undefined
 }

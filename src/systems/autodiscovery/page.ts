@@ -1,4 +1,4 @@
-/** What the dashboard shows of the registries in which nodes look for each other. */
+/** The dashboard page for the registries that nodes use to discover each other. */
 import type { SystemPage, SystemTableRow } from '../contract/index.ts'
 import type { SourceStatus } from './finder.ts'
 import { type FoundFacts, foundNodes, type OutcomeCode } from './outcome.ts'
@@ -51,7 +51,8 @@ const MARKS: Readonly<Record<OutcomeCode, SystemTableRow['mark']>> = {
   own_node: 'ok',
   linked: 'ok',
   waiting: 'info',
-  // By the rules of this node, as somebody wrote them.
+  // This is only informational, because the node was deliberately configured to exclude the
+  // cluster.
   not_allowed: 'info',
   refused: 'warning',
 }
@@ -83,7 +84,11 @@ function stateOf(
   return { mark: 'ok', state: 'answers' }
 }
 
-/** @param ownCluster all its nodes find the same */
+/**
+ * Builds the table rows for discovered nodes.
+ * @param ownCluster This node's cluster id. Row ids use it because all nodes of a cluster discover
+ *   the same nodes.
+ */
 export function foundRows(facts: FoundFacts, ownCluster: string): SystemTableRow[] {
   return foundNodes(facts)
     .slice(0, FOUND_MAX)

@@ -1,24 +1,27 @@
-/** Keeps this node registered as the way into its cluster, wherever that is wanted. */
+/**
+ * Keeps this node registered as its cluster's entry point, in each source that is configured for
+ * registration.
+ */
 import { type Cancel, describeThrown, type Env, printable } from '../../base/index.ts'
 import type { Registration } from './source.ts'
 
 export interface Registrar {
-  /** Registers the node, or takes it out while it takes no work. */
+  /** Registers the node, or deregisters it while it is not accepting work. */
   set(isWanted: boolean): void
-  /** Takes it out for good. Resolves when that is done, or takes too long. */
+  /** Deregisters the node permanently. Resolves when that has finished or timed out. */
   stop(): Promise<void>
   readonly entries: readonly RegistrationStatus[]
 }
 
 export interface RegistrationStatus {
-  /** Of the source. */
+  /** The name of the source. */
   readonly name: string
-  /** The node that holds the entry of the cluster; undefined: unknown. */
+  /** The node that holds the cluster's entry, or undefined if that is unknown. */
   readonly holder: string | undefined
   readonly trouble: { readonly since: number; readonly reason: string } | undefined
 }
 
-/** Renewals in the life of an entry: two may fail. */
+/** An entry is renewed three times per TTL, so two renewals may fail. */
 const RENEWALS_PER_TTL = 3
 const WITHDRAWAL_MS_MAX = 2_000
 const REASON_MAX = 500
@@ -33,7 +36,7 @@ export function createRegistrar(
     holder: undefined as string | undefined,
     trouble: undefined as RegistrationStatus['trouble'],
     cancel: (() => {}) as Cancel,
-    /** One question at a time: a withdrawal must not overtake the renewal before it. */
+    /** Requests run one at a time, so that a withdrawal cannot overtake the renewal before it. */
     last: Promise.resolve(),
   }))
   type Entry = (typeof entries)[number]

@@ -1,6 +1,6 @@
 /**
- * The sources of a running node: what they list goes to the dialler, and the node's own entry is
- * kept where that is wanted.
+ * Runs a node's discovery sources. It passes the discovered nodes to the dialler, and keeps the
+ * node's own entry registered where that is configured.
  */
 import { describeThrown, isDnsPeerUrl } from '../../base/index.ts'
 import type { FabricHost, System, SystemHost } from '../contract/index.ts'

@@ -1,26 +1,32 @@
-/** A source as a user has configured it. */
+/** The user's configuration of a discovery source. */
 import { hostForUrl } from '../../base/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import { SourceError } from './source.ts'
 
 type Backend = Settings['autoDiscovery']['backends'][number]
 
-/** As in the settings of a node, whose guide has the meanings. Null and undefined: not given. */
+/**
+ * The options are the same as in the node settings, and the settings guide describes them. Null and
+ * undefined both mean that an option is not set.
+ */
 export interface SourceConfig extends Partial<Omit<Backend, 'protocol'>> {
   readonly protocol: string
-  /** What is found is dialled by this process. */
+  /** Whether this process will dial the nodes that the source finds. */
   readonly isDialled?: boolean
 }
 
-/** @throws SourceError */
+/**
+ * Returns the trimmed value of a required option.
+ * @throws {SourceError} If the option is missing or blank.
+ */
 export function needed(value: string | null | undefined, name: string): string {
   if (value?.trim()) return value.trim()
   throw new SourceError(`it has no ${name}`)
 }
 
 /**
- * URL of the server.
- * @param port that it usually has
+ * Returns the URL of the source's server.
+ * @param port The server's default port.
  */
 export function serverOf(config: SourceConfig, port: number): string {
   const host = config.host ?? 'localhost'

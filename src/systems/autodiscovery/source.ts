@@ -1,19 +1,22 @@
 /**
- * What a directory of clusters is to this room, whatever it is made of. The lists that people and
- * programs write have the same fields, so these are written as they travel.
+ * The interface that every cluster registry has in this module, whatever its back end. Field names
+ * are in their wire form, because cluster lists written by people and by tools use the same fields.
  */
 import { hostForUrl, maskCredentials } from '../../base/index.ts'
 import { MpregError } from '../../wire/index.ts'
 
 export interface FoundCluster {
-  /** As the source has it. Where it knows only addresses, a name for them. */
+  /**
+   * The cluster's id according to the source. A source that knows only addresses makes up a name
+   * for them.
+   */
   readonly cluster_id: string
   readonly cluster_name: string
   readonly region: string
   readonly server_url: string
   readonly bridge_url: string
   readonly health_status: string
-  /** From 0 to 100. */
+  /** The cluster's health, from 0 to 100. */
   readonly health_score: number
   readonly metadata: Readonly<Record<string, string>>
   /** The protocol of the source. */
@@ -22,31 +25,39 @@ export interface FoundCluster {
 
 export interface SourceAnswer {
   readonly clusters: readonly FoundCluster[]
-  /** What is wrong with each entry that was left out. */
+  /** The reason why each skipped entry was unusable. */
   readonly omitted: readonly string[]
-  /** What a person should know who wonders why nothing is found. Logged when it changes. */
+  /**
+   * A hint for an operator who is wondering why nothing is found. It is logged whenever it changes.
+   */
   readonly remark?: string
   /**
-   * Handed back with the next question, which is then answered when something has changed.
-   * Undefined: ask again after the interval.
+   * A cursor to pass to the next query, which then waits until something changes. If it is
+   * undefined, the source is polled again after its interval.
    */
   readonly since?: unknown
 }
 
 export interface Source {
   readonly protocol: string
-  /** For people: `consul http://localhost:8500`. */
+  /** The display name, such as `consul http://localhost:8500`. */
   readonly name: string
   readonly intervalSeconds: number
-  /** Whether `cluster_id` is that of a cluster, and not made of an address. */
+  /** Whether `cluster_id` is a real cluster id, and not derived from an address. */
   readonly knowsClusters: boolean
-  /** @throws Error that says what answered what */
+  /**
+   * Queries the source.
+   * @throws {Error} If the query fails. The message names the server and its response.
+   */
   ask(signal: AbortSignal, since?: unknown): Promise<SourceAnswer>
-  /** Undefined: nothing can be registered there. */
+  /**
+   * Creates a registration for this node's cluster. It is absent if the source does not support
+   * registration.
+   */
   register?(own: OwnCluster): Registration
 }
 
-/** What a node registers: the way into its cluster. */
+/** The entry that a node registers, which tells others how to reach its cluster. */
 export interface OwnCluster {
   readonly cluster_id: string
   readonly region: string
@@ -54,18 +65,18 @@ export interface OwnCluster {
 }
 
 export interface Registration {
-  /** Without a renewal for this time, the entry ends. */
+  /** The entry expires if it is not renewed within this time. */
   readonly ttlSeconds: number
   /**
-   * Writes the entry, or keeps it.
-   * @returns the node that holds the entry of this cluster
+   * Creates or renews the entry.
+   * @returns The node that holds this cluster's entry.
    */
   renew(signal: AbortSignal): Promise<string>
-  /** Removes the entry, if it is that of this node. */
+  /** Removes the entry if this node holds it. */
   withdraw(signal: AbortSignal): Promise<void>
 }
 
-/** The source can not be asked, or its answer can not be used. */
+/** A source cannot be queried, or its response is unusable. */
 export class SourceError extends MpregError {
   override readonly name = 'SourceError'
   readonly code = 'discovery_source'
@@ -75,16 +86,16 @@ export class SourceError extends MpregError {
   }
 }
 
-/** Nodes of one source that are kept; the others are left out, with a remark. */
+/** The maximum number of nodes kept from one source. Any others are dropped and reported. */
 export const FOUND_MAX = 1_000
-/** A bridge listens this many ports above its server, unless the source says otherwise. */
+/** A bridge's port is its server's port plus this offset, unless the source says otherwise. */
 const BRIDGE_PORT_OFFSET = 1_000
-/** How long a source may wait for a change before it answers. */
+/** How long a source may wait for a change before it responds. */
 export const CHANGE_WAIT_SECONDS = 50
 
 /**
- * A node of which the source has the address.
- * @param id of its cluster, or what stands for it
+ * Builds the entry for a node from the address that a source lists.
+ * @param id The id of the node's cluster, or a stand-in for it.
  */
 export function nodeAt(
   source: string,
@@ -112,8 +123,8 @@ export function nodeAt(
 }
 
 /**
- * An answer of no more nodes than are kept.
- * @param what the source lists: `records`
+ * Truncates a source's results to `FOUND_MAX` nodes, and reports how many were dropped.
+ * @param what A plural noun for what the source lists, such as `records`.
  */
 export function firstOf(
   clusters: readonly FoundCluster[],

@@ -1,6 +1,6 @@
 /**
- * Asks for SRV records over TCP from the start, where datagrams do not get through. The resolver of
- * the platform begins with UDP.
+ * Queries SRV records directly over TCP, for networks that block UDP. The platform's resolver
+ * always tries UDP first.
  */
 import { randomInt } from 'node:crypto'
 import { connect } from 'node:net'
@@ -15,7 +15,10 @@ export interface SrvRecord {
 
 const RECURSION_DESIRED = 0x0100
 
-/** @throws Error when no whole answer came, or one with an error */
+/**
+ * Sends one SRV query to a name server.
+ * @throws {Error} If no complete response arrives, or the response has an error code.
+ */
 export function srvOverTcp(
   name: string,
   host: string,

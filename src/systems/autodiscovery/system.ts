@@ -1,4 +1,4 @@
-/** Finding seeds and clusters where they are registered, as a system of a node. */
+/** The node system that finds seed nodes and clusters in registries. */
 import { isDnsPeerUrl } from '../../base/index.ts'
 import type { SystemDefinition } from '../contract/index.ts'
 import { autodiscoveryDoctor } from './doctor.ts'

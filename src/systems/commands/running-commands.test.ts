@@ -23,7 +23,7 @@ it('a call waits only for requests whose progress its caller may read', () => {
   const commands = createCommands(TokenRights.of({ clusterId: 'c', tokenRights }))
   const caller = { connectionId: 'one', identity: 'pages' }
   const rpc = encodeRpcRequest('u', [{ name: 'call', fun: 'add', args: [] }])
-  // As a pattern, it stands for any number of words.
+  // In a topic pattern, `#` would match any number of segments.
   const waits = [{ waitFor: { all: { request: '#' } } }]
   const text = followedFrame(rpc, { timeoutMs: 1_000, waits })
   const client = { text, caller, source: { caller } } as unknown as ClientFrame

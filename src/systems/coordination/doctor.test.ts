@@ -21,7 +21,7 @@ const CASES: Readonly<Record<string, Case>> = {
     finds: ['critical coordination_no_leader coordination'],
   },
   'a member that is away': {
-    // Only what the leader misses is away from the group.
+    // A member counts as unreachable only if the leader reports it missing.
     members: [
       { leader: 'n0', missing: ['n2'] },
       { leader: 'n0', missing: ['n0', 'n2'] },
@@ -86,7 +86,7 @@ const CASES: Readonly<Record<string, Case>> = {
 
 const NOW = 1_000
 
-/** @param lostSeconds how long ago node a lost its link to b */
+/** @param lostSeconds How long ago node a lost its link to b. */
 function examined(
   members: readonly CoordinationFacts[],
   lostSeconds?: number,

@@ -76,12 +76,12 @@ describe('a log with one command an entry, as it was written between two release
     const machine = new CoordinationMachine()
     const write = { op: 'write', id: 'w1', expected: [], writes: [{ key: 'a', value: '1' }] }
     const acquire = { op: 'acquire', name: 'nightly', holder: 'h', holders: 1, info: '' }
-    // Entry 1 is that of the first leader.
+    // Entry 1 is the entry that the first leader appends.
     machine.apply(JSON.stringify(write), 2)
     machine.apply(JSON.stringify({ ...acquire, leaseMs: 1_000 }), 5)
     expect(machine.keyValues.get('a')?.revision).toBe(2)
     expect(machine.locks.placeOf('nightly', 'h')?.token).toBe(5)
-    // Those of today go on after them.
+    // Revisions in the current format continue after the old ones.
     expect(apply(machine, { op: 'raise', above: 0 })).toEqual({ revision: 6 })
   })
 })

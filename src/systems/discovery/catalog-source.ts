@@ -1,13 +1,16 @@
-/** Where queries read: the catalog of the fabric, or a resolver's own. */
+/** The catalog that queries read: either the fabric's catalog or a resolver's copy of it. */
 import type { CatalogEntry } from '../../fabric/index.ts'
 import type { CatalogReader } from '../contract/index.ts'
 
 export interface CatalogSource extends Pick<CatalogReader, 'list' | 'node'> {
   /**
-   * It knows only what it followed. From others, the node that answers belongs to the answer even
-   * where its entries are not listed (yet).
+   * Whether this is a copy, which contains only the changes that it followed. With any other
+   * source, the responding node is included in the result even if its entries are not listed yet.
    */
   readonly isCopy?: boolean
-  /** An entry as answers show it: stamped with the latest sign of life of its node. */
+  /**
+   * Returns an entry as it appears in responses, with the time at which its node was last known to
+   * be alive.
+   */
   announced<E extends CatalogEntry>(entry: E): E
 }

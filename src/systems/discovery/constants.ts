@@ -1,23 +1,27 @@
-/** Limits of the discovery streams and stores, each with its reason. */
+/** Limits for the discovery streams and stores, and the reason for each. */
 
 /**
- * Summaries of other clusters that are kept: some hundred clusters with a hundred services each.
+ * The maximum number of summaries kept from other clusters. It allows for roughly a hundred
+ * clusters with a hundred services each.
  */
 export const SUMMARIES_MAX = 10_000
 /**
- * Namespaces with export figures of their own; a node that makes up names without end must not grow
- * for it.
+ * The maximum number of namespaces that have their own export statistics. It bounds memory use on a
+ * node that keeps generating new names.
  */
 export const EXPORTED_NAMESPACES_MAX = 1_000
 /**
- * A summary that takes one back must have a lifetime, or readers ignore it; it ends before a query
- * can return it.
+ * The TTL of a summary that withdraws an earlier one. Readers ignore a summary without a TTL, and
+ * this one expires before any query can return it.
  */
 export const WITHDRAWN_TTL_SECONDS = 0.001
-/** In one message: some hundred kilobytes, which every link takes. */
+/**
+ * The maximum number of summaries in one message. That is a few hundred kilobytes, which every link
+ * accepts.
+ */
 export const SUMMARIES_PER_MESSAGE_MAX = 1_000
 /**
- * In all kept answers of a resolver together: ten megabytes of references to entries. One long
- * answer is a whole kind of the catalog.
+ * The maximum total number of items in a resolver's cached results, which is ten megabytes of
+ * references to entries. A single result can contain every catalog entry of one kind.
  */
 export const KEPT_ITEMS_MAX = 1_000_000

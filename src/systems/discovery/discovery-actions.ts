@@ -1,4 +1,6 @@
-/** What operators do to what a node shows of the fabric, as the table of actions has it. */
+/**
+ * The operator actions that change what a node shows of the fabric, defined for the action table.
+ */
 import { Type } from 'typebox'
 import { counted } from '../../base/index.ts'
 import { type NamespaceRule, namespaceRule, type QueryFields } from '../../wire/index.ts'
@@ -90,7 +92,10 @@ interface Replaced {
   readonly rule_count: number
 }
 
-/** @throws Error for rules together with their removal */
+/**
+ * Converts the action's input into a request to replace the rules.
+ * @throws {Error} If both `rules` and `no_rules` are given.
+ */
 function requestOf({ no_rules: isEmpty = false, ...request }: PolicyInput): QueryFields {
   if (isEmpty && request.rules !== undefined)
     throw new Error('give rules, or no_rules, and not both')

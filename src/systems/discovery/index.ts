@@ -1,9 +1,10 @@
 /**
- * discovery: what there is in the fabric, for those who ask and for those who follow. Queries read
- * a catalog through the rules of visibility; a node publishes the changes of its catalog
- * (delta-stream.ts) and summaries of its services (summary-export.ts), keeps the summaries of
- * others (summary-store.ts), and can follow the catalog with a copy of its own (resolver.ts). Knows
- * no connections: a request comes with its caller. Start at system.ts.
+ * The discovery module tells clients what exists in the fabric, through queries and through
+ * subscriptions. Queries read a catalog, filtered by the visibility rules. A node publishes its
+ * catalog changes (delta-stream.ts) and summaries of its services (summary-export.ts), stores the
+ * summaries of other nodes (summary-store.ts), and can maintain its own copy of the catalog
+ * (resolver.ts). The module does not deal with connections, so each request carries its caller's
+ * identity. Start reading at system.ts.
  */
 export type { DiscoverySnapshot, DiscoverySystemSnapshot } from './metrics.ts'
 export type { Discovery } from './running-discovery.ts'

@@ -1,13 +1,16 @@
-/** Discovery: its rules, whom they and the limits turned away, what is exported and followed. */
+/**
+ * Discovery metrics: the namespace rules, requests denied by rules or rate limits, and the activity
+ * of summary export and of the resolver.
+ */
 import { counter, counterBy, gauge, gaugeBy, type MetricSection } from '../../telemetry/index.ts'
 import type { QueryCacheSnapshot } from './resolver/query-cache.ts'
 import type { DiscoveryStreamsSnapshot } from './streams/streams.ts'
 
 export interface DiscoverySnapshot {
   readonly policy_rules: number
-  /** By reason. */
+  /** The number of denied requests, by reason. */
   readonly denials: Readonly<Record<string, number>>
-  /** Counters of viewers forgotten while they still counted. */
+  /** The number of per-viewer rate limit counters that were evicted before their window ended. */
   readonly rate_limit_keys_evicted: number
 }
 
@@ -93,7 +96,7 @@ export const discoveryMetrics: readonly MetricSection<DiscoverySystemSnapshot>[]
 
 const CACHE_EVENTS = ['hits', 'misses', 'stale_serves', 'negative_hits', 'refreshes'] as const
 
-/** Of both kinds of questions together. */
+/** Sums the cache counters of catalog queries and cluster map queries. */
 function cacheEvents(counts: QueryCacheSnapshot | undefined): [string, number][] | undefined {
   return (
     counts &&

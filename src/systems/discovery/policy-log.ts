@@ -1,6 +1,6 @@
 /**
- * Namespace rules over restarts, with who checked or changed them. An entry is written together
- * with the rules it led to, so that neither is there without the other.
+ * Persists the namespace rules across restarts, along with an audit log of who validated or changed
+ * them. Each audit entry is written atomically with the rules that it produced.
  */
 
 import { type NamespacePolicy, type PolicySettings, readRules } from '../../authorization/index.ts'
@@ -9,11 +9,11 @@ import { readIntact, type StateStorage, StorageError } from '../../storage/index
 import { namespaceRule, type PolicyAuditEntry, policyAuditEntry } from '../../wire/index.ts'
 
 const LOG = 'namespace_policy'
-/** As many as are remembered. */
+/** The number of audit entries that are retained. */
 const ENTRIES_MAX = 500
 
 interface State {
-  /** The settings as they were when rules were applied. */
+  /** The rules that were in the settings when these rules were applied. */
   readonly configured: string
   readonly enabled: boolean
   readonly default_allow: boolean
@@ -24,10 +24,10 @@ export class PolicyLog {
   readonly #policy: NamespacePolicy
   readonly #log: LogScope
   readonly #storage: () => Pick<StateStorage, 'logs'> | undefined
-  /** The rules of the settings. */
+  /** The rules from the settings, in serialized form. */
   readonly #configured: string
 
-  /** @param policy as the settings have it */
+  /** @param policy The policy, which must still be as the settings define it. */
   constructor(
     policy: NamespacePolicy,
     log: LogScope,
@@ -40,8 +40,9 @@ export class PolicyLog {
   }
 
   /**
-   * Puts the rules in force that were applied last, unless the settings have other ones since.
-   * @returns the latest entries, and whether it did
+   * Reapplies the most recently applied rules, unless the rules in the settings have changed since
+   * then.
+   * @returns The latest audit entries, and whether the stored rules were applied.
    */
   async restore(): Promise<{
     readonly entries: readonly PolicyAuditEntry[]
@@ -70,9 +71,9 @@ export class PolicyLog {
   }
 
   /**
-   * Resolves when it is stored.
-   * @param applied the rules it leads to.
-   * @throws StorageError (by way of the promise)
+   * Stores an audit entry, and resolves once it is stored. Rejects with StorageError if the write
+   * fails.
+   * @param applied The rules that result from the entry, if it changes them.
    */
   async write(entry: PolicyAuditEntry, applied?: PolicySettings): Promise<void> {
     const { logs } = this.#storage() ?? {}
@@ -86,8 +87,9 @@ export class PolicyLog {
 }
 
 /**
- * Without its rules, a node would show what they hide.
- * @throws StorageError
+ * Parses the stored rules. Damage is an error, because a node without its rules would expose what
+ * they hide.
+ * @throws {StorageError} If the stored rules are damaged.
  */
 function stateOf(text: string): State {
   try {

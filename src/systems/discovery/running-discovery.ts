@@ -1,5 +1,5 @@
 /**
- * Discovery of a running node: the functions that answer questions, and the streams it publishes
+ * The discovery system of a running node: its query functions, and the streams that it publishes
  * and follows.
  */
 
@@ -19,25 +19,30 @@ import { SummaryQueries } from './queries/summary-queries.ts'
 import { type DiscoveryStatus, discoveryStatus } from './status.ts'
 import { DiscoveryStreams } from './streams/streams.ts'
 
-/** What monitoring shows of discovery. */
+/** The discovery API that monitoring uses. */
 export interface Discovery {
-  /** The namespace rules in force, and the latest that happened around them. */
+  /** Reports the current namespace rules and their recent audit entries. */
   readonly policyReport: Namespaces['report']
-  /** Unix seconds of the last change of the rules; undefined: they are those of the settings. */
+  /**
+   * Returns the time of the last rule change in Unix seconds, or undefined if the rules still come
+   * from the settings.
+   */
   policyAppliedAt(): number | undefined
   readonly status: DiscoveryStatus
-  /** In force now. */
+  /** The policy that is currently in effect. */
   readonly policy: PolicySettings
   readonly replaceRules: Namespaces['replaceRules']
   readonly checkRules: Namespaces['checkRules']
   /**
-   * Has the resolver begin anew.
-   * @returns how many entries it has then; undefined: the node is no resolver
+   * Rebuilds the resolver's copy of the catalog.
+   * @returns The resulting number of entries, or undefined if this node is not a resolver.
    */
   resync(): number | undefined
 }
 
-/** Answers to longer questions are not kept: a question stays in memory beside its answer. */
+/**
+ * Queries with a longer cache key are not cached, because the key stays in memory with the result.
+ */
 const KEPT_QUESTION_CHARACTERS_MAX = 4_096
 
 type Commands<Name extends QueryName> = Readonly<Record<Name, Command>>
@@ -49,7 +54,7 @@ export function createRunningDiscovery(
   const { access, policy } = visibility
   let joined: FabricHost | undefined
   let policyAppliedAt: number | undefined
-  /** @throws Error before the start */
+  /** Throws if the node has not started yet. */
   function fabric(): FabricHost {
     if (joined === undefined) throw new Error('the node has not started: it knows no others yet')
     return joined
@@ -66,7 +71,7 @@ export function createRunningDiscovery(
         : new PolicyLog(policy, env.log.scope('server'), storage),
     onApplied() {
       policyAppliedAt = env.clock.wall()
-      // A kept answer would show what is hidden now.
+      // Cached results could reveal entries that the new rules hide.
       streams.resolver?.queryCache?.clear()
       reviewCatalog(host, joined)
     },
@@ -116,7 +121,7 @@ function entriesIn(status: DiscoveryStatus): number {
   return Object.values(status.resolver().entry_counts).reduce((sum, count) => sum + count, 0)
 }
 
-/** Those that read the catalog, or the copy of a resolver. */
+/** Creates the commands that read the catalog, or a resolver's copy of it. */
 function catalogCommands(
   host: SystemHost,
   fabric: () => FabricHost,
@@ -176,7 +181,7 @@ function resolverCommands(
   status: DiscoveryStatus,
   streams: DiscoveryStreams,
 ): Commands<'resolver_cache_stats' | 'resolver_resync'> {
-  /** Its times print as such. */
+  /** Returns the resolver's status, with its timestamps marked to be encoded as floats. */
   function shown() {
     const known = status.resolver()
     const { stats } = known
@@ -208,7 +213,7 @@ function resolverCommands(
   }
 }
 
-/** Judges the entries that are here already by the rules that have just come into force. */
+/** Checks the existing catalog entries against the rules that have just taken effect. */
 function reviewCatalog({ env, visibility }: SystemHost, fabric: FabricHost | undefined): void {
   const { policy } = visibility
   const changed = Object.entries(fabric?.catalog.reviewPolicy() ?? {})
@@ -223,8 +228,8 @@ function reviewCatalog({ env, visibility }: SystemHost, fabric: FabricHost | und
 }
 
 /**
- * A node that uses hubs knows its own cluster only: a hub answers questions about more, by the
- * rules that the hub has.
+ * Queries that can span clusters. A node that uses hubs knows only its own cluster, so a hub
+ * answers wider queries, applying the hub's own rules.
  */
 const OF_ALL_CLUSTERS: ReadonlySet<string> = new Set([
   'catalog_query',
@@ -258,7 +263,10 @@ function throughHub<Name extends QueryName>(
   return Object.fromEntries(routed) as Commands<Name>
 }
 
-/** Peers are shown to all; what they offer is shown like everything else. */
+/**
+ * Creates the `list_peers` command. Every viewer sees all peers, but the peers' functions are
+ * filtered by the usual visibility rules.
+ */
 function peerList({ visibility }: SystemHost, fabric: () => FabricHost): Command {
   const { policy, viewers } = visibility
   return (request, caller) => {

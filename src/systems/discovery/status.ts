@@ -1,6 +1,6 @@
 /**
- * What is shown of discovery's streams and stores, over HTTP and by `resolver_cache_stats`. A part
- * that is switched off is shown with its settings and zeros.
+ * Reports the status of discovery's streams and stores, for HTTP and for `resolver_cache_stats`. A
+ * disabled component is reported with its settings and with zero counts.
  */
 import type { Clock } from '../../base/index.ts'
 import type { Settings } from '../../settings/index.ts'
@@ -23,7 +23,7 @@ const NO_ENTRIES: EntryCounts = {
   nodes: 0,
 }
 
-/** Of a part that there is, though it may be off. */
+/** The status variant for a resolver that exists, although it may be disabled. */
 type ResolverStatus = Extract<ResolverCacheStatus, { readonly generated_at: number }>
 
 export type DiscoveryStatus = ReturnType<typeof discoveryStatus>
@@ -47,7 +47,8 @@ export function discoveryStatus(
       return {
         ...shown(isOn, namespaces),
         ...snapshot,
-        // Deltas come from the catalog in this very process, and typed: none can be invalid.
+        // No delta can be invalid, because deltas arrive as typed objects from the catalog in the
+        // same process.
         stats: { deltas_applied, deltas_skipped, deltas_invalid: 0, ...last },
       }
     },

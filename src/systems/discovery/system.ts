@@ -1,4 +1,4 @@
-/** Discovery as a system of a node: what it declares. */
+/** The definition of discovery as a node system. */
 
 import { type QueryFields, queryText } from '../../wire/index.ts'
 import type { ChangesOf, SystemDefinition } from '../contract/index.ts'

@@ -1,6 +1,6 @@
 /**
- * Answers by name and type. They stay as long as what they were made from, so that a question asked
- * often costs a look into a map.
+ * Caches DNS answers by name and type. An answer stays cached until the data behind it changes, so
+ * a frequent query costs only a map lookup.
  */
 import type { Settings } from '../../settings/index.ts'
 import type { Directory } from './directory.ts'
@@ -9,19 +9,19 @@ import { addressLabel, askedName, type ZonedName, zonedName } from './names.ts'
 import { encodedRecord, recordsOf } from './records.ts'
 
 export interface KeptAnswer extends Answered {
-  /** Of the answers, the one to send first: another one each time. */
+  /** Returns the index of the record to send first. It rotates with each call. */
   next(): number
 }
 
 const KEPT_MAX = 10_000
-/** The zone above the names of addresses. */
+/** The subzone that contains the host names generated for IP addresses. */
 const HOSTS = 'host'
 
 export class Answers {
   readonly #directory: Directory
   readonly #settings: Settings
   #kept = new Map<string, KeptAnswer>()
-  /** Of the directory, when the first of them was made. */
+  /** The directory version that the cached answers were built from. */
   #version = -1
 
   constructor(directory: Directory, settings: Settings) {
@@ -64,12 +64,14 @@ export class Answers {
     return {
       code: answers === undefined ? 'NXDOMAIN' : 'NOERROR',
       answers: answers ?? [],
-      // Resolvers may remember that there is nothing for as long as the SOA record says (RFC 2308).
+      // The SOA record tells resolvers how long they may cache the negative answer (RFC 2308).
       authority: isNothing && zone !== '' ? [this.#authorityOf(zone)] : [],
     }
   }
 
-  /** Undefined: the name does not exist. */
+  /**
+   * Returns the records for a name below the zone apex, or undefined if the name does not exist.
+   */
   #answersBelow({ labels, zone }: ZonedName, type: string): Buffer[] | undefined {
     const { dnsMaxTtlSeconds: ttlMax, dnsMinTtlSeconds: ttlMin, dnsNameAddresses } = this.#settings
     const options = {
@@ -81,9 +83,11 @@ export class Answers {
           : `${address}.`,
     }
     const [label = '', parent, ...rest] = labels
-    // A denial would hold for all names below it (RFC 8020).
+    // Return an empty answer for the `host` subzone, because NXDOMAIN would apply to all names
+    // below it (RFC 8020).
     if (dnsNameAddresses && label === HOSTS && parent === undefined && zone !== '') return []
-    // Behind the name that an SRV record has for an address, if any target has it.
+    // If the name is one that SRV records use for an IP address, find that address among the
+    // current targets.
     const host =
       dnsNameAddresses && parent === HOSTS && rest.length === 0
         ? [...this.#directory.addresses].find((address) => addressLabel(address) === label)
@@ -98,7 +102,7 @@ export class Answers {
     return endpoints && recordsOf(endpoints, type, asked.protocol, options)
   }
 
-  /** Who answers for a zone, which resolvers need to remember that there is nothing. */
+  /** Builds a zone's SOA record, which resolvers need in order to cache negative answers. */
   #authorityOf(zone: string, name = zone): Buffer {
     const ttl = Math.trunc(this.#settings.dnsMinTtlSeconds)
     const times = { serial: 1, refresh: 3_600, retry: 600, expire: 86_400, minimum: ttl }

@@ -1,6 +1,6 @@
 /**
- * Asks a DNS server one question, over UDP or TCP: to see what a gateway answers, whatever the
- * resolver of the machine does.
+ * A minimal DNS client that sends one query over UDP or TCP. It shows what a gateway answers,
+ * independently of the system resolver.
  */
 import { randomInt } from 'node:crypto'
 import { createSocket } from 'node:dgram'
@@ -21,14 +21,14 @@ export interface DnsClientOptions {
   readonly host: string
   readonly port: number
   readonly useTcp?: boolean | undefined
-  /** Default: 2,000. */
+  /** The query timeout. Defaults to 2,000 ms. */
   readonly timeoutMs?: number | undefined
 }
 
 export interface DnsResult {
   readonly qname: string
   readonly qtype: string
-  /** `NOERROR`, `NXDOMAIN`, … */
+  /** The response code, such as `NOERROR` or `NXDOMAIN`. */
   readonly rcode: string
   readonly answers: readonly {
     readonly name: string
@@ -38,7 +38,7 @@ export interface DnsResult {
   }[]
 }
 
-/** The server did not answer, or what came was no answer. */
+/** The server did not respond, or its response was not an answer to the query. */
 export class DnsClientError extends MpregError {
   override readonly name = 'DnsClientError'
   readonly code = 'dns_no_answer'
@@ -47,7 +47,7 @@ export class DnsClientError extends MpregError {
 const TYPES = ['A', 'AAAA', 'SRV', 'TXT', 'SOA', 'NS', 'CNAME', 'MX', 'PTR', 'ANY'] as const
 const TIMEOUT_MS = 2_000
 const RECURSION_DESIRED = 0x0100
-/** What this client takes over UDP (RFC 6891). */
+/** The EDNS option that advertises the UDP payload size that this client accepts (RFC 6891). */
 const EDNS_OPTION: OptAnswer = {
   type: 'OPT',
   name: '.',
@@ -59,7 +59,10 @@ const EDNS_OPTION: OptAnswer = {
   options: [],
 }
 
-/** @throws InvalidOptionError for an unknown type, DnsClientError (both by way of the promise) */
+/**
+ * Sends one DNS query. Rejects with InvalidOptionError if the record type is unknown, and with
+ * DnsClientError if the server does not answer.
+ */
 export async function resolveDns(
   name: string,
   type: string,
@@ -70,7 +73,7 @@ export async function resolveDns(
     throw new InvalidOptionError(
       `Unsupported qtype: ${type.toUpperCase()}; there are ${TYPES.join(', ')}`,
     )
-  // Who can guess it can answer in the place of the server.
+  // The id must be unpredictable, because anyone who can guess it can forge the response.
   const id = randomInt(0x10000)
   const question: Packet = {
     type: 'query',
@@ -91,7 +94,7 @@ export async function resolveDns(
     return decoded
   }
   const first = await ask(!useTcp)
-  // A part of an answer is none: it is asked for over TCP (RFC 2181, 9).
+  // A truncated response must not be used, so the query is repeated over TCP (RFC 2181, 9).
   const { answers = [], ...rest } = first.flag_tc && !useTcp ? await ask(false) : first
   return {
     qname: name,
@@ -120,7 +123,7 @@ function overUdp(question: Buffer, host: string, port: number, timeoutMs: number
       else resolve(outcome)
     }
     socket.once('message', done).once('error', done)
-    // Connected, so that a port without a server is an error at once.
+    // Connect the socket, so that a port with no server fails immediately.
     socket.connect(port, host, (error?: Error) => {
       if (error === undefined) socket.send(question)
       else done(error)
@@ -144,7 +147,7 @@ function overTcp(question: Buffer, host: string, port: number, timeoutMs: number
   })
 }
 
-/** As zone files write it. */
+/** Formats a record's data in zone file syntax. */
 function dataText(answer: Answer): string {
   switch (answer.type) {
     case 'SRV':

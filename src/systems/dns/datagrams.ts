@@ -1,15 +1,18 @@
 /**
- * The UDP side of the gateway: a socket for each address that it answers from.
+ * The UDP side of the gateway, with one socket per local address.
  *
- * An answer must come from the address that was asked (RFC 2181, 4.1), and a socket that listens on
- * all addresses leaves the choice to the kernel. So a wildcard host stands for the addresses of
- * this machine, and `refresh` follows those that come and go.
+ * A response must come from the address that the query was sent to (RFC 2181, 4.1), but a socket
+ * bound to all addresses lets the kernel choose the source. A wildcard host is therefore expanded
+ * into this host's addresses, and `refresh` tracks addresses as they are added and removed.
  */
 import { createSocket, type Socket } from 'node:dgram'
 import { isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 
-/** A free port is looked for anew if another program has it at one of the addresses. */
+/**
+ * How many free ports to try. Another port is tried if the chosen one is in use at any of the
+ * addresses.
+ */
 const ATTEMPTS_MAX = 20
 
 export class Datagrams {
@@ -26,8 +29,8 @@ export class Datagrams {
   }
 
   /**
-   * @param port 0: any that is free at all addresses.
-   * @throws Error if it is taken (by way of the promise)
+   * Binds the sockets. Rejects if the port is in use.
+   * @param port The port, or 0 for any port that is free at all addresses.
    */
   static async open(port: number, options: DatagramOptions): Promise<Datagrams> {
     for (let attempt = 1; ; attempt++) {
@@ -36,8 +39,8 @@ export class Datagrams {
       try {
         for (const address of addressesOf(options)) {
           const socket = await bind(address, bound).catch((error: NodeJS.ErrnoException) => {
-            // While a machine starts, it lists IPv6 addresses that it can not use yet. They are
-            // tried with the next refresh.
+            // While a host is booting, it lists IPv6 addresses that cannot be bound yet. The next
+            // refresh tries them again.
             if (isWildcard(options.host) && error.code === 'EADDRNOTAVAIL') return undefined
             throw error
           })
@@ -53,7 +56,7 @@ export class Datagrams {
     }
   }
 
-  /** Answers at addresses that are new, and leaves those that have gone. */
+  /** Opens sockets for new addresses, and closes those of addresses that no longer exist. */
   async refresh(): Promise<void> {
     if (!isWildcard(this.#options.host)) return
     const present = new Set(addressesOf(this.#options))
@@ -62,7 +65,8 @@ export class Datagrams {
     await closed(gone.map(([, socket]) => socket))
     for (const address of present) {
       if (this.#sockets.has(address)) continue
-      // Taken by another program, or gone again: it is tried with the next refresh.
+      // The port may be in use by another program, or the address may be gone again. The next
+      // refresh retries it.
       const socket = await bind(address, this.port).catch(() => undefined)
       if (socket === undefined) continue
       if (this.#isClosed) return closed([socket])
@@ -80,7 +84,8 @@ export class Datagrams {
   #answer(socket: Socket): void {
     socket.on('message', (message, { address, port }) => {
       const answer = this.#options.reply(message, address)
-      // A client that is gone is none of the gateway's business.
+      // Send errors are ignored, because the gateway can do nothing about a client that has gone
+      // away.
       if (answer !== undefined) socket.send(answer, port, address, () => {})
     })
   }
@@ -88,9 +93,12 @@ export class Datagrams {
 
 export interface DatagramOptions {
   readonly host: string
-  /** @returns the answer; undefined: none */
+  /**
+   * Handles one query.
+   * @returns The response, or undefined to send none.
+   */
   readonly reply: (message: Buffer, address: string) => Buffer | undefined
-  /** Of this machine, where `host` is a wildcard. */
+  /** Lists this host's addresses. It is used when `host` is a wildcard. */
   readonly addresses?: () => readonly string[]
 }
 
@@ -98,7 +106,7 @@ function isWildcard(host: string): boolean {
   return host === '0.0.0.0' || host === '::'
 }
 
-/** Of a wildcard, those that it stands for: `::` includes IPv4. */
+/** Returns the addresses to bind, expanding a wildcard host. `::` includes the IPv4 addresses. */
 function addressesOf({ addresses, host }: DatagramOptions): readonly string[] {
   if (!isWildcard(host)) return [host]
   if (addresses !== undefined) return addresses()
@@ -122,7 +130,7 @@ async function bind(address: string, port: number): Promise<Socket> {
     socket.close()
     throw error
   }
-  // Answers to clients that are gone come back as errors.
+  // Ignore later socket errors, which are caused by responses to clients that have gone away.
   return socket.removeAllListeners('error').on('error', () => {})
 }
 

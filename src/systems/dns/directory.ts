@@ -1,6 +1,6 @@
 /**
- * What the catalog offers, by the names that the DNS has for it: made when somebody asks, and again
- * when the catalog has changed.
+ * Indexes the catalog by DNS name. The index is built on the first query, and rebuilt after the
+ * catalog changes.
  */
 import { isIP } from 'node:net'
 import {
@@ -22,27 +22,27 @@ export interface DirectoryDeps {
   readonly catalog: CatalogReader
   readonly membership: Pick<Membership, 'stateOf'>
   readonly policy: NamespacePolicy
-  /** On whose behalf the DNS asks. */
+  /** The identity whose visibility rules apply to DNS queries. */
   readonly viewer: Viewer
 }
 
 /**
- * A busy catalog changes many times a second, and a large one takes long to read: it may take one
- * part in so many of the time.
+ * A busy catalog changes many times per second, and a large one is slow to index. The index is
+ * therefore kept for at least this long, and for `WORK_SHARE` times as long as it took to build.
  */
 const STANDS_MS_MIN = 100
 const WORK_SHARE = 20
-/** Nodes that are gone are left out after this time. */
+/** Dead nodes disappear from answers within this time. */
 const LIVENESS_MS = 1_000
 
 export class Directory {
   readonly #deps: DirectoryDeps
   #index: Index | undefined
-  /** Of what the index was made. */
+  /** The catalog generation that the index was built from. */
   #generation = -1
   #rules: NamespacePolicy['rules'] | undefined
   #isPolicyOn = false
-  /** Monotonic ms from which the index may be made anew. */
+  /** The monotonic time, in milliseconds, at which the index may next be rebuilt. */
   #standsUntilMs = 0
   #livenessMs = 0
   #version = 0
@@ -51,27 +51,28 @@ export class Directory {
     this.#deps = deps
   }
 
-  /** Changes when answers may have. */
+  /** A number that changes whenever any answer may have changed. */
   get version(): number {
     this.#current()
     return this.#version
   }
 
-  /** Of all targets. */
+  /** The IP addresses of all targets. */
   get addresses(): ReadonlySet<string> {
     return this.#current().addresses
   }
 
   /**
-   * Undefined: nothing has that name. Empty: names below it exist, or all nodes that have it are
-   * gone.
+   * Returns the live endpoints for a name, or undefined if the name does not exist. The list is
+   * empty if only names below it exist, or if all its nodes are down.
    */
   find(asked: AskedName): readonly Endpoint[] | undefined {
     const index = this.#current()
     const endpoints = index.find(asked)
     if (endpoints.length > 0) return endpoints.filter(({ nodeId }) => this.#isThere(nodeId))
     if (asked.kind !== 'service' || asked.protocol !== undefined) return undefined
-    // `_tcp.feed.market` is above `_svc._tcp.feed.market`.
+    // The name may be a parent of an existing one, as `_tcp.feed.market` is of
+    // `_svc._tcp.feed.market`.
     return index.above.has(dottedName(asked).replace(/^_[^.]+\./, '')) ? [] : undefined
   }
 
@@ -107,10 +108,13 @@ export class Directory {
 }
 
 class Index {
-  /** Names that have others below them: resolvers take a denial to hold for all of those. */
+  /**
+   * Names that have other names below them. They must not get NXDOMAIN, because resolvers would
+   * apply it to all names below.
+   */
   readonly above = new Set(['node'])
   readonly addresses = new Set<string>()
-  /** By kind and name. */
+  /** The endpoints, keyed by kind and name. */
   readonly #endpoints = new Map<
     string,
     { readonly namespace: string; readonly endpoint: Endpoint }[]
@@ -132,7 +136,7 @@ class Index {
       const { namespace } = summaryOfEntry(entry)
       const endpoint = endpointAtNode(entry, catalog.node(entry.node_id), namespace)
       const own = name.slice(name.lastIndexOf('.') + 1)
-      // Also under the namespace that it was registered with.
+      // Also index the function under the namespace that it was registered with.
       const names = [name, namespace === '' ? own : `${namespace}.${own}`]
       for (const known of new Set(names.map((one) => one.toLowerCase()))) {
         this.#add('function', known, endpoint)
@@ -169,14 +173,17 @@ class Index {
     for (const { host } of endpoint.targets) if (isIP(host) !== 0) this.addresses.add(host)
   }
 
-  /** @param dotted in the order of the DNS: the name, then its namespace from the inside out */
+  /**
+   * Records a name and all its parents as existing.
+   * @param dotted The name in DNS order: the name first, then its namespace.
+   */
   #mark(dotted: string): void {
     for (let rest = dotted; !this.above.has(rest); rest = rest.slice(rest.indexOf('.') + 1))
       this.above.add(rest)
   }
 }
 
-/** `market.eu.feed` is `feed.market.eu` there. */
+/** Converts a fabric name to DNS order, so `market.eu.feed` becomes `feed.market.eu`. */
 function dnsOrder(name: string): string {
   return dottedName({ name: name.slice(name.lastIndexOf('.') + 1), namespace: namespaceOf(name) })
 }

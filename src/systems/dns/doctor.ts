@@ -1,4 +1,7 @@
-/** The doctor's rule for services: one that does not answer is not found either. */
+/**
+ * The doctor rule for services. It reports a service that fails its health check and therefore
+ * cannot be found.
+ */
 import {
   doctorOf,
   type Examination,
@@ -23,7 +26,7 @@ const serviceTrouble = record({
 export type ServiceTrouble = FactsOf<typeof serviceTrouble>
 
 const dnsFacts = record({
-  /** Services of the node that are not announced. */
+  /** The node's services that are not announced because they are unhealthy. */
   unhealthy_services: optional(listOf(serviceTrouble)),
 })
 export type DnsFacts = FactsOf<typeof dnsFacts>

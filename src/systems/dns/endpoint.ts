@@ -1,4 +1,4 @@
-/** Where something of the fabric is reached, as the DNS answers it. */
+/** Where a service, function, queue or node can be reached, in the form needed for DNS answers. */
 import type { FunctionEntry, NodeEntry, QueueEntry, ServiceEntry } from '../../wire/index.ts'
 
 export interface Endpoint {
@@ -7,12 +7,12 @@ export interface Endpoint {
   readonly targets: readonly EndpointTarget[]
   readonly priority: number
   readonly weight: number
-  /** One TXT record each. */
+  /** The strings to return as TXT records, one record each. */
   readonly texts: readonly string[]
 }
 
 export interface EndpointTarget {
-  /** A name, or an address without brackets. */
+  /** A host name, or an IP address without brackets. */
   readonly host: string
   readonly port: number
   readonly protocol: string
@@ -32,8 +32,8 @@ export function endpointOfService(entry: ServiceEntry): Endpoint {
 }
 
 /**
- * Where a node is reached, or a function or queue that it has.
- * @param node undefined: it announced no addresses
+ * Builds the endpoint of a node, or of a function or queue on that node.
+ * @param node The node's catalog entry, or undefined if it has announced no addresses.
  */
 export function endpointAtNode(
   entry: FunctionEntry | QueueEntry | NodeEntry,
@@ -70,7 +70,7 @@ function textsOf(
   return Object.entries(parts).flatMap(([name, value]) => (value === '' ? [] : `${name}=${value}`))
 }
 
-/** As Python nodes write it. */
+/** Formats a metadata value in the same way as Python nodes. */
 function valueText(value: unknown): string {
   if (typeof value !== 'boolean') return String(value)
   return value ? 'True' : 'False'

@@ -1,4 +1,4 @@
-/** Who has a service, and why it is found or not. */
+/** Explains which nodes have a service, and why it can or cannot be found. */
 
 import {
   didYouMean,
@@ -10,7 +10,10 @@ import type { FabricHost } from '../contract/index.ts'
 import { dottedName } from './names.ts'
 import type { Registry } from './registry.ts'
 
-/** @param asked `feed`, or `feed.market.eu` with its namespace */
+/**
+ * Builds the explanation for one service.
+ * @param asked A service name such as `feed`, or `feed.market.eu` with its namespace.
+ */
 export function explainOneService(
   { catalog, membership, nodeId }: Pick<FabricHost, 'catalog' | 'membership' | 'nodeId'>,
   clusterId: string,
@@ -63,7 +66,7 @@ export function explainOneService(
   let reason = `${found} of ${candidates.length} nodes that registered it announce it`
   if (candidates.length === 0) {
     const known = [...catalog.list('services'), ...registry.list().map(({ service }) => service)]
-    // With their namespaces, if one was given.
+    // Suggestions include namespaces only if the request included one.
     const names = known.map((one) => (namespace === '' ? one.name : dottedName(one)))
     verdict = 'unknown'
     reason = `no node known here has registered a service of this name, or this node may not see it${didYouMean(asked, names)}`

@@ -1,4 +1,4 @@
-/** The functions by which clients register services and find them. */
+/** The functions that clients call to register and find services. */
 import { type Call, requestFunction } from '../../rpc/index.ts'
 import { float, QueryError, type QueryFields, queryText, RawJson } from '../../wire/index.ts'
 import type { SystemFunction, SystemHost } from '../contract/index.ts'
@@ -17,7 +17,7 @@ export function dnsFunctions(
     access.admitChange(name, viewers.of(caller, request), caller)
   }
 
-  /** `catalog_query` knows who may see what, and pages. */
+  /** Delegates to `catalog_query`, which applies the visibility rules and paginates. */
   async function find(request: QueryFields, call: Call): Promise<object> {
     const query = host.registry.list().find(({ name }) => name === 'catalog_query')
     if (query === undefined)

@@ -1,4 +1,4 @@
-/** The sockets of the gateway: datagrams, and connections over which several questions may come. */
+/** The gateway's sockets: UDP, and TCP connections that can each carry several queries. */
 import { createServer, type Socket } from 'node:net'
 import type { Access, Viewer } from '../../authorization/index.ts'
 import { describeThrown, type Env, KeyedRateLimiter } from '../../base/index.ts'
@@ -11,7 +11,7 @@ export interface GatewayDeps {
   readonly env: Env
   readonly settings: Settings
   readonly answers: Answers
-  /** Counts questions, as the rules of discovery want it. */
+  /** Counts queries against discovery's rate limits. */
   readonly access: Access
   readonly viewer: Viewer
 }
@@ -19,12 +19,15 @@ export interface GatewayDeps {
 export type Gateway = Awaited<ReturnType<typeof openGateway>>
 
 const IDLE_MS = 10_000
-/** How often addresses of this machine are looked at that come and go. */
+/** How often to check for addresses that were added to or removed from this host. */
 const REFRESH_MS = 10_000
 const CONNECTIONS_MAX = 1_000
 const ADDRESSES_MAX = 10_000
 
-/** @throws DnsListenError */
+/**
+ * Opens the gateway's UDP and TCP ports.
+ * @throws {DnsListenError} If a port cannot be opened.
+ */
 export async function openGateway(deps: GatewayDeps) {
   const { env, settings } = deps
   const { dnsListenHost, dnsTcpPort, dnsUdpPort } = settings
@@ -55,22 +58,22 @@ export async function openGateway(deps: GatewayDeps) {
   }
 }
 
-/** Answers questions, whatever they came over, and counts them. */
+/** Answers and counts the queries from both transports. */
 class Responder {
   readonly counts = {
     udp: 0,
     tcp: 0,
-    /** Messages that could not be read. */
+    /** The number of messages that could not be parsed. */
     malformed: 0,
     totalMs: 0,
     maxMs: 0,
     byCode: { NOERROR: 0, SERVFAIL: 0, NXDOMAIN: 0, NOTIMP: 0, REFUSED: 0, BADVERS: 0 },
-    /** Unix seconds; null: none. */
+    /** Time of the last query in Unix seconds, or null if there has been none. */
     lastQueryAt: null as number | null,
     lastError: null as string | null,
   }
   readonly #deps: GatewayDeps
-  /** Undefined: addresses may ask as often as they want. */
+  /** The rate limit per client address, or undefined if there is no limit. */
   readonly #limit: KeyedRateLimiter | undefined
 
   constructor(deps: GatewayDeps) {
@@ -81,7 +84,7 @@ class Responder {
     this.#limit = new KeyedRateLimiter(deps.env.clock, limits)
   }
 
-  /** Undefined: nothing is answered. */
+  /** Returns the response to a message, or undefined if none should be sent. */
   reply(message: Buffer, address: string, over: 'tcp' | 'udp'): Buffer | undefined {
     const { clock, log } = this.#deps.env
     const { counts } = this
@@ -117,10 +120,10 @@ class Responder {
     return writeAnswer(question, { code, answers: [], authority: [] }, over === 'udp')
   }
 
-  /** Why a question gets no answer. */
+  /** Returns the error code with which to refuse a query, or undefined if it can be answered. */
   #refusal(question: Question, address: string): ResponseCode | undefined {
     if (!question.isQuery) return 'NOTIMP'
-    // RFC 6891, 6.1.3.
+    // Only EDNS version 0 is supported (RFC 6891, 6.1.3).
     if (question.ednsVersion > 0) return 'BADVERS'
     if (!question.isInternet || this.#limit?.tryTake(address) === false) return 'REFUSED'
     const { access, viewer } = this.#deps
@@ -134,8 +137,8 @@ class Responder {
 }
 
 /**
- * Answers the questions of a connection one after another. Who does not read its answers is asked
- * to wait.
+ * Answers the queries on a TCP connection in order. Reading pauses while the client is not
+ * consuming its responses.
  */
 function converse(socket: Socket, reply: (message: Buffer) => Buffer | undefined): void {
   let rest = Buffer.alloc(0)

@@ -1,7 +1,8 @@
 /**
- * dns: services by name. A node keeps those that were registered with it and announces them while
- * they are well; its DNS gateway answers for those of the whole fabric, and for functions, queues
- * and nodes. Start at running-dns.ts, then answers.ts.
+ * The dns module finds services by name. A node keeps the services that were registered with it,
+ * and announces them while they are healthy. Its DNS gateway answers for the services of the whole
+ * fabric, and also for functions, queues and nodes. Start reading at running-dns.ts, then
+ * answers.ts.
  */
 export { DnsClientError, type DnsClientOptions, type DnsResult, resolveDns } from './client.ts'
 export { nodeIdOf, nodeLabel } from './names.ts'

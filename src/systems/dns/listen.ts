@@ -1,15 +1,16 @@
 /**
- * Chooses and opens the two ports of the gateway.
+ * Chooses and opens the gateway's UDP and TCP ports.
  *
- * A client repeats a truncated answer's question over TCP, at the number of the UDP port (RFC 7766,
- * 5). So a port that the settings leave open gets the number of the other one.
+ * A client that gets a truncated response repeats its query over TCP, on the same port number as
+ * UDP (RFC 7766, 5). If the settings specify only one of the ports, the other one therefore gets
+ * the same number.
  */
 import type { Server } from 'node:net'
 import { listenAdvice } from '../../base/index.ts'
 import { MpregError } from '../../wire/index.ts'
 import { type DatagramOptions, Datagrams } from './datagrams.ts'
 
-/** 0 stands for any free port. */
+/** The configured ports. 0 means any free port. */
 interface Ports {
   readonly udp: number
   readonly tcp: number
@@ -20,13 +21,16 @@ class DnsListenError extends MpregError {
   readonly code = 'dns_listen'
 }
 
-/** A number that is free for UDP can be in use for TCP, for example by an outgoing connection. */
+/**
+ * How many free ports to try. A port that is free for UDP can be in use for TCP, for example by an
+ * outgoing connection.
+ */
 const FREE_PORTS_TRIED_MAX = 20
 
 /**
- * Makes `server` listen and opens the UDP sockets. The two numbers differ only if the settings name
- * two, or if they name one that is taken for the other transport.
- * @throws DnsListenError (by way of the promise); then nothing is left open
+ * Makes `server` listen and opens the UDP sockets. The two port numbers differ only if the settings
+ * specify different ones, or specify one that is in use for the other transport. Rejects with
+ * DnsListenError on failure, leaving nothing open.
  */
 export async function listenOnBoth(
   server: Server,

@@ -6,7 +6,8 @@ const QUESTION = Buffer.from(
   'hex',
 )
 /**
- * Where the header says how many questions, answers, authorities and additional records there are.
+ * The offsets of the header fields that count questions, answers, authorities and additional
+ * records.
  */
 const COUNTS = [4, 6, 8, 10]
 

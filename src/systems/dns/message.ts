@@ -1,36 +1,38 @@
-/**
- * Messages of the DNS: what is read of a question, and how its answer is put together from records
- * that are encoded already.
- */
+/** Parses DNS queries, and assembles responses from records that are already encoded. */
 import { decode } from 'dns-packet'
 
 export interface Question {
   readonly id: number
-  /** As it was asked, without the last dot. */
+  /** The name as it appears in the query, without the trailing dot. */
   readonly name: string
   readonly type: string
-  /** Asked to ask others, which this server never does. */
+  /** Whether the client requested recursion, which this server never performs. */
   readonly isRecursive: boolean
-  /** The bytes of the first question, which the answer repeats. */
+  /** The raw bytes of the first question, which the response repeats. */
   readonly bytes: Buffer
-  /** What the client takes over UDP, by its EDNS option; undefined: it has none. */
+  /**
+   * The UDP payload size that the client accepts according to its EDNS option, or undefined if it
+   * sent none.
+   */
   readonly udpBytesMax: number | undefined
-  /** Of the EDNS option; 0 without one. */
+  /** The EDNS version, or 0 if the query has no EDNS option. */
   readonly ednsVersion: number
-  /** Anything but a query is not understood. */
+  /** Whether the opcode is a standard query, which is the only one supported. */
   readonly isQuery: boolean
-  /** Whether it is of the class of the internet, or of any. */
+  /** Whether the query class is IN or ANY. */
   readonly isInternet: boolean
-  /** The bits of the operation, which the answer repeats (RFC 1035, 4.1.1). */
+  /** The opcode bits, which the response repeats (RFC 1035, 4.1.1). */
   readonly operation: number
 }
 
 export interface Answered {
   readonly code: ResponseCode
   readonly answers: readonly Buffer[]
-  /** With a name of its own. */
+  /** The authority records. Unlike the answers, each contains its own name. */
   readonly authority: readonly Buffer[]
-  /** False: nobody else is asked, and the answer says so. Default: as Python nodes answer. */
+  /**
+   * Whether the response sets the "recursion available" flag. Defaults to true, as on Python nodes.
+   */
   readonly offersRecursion?: boolean
 }
 
@@ -51,20 +53,21 @@ const AUTHORITATIVE = 0x0400
 const TRUNCATED = 0x0200
 const RECURSION_DESIRED = 0x0100
 const RECURSION_AVAILABLE = 0x0080
-/** Where the name of the question is, for records that are about it. */
+/** A compression pointer to the question's name, used as the name of each answer record. */
 const NAME_POINTER = Buffer.from([0xc0, HEADER_BYTES])
 const PLAIN_UDP_BYTES = 512
-/** Larger datagrams are cut on the way, and those are lost. */
+/** The maximum UDP response size. Larger datagrams are fragmented in transit and get lost. */
 const UDP_BYTES_MAX = 1_232
 const OPTION_BYTES = 11
-/** An empty name, type and class. */
+/** The smallest possible question: an empty name, a type and a class. */
 const QUESTION_BYTES_MIN = 5
-/** The same, life and length. */
+/** The smallest possible record: an empty name, a type, a class, a TTL and a data length. */
 const RECORD_BYTES_MIN = 11
 
 /**
- * The first question; undefined: there is none, or it is an answer.
- * @throws Error for what is no message of the DNS
+ * Parses a message's first question. Returns undefined if there is none, or if the message is a
+ * response.
+ * @throws {Error} If the bytes are not a valid DNS message.
  */
 export function readQuestion(message: Buffer): Question | undefined {
   checkCounts(message)
@@ -90,9 +93,9 @@ export function readQuestion(message: Buffer): Question | undefined {
 }
 
 /**
- * The reader of messages makes room for as many entries as the header promises: a few bytes could
- * cost half a megabyte.
- * @throws RangeError for more than the message has room for
+ * Checks the header's record counts before decoding. The decoder allocates as many entries as the
+ * header claims, so a few bytes could otherwise cost half a megabyte.
+ * @throws {RangeError} If the header claims more records than the message can hold.
  */
 function checkCounts(message: Buffer): void {
   if (message.length < HEADER_BYTES)
@@ -106,7 +109,11 @@ function checkCounts(message: Buffer): void {
     )
 }
 
-/** @throws RangeError for a name that points elsewhere: there is nothing before it */
+/**
+ * Returns the offset just past the first question.
+ * @throws {RangeError} If the name uses a compression pointer, since there is no earlier name to
+ *   point to.
+ */
 function endOfQuestion(message: Buffer): number {
   let at = HEADER_BYTES
   for (let length = message[at] ?? 0; length !== 0; length = message[at] ?? 0) {
@@ -117,8 +124,9 @@ function endOfQuestion(message: Buffer): number {
 }
 
 /**
- * @param isDatagram it has to fit into one.
- * @param first of the answers, which are sent in turn
+ * Encodes the response to a question.
+ * @param isDatagram Whether the response must fit into one UDP datagram.
+ * @param first The index of the answer to send first. The others follow in rotation.
  */
 export function writeAnswer(
   question: Question,
@@ -138,7 +146,7 @@ export function writeAnswer(
   let answersSent = 0
   for (; answersSent < answers.length; answersSent++) {
     const record = answers[(first + answersSent) % answers.length] as Buffer
-    // The pointer takes the place of one byte.
+    // The two-byte pointer replaces the record's one-byte empty name.
     if (used + record.length + 1 > room) break
     used += record.length + 1
     parts.push(NAME_POINTER, record.subarray(1))
@@ -167,8 +175,11 @@ export function writeAnswer(
   return Buffer.concat([header, bytes, ...parts, code === 'BADVERS' ? BADVERS_OPTION : OPTION])
 }
 
-/** What this server takes over UDP: root name, type 41, size, no flags, no options. */
+/**
+ * The EDNS option that advertises this server's UDP payload size: root name, type 41, size, no
+ * flags and no options.
+ */
 const OPTION = Buffer.from([0, 0, 41, UDP_BYTES_MAX >> 8, UDP_BYTES_MAX & 0xff, 0, 0, 0, 0, 0, 0])
-/** The upper bits of its code stand in the option (RFC 6891, 6.1.3). */
+/** The upper bits of the BADVERS code go into the EDNS option (RFC 6891, 6.1.3). */
 const BADVERS_OPTION = Buffer.from(OPTION)
 BADVERS_OPTION[5] = RESPONSE_CODES.BADVERS >> 4

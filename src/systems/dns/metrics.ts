@@ -1,10 +1,10 @@
-/** Services of this node, and what its DNS gateway answered. */
+/** Metrics for this node's services and for the queries that its DNS gateway has answered. */
 import { counterBy, gaugeBy, type MetricSection } from '../../telemetry/index.ts'
 import type { Gateway } from './gateway.ts'
 
 export interface DnsSnapshot {
   readonly services: { readonly announced: number; readonly unhealthy: number }
-  /** Undefined: this node has no gateway. */
+  /** The gateway's counters, or undefined if this node has no gateway. */
   readonly gateway: Gateway['counts'] | undefined
 }
 

@@ -1,19 +1,19 @@
-/**
- * Names of the DNS, and what they stand for in the fabric: services, functions, queues and nodes.
- */
+/** Maps DNS names to what they mean in the fabric: services, functions, queues and nodes. */
 import { createHash } from 'node:crypto'
 
 export interface AskedName {
   readonly kind: 'service' | 'function' | 'queue' | 'node'
-  /** In lower case. Of functions and queues: the whole name, namespace included. */
+  /**
+   * The name in lower case. For functions and queues, it is the full name including the namespace.
+   */
   readonly name: string
-  /** Of a service, in lower case; empty: any. */
+  /** A service's namespace in lower case. An empty string matches any namespace. */
   readonly namespace: string
-  /** Of the second label: `tcp`. Names without it have no SRV records. */
+  /** The protocol from the second label, such as `tcp`. Names without one have no SRV records. */
   readonly protocol: string | undefined
 }
 
-/** The name of a service with its namespace, as the DNS has them: `feed.market`. */
+/** Joins a service's name and namespace in DNS order, as in `feed.market`. */
 export function dottedName({
   name,
   namespace,
@@ -25,7 +25,7 @@ export function dottedName({
 }
 
 export interface ZonedName {
-  /** Empty: the name is outside of all zones. */
+  /** The zone, or an empty string if the name is outside all zones. */
   readonly zone: string
   /** The labels before the zone, in lower case. */
   readonly labels: readonly string[]
@@ -38,8 +38,8 @@ const KINDS = new Map([
 ] as const)
 
 /**
- * The longest zone that a name lies in; undefined: it lies in none.
- * @param zones in lower case
+ * Splits a name at the longest zone that contains it. Returns undefined if no zone does.
+ * @param zones The zones, in lower case.
  */
 export function zonedName(name: string, zones: readonly string[]): ZonedName | undefined {
   const lower = name.toLowerCase()
@@ -51,7 +51,10 @@ export function zonedName(name: string, zones: readonly string[]): ZonedName | u
     : { zone, labels: lower === zone ? [] : lower.slice(0, -zone.length - 1).split('.') }
 }
 
-/** @param labels before the zone, at least one */
+/**
+ * Determines what a name refers to in the fabric.
+ * @param labels The labels before the zone. There must be at least one.
+ */
 export function askedName(labels: readonly string[]): AskedName {
   const [first = '', second = '', ...rest] = labels
   const kind = KINDS.get(first as '_svc')
@@ -69,19 +72,19 @@ export function askedName(labels: readonly string[]): AskedName {
 const ALPHABET = 'abcdefghijklmnopqrstuvwxyz234567'
 const LABEL_MAX = 63
 
-/** The label under which the DNS knows a node; empty for an empty id. */
+/** Returns a node's DNS label, or an empty string for an empty id. */
 export function nodeLabel(nodeId: string): string {
   if (nodeId === '') return ''
   const label = `b32-${base32(Buffer.from(nodeId))}`
-  // Long ids do not fit into a label.
+  // An id that is too long for a label is hashed.
   return label.length <= LABEL_MAX
     ? label
     : `sha-${base32(createHash('sha256').update(nodeId).digest()).slice(0, 32)}`
 }
 
 /**
- * The id of a node from its label; undefined: the label is of no node, or has only a part of its
- * id.
+ * Decodes a node id from its label. Returns undefined if the label is not a node label, or does not
+ * contain the full id.
  */
 export function nodeIdOf(label: string): string | undefined {
   if (!label.toLowerCase().startsWith('b32-')) return /^[a-z0-9-]+$/.test(label) ? label : undefined
@@ -120,12 +123,18 @@ function base32(bytes: Buffer): string {
   return bits === 0 ? text : text + ALPHABET[(value << (5 - bits)) & 31]
 }
 
-/** The label of an address, where answers have to name hosts: `ip4-10-0-1-7`. */
+/**
+ * Returns the label that stands for an IP address where a record requires a host name, such as
+ * `ip4-10-0-1-7`.
+ */
 export function addressLabel(address: string): string {
   return address.includes(':') ? `ip6-${hexOf(address)}` : `ip4-${address.replaceAll('.', '-')}`
 }
 
-/** All 32 digits of an IPv6 address: a label can not end with the dash that `::` would leave. */
+/**
+ * Expands an IPv6 address to all 32 hex digits. Replacing the colons of `::` could leave a trailing
+ * hyphen, which labels do not allow.
+ */
 function hexOf(address: string): string {
   const [head = '', tail] = address.toLowerCase().split('::')
   const groups = (text: string | undefined) =>
@@ -135,7 +144,7 @@ function hexOf(address: string): string {
   return [...first, ...zeros, ...last].map((group) => group.padStart(4, '0')).join('')
 }
 
-/** An IPv4 address at the end stands for two groups. */
+/** Converts an embedded IPv4 address into the two hex groups that it stands for. */
 function plainGroups(group: string): readonly string[] {
   if (!group.includes('.')) return [group]
   const [a = 0, b = 0, c = 0, d = 0] = group.split('.').map(Number)

@@ -1,6 +1,6 @@
 /**
- * Services of the program that runs the node: their health is checked, and they end with the
- * process.
+ * Services registered by the application that runs the node. They are health-checked, and their
+ * registrations end when the process exits.
  */
 import { connect } from 'node:net'
 import {
@@ -16,17 +16,23 @@ import type { Registered, Registry } from './registry.ts'
 import { type Service, serviceOf } from './service.ts'
 
 export interface ServiceInit {
-  /** What others ask for: `feed`, or `feed.market.eu` with the namespace `market.eu`. */
+  /**
+   * The name that clients look up, such as `feed`, or `feed.market.eu` to include the namespace
+   * `market.eu`.
+   */
   readonly name: string
   readonly namespace?: string | undefined
   readonly port: number
-  /** Default: `tcp`. */
+  /** The service's protocol. Defaults to `tcp`. */
   readonly protocol?: string | undefined
-  /** Host names and addresses. Default: the one by which other nodes reach this one. */
+  /**
+   * The host names or addresses at which the service can be reached. Defaults to the host by which
+   * other nodes reach this node.
+   */
   readonly targets?: readonly string[] | undefined
   /**
-   * Default: the port accepts connections. False: nothing is checked, and `setHealthy` alone
-   * decides.
+   * The health check. By default, it checks that the port accepts connections. Pass false to
+   * disable it, so that only `setHealthy` determines the service's health.
    */
   readonly check?: ServiceCheck | false | undefined
   readonly scope?: 'local' | 'zone' | 'region' | 'global' | undefined
@@ -39,24 +45,31 @@ export interface ServiceInit {
 }
 
 export interface ServiceCheck {
-  /** A path, or a whole URL, that answers with a status below 400 while the server is well. */
+  /**
+   * A path or full URL to request. The service is healthy while the response status is below 400.
+   */
   readonly http?: string | undefined
-  /** Default: 5. */
+  /** The interval between checks. Defaults to 5 seconds. */
   readonly everySeconds?: number | undefined
-  /** Default: 2. */
+  /** The timeout of each check. Defaults to 2 seconds. */
   readonly timeoutSeconds?: number | undefined
 }
 
 export interface OwnService {
-  /** Not healthy: it is not announced, whatever the check finds. */
+  /**
+   * Reports the service's health. While it is marked unhealthy, the service is not announced,
+   * regardless of its health check.
+   */
   setHealthy(isHealthy: boolean, reason?: string): void
   unregister(): void
 }
 
 export interface NodeServices {
   /**
-   * Announces a server by its name, and for as long as it is well.
-   * @throws InvalidOptionError, QueryError
+   * Registers a service by name, and announces it for as long as it is healthy.
+   * @throws {InvalidOptionError} If the health check options are invalid.
+   * @throws {QueryError} If the service cannot be registered, for example because a field is
+   *   invalid.
    */
   register(service: ServiceInit): OwnService
   list(): readonly Registered[]
@@ -70,10 +83,16 @@ const CHECK_RULES: OptionRules<ServiceCheck> = {
 }
 const EVERY_SECONDS = 5
 const TIMEOUT_SECONDS = 2
-/** A server that is busy for a moment stays announced. */
+/**
+ * The number of consecutive failed checks after which a service is withdrawn. A server that is only
+ * briefly busy stays announced.
+ */
 const FAILURES_MAX = 2
 
-/** @param host by which others reach this node */
+/**
+ * Creates the `services` API of a node.
+ * @param host Returns the host by which other nodes reach this node.
+ */
 export function createNodeServices(
   timers: Timers,
   registry: Registry,
@@ -95,7 +114,7 @@ export function createNodeServices(
       const reason = await troubleOf(service, http, timeoutSeconds * 1000)
       isRunning = false
       failures = reason === undefined ? 0 : failures + 1
-      // It is not announced before it has answered once.
+      // A new service starts out unhealthy, so it is not announced until a check succeeds.
       if (reason === undefined || failures >= FAILURES_MAX) report(reason)
     }
     void look()
@@ -142,7 +161,9 @@ export function createNodeServices(
   }
 }
 
-/** Why the server does not answer; undefined: it does. */
+/**
+ * Runs one health check. Returns the reason for a failure, or undefined if the server is healthy.
+ */
 async function troubleOf(
   { port }: Service,
   http: string | undefined,

@@ -1,7 +1,7 @@
-/** What the dashboard shows of services, and of the gateways that answer for them. */
+/** The dashboard page for services and for the DNS gateways that answer for them. */
 import type { SystemPage } from '../contract/index.ts'
 
-/** Announced by nodes with a gateway. */
+/** The capability that nodes with a DNS gateway announce. */
 export const GATEWAY_CAPABILITY = 'dns_gateway'
 
 export const servicesPage: SystemPage = {

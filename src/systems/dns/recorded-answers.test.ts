@@ -1,4 +1,7 @@
-/** Answers are those of a Python node, byte for byte, wherever it has something to answer. */
+/**
+ * Checks that answers match those of a Python node byte for byte, wherever the Python node has an
+ * answer.
+ */
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { NamespacePolicy } from '../../authorization/index.ts'

@@ -1,4 +1,4 @@
-/** Records for what was asked, each encoded once and without the name that it answers. */
+/** Builds the DNS records for a query. Each record is encoded once, without its owner name. */
 import { isIPv4, isIPv6 } from 'node:net'
 import { type Answer, encode } from 'dns-packet'
 import type { Endpoint, EndpointTarget } from './endpoint.ts'
@@ -6,7 +6,7 @@ import type { Endpoint, EndpointTarget } from './endpoint.ts'
 export interface RecordOptions {
   readonly ttlMin: number
   readonly ttlMax: number
-  /** The name that SRV records have for an address. */
+  /** Returns the host name that SRV records use for an IP address. */
   hostOf(address: string): string
 }
 
@@ -16,8 +16,10 @@ const TEXT_BYTES_MAX = 255
 const OVER_TCP: ReadonlySet<string> = new Set(['tcp', 'tcps', 'ws', 'wss'])
 
 /**
- * @param type of the question.
- * @param protocol of its name; undefined: there are no SRV records
+ * Encodes the records of the given endpoints.
+ * @param type The record type in the query.
+ * @param protocol The protocol in the queried name. If it is undefined, no SRV records are
+ *   returned.
  */
 export function recordsOf(
   endpoints: readonly Endpoint[],
@@ -26,7 +28,7 @@ export function recordsOf(
   options: RecordOptions,
 ): Buffer[] {
   const isAny = type === 'ANY'
-  // Records of one name and type have one life (RFC 2181, 5.2).
+  // All records with the same name and type must have the same TTL (RFC 2181, 5.2).
   const ttl = Math.min(...endpoints.map((endpoint) => ttlOf(endpoint, options)))
   const wanted = endpoints.map((endpoint) => ({
     ...endpoint,
@@ -48,7 +50,7 @@ export function recordsOf(
   return records.map(encodedRecord)
 }
 
-/** RFC 2782. */
+/** Builds SRV records (RFC 2782). */
 function serviceRecords(
   endpoints: readonly Endpoint[],
   ttl: number,
@@ -72,7 +74,10 @@ function addressRecords(
   return [...new Set(hosts.filter(isOfType))].map((data) => ({ type, name: '.', ttl, data }))
 }
 
-/** Without a name: its first byte is that of the root. */
+/**
+ * Encodes one record. Answer records are passed with the root name, which is encoded as their first
+ * byte.
+ */
 export function encodedRecord(record: Answer): Buffer {
   return encode({ type: 'response', answers: [record] }).subarray(HEADER_BYTES)
 }
@@ -86,7 +91,7 @@ function ttlOf({ ttlSeconds }: Endpoint, { ttlMax, ttlMin }: RecordOptions): num
   return Math.max(1, Math.trunc(Math.min(ttlMax, Math.max(ttlMin, ttlSeconds))))
 }
 
-/** A text of the DNS has 255 bytes; a longer one goes on in the next. */
+/** Splits text into chunks, because a DNS character string holds at most 255 bytes. */
 function pieces(text: string): Buffer[] {
   const bytes = Buffer.from(text)
   return Array.from({ length: Math.ceil(bytes.length / TEXT_BYTES_MAX) }, (_, at) =>

@@ -1,6 +1,6 @@
 /**
- * The services of this node: those that clients registered, which stay over a restart, and those of
- * the program that runs the node, which end with it. A service is announced while it is well.
+ * The services registered on this node. Those registered by clients survive a restart, while those
+ * registered by the node's own application end with it. A service is announced while it is healthy.
  */
 import type { Clock, LogScope, Random } from '../../base/index.ts'
 import type { Announcer } from '../../fabric/index.ts'
@@ -11,9 +11,9 @@ import { type Service, serviceKey, serviceOf } from './service.ts'
 export interface Registered {
   readonly id: string
   readonly service: Service
-  /** Unix seconds. */
+  /** Time of registration, in Unix seconds. */
   readonly registeredAt: number
-  /** Since when, and why it is not announced; undefined: it is. */
+  /** Why and since when the service has been unhealthy, or undefined if it is announced. */
   readonly trouble: { readonly since: number; readonly reason: string } | undefined
 }
 
@@ -21,18 +21,18 @@ export interface RegistryDeps {
   readonly clock: Pick<Clock, 'wall'>
   readonly random: Pick<Random, 'ulid'>
   readonly log: LogScope
-  /** Undefined: nothing is kept. */
+  /** Returns the node's storage, or undefined if registrations are not persisted. */
   storage(): Pick<StateStorage, 'keys'> | undefined
 }
 
 const NAMESPACE = 'mpreg:services'
-/** All nodes of the fabric keep them in memory. */
+/** The maximum number of services per node. Every node in the fabric keeps them all in memory. */
 const SERVICES_MAX = 10_000
 
 export class Registry {
   readonly #deps: RegistryDeps
   readonly #all = new Map<string, Registered>()
-  /** Undefined before the start. */
+  /** The announcer, which is undefined until the node starts. */
   #announcer: Pick<Announcer, 'offer' | 'withdraw'> | undefined
 
   constructor(deps: RegistryDeps) {
@@ -43,7 +43,8 @@ export class Registry {
     const { clock, log, random, storage } = this.#deps
     const kept = await storage()?.keys.list(NAMESPACE, '', clock.wall() * 1000)
     for (const { key, value } of kept ?? []) {
-      // The program has registered its own before the start.
+      // A service that the application registered before startup takes precedence over the stored
+      // one.
       if (this.#all.has(key)) continue
       try {
         const service = serviceOf(JSON.parse(value))
@@ -63,15 +64,16 @@ export class Registry {
     return [...this.#all.values()]
   }
 
-  /** Those that are announced. */
+  /** Returns the healthy services, which are the ones that are announced. */
   offers(): readonly Service[] {
     return this.list().flatMap(({ service, trouble }) => (trouble === undefined ? service : []))
   }
 
   /**
-   * Registers a service in the place of one with the same key. It is stored first, if the node has
-   * a storage.
-   * @throws QueryError, StorageError
+   * Registers a service, replacing any service with the same key. If the node has storage, the
+   * service is persisted first.
+   * @throws {QueryError} If the node has reached its limit on services.
+   * @throws {StorageError} If the service cannot be persisted.
    */
   async keep(service: Service): Promise<Registered> {
     this.#checkRoom(service)
@@ -81,9 +83,10 @@ export class Registry {
   }
 
   /**
-   * The same until the node ends.
-   * @param reason why it is not announced yet.
-   * @throws QueryError
+   * Registers a service in memory only, so that it lasts until the node stops.
+   * @param reason If set, the service starts out unhealthy for this reason and is not announced
+   *   yet.
+   * @throws {QueryError} If the node has reached its limit on services.
    */
   add(service: Service, reason?: string): Registered {
     this.#checkRoom(service)
@@ -96,7 +99,7 @@ export class Registry {
     return this.#set({ id: random.ulid(), service, registeredAt, trouble })
   }
 
-  /** False: there is none. */
+  /** Removes a service from memory and from storage. Returns false if it was not registered. */
   async remove(service: Parameters<typeof serviceKey>[0]): Promise<boolean> {
     const key = serviceKey(service)
     if (!this.#all.has(key)) return false
@@ -106,7 +109,7 @@ export class Registry {
     return true
   }
 
-  /** Ends a service that was added, unless another one has taken its place. */
+  /** Unregisters a service that was added, unless another registration has replaced it. */
   end(service: Service): void {
     const key = serviceKey(service)
     if (this.#all.get(key)?.service !== service) return
@@ -117,7 +120,10 @@ export class Registry {
     )
   }
 
-  /** @param reason why it is not well; undefined: it is */
+  /**
+   * Updates a service's health, and announces or withdraws the service accordingly.
+   * @param reason Why the service is unhealthy, or undefined if it is healthy.
+   */
   judge(service: Service, reason: string | undefined): void {
     const { clock, log } = this.#deps
     const known = this.#all.get(serviceKey(service))
@@ -137,7 +143,10 @@ export class Registry {
     return registered
   }
 
-  /** @throws QueryError when there is no room for it */
+  /**
+   * Checks the limit on the number of services.
+   * @throws {QueryError} If the service is new and the limit has been reached.
+   */
   #checkRoom(service: Service): void {
     if (this.#all.size < SERVICES_MAX || this.#all.has(serviceKey(service))) return
     throw new QueryError(

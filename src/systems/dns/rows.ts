@@ -1,6 +1,6 @@
 /**
- * What the dashboard lists: the services of the fabric, whether each is found, and what the gateway
- * of this node has done.
+ * Builds the dashboard's rows: the fabric's services, whether each one can be found, and the
+ * activity of this node's gateway.
  */
 
 import { governedNames, type Viewer, viewerDenial } from '../../authorization/index.ts'
@@ -13,22 +13,25 @@ import type { Registry } from './registry.ts'
 export interface ServiceRowsDeps {
   readonly host: Pick<SystemHost, 'nodeId' | 'settings' | 'visibility'>
   readonly registry: Registry
-  /** On whose behalf the DNS asks. */
+  /** The identity whose visibility rules apply to DNS queries. */
   readonly viewer: Viewer
-  /** While the node is drained, it announces none. */
+  /** Whether the node is drained, in which case it announces no services. */
   readonly isTakenOut: boolean
 }
 
 type Finding = readonly [mark: NonNullable<SystemTableRow['mark']>, state: string]
 
-/** @param fabric undefined: only services of this node are wanted */
+/**
+ * Builds one row per service.
+ * @param fabric The fabric, or undefined to list only this node's services.
+ */
 export function serviceRows(
   { host, isTakenOut, registry, viewer }: ServiceRowsDeps,
   fabric: FabricHost | undefined,
 ): SystemTableRow[] {
   const { clusterId: cluster_id } = host.settings
   const node_id = host.nodeId()
-  /** Found, unless the namespace policy hides it from the DNS. */
+  /** A service can be found unless the namespace policy hides it from DNS. */
   function visibility(entry: ServiceEntry): Finding {
     const denial = viewerDenial(host.visibility.policy, governedNames('services', entry), viewer)
     return denial === undefined

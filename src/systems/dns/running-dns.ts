@@ -1,4 +1,4 @@
-/** The services of a running node, and its DNS gateway if it has one. */
+/** Runs a node's service registry, and its DNS gateway if one is enabled. */
 
 import type { Viewer } from '../../authorization/index.ts'
 import type { Settings } from '../../settings/index.ts'
@@ -72,7 +72,10 @@ export function createRunningDns(host: SystemHost): System<NodeServices, DnsSnap
   }
 }
 
-/** Loads the gateway and what it needs, which nodes without one never do. */
+/**
+ * Loads and opens the gateway. The imports are dynamic, so nodes without a gateway never load this
+ * code.
+ */
 async function openNodeGateway(
   { env, settings, visibility: { access, policy } }: SystemHost,
   { answeredFrom, membership }: FabricHost,

@@ -1,5 +1,5 @@
 /**
- * A service as it is registered: any server with a name, also one that is no part of the fabric.
+ * A registered service. It can be any named server, including one that is not part of the fabric.
  */
 import { isIP } from 'node:net'
 import type { Offer } from '../../fabric/index.ts'
@@ -20,8 +20,9 @@ const TARGETS_MAX = 1_000
 const SIXTEEN_BITS = 0xffff
 
 /**
- * The service that a request describes, complete and in order.
- * @throws QueryError naming what is wrong, and what is right
+ * Validates a registration request, and returns the service with defaults filled in and its lists
+ * sorted.
+ * @throws {QueryError} If a field is invalid. The message says what is expected instead.
  */
 export function serviceOf(fields: QueryFields): Service {
   const name = queryText(fields.name)
@@ -64,7 +65,10 @@ export function serviceOf(fields: QueryFields): Service {
   }
 }
 
-/** Services with the same key are one: the later replaces the earlier. */
+/**
+ * Returns the key that identifies a service. A later registration with the same key replaces the
+ * earlier one.
+ */
 export function serviceKey({
   name,
   namespace,
@@ -110,7 +114,10 @@ function words(value: unknown): string[] {
   return [...new Set(queryList(value).filter((word) => word !== ''))].sort()
 }
 
-/** Texts, numbers, flags; others as their text, and what is null is left out. */
+/**
+ * Normalizes metadata. Strings, numbers and booleans are kept, null values are dropped, and
+ * anything else is converted to a string.
+ */
 function metadataOf(given: unknown): Service['metadata'] {
   if (given === undefined || given === null) return {}
   if (typeof given !== 'object' || Array.isArray(given))

@@ -1,4 +1,4 @@
-/** Services by name, and the DNS gateway that answers for them, as a system of a node. */
+/** The node system for named services and the DNS gateway that answers for them. */
 
 import { queryText } from '../../wire/index.ts'
 import type { ChangesOf, SystemDefinition } from '../contract/index.ts'
@@ -21,7 +21,7 @@ export const dnsSystem: SystemDefinition<NodeServices, DnsSnapshot> = {
     dns: { component: 'services registered here, and the DNS gateway', aliases: ['dns.server'] },
   },
   metrics: dnsMetrics,
-  // A question about the services of this node must not be answered by another one.
+  // These calls concern this node's services, so they must not be forwarded to another node.
   functions: {
     dns_describe: 'where_it_arrives',
     dns_list: 'where_it_arrives',

@@ -1,9 +1,9 @@
 /**
- * ledger: records that nobody can change unnoticed, in the format of the Python implementation.
+ * The ledger module keeps tamper-evident records, in the format of the Python implementation.
  *
- * chain/ has transactions, blocks and chains, and how they are stored: start at transaction.ts and
- * chain.ts. dao/ is an organisation that votes and has its decisions on record, queue/ a queue that
- * accounts for itself, bridge/ several of them joined.
+ * chain/ contains transactions, blocks and chains, and their storage. Start reading at
+ * transaction.ts and chain.ts. dao/ is an organisation that votes and records its decisions, queue/
+ * is a queue that records its own activity, and bridge/ connects several such queues.
  */
 export {
   type BridgeOptions,

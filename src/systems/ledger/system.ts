@@ -1,4 +1,4 @@
-/** The ledger as a system of a node. */
+/** The definition of the ledger as a node system. */
 import type { SystemDefinition } from '../contract/index.ts'
 import { ledgerDoctor } from './node/doctor.ts'
 import { type LedgerSnapshot, ledgerMetrics } from './node/metrics.ts'
@@ -15,7 +15,7 @@ export const ledgerSystem: SystemDefinition<NodeLedger, LedgerSnapshot | undefin
     },
   },
   capability: 'ledger',
-  // Each node has a chain of its own.
+  // Each node has its own chain, so these calls are not forwarded.
   functions: {
     ledger_blocks: 'where_it_arrives',
     ledger_status: 'where_it_arrives',

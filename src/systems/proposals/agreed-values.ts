@@ -1,19 +1,19 @@
 /**
- * What the cluster has agreed on, by key: the values that no later one has seen, and the proposals
- * that brought them.
+ * The values that the cluster has agreed on, by key. For each key it keeps the values that no later
+ * value supersedes, along with the proposals that produced them.
  */
 import { emptyClock, mergeClocks, type VectorClock } from '../../base/index.ts'
 import type { Ballot } from './ballot.ts'
 import { clockOf, type StateValue, withValue } from './conflicts.ts'
 
-/** The key that changed longest ago makes room. */
+/** The maximum number of keys. Beyond it, the least recently changed key is evicted. */
 const KEYS_MAX = 1_000
 
 export class AgreedValues {
-  /** The values of each key, with the proposals that brought them. */
+  /** The values of each key, mapped to the proposals that produced them. */
   readonly #keys = new Map<string, ReadonlyMap<StateValue, Ballot>>()
 
-  /** Takes up the value of a committed proposal. False: a later value is known. */
+  /** Adds the value of a committed proposal. Returns false if a later value is already known. */
   add(ballot: Ballot): boolean {
     const { proposed_value: proposed, state_key: key } = ballot.frame
     const value = {
@@ -36,12 +36,12 @@ export class AgreedValues {
     return [...(this.#keys.get(key)?.keys() ?? [])]
   }
 
-  /** Has seen all values of a key. */
+  /** Returns a vector clock that includes the clocks of all of a key's values. */
   clockOf(key: string): VectorClock {
     return this.of(key).reduce((clock, value) => mergeClocks(clock, clockOf(value)), emptyClock)
   }
 
-  /** Proposals that brought the present values, for nodes that come later. */
+  /** Yields the proposals behind the current values, for sending to nodes that join later. */
   *ballots(): Iterable<Ballot> {
     for (const ballots of this.#keys.values()) yield* ballots.values()
   }

@@ -2,24 +2,25 @@
 import type { ConsensusProposal } from '../../wire/index.ts'
 
 /**
- * `pending`: without a vote. `proposed`: with votes. `timeout`: it did not get its votes in time.
+ * A proposal is `pending` until its first vote, and then `proposed` until it is decided. `timeout`
+ * means that it did not get enough votes in time.
  */
 export type ProposalStatus = 'pending' | 'proposed' | 'committed' | 'rejected' | 'timeout'
 
-/** What a program sees of a proposal. */
+/** A proposal as applications see it. */
 export interface ProposalView {
   readonly id: string
   readonly key: string
   readonly value: unknown
-  /** The node that made it. */
+  /** The node that made the proposal. */
   readonly proposer: string
   readonly status: ProposalStatus
-  /** Nodes that voted for it, and against it. */
+  /** The nodes that voted in favour. `votesAgainst` lists those that voted against. */
   readonly votesFor: readonly string[]
   readonly votesAgainst: readonly string[]
-  /** Votes for it that commit it. */
+  /** The number of votes in favour that are needed to commit the proposal. */
   readonly votesRequired: number
-  /** Unix seconds, by the clock of this node. */
+  /** When the proposal opened on this node, in Unix seconds by this node's clock. */
   readonly startedAt: number
   readonly endsAt: number
 }
@@ -28,10 +29,10 @@ export interface Ballot {
   readonly frame: ConsensusProposal
   readonly value: unknown
   status: ProposalStatus
-  /** By node. The first vote of a node counts. */
+  /** The votes, keyed by node. Only a node's first vote counts. */
   readonly votes: Map<string, boolean>
   readonly startedAt: number
-  /** When it ends at the latest; once it has ended, when that was. */
+  /** The deadline while the proposal is open, and the actual end time afterwards. */
   endsAt: number
 }
 
@@ -44,8 +45,9 @@ export function votesOf({ votes }: Ballot, isFor: boolean): string[] {
 }
 
 /**
- * @param voters nodes that can vote: with all of them against it, or too few, a proposal is
- *   rejected
+ * Returns a proposal's status after a vote.
+ * @param voters The nodes that can vote. The proposal is rejected once too few of them remain to
+ *   reach the required votes.
  */
 export function statusAfterVote(ballot: Ballot, voters: ReadonlySet<string>): ProposalStatus {
   const { required_votes: required } = ballot.frame
@@ -56,9 +58,9 @@ export function statusAfterVote(ballot: Ballot, voters: ReadonlySet<string>): Pr
 }
 
 /**
- * Votes that commit a proposal. Python nodes round down, so that with 0.6 one vote of three nodes
- * is enough.
- * @param isMajority more than half instead, whatever the threshold
+ * Returns the number of votes needed to commit a proposal. It rounds down like Python nodes, so
+ * with a threshold of 0.6, one vote out of three nodes is enough.
+ * @param isMajority Whether to require more than half of the nodes instead, ignoring the threshold.
  */
 export function requiredVotes(nodes: number, threshold: number, isMajority: boolean): number {
   return isMajority ? Math.floor(nodes / 2) + 1 : Math.max(1, Math.floor(nodes * threshold))

@@ -121,5 +121,5 @@ describe('all nodes', () => {
   })
 })
 
-/** A node writes one value at a time. */
+/** A node writes one value at a time, so node id and timestamp identify a value. */
 const keyOf = ({ nodeId, timestamp }: StateValue): string => `${nodeId} ${timestamp}`

@@ -1,7 +1,7 @@
 /**
- * Values that were agreed without knowledge of each other, and the rules by which they become one.
- * Vector clocks show which value has seen which (see base/vector-clock.ts). What all nodes compute
- * from the same values is the same, in whatever order these came.
+ * Resolves conflicts between values that were agreed concurrently. Vector clocks show which value
+ * supersedes which (see base/vector-clock.ts). All nodes compute the same result from the same
+ * values, regardless of the order in which the values arrived.
  */
 import { type CausalOrder, compareClocks, isObject, type VectorClock } from '../../base/index.ts'
 import { canonicalJson } from '../../wire/index.ts'
@@ -16,8 +16,8 @@ export const CONFLICT_POLICIES = [
 export type ConflictPolicy = (typeof CONFLICT_POLICIES)[number]
 
 /**
- * What a value is, for `merge_values`: sets are united, counters added, maps merged by key; of all
- * others the last write wins.
+ * The value types that `merge_values` distinguishes. Sets are combined by union, counters are
+ * added, and maps are merged by key. For all other types, the last write wins.
  */
 export const STATE_TYPES = [
   'simple_value',
@@ -31,41 +31,44 @@ export type StateType = (typeof STATE_TYPES)[number]
 export interface StateValue {
   readonly value: unknown
   readonly clock: VectorClock
-  /** The node that proposed it. */
+  /** The node that proposed the value. */
   readonly nodeId: string
-  /** Unix seconds. */
+  /** When the value was proposed, in Unix seconds. */
   readonly timestamp: number
 }
 
 export interface ConflictRule {
-  /** Default: `last_write_wins`. */
+  /** How to resolve a conflict. Defaults to `last_write_wins`. */
   readonly policy?: ConflictPolicy | undefined
-  /** Default: `simple_value`. */
+  /** The type of the values, for `merge_values`. Defaults to `simple_value`. */
   readonly type?: StateType | undefined
   /**
-   * Comes before the policy, which takes over when it throws. It must return the same for the same
-   * values, on every node.
+   * A custom resolver that takes precedence over the policy. If it throws, the policy is used. It
+   * must return the same result for the same values on every node.
    */
   readonly resolve?: ((values: readonly StateValue[]) => unknown) | undefined
 }
 
 /**
- * `concurrent`: the two are in conflict.
+ * Compares two values by their vector clocks. `concurrent` means that they conflict.
  * @internal
  */
 export function causalOrder(one: StateValue, other: StateValue): CausalOrder {
   return compareClocks(clockOf(one), clockOf(other))
 }
 
-/** A value without a clock has seen earlier values of its own node, and no others. */
+/**
+ * Returns a value's vector clock. A value with an empty clock is treated as superseding only
+ * earlier values from its own node.
+ */
 export function clockOf({ clock, nodeId, timestamp }: StateValue): VectorClock {
   for (const _ in clock) return clock
   return { [nodeId]: Math.max(1, Math.floor(timestamp * 1000)) }
 }
 
 /**
- * Values that no other has seen, with one more. The earlier list itself, if the new value is
- * outdated.
+ * Adds a value to a list of concurrent values, dropping those that it supersedes. Returns the same
+ * list object if the new value is itself superseded.
  */
 export function withValue(values: readonly StateValue[], added: StateValue): readonly StateValue[] {
   const kept: StateValue[] = []
@@ -79,14 +82,14 @@ export function withValue(values: readonly StateValue[], added: StateValue): rea
 
 export interface Settled {
   readonly value: unknown
-  /** The one that won; undefined: the value was made from several. */
+  /** The winning value, or undefined if the result was computed from several values. */
   readonly winner: StateValue | undefined
 }
 
 /**
- * Makes one value of several.
- * @param values at least one
- * @param failed receives the error of a `resolve` that threw
+ * Resolves conflicting values into one.
+ * @param values At least one value.
+ * @param failed Receives the error if the rule's `resolve` throws.
  */
 export function settle(
   values: readonly StateValue[],
@@ -123,7 +126,10 @@ function won(winner: StateValue): Settled {
   return { value: winner.value, winner }
 }
 
-/** Undefined: the values are not of the type, or the type has no way to merge. */
+/**
+ * Merges values by type. Returns undefined if they are not of that type, or if the type cannot be
+ * merged.
+ */
 function merged(
   ordered: readonly StateValue[],
   type: StateType = 'simple_value',
@@ -145,7 +151,7 @@ function merged(
   return undefined
 }
 
-/** Of two written at the same time the one of the greater node id is later. */
+/** Orders values by timestamp. On a tie, the value with the greater node id counts as later. */
 function inTime(a: StateValue, b: StateValue): number {
   return a.timestamp - b.timestamp || Number(a.nodeId > b.nodeId) - Number(a.nodeId < b.nodeId)
 }

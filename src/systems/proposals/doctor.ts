@@ -1,6 +1,6 @@
 /**
- * The doctor's rule for proposals: one that can not get the votes it needs any more, or did not get
- * them in time.
+ * The doctor rule for proposals. It reports a proposal that can no longer get enough votes, or that
+ * timed out.
  */
 import {
   commands,
@@ -22,16 +22,16 @@ const proposalWithoutVotes = record({
   required: number,
   /** Nodes that have not voted. */
   missing: listOf(text),
-  /** Those of them that do not answer. */
+  /** The nodes in `missing` that are not responding. */
   gone: listOf(text),
-  /** Null: it is open. */
+  /** When the proposal timed out, or null if it is still open. */
   ended_at: orNull(time),
   since: time,
 })
 export type ProposalWithoutVotes = FactsOf<typeof proposalWithoutVotes>
 
 const proposalFacts = record({
-  /** Absent: the node has no proposals, or is of an older version. */
+  /** This is absent if the node does not run proposals or runs an older version. */
   proposals_without_votes: optional(listOf(proposalWithoutVotes)),
 })
 export type ProposalFacts = FactsOf<typeof proposalFacts>

@@ -1,4 +1,7 @@
-/** How a proposal stands, or ended: by its id, or the latest for a key. */
+/**
+ * Explains a proposal's current state or outcome. The proposal is chosen by id, or is the latest
+ * one for a key.
+ */
 import {
   commands,
   didYouMean,
@@ -12,16 +15,16 @@ import { type Ballot, isOpen, votesOf } from './ballot.ts'
 
 export interface ProposalExplainerDeps {
   readonly clusterId: string
-  /** Unix seconds. */
+  /** The current time, in Unix seconds. */
   readonly now: number
-  /** The latest last. */
+  /** The known proposals, oldest first. */
   readonly ballots: readonly Ballot[]
   /** Nodes that can vote. */
   readonly voters: ReadonlySet<string>
   isGone(nodeId: string): boolean
 }
 
-/** Characters of a value that are shown. */
+/** The maximum number of characters of a value to show. */
 const VALUE_SHOWN_MAX = 200
 const NAMED_MAX = 10
 

@@ -1,7 +1,7 @@
 /**
- * proposals: values that the nodes of a cluster vote on, in the format of the Python
- * implementation. Start at node-proposals.ts, what programs use, then running-proposals.ts;
- * conflicts.ts has the rules for values that were agreed at the same time.
+ * The proposals module lets the nodes of a cluster vote on values, using the wire format of the
+ * Python implementation. Start reading at node-proposals.ts, the API for applications, and then
+ * running-proposals.ts. conflicts.ts resolves values that were agreed concurrently.
  */
 export type { ProposalStatus, ProposalView } from './ballot.ts'
 export type { ConflictPolicy, ConflictRule, StateType, StateValue } from './conflicts.ts'

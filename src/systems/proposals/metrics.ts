@@ -1,4 +1,4 @@
-/** Proposals and votes as one node counts them. */
+/** Metrics for the proposals and votes that one node has seen. */
 import { counter, counterBy, gauge, type MetricSection } from '../../telemetry/index.ts'
 import type { RunningProposals } from './running-proposals.ts'
 

@@ -1,55 +1,66 @@
-/** The proposals API of a node in this process. */
+/** The proposals API of an in-process node. */
 import type { Cancel } from '../../base/index.ts'
 import { MpregError } from '../../wire/index.ts'
 import type { ProposalView } from './ballot.ts'
 import type { ConflictRule } from './conflicts.ts'
 
-/** Values that the nodes of a cluster agree on. Keys in patterns: `*` stands for any characters. */
+/**
+ * Lets the nodes of a cluster agree on values. In key patterns, `*` matches any sequence of
+ * characters.
+ */
 export interface NodeProposals {
   /**
    * Proposes a value to all nodes of the cluster.
-   * @throws ProposalError, EncodingError
+   * @throws {ProposalError} If the key, value or options are invalid, too many proposals are open,
+   *   or the node has not started.
+   * @throws {EncodingError} If the value cannot be encoded as JSON.
    */
   propose(key: string, value: unknown, options?: ProposeOptions): Proposal
   /**
-   * Votes in the name of this node. False: the proposal is unknown or has ended, or this node has
-   * voted.
+   * Casts this node's vote. Returns false if the proposal is unknown or has ended, or if this node
+   * has already voted.
    */
   vote(proposalId: string, isFor: boolean): boolean
   /**
-   * Votes on proposals for these keys as `judge` says, on those of this node too. It returns
-   * undefined to leave the vote to others.
-   * @returns ends it
+   * Votes automatically on proposals for matching keys, including this node's own proposals.
+   * `judge` returns the vote, or undefined to leave the decision to other judges.
+   * @returns A function that removes the judge.
    */
   judge(keys: string, judge: ProposalJudge): Cancel
   /**
-   * How values that were agreed at the same time become one. All nodes need the same rules.
-   * @returns ends it
+   * Sets how concurrently agreed values for matching keys are resolved into one. All nodes must use
+   * the same rules.
+   * @returns A function that removes the rule.
    */
   settle(keys: string, rule: ConflictRule): Cancel
   /**
-   * Calls `listener` with each value that is agreed from now on.
-   * @returns ends it
+   * Calls `listener` with each value that is agreed from now on for a matching key.
+   * @returns A function that removes the listener.
    */
   onAgreed(keys: string, listener: (value: unknown, key: string) => void): Cancel
-  /** The agreed value; undefined: there is none. */
+  /** Returns the agreed value for a key, or undefined if there is none. */
   agreed(key: string): unknown
-  /** Open proposals and those that ended, the latest last. */
+  /** Lists open and recently ended proposals, with the most recent last. */
   list(): readonly ProposalView[]
 }
 
 export interface Proposal {
   readonly id: string
-  /** Resolves when it is committed, rejected, or out of time. Never rejects. */
+  /**
+   * Resolves when the proposal is committed, is rejected or times out. The promise never rejects.
+   */
   readonly ended: Promise<ProposalView>
 }
 
 export interface ProposeOptions {
-  /** Share of the nodes that have to vote for it, rounded down; default 0.6, as on Python nodes. */
+  /**
+   * The fraction of nodes that must vote in favour. The resulting count is rounded down. Defaults
+   * to 0.6, as on Python nodes.
+   */
   readonly threshold?: number | undefined
-  /** More than half of the nodes have to vote for it, whatever the threshold. */
+  /** Requires more than half of the nodes to vote in favour, regardless of `threshold`. */
   readonly majority?: boolean | undefined
-  /** How long nodes can vote, s; default 30. */
+  /** How long voting stays open. Defaults to 30 seconds. */
   readonly timeoutSeconds?: number | undefined
 }
 
@@ -57,7 +68,7 @@ export type ProposalJudge = (
   proposal: ProposalView,
 ) => boolean | undefined | Promise<boolean | undefined>
 
-/** Nothing was proposed. */
+/** The proposal was refused locally, so nothing was proposed. */
 export class ProposalError extends MpregError {
   override readonly name = 'ProposalError'
   readonly code = 'proposal_refused'

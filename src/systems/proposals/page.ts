@@ -1,4 +1,4 @@
-/** What the dashboard shows of proposals. */
+/** The dashboard page for proposals. */
 
 import { encodeJson } from '../../wire/index.ts'
 import type { SystemPage, SystemTableRow } from '../contract/index.ts'
@@ -36,7 +36,10 @@ export const proposalsPage: SystemPage = {
 const SHOWN_MAX = 200
 const VALUE_CHARACTERS_MAX = 80
 
-/** @param all the latest last */
+/**
+ * Builds the table rows for the most recent proposals.
+ * @param all The proposals, with the most recent last.
+ */
 export function proposalRows(all: readonly ProposalView[]): SystemTableRow[] {
   return all.slice(-SHOWN_MAX).map((proposal) => {
     const { endsAt, id, key, proposer, status, value, votesAgainst, votesFor } = proposal

@@ -1,9 +1,10 @@
 /**
- * Proposals and votes of a running node.
+ * Handles the proposals and votes of a running node.
  *
- * A node sends its proposals and votes to all linked nodes of its cluster. Nodes of this
- * implementation pass on what is new to them, and what is open or agreed to nodes that come later:
- * so it reaches those without a link to the sender. Python nodes do neither.
+ * A node sends its proposals and votes to all linked nodes in its cluster. Nodes of this
+ * implementation also relay frames that are new to them, and send open and agreed proposals to
+ * nodes that join later. That way a proposal also reaches nodes that have no link to its sender.
+ * Python nodes do neither.
  */
 import {
   type Cancel,
@@ -52,16 +53,22 @@ import { proposalRows } from './page.ts'
 
 const THRESHOLD = 0.6
 const TIMEOUT_SECONDS = 30
-/** A proposal is a question to programs that run, not a record of what is wanted. */
+/**
+ * The timeout is capped because a proposal is a question to running applications, not a lasting
+ * record of desired state.
+ */
 const TIMEOUT_SECONDS_MAX = 3_600
 const VALUE_CHARACTERS_MAX = 64 * 1024
 const KEY_CHARACTERS_MAX = 1_024
 const OPEN_MAX = 1_000
 const ENDED_KEPT = 1_000
-/** Proposals whose votes came before they did. */
+/**
+ * The maximum number of proposals for which votes are buffered because they arrived before the
+ * proposal.
+ */
 const EARLY_MAX = 1_000
 const LOG_INTERVAL_MS = 60_000
-/** Those that ended in vain, as the doctor gets to know them. */
+/** The maximum number of proposals without enough votes that are reported to the doctor. */
 const REPORTED_MAX = 20
 
 interface Watched<T> {
@@ -69,7 +76,7 @@ interface Watched<T> {
   readonly does: T
 }
 
-/** Why a proposal or vote of another node was not taken up. */
+/** The reason why a proposal or vote from another node was ignored. */
 type Ignored = 'other_cluster' | 'not_its_own' | 'too_large' | 'too_many'
 
 export class RunningProposals implements System<NodeProposals> {
@@ -77,17 +84,17 @@ export class RunningProposals implements System<NodeProposals> {
   readonly #clusterId: string
   readonly #log: LogScope
   readonly #warnings: ReturnType<typeof logOncePer>
-  /** Undefined before the start. */
+  /** The fabric, which is undefined until the node starts. */
   #fabric: FabricHost | undefined
   #stopObserving: Cancel = () => {}
 
-  /** Open and ended, by id, the latest last. */
+  /** Open and ended proposals by id, with the most recent last. */
   readonly #ballots = new Map<string, Ballot>()
-  /** Votes that came before their proposal, by its id and by node. */
+  /** Votes that arrived before their proposal, keyed by proposal id and then by node. */
   readonly #earlyVotes = new Map<string, Map<string, boolean>>()
-  /** Of open proposals: what ends them in time. */
+  /** Cancels the timeout timer of each open proposal. */
   readonly #deadlines = new Map<string, Cancel>()
-  /** Of proposals of this node: resolves the promise of its program. */
+  /** Resolves the `ended` promise of each proposal that this node made. */
   readonly #endings = new Map<string, (view: ProposalView) => void>()
   readonly #agreed = new AgreedValues()
 
@@ -103,9 +110,9 @@ export class RunningProposals implements System<NodeProposals> {
     too_large: 0,
     too_many: 0,
   }
-  /** Values that were agreed at the same time as another one. */
+  /** The number of values that were agreed concurrently with another value. */
   #conflicts = 0
-  /** Linked nodes that know what this one knows. */
+  /** The linked nodes that have already been sent the proposals they missed. */
   readonly #informed = new Set<string>()
 
   readonly api: NodeProposals = {
@@ -183,7 +190,7 @@ export class RunningProposals implements System<NodeProposals> {
     return { proposals_without_votes: this.#withoutVotes() }
   }
 
-  // --- what programs of this node do ---
+  // --- Operations of this node's application ---
 
   #propose(key: string, value: unknown, options: ProposeOptions = {}): Proposal {
     const { majority = false, threshold = THRESHOLD, timeoutSeconds = TIMEOUT_SECONDS } = options
@@ -260,7 +267,7 @@ export class RunningProposals implements System<NodeProposals> {
     }
   }
 
-  // --- what other nodes send ---
+  // --- Frames from other nodes ---
 
   #onProposal(from: string, read: TextFrame): void {
     const frame = readFrame(consensusProposal, read.frame, read.text, 0)
@@ -291,8 +298,9 @@ export class RunningProposals implements System<NodeProposals> {
   }
 
   /**
-   * Undefined: a frame that is for this node, and that its sender can send.
-   * @param of who made it
+   * Returns the reason to ignore a frame, or undefined if it is for this cluster and its sender is
+   * allowed to send it.
+   * @param of The node that created the proposal or vote.
    */
   #objection(from: string, cluster: string, of: string): Ignored | undefined {
     const { links } = this.#joined()
@@ -316,7 +324,7 @@ export class RunningProposals implements System<NodeProposals> {
       this.#earlyVotes.delete(this.#earlyVotes.keys().next().value as string)
   }
 
-  // --- one proposal, from its begin to its end ---
+  // --- Lifecycle of a proposal ---
 
   #begin(frame: ConsensusProposal, value: unknown, seconds: number): Ballot {
     const { clock, timers } = this.#env
@@ -340,7 +348,10 @@ export class RunningProposals implements System<NodeProposals> {
     return ballot
   }
 
-  /** @returns whether the vote counts */
+  /**
+   * Records a vote and updates the proposal's status.
+   * @returns False if the proposal has ended or the node has already voted.
+   */
   #count(ballot: Ballot, voter: string, isFor: boolean): boolean {
     if (!isOpen(ballot) || ballot.votes.has(voter)) return false
     ballot.votes.set(voter, isFor)
@@ -366,7 +377,7 @@ export class RunningProposals implements System<NodeProposals> {
     if (status === 'timeout')
       this.#log.warn(`${line}: mpreg explain proposal shows who did not vote`)
     else this.#log.info(line)
-    // In the order they ended.
+    // Reinsert the proposal, so that ended proposals are ordered by when they ended.
     this.#ballots.delete(id)
     this.#ballots.set(id, ballot)
     if (this.#ballots.size > OPEN_MAX + ENDED_KEPT) this.#forgetOldestEnded()
@@ -380,7 +391,7 @@ export class RunningProposals implements System<NodeProposals> {
     if (oldest !== undefined) this.#ballots.delete(oldest.frame.proposal_id)
   }
 
-  // --- agreed values ---
+  // --- Agreed values ---
 
   #commit(ballot: Ballot): void {
     const { state_key: key } = ballot.frame
@@ -400,7 +411,8 @@ export class RunningProposals implements System<NodeProposals> {
         this.#log.error(`a listener of '${key}' failed: ${errorLine(error)}`, error)
       }
     }
-    // The proposer of the winner asks again: with the answer, it has seen the others.
+    // Under `consensus_required`, the winning value's proposer proposes it again. The new
+    // proposal's clock supersedes all the conflicting values.
     const isAskedAgain =
       this.#agreed.of(key).length > 1 && this.#ruleOf(key).policy === 'consensus_required'
     if (isAskedAgain && result?.winner?.nodeId === this.#fabric?.nodeId)
@@ -422,9 +434,12 @@ export class RunningProposals implements System<NodeProposals> {
     return [...this.#rules].findLast(({ keys }) => coversName([keys], key))?.does ?? {}
   }
 
-  // --- nodes of the cluster ---
+  // --- Nodes of the cluster ---
 
-  /** @throws ProposalError before the start */
+  /**
+   * Returns the fabric.
+   * @throws {ProposalError} If the node has not started yet.
+   */
   #joined(): FabricHost {
     if (this.#fabric === undefined)
       throw new ProposalError('the node has not started: it has nobody to ask yet')
@@ -437,7 +452,8 @@ export class RunningProposals implements System<NodeProposals> {
   }
 
   /**
-   * Nodes of this cluster that can vote: Python nodes, and those that have proposals switched on.
+   * Returns the nodes of this cluster that can vote: Python nodes, and nodes that have proposals
+   * enabled.
    */
   #voters(): Set<string> {
     const { catalog, links, nodeId } = this.#joined()
@@ -469,7 +485,7 @@ export class RunningProposals implements System<NodeProposals> {
     for (const id of to) this.#joined().links.send(id, sent)
   }
 
-  /** To linked nodes besides those that have it. */
+  /** Relays a frame to linked nodes, except its sender and its creator. */
   #passOn(frame: ConsensusProposal | ConsensusVote, from: string, maker: string): void {
     const siblings = this.#joined().siblings()
     this.#send(
@@ -490,7 +506,8 @@ export class RunningProposals implements System<NodeProposals> {
   }
 
   /**
-   * Sends a node that was not there what it has missed, as soon as it is linked and known to vote.
+   * Sends a node the proposals and votes that it missed, as soon as it is linked and known to be a
+   * voter.
    */
   #inform(id: string): void {
     const { links, nodeId } = this.#joined()
@@ -498,7 +515,7 @@ export class RunningProposals implements System<NodeProposals> {
     this.#informed.add(id)
     const isSibling = links.has(id, 'sync/1')
     const open = [...this.#ballots.values()].filter(isOpen)
-    // A Python node takes up proposals only from those who made them.
+    // A Python node accepts a proposal only from its proposer.
     const missed = isSibling
       ? [...this.#agreed.ballots(), ...open]
       : open.filter(({ frame }) => frame.proposer_node_id === nodeId)
@@ -506,13 +523,14 @@ export class RunningProposals implements System<NodeProposals> {
       const votes = [...given].map(([voter, vote]) =>
         this.#voteFrame(frame.proposal_id, voter, vote),
       )
-      // With the votes before it, an agreed proposal is committed at once, without new votes.
+      // Send the votes first where possible, so that an agreed proposal commits on arrival without
+      // triggering new votes.
       const frames = isSibling ? [...votes, frame] : [frame, ...votes]
       for (const each of frames) this.#send(each, [id])
     }
   }
 
-  /** For the doctor: proposals that ended in vain, or can not get their votes any more. */
+  /** Lists the proposals that timed out or can no longer get enough votes, for the doctor. */
   #withoutVotes(): ProposalWithoutVotes[] {
     const all = this.#fabric === undefined ? new Set<string>() : this.#voters()
     const found = [...this.#ballots.values()].flatMap((ballot): ProposalWithoutVotes[] => {
@@ -540,7 +558,10 @@ export class RunningProposals implements System<NodeProposals> {
   }
 }
 
-/** @throws ProposalError */
+/**
+ * Validates the arguments of a new proposal.
+ * @throws {ProposalError} If the key, value size, threshold or timeout is out of range.
+ */
 function checkProposal(
   key: unknown,
   text: string,
@@ -574,14 +595,17 @@ interface TextFrame {
   readonly text: string
 }
 
-/** Connections within one process pass values. */
+/**
+ * Returns a frame with its text. In-process connections pass frames as objects, so those are
+ * serialized here.
+ */
 function textOf(frame: Frame, text: string | undefined): TextFrame {
   if (text !== undefined) return { frame, text }
   const printed = encodeJson(frame)
   return { frame: parseFrame(printed), text: printed }
 }
 
-/** Outlives the frame it came in. */
+/** Copies a proposal's strings, because the proposal outlives the frame that it arrived in. */
 function keptProposal(frame: ConsensusProposal): ConsensusProposal {
   const { proposed_value: proposed } = frame
   return {
@@ -598,8 +622,8 @@ function keptProposal(frame: ConsensusProposal): ConsensusProposal {
 }
 
 /**
- * How long a proposal stays open here. Where the two clocks do not fit together, as long as its
- * proposer keeps it open.
+ * Returns how long a received proposal stays open on this node. If the deadline is implausible by
+ * the local clock, the proposer's full timeout is used instead.
  */
 function lifetimeSeconds(
   { consensus_deadline: deadline, proposed_value: { timestamp } }: ConsensusProposal,

@@ -1,4 +1,4 @@
-/** Proposals and votes, as a system of a node. */
+/** The definition of proposals and votes as a node system. */
 import type { SystemDefinition } from '../contract/index.ts'
 import { proposalsDoctor } from './doctor.ts'
 import { type ProposalsSnapshot, proposalMetrics } from './metrics.ts'

@@ -6,7 +6,7 @@ const beta: SlowCluster = { cluster_id: 'beta', round_trip_ms: 412, limit_ms: 30
 
 interface Case {
   readonly slow: readonly SlowCluster[]
-  /** How late the event loop of the node itself was; default: hardly. */
+  /** The event loop delay of the node itself. By default it is negligible. */
   readonly lateMs?: number
   readonly finds: readonly string[]
 }

@@ -1,6 +1,6 @@
 /**
- * The doctor's rule for slow clusters. Those that refuse or can not be reached have rules of every
- * node.
+ * The doctor rule for slow clusters. Clusters that refuse links or are unreachable are covered by
+ * the general rules that every node has.
  */
 import {
   doctorOf,
@@ -24,14 +24,14 @@ const slowCluster = record({
 export type SlowCluster = FactsOf<typeof slowCluster>
 
 const recoveryFacts = record({
-  /** Absent: the node has no links to other clusters, or is of an older version. */
+  /** This is absent if the node has no links to other clusters or runs an older version. */
   slow_clusters: optional(listOf(slowCluster)),
 })
 export type RecoveryFacts = FactsOf<typeof recoveryFacts>
 
 /**
- * An answer that this node read late, because its event loop or its machine was busy, shows nothing
- * about the other cluster.
+ * Whether this node's own delay explains the slow round trip. A reply that was read late, because
+ * the local event loop or host was busy, says nothing about the other cluster.
  */
 function isOwnDelay(
   { limit_ms: limit, round_trip_ms: ms }: SlowCluster,
@@ -63,7 +63,7 @@ export const recoveryDoctor = doctorOf(recoveryFacts, [
     remedy: ({ cluster }) =>
       `Check the network between the two, and the load of cluster ${cluster}. If it is only far away, raise recovery_slow_round_trip_ms.`,
     command: ({ cluster }) => shellCommand('mpreg explain recovery', cluster),
-    // Dials time out, and links end.
+    // A slow path between the clusters also makes dials time out and links drop.
     causes: ({ cluster, own }) => [wayBetweenClusters(cluster, own)],
     nodes: [],
   }),

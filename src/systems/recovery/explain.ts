@@ -1,4 +1,7 @@
-/** What failed between this node and another cluster, what was tried, and what is next. */
+/**
+ * Explains what failed between this node and another cluster, what has been tried, and what happens
+ * next.
+ */
 import { isSameNodeUrl } from '../../base/index.ts'
 import { commands, type Evidence, type Explanation, nearestName } from '../../telemetry/index.ts'
 import { type Condition, type SeenNode, troubleOf } from './judgement.ts'
@@ -12,7 +15,7 @@ export interface RecoveryExplainerDeps {
   readonly sightings: Pick<Sightings, 'read' | 'subjectOf'>
 }
 
-/** What is wrong, as a sentence without its subject. */
+/** The description of each condition. The cluster is not named, and is referred to as "it". */
 export const REASONS: Readonly<Record<Condition, string>> = {
   healthy: 'its nodes answer',
   slow: 'it answers, but slowly',
@@ -24,7 +27,10 @@ export const REASONS: Readonly<Record<Condition, string>> = {
   awaited: 'its links are gone, and only its own nodes make new ones',
 }
 
-/** @param asked a cluster, or a node of it */
+/**
+ * Builds the explanation for one cluster.
+ * @param asked A cluster id, or the URL of one of its nodes.
+ */
 export function explainRecovery(deps: RecoveryExplainerDeps, asked: string): Explanation {
   const { recoveries, sightings, slowMs } = deps
   const seen = sightings.read()

@@ -1,5 +1,6 @@
 /**
- * recovery: what a node does about other clusters that are slow, refuse or can not be reached, and
- * how it explains that. Start at running-recovery.ts; judgement.ts decides what is wrong.
+ * The recovery module tracks and explains how a node responds to other clusters that are slow,
+ * refuse links or are unreachable. Start reading at running-recovery.ts. judgement.ts determines
+ * what is wrong.
  */
 export type { ClusterTrouble, NodeRecovery } from './recovery.ts'

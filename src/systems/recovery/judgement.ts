@@ -1,10 +1,11 @@
 /**
- * What is wrong with another cluster, and what is done about it. The measures are those of links,
- * dialling, failure detection and routing: this decides nothing for them, but names what they do.
+ * Determines what is wrong with another cluster, and what is being done about it. The actual
+ * measures are taken by links, dialling, failure detection and routing. This file only describes
+ * them and does not control them.
  */
 import type { DialExplanation } from '../../fabric/index.ts'
 
-/** The names of the Python implementation. */
+/** The recovery strategies, named as in the Python implementation. */
 export const STRATEGIES = [
   'immediate_retry',
   'exponential_backoff',
@@ -26,58 +27,62 @@ export const CONDITIONS = [
 ] as const
 export type Condition = (typeof CONDITIONS)[number]
 
-/** One of its nodes, as this one sees it. */
+/** A node of the other cluster, as this node sees it. */
 export interface SeenNode {
   readonly nodeId: string
   readonly isLinked: boolean
   /**
-   * The link is open, and nothing is sent over it: failure detection found the node dead, or the
-   * breaker of the link is open.
+   * Whether the link is open but unused, because failure detection declared the node dead or the
+   * link's circuit breaker is open.
    */
   readonly isSilent: boolean
-  /** It did not answer the last probe, and has time to do so. */
+  /** Whether the node missed the last probe but still has time to respond. */
   readonly isSuspect: boolean
   readonly roundTripMs: number | null
-  /** What its last answer took. */
+  /** The round-trip time of the node's most recent reply. */
   readonly lastRoundTripMs: number | null
-  /** Undefined: this node does not dial it. */
+  /** The state of dialling, or undefined if this node does not dial that node. */
   readonly dial:
     | Pick<DialExplanation, 'consecutive_failures' | 'detail' | 'next_attempt_at'>
     | undefined
-  /** The node, or a rule, refuses the link. */
+  /** Whether the link is refused, either by the other node or by a rule. */
   readonly isRefused: boolean
-  /** How its last link ended; empty: it has one, or never had. */
+  /** How the last link to the node ended. It is empty if the node is linked or never was. */
   readonly lostBy: string
 }
 
 export interface Judgement {
   readonly condition: Condition
-  /** Undefined: there is nothing to do, or nothing that this node can do. */
+  /** The strategy in use, or undefined if no action is needed or this node can take none. */
   readonly strategy: Strategy | undefined
-  /** What is done, as a sentence without its subject. */
+  /** The current action, as a sentence without a subject. */
   readonly doing: string
-  /** What comes next, and when. */
+  /** What happens next, and when. */
   readonly next: string
-  /** Of the best link, where there is one. */
+  /** The round-trip time of the best link, or null if there is none. */
   readonly roundTripMs: number | null
 }
 
 export interface Circumstances {
-  /** Clusters that a message passes on another way to it; undefined: there is none. */
-  readonly way: readonly string[] | undefined
-  /** A round trip above this is slow. */
-  readonly slowMs: number
   /**
-   * What a round trip takes that was measured just now; undefined: the figures of the links hold.
+   * The clusters along an alternative route to this cluster, or undefined if there is no such
+   * route.
    */
+  readonly way: readonly string[] | undefined
+  /** A round trip longer than this counts as slow. */
+  readonly slowMs: number
+  /** A freshly measured round-trip time. If it is undefined, the links' own estimates are used. */
   readonly measuredMs: number | undefined
-  /** It was slow when last looked at. */
+  /** Whether the cluster was slow at the previous review. */
   readonly wasSlow: boolean
-  /** Unix seconds. */
+  /** The current time, in Unix seconds. */
   readonly now: number
 }
 
-/** A cluster that was slow is so until it is clearly faster: round trips wobble. */
+/**
+ * A slow cluster counts as slow until its round trip drops to this fraction of the limit, because
+ * round-trip times fluctuate.
+ */
 const SLOW_ENDS_AT = 0.8
 
 export function judge(
@@ -161,12 +166,18 @@ export function isUsable({ isLinked, isSilent }: SeenNode): boolean {
   return isLinked && !isSilent
 }
 
-/** A link to it may have become slow: it answers late, or not in time. */
+/**
+ * Whether the link to a node may have become slow, because its last reply was late or it missed a
+ * probe.
+ */
 export function isDoubtful({ isSuspect, lastRoundTripMs: ms }: SeenNode, slowMs: number): boolean {
   return isSuspect || (ms !== null && ms > slowMs)
 }
 
-/** Nodes that were never linked and need not be are not lost. */
+/**
+ * Whether a node should be reachable but is not. A node that was never linked, and has no failed
+ * dials, does not count.
+ */
 function isLost({ dial, isLinked, isSilent, lostBy }: SeenNode): boolean {
   return isSilent || (!isLinked && (lostBy !== '' || (dial?.consecutive_failures ?? 0) > 0))
 }
@@ -183,7 +194,7 @@ function nextDial(nodes: readonly SeenNode[], now: number): string {
   return `dials ${soonest.nodeId} ${seconds <= 0.05 ? 'now' : `in ${seconds < 10 ? seconds.toFixed(1) : Math.round(seconds)} s`}`
 }
 
-/** What is wrong with a node, in words; undefined: nothing. */
+/** Describes what is wrong with a node, or returns undefined if nothing is. */
 export function troubleOf(node: SeenNode, slowMs: number): string | undefined {
   const { dial, isLinked, isSilent, lostBy, roundTripMs } = node
   if (isLinked && !isSilent)

@@ -1,4 +1,4 @@
-/** What was done about other clusters that were in trouble, and what came of it. */
+/** Metrics for the recovery steps taken for other clusters, and for their outcomes. */
 import { counterBy, gaugeBy, type MetricSection } from '../../telemetry/index.ts'
 import { CONDITIONS } from './judgement.ts'
 import type { RunningRecovery } from './running-recovery.ts'

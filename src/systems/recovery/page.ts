@@ -1,6 +1,6 @@
 /**
- * What the dashboard shows of other clusters that are in trouble: what failed, what is done about
- * it, and what comes next.
+ * The dashboard page for other clusters that have problems. It shows what failed, what is being
+ * done, and what happens next.
  */
 import type { SystemPage, SystemTableRow } from '../contract/index.ts'
 import { REASONS } from './explain.ts'
@@ -33,7 +33,7 @@ export const recoveryPage: SystemPage = {
   ],
 }
 
-/** Of clusters that have recovered. */
+/** The maximum number of recovered clusters to show. */
 const RECOVERED_MAX = 20
 
 export function recoveryRows(recoveries: readonly Recovery[]): SystemTableRow[] {

@@ -1,39 +1,47 @@
-/** What has been done about a cluster in trouble: as it is kept, and as programs see it. */
+/**
+ * Types that describe a cluster's recovery, both as stored internally and as applications see it.
+ */
 import type { Condition, Judgement, SeenNode, Strategy } from './judgement.ts'
 
-/** The links of a node to other clusters, for programs in its process. */
+/** Reports on a node's links to other clusters, for applications in the same process. */
 export interface NodeRecovery {
-  /** Clusters in trouble now. `mpreg explain recovery CLUSTER` has the history of each. */
+  /**
+   * Lists the clusters that currently have problems. `mpreg explain recovery CLUSTER` shows the
+   * history of each.
+   */
   clusters(): readonly ClusterTrouble[]
 }
 
 export interface ClusterTrouble {
-  /** Its id; of a configured peer that never answered, the URL. */
+  /** The cluster's id, or the URL of a configured peer that has never responded. */
   readonly cluster: string
   readonly condition: Condition
-  /** Unix seconds. */
+  /** When the problem began, in Unix seconds. */
   readonly since: number
-  /** Undefined: only the other side can do something. */
+  /** The current strategy, or undefined if only the other cluster can fix the problem. */
   readonly step: Strategy | undefined
   readonly doing: string
   readonly next: string
 }
 
-/** What has been done about a cluster, or a node of a cluster that is not known yet. */
+/** The recovery history of a cluster, or of a node whose cluster is not known yet. */
 export interface Recovery {
   readonly subject: string
-  /** Unix seconds since which the condition holds. */
+  /**
+   * When the current problem began or, for a healthy cluster, when the last one ended, in Unix
+   * seconds.
+   */
   since: number
   judgement: Judgement
   nodes: readonly SeenNode[]
-  /** The latest last. */
+  /** The steps taken, oldest first. */
   readonly steps: RecoveryStep[]
 }
 
 export interface RecoveryStep {
-  /** Unix seconds. */
+  /** Time of the step, in Unix seconds. */
   readonly at: number
-  /** Undefined: there was nothing left to do. */
+  /** The strategy that was applied, or undefined if there was nothing left to do. */
   readonly strategy: Strategy | undefined
   readonly text: string
 }

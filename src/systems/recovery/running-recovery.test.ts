@@ -3,7 +3,7 @@ import { createVirtualEnv } from '../../base/index.ts'
 import type { FabricHost, SystemHost } from '../contract/index.ts'
 import { RunningRecovery } from './running-recovery.ts'
 
-/** Beta can not be dialled. */
+/** Cluster beta cannot be dialled. */
 const fabric = {
   nodeId: 'ws://alpha:1',
   peers: { events: { observe: () => () => {} }, links: () => [] },

@@ -1,7 +1,7 @@
 /**
- * Watches the links to other clusters, and has calls avoid a slow one. Each step of a recovery is
- * logged, counted, and kept for explanations; what dials, probes and reroutes are the parts of the
- * fabric that always do.
+ * Monitors the links to other clusters, and steers calls away from slow clusters. Each recovery
+ * step is logged, counted and kept for explanations. The dialling, probing and rerouting are done
+ * by the usual parts of the fabric.
  */
 import type { Cancel, Clock, LogScope, Timers } from '../../base/index.ts'
 import { logOncePer } from '../../telemetry/index.ts'
@@ -21,35 +21,41 @@ import type { ClusterTrouble, NodeRecovery, Recovery, RecoveryStep } from './rec
 import { Sightings } from './sightings.ts'
 import { WayCheck } from './way-check.ts'
 
-/** Without trouble nothing has to be seen sooner: links that are lost report themselves. */
+/**
+ * The review interval while all clusters are healthy. It can be long, because a lost link triggers
+ * a review itself.
+ */
 const LOOK_MS = 5_000
-/** While something is being mended, ms. */
+/** The review interval while a cluster has a problem. */
 const LOOK_AGAIN_MS = 1_000
-/** From a change of links to the look at it, ms: several come together. */
+/** The delay between a link change and its review, because changes tend to come in bursts. */
 const CHANGE_SETTLES_MS = 250
 const STEPS_KEPT = 12
 const RECOVERIES_KEPT = 1_000
-/** A cluster that comes and goes is named in the log this often, ms. */
+/** The minimum interval between repeated log lines about a flapping cluster. */
 const LOG_INTERVAL_MS = 10_000
 
 export class RunningRecovery implements System<NodeRecovery> {
   readonly #clock: Clock
   readonly #timers: Timers
   readonly #clusterId: string
-  /** A round trip that takes longer is slow. */
+  /** A round trip longer than this counts as slow. */
   readonly #slowMs: number
   readonly #log: LogScope
   readonly #oncePerStep: ReturnType<typeof logOncePer>
-  /** Clusters that are in trouble, or were; the one whose trouble began last is last. */
+  /** The clusters that have or had problems, with the most recently updated last. */
   readonly #recoveries = new Map<string, Recovery>()
   readonly #ways: WayCheck
-  /** Undefined before the start. */
+  /** The fabric, which is undefined until the node starts. */
   #fabric: FabricHost | undefined
-  /** Undefined before the start, and when the node stops. */
+  /**
+   * The view of other clusters' nodes. It is undefined before the node starts and once it is
+   * stopping.
+   */
   #sightings: Sightings | undefined
   #cancelReviews: Cancel = () => {}
   #cancelNext: Cancel = () => {}
-  /** When the next review is due, monotonic ms. */
+  /** When the next review is due, in monotonic milliseconds. */
   #nextMs = Number.POSITIVE_INFINITY
   readonly #steps: Record<Strategy, number> = {
     immediate_retry: 0,
@@ -104,7 +110,10 @@ export class RunningRecovery implements System<NodeRecovery> {
     this.#cancelReviews = this.#timers.every(LOOK_MS, () => this.#review())
   }
 
-  /** The links that this node ends from now on are no trouble. */
+  /**
+   * Stops monitoring, so that links that this node closes while draining are not reported as
+   * problems.
+   */
   drain(): void {
     this.stop()
   }
@@ -124,7 +133,7 @@ export class RunningRecovery implements System<NodeRecovery> {
     return {
       steps: this.#steps,
       ended: this.#ended,
-      /** Of the clusters that are in trouble, or were. */
+      /** The current condition of each cluster that has or had a problem. */
       conditions: [...this.#recoveries.values()].map(({ judgement }) => judgement.condition),
     }
   }
@@ -155,7 +164,7 @@ export class RunningRecovery implements System<NodeRecovery> {
       }))
   }
 
-  // --- reviews of all clusters ---
+  // --- Reviews of all clusters ---
 
   #reviewWithin(ms: number): void {
     const atMs = this.#clock.monotonic() + ms
@@ -169,7 +178,7 @@ export class RunningRecovery implements System<NodeRecovery> {
     this.#cancelNext()
     this.#nextMs = Number.POSITIVE_INFINITY
     const seen = this.#sightings?.read()
-    // The node is stopping: the last review stands.
+    // The node is stopping, so the results of the last review are kept.
     if (seen === undefined) return
     const now = this.#clock.wall()
     let troubled = 0
@@ -208,16 +217,17 @@ export class RunningRecovery implements System<NodeRecovery> {
     })
   }
 
-  /** A route to a cluster over other clusters. */
+  /** Returns a route to a cluster through other clusters, if there is one. */
   #routeTo(subject: string): readonly string[] | undefined {
-    // Of a node that never answered the cluster is not known: nothing is sent there.
+    // A URL stands for a node that has never responded. Its cluster is unknown, so nothing is
+    // routed there.
     if (subject.includes('://')) return undefined
     const plan = (this.#fabric as FabricHost).planFor(subject)
     const { next_peer_url: next, planned_path: path, reason } = plan
     return next !== null && reason === 'ok' && path.length > 2 ? path : undefined
   }
 
-  // --- one cluster ---
+  // --- Tracking one cluster ---
 
   #note(subject: string, judgement: Judgement, nodes: readonly SeenNode[], now: number): void {
     const known = this.#recoveries.get(subject)
@@ -248,7 +258,7 @@ export class RunningRecovery implements System<NodeRecovery> {
     )
   }
 
-  /** Calls avoid a cluster while it is slow. */
+  /** Tells the fabric to route calls away from a cluster while it is slow. */
   #avoidSlow(subject: string, before: Judgement | undefined, { condition }: Judgement): void {
     const isSlow = condition === 'slow'
     if ((before?.condition === 'slow') !== isSlow) this.#fabric?.avoid(subject, isSlow)
@@ -269,7 +279,8 @@ export class RunningRecovery implements System<NodeRecovery> {
   }
 
   /**
-   * Its nodes have left, or are no longer dialled. A node whose cluster was not known has named it.
+   * Handles a subject that is no longer seen. Either its nodes have left or are no longer dialled,
+   * or it was a node's URL and that node's cluster is now known.
    */
   #noteGone(recovery: Recovery, now: number): void {
     const fabric = this.#fabric
@@ -297,7 +308,7 @@ export class RunningRecovery implements System<NodeRecovery> {
   }
 }
 
-/** As log lines name it. */
+/** Formats a subject for log lines. */
 function named(subject: string): string {
   return `${subject.includes('://') ? 'peer' : 'cluster'}=${subject}`
 }

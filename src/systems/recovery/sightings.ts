@@ -1,5 +1,5 @@
 /**
- * What this node sees of the nodes of other clusters, read from links, dialling and failure
+ * This node's view of the nodes in other clusters, assembled from links, dialling and failure
  * detection.
  */
 import type { Cancel, Clock } from '../../base/index.ts'
@@ -7,28 +7,37 @@ import type { ConnectionEvent } from '../../fabric/index.ts'
 import type { FabricHost } from '../contract/index.ts'
 import type { SeenNode } from './judgement.ts'
 
-/** Nodes of which something is remembered, links that ended included. */
+/** The maximum number of nodes to remember, including those whose links have ended. */
 const REMEMBERED_MAX = 10_000
-/** As long as dialling looks for a node that is gone, ms. */
+/**
+ * How long a lost link is remembered. It matches how long the dialler keeps trying a node that is
+ * gone.
+ */
 const FORGOTTEN_AFTER_MS = 3_600_000
-/** Dials that say nothing of the state of a cluster: it is not dialled, or said goodbye. */
+/**
+ * Dial reasons that say nothing about a cluster's health, because the node is not dialled or left
+ * gracefully.
+ */
 const NOT_DIALED: ReadonlySet<string> = new Set(['own_node', 'departed', 'foreign_cluster'])
 
 export interface SightingsDeps {
   readonly clock: Clock
   readonly fabric: FabricHost
   readonly ownCluster: string
-  /** A link to another cluster was made or lost, or does not answer. */
+  /** Called when a link to another cluster is established or lost, or stops responding. */
   changed(): void
 }
 
 export class Sightings {
   readonly #deps: SightingsDeps
-  /** Clusters of nodes, also of those that have left the catalog since. */
+  /** The cluster of each node, including nodes that have since left the catalog. */
   readonly #clusters = new Map<string, string>()
-  /** How the last link of a node ended that went without a goodbye, and when, monotonic ms. */
+  /**
+   * For each node whose last link ended without a goodbye, how it ended and when, in monotonic
+   * milliseconds.
+   */
   readonly #endings = new Map<string, { readonly how: string; readonly atMs: number }>()
-  /** Nodes that refuse this one. */
+  /** The nodes that refuse links from this node. */
   readonly #refusing = new Set<string>()
   readonly #stops: readonly Cancel[]
 
@@ -45,8 +54,8 @@ export class Sightings {
   }
 
   /**
-   * The cluster of a node, or its URL.
-   * @param detail of a refused dial: it may name the cluster
+   * Returns a node's cluster, or the node's URL if its cluster is unknown.
+   * @param detail The message from a refused dial, which may name the cluster.
    */
   subjectOf(id: string, detail = ''): string {
     const refusedBy = REFUSING_CLUSTER.exec(detail)?.[1]
@@ -54,7 +63,10 @@ export class Sightings {
     return this.#clusters.get(id) ?? id
   }
 
-  /** Nodes by cluster; a node whose cluster is not known yet stands under its URL. */
+  /**
+   * Returns the nodes grouped by cluster. A node whose cluster is not known yet is listed under its
+   * URL.
+   */
   read(): Map<string, SeenNode[]> {
     const { fabric, ownCluster } = this.#deps
     const seen = new Map<string, SeenNode[]>()
@@ -98,7 +110,7 @@ export class Sightings {
       .filter(({ reason }) => !NOT_DIALED.has(reason))
     for (const { candidate: id, cluster_id: cluster, reason } of dials) {
       if (cluster !== null) remember(this.#clusters, id, cluster)
-      // While it is being dialled again, the refusal stands.
+      // A refusal stays in effect while the node is being redialled.
       if (reason === 'refused') this.#refusing.add(id)
       else if (reason === 'backing_off' || reason === 'linked') this.#refusing.delete(id)
     }
@@ -127,7 +139,9 @@ export class Sightings {
 type Dial = ReturnType<FabricHost['dialing']['explain']>[number]
 type Link = ReturnType<FabricHost['peers']['links']>[number]
 
-/** An isolated node names its cluster when it refuses another. */
+/**
+ * Matches the message with which an isolated node refuses a link, and captures that node's cluster.
+ */
 const REFUSING_CLUSTER = /cluster_id mismatch\. Local: (\S+), Remote: /
 
 function remember<T>(map: Map<string, T>, key: string, value: T): void {

@@ -1,4 +1,7 @@
-/** Recovery of links to other clusters, as a system of the nodes that have such links. */
+/**
+ * The node system that recovers links to other clusters. It runs only on nodes that can have such
+ * links.
+ */
 import type { SystemDefinition } from '../contract/index.ts'
 import { recoveryDoctor } from './doctor.ts'
 import { type RecoverySnapshot, recoveryMetrics } from './metrics.ts'

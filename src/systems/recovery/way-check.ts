@@ -1,15 +1,19 @@
 /**
- * How long a round trip to a cluster takes now. The figures of links follow a change slowly, and a
- * link that is hardly used was measured long ago. So when one answer takes long, all links to its
- * cluster are measured at once, and again: a node that stood still for a moment is no slow way.
+ * Measures the current round-trip time to a cluster. The links' own estimates adapt slowly, and
+ * those of a rarely used link are out of date. When one reply is slow, all links to its cluster are
+ * therefore measured at once, and then again, so that a node that froze briefly is not mistaken for
+ * a slow path.
  */
 import type { Clock } from '../../base/index.ts'
 
 export interface WayCheckDeps {
   readonly clock: Pick<Clock, 'monotonic'>
-  /** Ms; undefined: no answer in time. */
+  /**
+   * Measures the round trip to a node in milliseconds. Resolves with undefined if the node does not
+   * reply in time.
+   */
   measure(nodeId: string): Promise<number | undefined>
-  /** There is a new figure. */
+  /** Called when a new measurement is available. */
   done(): void
 }
 
@@ -19,30 +23,36 @@ interface Checked {
 }
 
 const ROUNDS = 2
-/** Links of one cluster that are measured: the best of them counts. */
+/** The maximum number of links to measure per cluster. The fastest one counts. */
 const LINKS_MAX = 8
 const CLUSTERS_MAX = 1_000
-/** Time between two checks of a cluster, ms, and how long a figure stands. */
+/**
+ * The minimum time between two checks of a cluster. `STANDS_MS` is how long a measurement stays
+ * valid.
+ */
 const AGAIN_MS = 5_000
 const STANDS_MS = 15_000
 
 export class WayCheck {
   readonly #deps: WayCheckDeps
   readonly #checked = new Map<string, Checked>()
-  /** When the measurement that goes on began. */
+  /** The start time of each cluster's measurement in progress. */
   readonly #runningSinceMs = new Map<string, number>()
 
   constructor(deps: WayCheckDeps) {
     this.#deps = deps
   }
 
-  /** The round trip over the best link, ms; undefined: not measured lately. */
+  /**
+   * Returns the round trip over the best link in milliseconds, or undefined if there is no recent
+   * measurement.
+   */
   roundTripMs(cluster: string): number | undefined {
     const { atMs = Number.NEGATIVE_INFINITY, ms } = this.#checked.get(cluster) ?? {}
     return this.#deps.clock.monotonic() - atMs <= STANDS_MS ? ms : undefined
   }
 
-  /** Has no effect while the cluster is measured, or was a moment ago. */
+  /** Starts measuring a cluster, unless a measurement is in progress or has just finished. */
   begin(cluster: string, nodeIds: readonly string[]): void {
     const { atMs = Number.NEGATIVE_INFINITY } = this.#checked.get(cluster) ?? {}
     const sinceMs = this.#runningSinceMs.get(cluster) ?? Number.NEGATIVE_INFINITY

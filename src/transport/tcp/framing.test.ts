@@ -24,7 +24,10 @@ function encodeChunk(data: Uint8Array, flags: number): Buffer {
 
 const ROOMY = { messageBytesMax: 1_000_000, streamBytesMax: 1_000_000 }
 
-/** Everything a parser reports, as text; messages are copied because their bytes are only lent. */
+/**
+ * Records everything that a parser reports, as text. Messages are copied because the parser only
+ * lends out their bytes.
+ */
 function record(limits = ROOMY): { events: string[]; parser: FrameParser } {
   const events: string[] = []
   const parser = new FrameParser(limits, {

@@ -5,14 +5,14 @@ import { type LibraryReceiver, readAheadOf } from './frame-reader.ts'
 
 const PAYLOAD_MAX = 300
 
-/** The library exports it, but its types do not. */
+/** The library exports `Receiver`, but its type declarations do not. */
 const { Receiver } = ws as unknown as { Receiver: new (options: object) => LibraryReceiver }
 
 interface Frame {
   readonly first: number
   readonly isMasked: boolean
   readonly payload: Uint8Array
-  /** Of the extended length, where the frame uses a longer one than it needs. */
+  /** The size of the extended length field, if the frame uses a longer one than it needs. */
   readonly lengthBytes: number
 }
 
@@ -26,7 +26,10 @@ function encode({ first, isMasked, payload, lengthBytes }: Frame): Buffer {
   return Buffer.from([first, marker | (isMasked ? 0x80 : 0), ...length, ...mask, ...bytes])
 }
 
-/** All that a receiver reports of these chunks, in order, and how many messages came without it. */
+/**
+ * Returns every event that a receiver reports for these chunks, in order, and the number of
+ * messages that were read ahead of the library.
+ */
 function read(chunks: Buffer[], isServer: boolean, readsAhead: boolean) {
   const receiver = new Receiver({ isServer, maxPayload: PAYLOAD_MAX, skipUTF8Validation: true })
   const events: string[][] = []
@@ -68,8 +71,8 @@ describe.each([
   ['client', false],
 ])('reading ahead of the library in a %s', (_side, isServer) => {
   const frames = fc.record({
-    // Whole messages, fragments, ping and pong; rarely a close frame, an extension bit or an
-    // unknown opcode.
+    // Generates whole messages, fragments, pings and pongs, and rarely a close frame, an extension
+    // bit or an unknown opcode.
     first: rarely(
       fc.constantFrom(0x81, 0x82, 0x82, 0x82, 0x82, 0x89, 0x8a),
       fc.constantFrom(0x02, 0x00, 0x80, 0x88, 0xc2, 0x83),

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { dialNativeWebSocket } from './native-websocket.ts'
 
-/** A platform socket whose peer has gone: it opens, and never closes. */
+/** A platform socket whose peer is down. It opens, but never closes. */
 class DeadPeerSocket extends EventTarget {
   binaryType = ''
   bufferedAmount = 0

@@ -1,8 +1,8 @@
 /**
- * Dialer over the platform's own WebSocket, for pages (and any other runtime that has one).
+ * A dialer that uses the platform's own WebSocket, for browsers and any other runtime that has one.
  *
- * Pages can not do some things, so they are missing here: request headers (a token is sent as the
- * query parameter `access_token`, an API key not at all), transport pings, pausing, TCP.
+ * It lacks the features that browsers do not support: request headers, transport pings, pausing and
+ * TCP. A token is sent as the query parameter `access_token`, and an API key cannot be sent at all.
  */
 
 import { nextConnectionId } from '../connection-id.ts'
@@ -39,8 +39,8 @@ import { parseDialUrl, withoutQuery } from '../url.ts'
 import { closeReason } from './close-reason.ts'
 
 /**
- * Opens a WebSocket with the options that the platform supports. Others (TLS files, keep-alive) are
- * ignored.
+ * Opens a WebSocket. Options that the platform does not support, such as TLS files and keep-alive,
+ * are ignored.
  */
 export function dialNativeWebSocket(url: string, options: DialOptions = {}): Promise<Connection> {
   return new Promise((resolve, reject) => {
@@ -75,7 +75,7 @@ export function dialNativeWebSocket(url: string, options: DialOptions = {}): Pro
       reject(error)
     }
     signal?.addEventListener('abort', onAbort)
-    // Pages do not learn the cause: the platform gives neither status nor system error.
+    // The cause is unknown, because browsers expose neither the HTTP status nor the system error.
     socket.onerror = () =>
       fail(new TransportConnectionError(`WebSocket connection failed: ${shown}`))
     socket.onclose = () =>
@@ -116,7 +116,10 @@ class NativeWebSocketConnection implements Connection {
   #handlers: ConnectionHandlers | undefined
   #isOpen = true
   #verdict: CloseInfo | undefined
-  /** Messages that arrived before handlers were attached; pages can not pause a socket. */
+  /**
+   * The events that arrived before handlers were attached. They are buffered because browsers
+   * cannot pause a socket.
+   */
   #early: (() => void)[] = []
 
   constructor(socket: WebSocket, protocol: 'ws' | 'wss', remote: string, options: DialOptions) {
@@ -181,12 +184,13 @@ class NativeWebSocketConnection implements Connection {
   close(code: number = CLOSE_NORMAL, reason = ''): void {
     if (!this.#isOpen) return
     this.#isOpen = false
-    // Pages may close with 1000 or a private code only.
+    // Browsers allow only close code 1000 and application-defined codes from 3000 up.
     this.#socket.close(
       code === CLOSE_NORMAL || code >= 3000 ? code : CLOSE_NORMAL,
       closeReason(reason),
     )
-    // A browser waits a minute for the answer of a dead peer; the owner should know sooner.
+    // A browser waits a minute for a dead peer to answer the close, so report the close to the
+    // owner sooner.
     const overdue = setTimeout(() => this.#closed(CLOSE_ABNORMAL, ''), CLOSE_TIMEOUT_MS)
     this.#socket.addEventListener('close', () => clearTimeout(overdue))
   }

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { applyMask } from './masking.ts'
 import { clientFraming, serverFraming } from './websocket-frames.ts'
 
-/** Reads one frame the slow and obvious way. */
+/** Decodes one frame with a slow but obviously correct implementation. */
 function decode(frame: Buffer): { opcode: number; masked: boolean; payload: Buffer; rest: number } {
   let at = 2
   let length = (frame[1] as number) & 0x7f

@@ -1,17 +1,17 @@
 /**
- * JSON that is passed on as the text it arrived in must be readable for every receiver. Other
- * implementations refuse a whole frame, with everything in it, for half a character, a number
- * beyond a double or very deep nesting. So the first node that receives such a text repairs or
- * refuses it.
+ * Checks JSON that is forwarded as its original text, so that every receiver can parse it. Other
+ * implementations reject a whole frame if it contains a lone surrogate, a number too large for a
+ * double, or very deep nesting. The first node that receives such text therefore repairs or rejects
+ * it.
  */
 import { FrameError } from '../errors.ts'
 import { isLossy, JSON_DEPTH_MAX, RawJson } from './json.ts'
 import { scanArray, scanObject, skipString } from './json-scan.ts'
 
 /**
- * A value of a parsed frame that will be passed on: the value itself if a round trip is faithful,
- * else its slice of the frame.
- * @throws FrameError as {@link refuseUnfit}
+ * Prepares a value from a parsed frame for forwarding. Returns the parsed value if it can be
+ * serialised again without loss, and otherwise its original text from the frame.
+ * @throws {FrameError} In the same cases as {@link refuseUnfit}.
  * @internal
  */
 export function carried(value: unknown, text: string, start: number, end: number): unknown {
@@ -21,14 +21,14 @@ export function carried(value: unknown, text: string, start: number, end: number
   return new RawJson(wholeCharacters(slice))
 }
 
-/** The elements of the array at `at`, as {@link carried} passes them on. */
+/** Applies {@link carried} to each element of the array that starts at index `at` of `text`. */
 export function carriedElements(values: readonly unknown[], text: string, at: number): unknown[] {
   const out: unknown[] = []
   scanArray(text, at, (start, end) => out.push(carried(values[out.length], text, start, end)))
   return out
 }
 
-/** The same for the members of an object. */
+/** Applies {@link carried} to each member of the object that starts at index `at` of `text`. */
 export function carriedMembers(
   values: Readonly<Record<string, unknown>>,
   text: string,
@@ -40,10 +40,12 @@ export function carriedMembers(
 }
 
 /**
- * Costs only a quick search if the text is fine.
- * @param text valid JSON
- * @param where its path in the frame
- * @throws FrameError for numbers beyond a double, and for nesting beyond {@link JSON_DEPTH_MAX}
+ * Rejects JSON that other implementations cannot parse. For acceptable text this costs only a quick
+ * search.
+ * @param text Valid JSON.
+ * @param where The path of the value in its frame.
+ * @throws {FrameError} If a number is too large for a double, or the nesting exceeds
+ *   {@link JSON_DEPTH_MAX}.
  */
 export function refuseUnfit(text: string, where: string): void {
   if (nestsDeeper(text, JSON_DEPTH_MAX)) throw tooDeep(where)
@@ -86,8 +88,8 @@ export function tooDeep(where: string): FrameError {
 }
 
 /**
- * Whether arrays and objects are nested deeper than this many levels. `text` need not be JSON;
- * strings are skipped.
+ * Returns whether arrays and objects are nested more than `levelsMax` levels deep. Brackets inside
+ * strings are ignored, and `text` need not be valid JSON.
  */
 export function nestsDeeper(text: string, levelsMax: number): boolean {
   if (text.length <= 2 * levelsMax || !hasBrackets(text, levelsMax)) return false
@@ -111,8 +113,8 @@ const OPEN_OBJECT = 123
 const CLOSE_OBJECT = 125
 
 /**
- * Whether there are more opening brackets than this. Most texts have few, and a search for one
- * character is by far the quickest test.
+ * Returns whether the text has more than `max` opening brackets. This is a cheap first check,
+ * because most texts have few and searching for a single character is very fast.
  */
 function hasBrackets(text: string, max: number): boolean {
   let found = 0
@@ -124,8 +126,8 @@ function hasBrackets(text: string, max: number): boolean {
 }
 
 /**
- * A double ends near 1.8e308: a larger number has an exponent of three digits, or this many digits
- * in a row.
+ * The largest double is about 1.8e308, so a larger number must have a three-digit exponent or at
+ * least DIGITS_MAX consecutive digits.
  */
 const LONG_EXPONENT = /[\d.][eE]\+?\d{3}/
 const DIGITS_MAX = 308
@@ -134,7 +136,10 @@ function mayOverflow(text: string): boolean {
   return LONG_EXPONENT.test(text) || (text.length > DIGITS_MAX && hasDigitsInARow(text, DIGITS_MAX))
 }
 
-/** Such a row contains a multiple of its length, so few characters are tested. */
+/**
+ * Returns whether the text has `count` consecutive digits. Such a run must include one of every
+ * `count` positions, so only those positions are probed.
+ */
 function hasDigitsInARow(text: string, count: number): boolean {
   for (let i = count - 1; i < text.length; i += count) {
     let start = i
@@ -150,7 +155,7 @@ function isDigit(code: number): boolean {
   return code >= 48 && code <= 57
 }
 
-/** Longest part of a number that its refusal repeats, characters. */
+/** The maximum number of characters of a rejected number that the error message quotes. */
 const NUMBER_SHOWN_MAX = 40
 const NUMBER = /[\d.eE+-]+/y
 

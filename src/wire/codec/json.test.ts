@@ -17,8 +17,8 @@ import {
 import { replaceStrings, scanArray, scanObject, sliceAt, valueText } from './json-scan.ts'
 
 /**
- * Strings that scanners stumble over: quotes, backslashes, brackets, numbers with fractions, keys
- * of prototypes.
+ * Strings that tend to break scanners: quotes, backslashes, brackets, decimal numbers and prototype
+ * keys.
  */
 const awkward = fc.oneof(
   fc.string({ unit: 'grapheme' }),
@@ -65,7 +65,10 @@ const lexeme = fc.oneof(
 )
 const space = fc.constantFrom('', '', '', ' ', '\n', '\t ', '\r\n')
 
-/** JSON texts, written by hand as it were: any lexemes, any blanks between the tokens. */
+/**
+ * Generates JSON texts as a person might write them, with arbitrary literals and arbitrary
+ * whitespace between tokens.
+ */
 const jsonText = fc.letrec<{ value: string }>((tie) => ({
   value: fc.oneof(
     { maxDepth: 4, depthSize: 'small' },
@@ -87,7 +90,7 @@ const jsonText = fc.letrec<{ value: string }>((tie) => ({
   ),
 })).value
 
-/** Removes the blanks between tokens; the strings keep theirs. */
+/** Removes the whitespace between tokens, but not inside strings. */
 function compacted(text: string): string {
   return text.replace(/("(?:[^"\\]|\\.)*")|\s+/gs, '$1')
 }
@@ -210,7 +213,7 @@ describe('isLossy', () => {
   it('finds every loss', () => {
     fc.assert(
       fc.property(jsonText, (text) => {
-        // Blanks do not matter; the spelling of numbers, and keys and their order, do.
+        // Whitespace does not matter, but the formatting of numbers, the keys and their order do.
         if (JSON.stringify(JSON.parse(text)) !== compacted(text)) expect(isLossy(text)).toBe(true)
       }),
       { numRuns: 2000 },

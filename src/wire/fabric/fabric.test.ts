@@ -169,7 +169,8 @@ describe('passing over a value', () => {
 
   it('ends where it ends, wherever the pieces it is looked at in begin', () => {
     fc.assert(
-      // Around the first thousand characters, and around eight and sixteen thousand after those.
+      // The lengths cluster around the first thousand characters, and around eight and sixteen
+      // thousand characters after those.
       fc.property(
         fc.array(value),
         fc.constantFrom(0, 900, 9_100, 17_300),

@@ -1,6 +1,6 @@
 /**
- * Frames recorded between nodes of the Python implementation: each is read, written again, and must
- * be the same bytes.
+ * Checks frames recorded between nodes of the Python implementation. Each is decoded and encoded
+ * again, and must give the same bytes.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
@@ -94,8 +94,8 @@ describe('recorded frames of peers', () => {
 
   it.each(named(/^(goodbye|status)$/))('%s survives reading and writing', (_name, text) => {
     const { u, server } = serverFrame.parse(JSON.parse(text))
-    // Metrics are made by their node and read by its peer, never passed on: nothing says which of
-    // their zeros are floats but their text.
+    // Metrics are produced by a node and read by its peer, but never forwarded. Only their original
+    // text shows which of their zeros are floats.
     const metrics = sliceAt(text, ['server', 'metrics'])
     expect(
       encodeServerFrame(

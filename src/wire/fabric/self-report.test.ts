@@ -31,7 +31,7 @@ const idle: ReportedVitals = {
 }
 const STAMP = { node_id: 'a', epoch: 5, version: 4, beat: 3, age_ms: 250 }
 
-/** As another node reads it. */
+/** Returns a report as another node would decode it. */
 function received(report: unknown): unknown {
   const text = JSON.stringify({
     role: 'fabric-sync',

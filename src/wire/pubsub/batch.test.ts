@@ -13,7 +13,7 @@ import { decodePublish, type Message } from './pubsub.ts'
 import { encodePublish, type MessageParts } from './pubsub-client.ts'
 
 const TRACED = '{"traceparent":"00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"}'
-/** Often that of the message before. */
+/** Generates a name that is often the same as that of the previous message. */
 const name = fc.oneof(fc.constant('a.b'), fc.constant('a.b'), fc.string({ unit: 'grapheme' }))
 const anyMessages = fc.array(
   fc.record<MessageParts>({

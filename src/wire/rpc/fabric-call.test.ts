@@ -122,7 +122,7 @@ describe('frames of calls, read in one pass', () => {
         } catch {
           isJson = false
         }
-        // What lies inside a carried value is not looked at here, nor by the general scan.
+        // Neither this scan nor the general one inspects the inside of a passed-through value.
         if (scan === undefined || !isJson) return
         const general = scanFabricFrame(text, NOW)
         expect('scan' in general && general.scan.message).toEqual(scan.message)

@@ -7,7 +7,9 @@ import { encodeRpcRequest } from './rpc-client.ts'
 
 const U = '01ARZ3NDEKTSV4RRFFQ69G5FAV'
 
-/** JSON values, and texts that would end the value early or change when they are parsed. */
+/**
+ * Generates JSON values, and texts that would end the value early or change when they are parsed.
+ */
 const valueTexts = fc.oneof(
   fc.json({ maxDepth: 2 }),
   fc.constantFrom(

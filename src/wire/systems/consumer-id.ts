@@ -1,10 +1,11 @@
 /**
- * Names of queue consumers. A client puts its program, process and machine into the id under which
- * it asks for messages, so that every node and every dead letter can name it:
- * `consumer_01MAB7RTXQ8W5N2C4D6F8G0H2J/mailer/4711@host-3`. To nodes it is an id like any other.
+ * The ids of queue consumers. A client puts its application name, process id and host into the id
+ * with which it requests messages, as in `consumer_01MAB7RTXQ8W5N2C4D6F8G0H2J/mailer/4711@host-3`.
+ * Every node and every dead letter can then name the client. Otherwise, nodes treat it like any
+ * other id.
  */
 
-/** A running program, as its machine knows it. */
+/** Identifies a client process by its application name, process id and host. */
 export interface ProgramName {
   readonly program: string
   readonly pid: number
@@ -23,7 +24,7 @@ const CHARACTERS_MAX = 64
 const OF_CLIENT = /^consumer_[0-9A-Z]{26}(?:\/|$)/
 const WITH_PROGRAM = /^consumer_\w+\/(.+)\/(\d+)@(.+)$/
 
-/** @param unique tells apart consumers of one program */
+/** @param unique Distinguishes the consumers within one process. */
 export function consumerId(unique: string, name: ProgramName | undefined): string {
   if (name === undefined) return `consumer_${unique}`
   const { host, pid, program } = name
@@ -31,26 +32,32 @@ export function consumerId(unique: string, name: ProgramName | undefined): strin
 }
 
 /**
- * Whether it is a client that extends the time of its messages while it works, three times in each
- * visibility timeout.
+ * Returns whether the consumer is a client that extends the visibility timeout of its messages
+ * while it works on them. Such a client does so three times per timeout.
  */
 export function extendsMessages(consumer: string): boolean {
   return OF_CLIENT.test(consumer)
 }
 
-/** `mailer 4711 on host-3` */
+/** Formats a process identity for display, as in `mailer 4711 on host-3`. */
 export function programText({ host, pid, program }: ProgramName): string {
   return `${program.slice(0, CHARACTERS_MAX)} ${pid} on ${host.slice(0, CHARACTERS_MAX)}`
 }
 
-/** Undefined: the consumer has chosen its id, or did not say what it is. */
+/**
+ * Extracts the process identity from a consumer id. Returns undefined if the consumer chose its own
+ * id or did not identify itself.
+ */
 export function programIn(consumer: string): ProgramName | undefined {
   const [, program, pid, host] = WITH_PROGRAM.exec(consumer) ?? []
   if (program === undefined || host === undefined) return undefined
   return { program, pid: Number(pid), host }
 }
 
-/** As {@link programText}; null where {@link programIn} finds none. */
+/**
+ * Returns the consumer's process as {@link programText} formats it, or null if {@link programIn}
+ * finds none.
+ */
 export function consumerProgram(consumer: string): string | null {
   const known = programIn(consumer)
   return known === undefined ? null : programText(known)

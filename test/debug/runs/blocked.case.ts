@@ -5,8 +5,8 @@ it('computes forever', () => {
 })
 
 /**
- * Blocks the event loop all the time, and uses a third of a processor: other tests run beside this
- * one.
+ * Blocks the event loop permanently, but uses only a third of a processor, because other tests run
+ * at the same time.
  */
 function spinForever(): void {
   const cell = new Int32Array(new SharedArrayBuffer(4))

@@ -1,6 +1,6 @@
 import { it } from 'vitest'
 
-// Later files of the same process see it.
+// Test files that run later in the same process see this variable.
 process.env.FIRST_WAS_HERE = 'yes'
 
 it('leaves something behind', () => {})

@@ -1,6 +1,9 @@
 import { defineConfig } from 'vitest/config'
 
-/** Small tests, good and bad, for the tools that run tests. `npm test` does not see them. */
+/**
+ * The configuration for small passing and failing tests that exercise the test-running tools. `npm
+ * test` does not run them.
+ */
 export default defineConfig({
   test: {
     include: ['*.case.ts'],

@@ -1,6 +1,6 @@
 /**
- * A program with one of each part that `stopOnSignals` ends. It prints each step. Its argument
- * chooses what is special.
+ * An application with one of each kind of component that `stopOnSignals` stops. It prints each
+ * step. Its argument selects a variant.
  */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -20,7 +20,7 @@ node.queues.create('invoices')
 node.queues.create('reminders')
 const client = await connect(node.url)
 
-/** The test writes a line for each piece of work that may end. */
+/** The test writes a line to standard input each time a piece of work may finish. */
 const mayGoOn = () => once(process.stdin, 'data')
 
 async function order(): Promise<string> {
@@ -33,7 +33,7 @@ async function order(): Promise<string> {
 }
 
 const invoiceBegan = Promise.withResolvers<void>()
-// The consumer of the node is not listed, and needs the client all the same.
+// This consumer is not passed to `stopOnSignals`, but it still needs the client.
 node.consume('invoices', async () => {
   invoiceBegan.resolve()
   await mayGoOn()

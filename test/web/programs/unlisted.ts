@@ -1,6 +1,6 @@
 /**
- * A program that names none of its parts to `stopOnSignals`. Its argument chooses what it has
- * besides the node.
+ * An application that passes none of its components to `stopOnSignals`. Its argument selects what
+ * it runs besides the node.
  */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -20,7 +20,7 @@ if (process.argv[2] === 'request') {
   console.log((server.address() as AddressInfo).port)
 } else console.log('ready')
 
-// The test writes a line when the work may end.
+// The test writes a line to standard input when the work may finish.
 await once(process.stdin, 'data')
 process.stdin.destroy()
 console.log('work ended')

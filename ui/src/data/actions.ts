@@ -1,35 +1,43 @@
-/** What whoever asks may do to nodes, queues and other things, and how it is done. */
+/**
+ * The actions that the current user may perform on nodes, queues and other resources, and the
+ * functions that perform them.
+ */
 import { signal } from '@preact/signals'
 import type { ActionCall, OfferedAction } from '../../../src/wire/monitoring/management-actions.ts'
 import type { ManagementAnswer } from '../../../src/wire/monitoring/management-answers.ts'
 import { ask, command } from './api.ts'
 
-/** Empty where nothing may be changed. */
+/** The available actions. The list is empty if the user may not change anything. */
 const actions = signal<readonly OfferedAction[]>([])
 
 export type ActionAnswer = ManagementAnswer<'/{subject}/{id}/{action}'>
 
-/** Rises with each: what is on the page is asked anew at once. */
+/** Incremented after each action, which makes the page reload its data immediately. */
 export const actionsDone = signal(0)
 
-/** The latest thing that was done from this page, with what takes it back. */
+/** The result of the most recent action performed in this browser tab, including how to undo it. */
 export const done = signal<ActionAnswer | undefined>()
 
-/** Another node may have to do it first. */
+/**
+ * The timeout for an action. It is long because another node may have to perform the action first.
+ */
 const PATIENCE_MS = 45_000
 
 export async function readActions(): Promise<void> {
   actions.value = (await ask('/actions')).actions
 }
 
-/** Whether there is anything to do to things of a kind, whatever their state. */
+/**
+ * Returns whether any action exists for this kind of resource, regardless of the resource's state.
+ */
 export function canActOn(subject: string): boolean {
   return actions.value.some((one) => one.subject === subject)
 }
 
 /**
- * Those that fit the state of a thing.
- * @param thing as its own path answers it
+ * Returns the actions that apply to a resource in its current state.
+ *
+ * @param thing The resource, as returned by its own API endpoint.
  */
 export function actionsOn(subject: string, thing: object): readonly OfferedAction[] {
   return actions.value.filter(({ offered_when: when, subject: kind }) => {
@@ -37,40 +45,53 @@ export function actionsOn(subject: string, thing: object): readonly OfferedActio
     if (when === null) return true
     const member = (thing as Readonly<Record<string, unknown>>)[when.member]
     const state = typeof member === 'object' ? member !== null : member
-    // Nodes of another version may not say how it is.
+    // Offer the action if the state is unknown, because nodes of another version may not report it.
     return state === undefined || when.values.includes(state as string)
   })
 }
 
-/** Undefined: whoever asks may not do it. */
+/** Returns the definition of an action, or undefined if the current user may not perform it. */
 export function actionOf({ action, subject }: ActionCall): OfferedAction | undefined {
   return actions.value.find((one) => one.subject === subject && one.name === action)
 }
 
 export interface Order extends Pick<ActionCall, 'action' | 'id' | 'subject'> {
   readonly input: Readonly<Record<string, unknown>>
-  /** Id of the record of what it takes back: the node refuses it if that was changed since. */
+  /**
+   * The id of the audit record that this action undoes. The node refuses the action if the resource
+   * has been changed since.
+   */
   readonly reverts?: string | undefined
 }
 
 export interface OrderDetails {
   readonly reason?: string | undefined
-  /** The name, as it was typed. */
+  /** The name that the user typed as confirmation. */
   readonly confirm?: string | undefined
   readonly force?: boolean
-  /** The same for the same order: it is done once, however often it is sent. */
+  /**
+   * The idempotency key. Requests with the same key are executed only once, however often they are
+   * sent.
+   */
   readonly key: string
 }
 
 /**
- * What would be done.
- * @throws Refusal, Silence
+ * Performs a dry run and returns what the action would do.
+ *
+ * @throws {Refusal} If the node answers with an error.
+ * @throws {Silence} If the node does not answer.
  */
 export function preview(order: Order, signal: AbortSignal, force = false): Promise<ActionAnswer> {
   return send(order, { query: { dry_run: 'true' }, signal }, { force })
 }
 
-/** @throws Refusal, Silence */
+/**
+ * Performs an action.
+ *
+ * @throws {Refusal} If the node answers with an error.
+ * @throws {Silence} If the node does not answer.
+ */
 export async function carryOut(order: Order, details: OrderDetails): Promise<void> {
   const { key, ...more } = details
   done.value = await send(order, { headers: { 'Idempotency-Key': key } }, more)

@@ -1,6 +1,6 @@
 /**
- * What a page asks for besides the common knowledge: asked when it opens, and again every few
- * seconds while somebody looks.
+ * Hooks for data that a page needs in addition to the state shared by all pages. The data is
+ * fetched when the page opens, and again every few seconds while it is visible.
  */
 import { type ReadonlySignal, type Signal, useComputed, useSignal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
@@ -14,19 +14,20 @@ import { ask, type Question, Refusal } from './api.ts'
 import { connection, isPaused } from './live.ts'
 
 export interface Answered<T> {
-  /** The latest answer; it stays when a later question fails. */
+  /** The latest response. It is kept when a later request fails. */
   readonly answer: T | undefined
-  /** When it came, Unix seconds. */
+  /** The time of the response, in Unix seconds. */
   readonly at: number
-  /** Why there is none, or no newer one. */
+  /** The error that explains why there is no response, or no newer one. */
   readonly problem: Error | undefined
 }
 
 const EVERY_MS = 2_000
 
 /**
- * The rows of a table that a system declares.
- * @template Row with its columns
+ * Polls the rows of a table that a system declares.
+ *
+ * @template Row The row type, with the table's columns.
  */
 export function useSystemList<Row extends SystemRow>(
   type: string,
@@ -44,7 +45,11 @@ export function useSystemList<Row extends SystemRow>(
   })
 }
 
-/** @param everyMs 0: only once */
+/**
+ * Polls an endpoint of the management API.
+ *
+ * @param everyMs The polling interval, or 0 to fetch only once.
+ */
 export function useAnswer<P extends ManagementPath>(
   path: P,
   question: Omit<Question, 'signal'> = {},
@@ -55,13 +60,13 @@ export function useAnswer<P extends ManagementPath>(
     at: 0,
     problem: undefined,
   })
-  // `key` stands for path and question.
+  // `key` represents both the path and the request options in the dependency list.
   const key = JSON.stringify([path, question])
   useEffect(() => poll(state, path, question, everyMs), [key, actionsDone.value])
   return state
 }
 
-/** Asks now, and again every few seconds, until the function that it returns is called. */
+/** Fetches immediately and then every few seconds, until the returned function is called. */
 function poll<P extends ManagementPath>(
   state: Signal<Answered<ManagementAnswer<P>>>,
   path: P,
@@ -70,8 +75,8 @@ function poll<P extends ManagementPath>(
 ): () => void {
   const stop = new AbortController()
   let timer: ReturnType<typeof setTimeout> | undefined
-  // The answer to the question before this one stays until there is a new one: a page that flashes
-  // at each letter of a filter can not be read.
+  // The response to the previous query stays visible until the new one arrives, because a page that
+  // flickers with every letter typed into a filter is unreadable.
   let isAnswered = false
   const isIdle = (): boolean =>
     document.hidden || (isAnswered && (isPaused.peek() || connection.peek().state !== 'live'))
@@ -83,7 +88,7 @@ function poll<P extends ManagementPath>(
     } catch (error) {
       if (stop.signal.aborted) return
       const { answer, at } = state.peek()
-      // What is not there any more has no numbers of before.
+      // If the resource no longer exists, drop its old data.
       const isGone = error instanceof Refusal && error.status === 404
       state.value = {
         answer: isAnswered && !isGone ? answer : undefined,

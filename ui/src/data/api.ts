@@ -1,5 +1,6 @@
 /**
- * Questions to the node that serves this page. The session is a cookie, so no token is held here.
+ * Sends requests to the node that serves the dashboard. The session is kept in a cookie, so this
+ * code holds no token.
  */
 import type {
   ManagementAnswer,
@@ -9,10 +10,10 @@ import type {
 import { PREFIX } from '../prefix.ts'
 
 export const API_ROOT = `${PREFIX}/mgmt/v1`
-/** A node that is stopped still accepts connections. */
+/** The request timeout. It is needed because a suspended node still accepts connections. */
 const PATIENCE_MS = 10_000
 
-/** The node answered that it can not or will not. */
+/** Thrown when the node answers with an error, because it cannot or will not fulfil the request. */
 export class Refusal extends Error {
   override readonly name = 'Refusal'
   readonly status: number
@@ -29,13 +30,13 @@ export class Refusal extends Error {
   }
 }
 
-/** The node did not answer. */
+/** Thrown when the node does not answer. */
 export class Silence extends Error {
   override readonly name = 'Silence'
 }
 
 export interface Question {
-  /** Parts of the path: `{ id: 'ws://10.0.0.1:7400' }`. */
+  /** The values of the path's placeholders, such as `{ id: 'ws://10.0.0.1:7400' }`. */
   readonly parts?: Readonly<Record<string, string>>
   readonly query?: Readonly<Record<string, string | number | null | undefined>>
   readonly signal?: AbortSignal | undefined
@@ -44,8 +45,12 @@ export interface Question {
 }
 
 /**
- * @param path as the contract names it; a query in it is part of the name
- * @throws Refusal, Silence
+ * Sends a GET request to the management API.
+ *
+ * @param path The path exactly as the API contract names it, including any query string that is
+ *   part of that name.
+ * @throws {Refusal} If the node answers with an error.
+ * @throws {Silence} If the node does not answer.
  */
 export function ask<P extends ManagementPath>(
   path: P,
@@ -57,8 +62,10 @@ export function ask<P extends ManagementPath>(
 let csrfToken: string | null = null
 
 /**
- * Changes something.
- * @throws Refusal, Silence
+ * Sends a POST request, which changes something on the node.
+ *
+ * @throws {Refusal} If the node answers with an error.
+ * @throws {Silence} If the node does not answer.
  */
 export function command<P extends ManagementPath>(
   path: P,
@@ -69,14 +76,16 @@ export function command<P extends ManagementPath>(
 }
 
 /**
- * Ends the session: its cookie is of no use any more.
- * @throws Refusal, Silence
+ * Ends the session, which invalidates its cookie.
+ *
+ * @throws {Refusal} If the node answers with an error.
+ * @throws {Silence} If the node does not answer.
  */
 export async function signOut(): Promise<void> {
   await send('DELETE', '/session', {}, {})
 }
 
-/** As `/whoami` and `/session` answer it. */
+/** Stores the CSRF token that `/whoami` or `/session` returned. */
 export function rememberCsrf(token: string | null): void {
   csrfToken = token
 }
@@ -104,8 +113,8 @@ async function send(
       method,
       credentials: 'same-origin',
       signal: signal === undefined ? patience : AbortSignal.any([signal, patience]),
-      // A question has no headers of its own, so that it is the one that index.html has asked
-      // already.
+      // A GET request has no custom headers, so that it matches the request that index.html has
+      // already preloaded.
       ...(body !== undefined && {
         headers: {
           'Content-Type': 'application/json',

@@ -1,6 +1,7 @@
 /**
- * What this page knows of the fabric. Each node is a signal of its own: a number that changes
- * touches the places that show it and nothing else. live.ts fills it; everything else reads.
+ * The dashboard's copy of the fabric's state. Each node has its own signal, so a changed number
+ * re-renders only the components that show it. live.ts writes this state, and all other code only
+ * reads it.
  */
 import { batch, computed, type ReadonlySignal, type Signal, signal } from '@preact/signals'
 import type {
@@ -17,33 +18,41 @@ import type {
 } from '../../../src/wire/monitoring/management.ts'
 import type { NodeColumns } from '../../../src/wire/monitoring/management-answers.ts'
 
-/** Who asks, and which node answers; undefined until it has. */
+/**
+ * The current user and the node that serves the dashboard. It is undefined until that node has
+ * answered.
+ */
 export const who = signal<Whoami | undefined>()
-/** Whether the viewer may act on nodes and queues. */
+/** Returns whether the user may perform actions on nodes and queues. */
 export function mayOperate(): boolean {
   return who.value?.permissions.includes('operate') === true
 }
 
-/** Who changed what, and how the nodes are configured. */
+/** Returns whether the user may see who changed what, and how the nodes are configured. */
 export function mayReadChanges(): boolean {
   return who.value?.permissions.includes('read_changes') !== false
 }
 
 export const health = signal<FabricHealth | undefined>()
-/** Those that last, the worst first. */
+/** The ongoing problems, the most severe first. */
 export const problems = signal<readonly Problem[]>([])
 export const clusters = signal<readonly ClusterRow[]>([])
 export const edges = signal<readonly ClusterEdge[]>([])
-/** What further systems of the nodes show; undefined until the node asked has said so. */
+/**
+ * The pages declared by the nodes' additional systems. It is undefined until the serving node has
+ * sent the list.
+ */
 export const systems = signal<readonly SystemPage[] | undefined>()
 /**
- * Unix seconds by the clock of the node that is asked. It stands still while the page is paused.
+ * The current time in Unix seconds, according to the serving node's clock. It does not advance
+ * while the dashboard is paused.
  */
 export const now = signal(Date.now() / 1000)
 
 const rows = new Map<string, Signal<NodeRow>>()
 /**
- * Rises when nodes come, go or change their status: lists and counts depend on it, numbers do not.
+ * Incremented when a node joins, leaves or changes its status. Lists and counts depend on this
+ * signal, but a node's metrics do not.
  */
 const membership = signal(0)
 
@@ -56,7 +65,7 @@ const names: ReadonlySignal<ReadonlyMap<string, readonly Signal<NodeRow>[]>> = c
   Map.groupBy(nodes.value, (row) => row.peek().name),
 )
 
-/** By its URL or its name. */
+/** Finds a node by its URL or its name. */
 export function nodeOf(idOrName: string): Signal<NodeRow> | undefined {
   membership.value
   return rows.get(idOrName) ?? names.value.get(idOrName)?.[0]
@@ -67,13 +76,16 @@ export function nameOf(nodeId: string): string {
   return rows.get(nodeId)?.peek().name ?? nodeId
 }
 
-/** What its page is found by: its name, unless several nodes have that. */
+/**
+ * Returns the identifier used in the URL of a node's page: its name, or its id if several nodes
+ * share that name.
+ */
 export function addressOf(nodeId: string): string {
   const name = nameOf(nodeId)
   return names.value.get(name)?.length === 1 ? name : nodeId
 }
 
-/** Takes the whole list: nodes that it does not have are gone. */
+/** Replaces the whole node list. Nodes that are not in the new list are removed. */
 export function replaceNodes(columns: NodeColumns): void {
   const listed = new Set(columns.node_id)
   batch(() => {
@@ -105,7 +117,7 @@ export function removeNodes(ids: readonly string[]): void {
   })
 }
 
-/** Vitals of some nodes. */
+/** Updates the metrics of the listed nodes. */
 export function updateNumbers(columns: Pick<NodeColumns, 'node_id'> & Partial<NodeColumns>): void {
   const members = Object.entries(columns).filter(([name]) => name !== 'node_id') as [
     keyof NodeRow,
@@ -123,7 +135,10 @@ export function updateNumbers(columns: Pick<NodeColumns, 'node_id'> & Partial<No
   })
 }
 
-/** Loops: there may be thousands. */
+/**
+ * Converts columns to rows. It uses a plain loop for speed, because there may be thousands of
+ * nodes.
+ */
 function rowsOf(columns: NodeColumns): NodeRow[] {
   const members = Object.entries(columns) as [string, readonly unknown[]][]
   return columns.node_id.map((_, i) => {
@@ -135,7 +150,7 @@ function rowsOf(columns: NodeColumns): NodeRow[] {
 
 const SEVERITIES: readonly ProblemSeverity[] = ['critical', 'warning', 'info']
 
-/** A problem began, changed or ended. */
+/** Applies the news that a problem has started, changed or ended. */
 export function updateProblem(problem: Problem): void {
   const others = problems.peek().filter(({ id }) => id !== problem.id)
   problems.value = problem.until === null ? [...others, problem].sort(inOrder) : others
@@ -149,7 +164,7 @@ function inOrder(a: Problem, b: Problem): number {
   )
 }
 
-/** What is wrong with a thing, and what brings trouble to it. */
+/** Returns the problems that are about a resource, or that affect it as a consequence. */
 export function problemsOf(kind: Subject['kind'], id: string): readonly Problem[] {
   return problems.value.filter(({ consequences, subjects }) =>
     [...subjects, ...consequences.flatMap((one) => one.subjects)].some(
@@ -158,12 +173,15 @@ export function problemsOf(kind: Subject['kind'], id: string): readonly Problem[
   )
 }
 
-/** Faults: what is only for information makes nothing unhealthy. */
+/**
+ * The problems that are warnings or critical. Informational problems do not make anything
+ * unhealthy.
+ */
 export const faults = computed(() => problems.value.filter(({ severity }) => severity !== 'info'))
 
 /**
- * Faults that are no planned work, and that nobody has taken notice of: what still waits for
- * somebody.
+ * The faults that still need attention, because they are neither acknowledged nor silenced as
+ * planned work.
  */
 export const openFaults = computed(() =>
   faults.value.filter(
@@ -171,7 +189,10 @@ export const openFaults = computed(() =>
   ),
 )
 
-/** What a fault is about, or brings about, and how bad that is: by kind and id. */
+/**
+ * The worst severity for each resource that a fault is about or affects, keyed by the resource's
+ * kind and id.
+ */
 const troubled = computed(() => {
   const found = new Map<string, ProblemSeverity>()
   for (const { consequences, severity, subjects } of faults.value) {
@@ -183,7 +204,7 @@ const troubled = computed(() => {
   return found
 })
 
-/** Of queues: `CLUSTER/NAME`. */
+/** The worst severity for each affected queue, keyed by `CLUSTER/NAME`. */
 export const troubledQueues = computed(
   () =>
     new Map(
@@ -193,7 +214,10 @@ export const troubledQueues = computed(
     ),
 )
 
-/** Nothing is marked as better than the problems that are about it. */
+/**
+ * Returns the status of a resource, downgraded if necessary so that it never looks better than the
+ * problems that affect it.
+ */
 export function statusWith(
   kind: Subject['kind'],
   id: string,
@@ -205,7 +229,7 @@ export function statusWith(
   return BADNESS[status] < BADNESS[least] ? least : status
 }
 
-/** How bad a status is; lists show the worst first. */
+/** Ranks the statuses by severity. Lists show the worst status first. */
 export const BADNESS: Readonly<Record<ManagedStatus, number>> = {
   unavailable: 5,
   critical: 4,
@@ -215,7 +239,10 @@ export const BADNESS: Readonly<Record<ManagedStatus, number>> = {
   healthy: 0,
 }
 
-/** Drained and detached nodes are so on purpose. */
+/**
+ * Returns whether a status needs no attention. This includes drained and detached nodes, because
+ * those states are intentional.
+ */
 export function isWell(status: ManagedStatus): boolean {
   return BADNESS[status] < BADNESS.degraded
 }

@@ -1,9 +1,11 @@
 /**
- * Keeps the fabric of this page up to date: everything once, then one stream of events a window.
+ * Keeps the dashboard's copy of the fabric up to date. It loads everything once, and then follows
+ * one event stream per window.
  *
- * A hidden window closes its stream, since browsers allow few to a host, and resumes where it was.
- * A pause collects what comes and applies it on "Go on". A node that is frozen keeps its
- * connections open, so after a few seconds of silence the page asks whether it still answers.
+ * A hidden window closes its stream, because browsers limit the connections per host, and later
+ * resumes where it left off. While the dashboard is paused, events are buffered, and they are
+ * applied when the user clicks "Go on". A frozen node keeps its connections open, so after a few
+ * seconds of silence the dashboard checks whether the node still responds.
  */
 import { batch, signal } from '@preact/signals'
 import type {
@@ -30,9 +32,12 @@ import {
 export type Connection =
   | { readonly state: 'connecting' }
   | { readonly state: 'live' }
-  /** It does not answer. `since`: its last answer, Unix seconds by its clock. */
+  /**
+   * The node does not respond. `since` is the time of its last response, in Unix seconds on the
+   * node's clock.
+   */
   | { readonly state: 'silent'; readonly since: number }
-  /** It wants to know who asks. */
+  /** The node requires the user to sign in. */
   | { readonly state: 'locked'; readonly reason: string }
 
 export const connection = signal<Connection>({ state: 'connecting' })
@@ -49,13 +54,19 @@ const TYPES: readonly ManagementEventType[] = [
 ]
 const SILENCE_MS = 5_000
 const PROBE_PATIENCE_MS = 3_000
-/** How often a silent node is asked again: at first, and after a minute. */
+/**
+ * The interval for retrying a node that does not respond. After a minute, the longer interval below
+ * is used.
+ */
 const RETRY_MS = 5_000
 const LATER_RETRY_MS = 30_000
 const RETRY_LATER_AFTER_MS = 60_000
-/** Clusters have no events of their own, and sentences such as "gone for 31 min" grow old. */
+/**
+ * The summary is polled because there are no events for clusters, and because texts such as "gone
+ * for 31 min" become stale.
+ */
 const SUMMARY_EVERY_MS = 10_000
-/** Nodes with a system that no other had may come. */
+/** The list of systems is polled because a node with a new kind of system may join. */
 const SYSTEMS_EVERY_MS = 60_000
 const WAITING_MAX = 5_000
 
@@ -63,7 +74,7 @@ let stream: EventSource | undefined
 let lastEventId = ''
 let heardAtMs = 0
 let silentSinceMs = 0
-/** Seconds by which the node's clock is ahead of this machine's. */
+/** The number of seconds by which the node's clock is ahead of the browser's clock. */
 let clockAhead = 0
 let waiting: ManagementEvent[] = []
 let retry: ReturnType<typeof setTimeout> | undefined
@@ -77,7 +88,8 @@ export function start(): void {
   setInterval(() => {
     if (isLooking()) void readSystems().catch(noteFailure)
   }, SYSTEMS_EVERY_MS)
-  // Whoever has acknowledged a problem sees that at once.
+  // Reload after each action, so that a user who acknowledges a problem sees the change
+  // immediately.
   actionsDone.subscribe((count) => {
     if (count > 0) void readSummary().catch(noteFailure)
   })
@@ -87,7 +99,7 @@ export function start(): void {
   })
 }
 
-/** What comes during a pause is applied at its end. */
+/** Pauses or resumes live updates. Events that arrive during the pause are applied on resume. */
 export function togglePause(): void {
   isPaused.value = !isPaused.value
   if (isPaused.value) return
@@ -97,12 +109,12 @@ export function togglePause(): void {
   batch(() => late.forEach(apply))
 }
 
-/** Reads everything, then follows the stream from there. */
+/** Loads the full state, then follows the event stream from that point. */
 export async function connect(): Promise<void> {
   closeStream()
   try {
-    // Events that come between are applied to what is read here: each carries the whole of what it
-    // changes.
+    // Events that occur in the meantime can safely be applied on top of this data, because each
+    // event carries the complete new state of what it changes.
     await Promise.all([readWho(), lastEventId === '' ? readAll() : undefined])
     heard()
     if (!document.hidden) openStream()
@@ -116,12 +128,12 @@ async function readWho(): Promise<void> {
   clockAhead = answer.observed_at - Date.now() / 1000
   rememberCsrf(answer.csrf_token)
   who.value = answer
-  // Nothing else waits for it.
+  // This runs in the background, because nothing else depends on it.
   void readActions().catch(noteFailure)
 }
 
 async function readAll(): Promise<void> {
-  // Nothing else waits for it.
+  // This runs in the background, because nothing else depends on it.
   void readSystems().catch(noteFailure)
   const [{ columns }] = await Promise.all([
     ask('/nodes?as=columns', { query: { limit: 10_000 } }),
@@ -157,8 +169,8 @@ function openStream(): void {
   for (const type of TYPES) {
     opened.addEventListener(type, ({ data, lastEventId: id }: MessageEvent<string>) => {
       heard()
-      // A browser that reconnects by itself gets nothing twice, one that this page reconnects
-      // might.
+      // Skip duplicate events. The browser's automatic reconnect never repeats an event, but a
+      // reconnect made by the dashboard might.
       if (id !== '' && id <= lastEventId) return
       if (id !== '') lastEventId = id
       const event = JSON.parse(data) as ManagementEvent
@@ -169,8 +181,8 @@ function openStream(): void {
   }
   opened.addEventListener('error', () => {
     if (stream !== opened) return
-    // The browser tries again by itself, unless the stream was refused: then this page does, but
-    // not at once.
+    // The browser reconnects automatically unless the stream was refused. In that case the
+    // dashboard retries, after a delay.
     if (opened.readyState !== EventSource.CLOSED) void probe()
     else setTimeout(() => stream === opened && probe(), RETRY_MS)
   })
@@ -220,7 +232,7 @@ function tick(): void {
 
 let probing = false
 
-/** Whether the node still answers; if it does, the stream may have to be opened again. */
+/** Checks whether the node still responds, and if so, reopens the stream when necessary. */
 async function probe(): Promise<void> {
   if (probing) return
   probing = true
@@ -248,7 +260,7 @@ function noteFailure(error: unknown): void {
     connection.value = { state: 'locked', reason: error.message }
     return
   }
-  // It answered: only this question failed.
+  // The node responded, so the connection is fine and only this request failed.
   if (error instanceof Refusal) return
   if (silentSinceMs === 0) {
     silentSinceMs = performance.now()
@@ -260,7 +272,8 @@ function noteFailure(error: unknown): void {
   retry = setTimeout(
     () => {
       retry = undefined
-      // What was never read whole is read whole now.
+      // If no event has been received yet, the initial load may not have completed, so load
+      // everything again.
       void (lastEventId === '' ? connect() : probe())
     },
     isLater ? LATER_RETRY_MS : RETRY_MS,

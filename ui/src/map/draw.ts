@@ -1,6 +1,6 @@
 /**
- * Draws the map. A line bends around clusters that it does not pass through; the chosen route is
- * drawn above all else.
+ * Draws the map. Links curve around unrelated clusters, and the selected route is drawn on top of
+ * everything else.
  */
 import type {
   ClusterEdge,
@@ -16,21 +16,24 @@ import type { Block, Scene, Spot } from './scene.ts'
 export interface Shown {
   readonly edges: readonly ClusterEdge[]
   readonly clusters: ReadonlyMap<string, ClusterRow>
-  /** Clusters of the chosen route, in order. */
+  /** The clusters on the selected route, in order. */
   readonly route: readonly string[]
-  /** Under the pointer. */
+  /** The cluster under the pointer. */
   readonly pointed: string | undefined
 }
 
 /**
- * Above this number lines are fainter, and only those of the pointed cluster, and the route, are
- * drawn in full.
+ * With more links than this, lines are drawn fainter. Only the links of the hovered cluster and of
+ * the route keep their full strength.
  */
 const CLEAR_LINKS_MAX = 60
-/** How far a line may bend, as a part of its length. */
+/**
+ * The amounts by which a line may bend, as fractions of its length, in the order in which they are
+ * tried.
+ */
 const BENDS = [0, 0.18, -0.18, 0.34, -0.34, 0.52, -0.52]
 
-/** A canvas with the colours and the font of the page. */
+/** A drawing context with the page's colours and font. */
 interface Pen {
   readonly on: CanvasRenderingContext2D
   readonly width: number
@@ -127,8 +130,8 @@ function line(pen: Pen, scene: Scene, { source_cluster, target_cluster }: Cluste
 }
 
 /**
- * The control point of a curve that touches no third large cluster and stays on the map, if there
- * is one.
+ * Returns the control point of a curve that avoids all other large clusters and stays on the map.
+ * Falls back to a straight line if there is no such curve.
  */
 function bend(
   { height: mapHeight, width: mapWidth }: Pen,
@@ -158,7 +161,10 @@ function bend(
   return straight
 }
 
-/** One line stands for all links of a block to a hub. */
+/**
+ * Draws one line from a block to each of its hubs, representing the links of all clusters in the
+ * block.
+ */
 function blockLines({ colour, on }: Pen, { spots }: Scene, { hubs, width, x, y }: Block): void {
   on.strokeStyle = colour('line-strong')
   on.lineWidth = 1
@@ -201,7 +207,9 @@ function blockTitle(
   }
 }
 
-/** Clears its own place first, its name included: lines end there. */
+/**
+ * Draws a cluster. Its area, including its label, is cleared first, so that lines end at its edge.
+ */
 function cluster(
   pen: Pen,
   spot: Spot,
@@ -255,7 +263,7 @@ function cluster(
   on.fillText(pace, x + (width - gap) / 2, nameY + 16)
 }
 
-/** A square for each node, and its name beside it where there is room. */
+/** Draws a square for each node, with the node's name beside it if there is space. */
 function members(pen: Pen, spot: Spot): void {
   const { colour, font, on } = pen
   const { isNamed, nodes, perRow, step, width, x, y } = spot
@@ -267,7 +275,8 @@ function members(pen: Pen, spot: Spot): void {
     on.font = font(12)
     on.textAlign = 'left'
     on.fillStyle = colour(inkOf([node], 'ink'))
-    // In the middle of its square, whatever the font, and within the frame.
+    // Centre the name vertically on its square regardless of the font, and keep it inside the
+    // frame.
     on.textBaseline = 'middle'
     const name = fitting(on, named(node.name), width - gap - 20)
     on.fillText(name, left + 20, top + (step - gap) / 2 + 0.5)
@@ -275,7 +284,7 @@ function members(pen: Pen, spot: Spot): void {
   }
 }
 
-/** Between two squares, px. */
+/** Returns the gap between two squares, in pixels. */
 function gapOf({ isNamed, step }: Spot): number {
   if (isNamed) return 10
   if (step > 9) return 3
@@ -283,8 +292,9 @@ function gapOf({ isNamed, step }: Spot): number {
 }
 
 /**
- * The colour of a name, by the worst of its nodes.
- * @param wellInk if all of them are well
+ * Returns the colour for a label, based on the worst status among its nodes.
+ *
+ * @param wellInk The colour to use if all nodes are healthy.
  */
 function inkOf(nodes: readonly NodeRow[], wellInk: string): string {
   const unwell = nodes.filter(({ status }) => !isWell(status))
@@ -292,7 +302,7 @@ function inkOf(nodes: readonly NodeRow[], wellInk: string): string {
   return unwell.every(({ status }) => status === 'degraded') ? 'warning' : 'critical'
 }
 
-/** The text, or as much of it as has room. */
+/** Returns the text, truncated with an ellipsis if it does not fit. */
 function fitting(on: CanvasRenderingContext2D, text: string, room: number): string {
   if (on.measureText(text).width <= room) return text
   let end = text.length - 1

@@ -1,8 +1,9 @@
 /**
- * Where each cluster stands on the map. Links pull, everything else pushes, then each cluster takes
- * the nearest free cell of a grid, so the same fabric looks the same on every screen. Clusters that
- * hang on the same others, and on nothing else, are one block of small ones: 188 shops on three
- * hubs are three blocks.
+ * Computes the position of each cluster on the map. A force simulation pulls linked clusters
+ * together and pushes all others apart. Each cluster then snaps to the nearest free cell of a grid,
+ * so the same fabric looks the same on every screen. Clusters that are linked to exactly the same
+ * hubs are grouped into a block and drawn small. For example, 188 shops attached to three hubs
+ * become three blocks.
  */
 import {
   forceLink,
@@ -29,7 +30,7 @@ export interface MapLayout {
   }[]
 }
 
-/** Smaller fabrics have no blocks. */
+/** Fabrics with this many clusters or fewer have no blocks. */
 const BLOCKS_FROM = 24
 const BLOCK_MIN = 6
 const HUBS_MAX = 3
@@ -72,13 +73,13 @@ export function layOut({ clusters, links }: Fabric): MapLayout {
   const columns = new Map(grid.cells.map(({ column, id }) => [id, column]))
   const middle = (hubs: readonly string[]): number =>
     hubs.reduce((sum, id) => sum + (columns.get(id) ?? 0), 0) / hubs.length
-  // Below their hubs, so that their lines do not cross.
+  // Order the blocks so that each is below its hubs and their lines do not cross.
   return { ...grid, blocks: [...blocks].sort((a, b) => middle(a.hubs) - middle(b.hubs)) }
 }
 
 /**
- * Screens are wider than high: the longest way across lies flat, with the first cluster on the
- * left.
+ * Rotates the layout so that its longest axis is horizontal, because screens are wider than they
+ * are tall. The first cluster ends up on the left.
  */
 function layFlat(bodies: readonly Body[]): void {
   const middle = (pick: (body: Body) => number): number =>
@@ -125,12 +126,12 @@ function gridOf(
 ): Omit<MapLayout, 'blocks'> {
   const count = bodies.length
   const columns = count <= 3 ? count : Math.ceil(Math.sqrt(count * 1.7))
-  // A spare row gives everybody a chance of a cell nearby.
+  // A spare row gives every cluster a chance of finding a free cell nearby.
   const rows = count <= 3 ? 1 : Math.ceil(count / columns) + (count > 6 ? 1 : 0)
   const [left, width] = spread(bodies.map(({ x = 0 }) => x))
   const [top, height] = spread(bodies.map(({ y = 0 }) => y))
   const free = new Set(Array.from({ length: columns * rows }, (_, cell) => cell))
-  // Those with the most links choose first: all others stand around them.
+  // The clusters with the most links pick their cells first, and the others are placed around them.
   const order = [...bodies].sort(
     (a, b) =>
       (near.get(b.id)?.size ?? 0) - (near.get(a.id)?.size ?? 0) ||
@@ -165,7 +166,7 @@ function gridOf(
   }
 }
 
-/** The least value, and how far the others reach. */
+/** Returns the minimum and the range of the values. */
 function spread(values: readonly number[]): readonly [number, number] {
   const least = Math.min(...values)
   return [least, Math.max(...values) - least || 1]

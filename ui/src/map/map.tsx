@@ -1,6 +1,6 @@
 /**
- * The clusters as a map: a place for each, a square for each node. Loaded with the page of clusters
- * only.
+ * Shows the clusters as a map, with an area for each cluster and a square for each node. This code
+ * is only loaded by the clusters page.
  */
 import { useSignal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
@@ -16,7 +16,7 @@ import { type Pointed, pointed, type Scene, sceneOf } from './scene.ts'
 
 interface MapProps {
   readonly route: readonly string[]
-  /** A cluster was clicked. */
+  /** Called when the user clicks a cluster. */
   readonly onPick: (cluster: string) => void
 }
 
@@ -31,8 +31,8 @@ export function FabricMap({ onPick, route }: MapProps) {
     undefined,
   )
 
-  // The map moves only when clusters or links come or go. Their order is that of their names, so
-  // that it looks the same on every screen.
+  // The layout is only recomputed when clusters or links are added or removed. Both are sorted by
+  // name, so that the map looks the same on every screen.
   const fabric: Fabric = {
     clusters: clusters.value
       .map(({ cluster_id: id, nodes: count }) => ({ id, size: count }))
@@ -66,7 +66,7 @@ export function FabricMap({ onPick, route }: MapProps) {
     nodes.value.map((row) => row.peek()).sort((a, b) => compareNames(a.name, b.name)),
     (row) => row.cluster_id,
   )
-  // Read here: a change of any of them draws the map anew.
+  // These signals are read here so that a change to either of them redraws the map.
   const look = [isDark.value, connection.value.state].join()
   useEffect(() => {
     const { current } = canvas
@@ -90,7 +90,8 @@ export function FabricMap({ onPick, route }: MapProps) {
   }
   const click = (): void => {
     const { cluster, node } = under.value ?? {}
-    // Who points at a node that is not healthy wants to know why.
+    // Clicking an unhealthy node opens its page, because the user probably wants to know what is
+    // wrong.
     if (node !== undefined && !isWell(node.status)) go(pageOf('node', node.node_id))
     else if (cluster !== undefined) onPick(cluster)
   }

@@ -1,42 +1,48 @@
 /**
- * From the grid of the layout to places on a canvas: how large a square is, where each cluster
- * stands, and what is under the pointer.
+ * Converts the layout's grid to canvas coordinates. This determines the size of the squares, the
+ * position of each cluster, and what is under the pointer.
  *
- * Clusters that hang on others alone stand below them, in blocks of small ones. A phone has no room
- * for those: it lists the blocks in words.
+ * Clusters that are only linked to hubs are drawn small, in blocks below those hubs. A phone has no
+ * space for the blocks, so it shows a line of text for each one instead.
  */
 import type { NodeRow } from '../../../src/wire/monitoring/management.ts'
 import type { MapLayout } from './layout.ts'
 
-/** A cluster on the map: a field of squares, one for each node. */
+/** A cluster on the map, drawn as a grid of squares with one square per node. */
 export interface Spot {
   readonly id: string
   readonly nodes: readonly NodeRow[]
   readonly isSmall: boolean
-  /** The names of its nodes stand beside their squares. */
+  /** Whether the node names are shown beside their squares. */
   readonly isNamed: boolean
-  /** Left and top of the first square. */
+  /** The top left corner of the first square. */
   readonly x: number
   readonly y: number
-  /** Squares in a row, and from one to the next. */
+  /**
+   * `perRow` is the number of squares in a row, and `step` is the distance from one square to the
+   * next.
+   */
   readonly perRow: number
   readonly step: number
   readonly width: number
   readonly height: number
-  /** Below the squares, for its name, and for its calls a second where there is room. */
+  /**
+   * The height of the area below the squares. It holds the cluster's name and, if there is space,
+   * its calls per second.
+   */
   readonly foot: number
-  /** So wide its name may be. */
+  /** The maximum width of the cluster's name. */
   readonly room: number
 }
 
-/** Small clusters that hang on the same hubs. */
+/** A group of small clusters that are linked to the same hubs. */
 export interface Block {
   readonly hubs: readonly string[]
   readonly clusters: readonly string[]
   readonly x: number
   readonly y: number
   readonly width: number
-  /** Only its title stands there. */
+  /** If true, only the block's title is drawn, without its clusters. */
   readonly isTold: boolean
 }
 
@@ -45,7 +51,7 @@ export interface Scene {
   readonly blocks: readonly Block[]
 }
 
-/** Below this width a line of text describes each block. */
+/** Below this width, each block is replaced by a line of text. */
 const NARROW = 600
 const STEP_MAX = 15
 const STEP_MIN = 4
@@ -68,7 +74,8 @@ type Members = ReadonlyMap<string, readonly NodeRow[]>
 export function sceneOf(layout: MapLayout, members: Members, width: number, height: number): Scene {
   const isTold = width < NARROW
   const room = heightAbove(layout.blocks.length, height, isTold)
-  // Two or three clusters do not stand further apart than need be.
+  // Limit the height for two or three clusters, so that they are not spread further apart than
+  // necessary.
   const above = layout.cells.length <= 3 ? Math.min(room, 280) : room
   const spots = new Map(largeSpots(layout, members, width, above).map((spot) => [spot.id, spot]))
   if (isTold) {
@@ -90,7 +97,7 @@ export function sceneOf(layout: MapLayout, members: Members, width: number, heig
   return { spots, blocks }
 }
 
-/** What the blocks leave to the large clusters. */
+/** Returns the height that is left for the large clusters above the blocks. */
 function heightAbove(blocks: number, height: number, isTold: boolean): number {
   if (isTold) return height - TOLD_LINE * blocks
   return blocks > 0 ? Math.max(height * 0.5, height - 330) : height
@@ -137,7 +144,7 @@ function largeSpots(
   })
 }
 
-/** The largest squares with which the largest cluster fits. */
+/** Returns the largest square spacing at which the largest cluster still fits. */
 function stepFor(count: number, width: number, height: number): number {
   for (let step = STEP_MAX; step > STEP_MIN; step--) {
     if (Math.floor(width / step) * Math.floor(height / step) >= count) return step
@@ -151,7 +158,10 @@ interface Place {
   readonly height: number
 }
 
-/** Side by side, with cells of one size: as many lines as it takes for all columns to fit. */
+/**
+ * Places the blocks side by side, with equally sized cells. It uses as many rows as are needed for
+ * all columns to fit.
+ */
 function blocksAt(
   wanted: MapLayout['blocks'],
   members: Members,

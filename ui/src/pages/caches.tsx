@@ -1,4 +1,4 @@
-/** Does the cache help, and where not? */
+/** The cache page shows whether the cache is effective, and on which nodes it is not. */
 import type { CacheNumbers } from '../../../src/systems/cache/monitoring/columns.ts'
 import type { Problem, SystemRow, Timeline } from '../../../src/wire/monitoring/management.ts'
 import { useAnswer, useSystemList } from '../data/answer.ts'
@@ -20,12 +20,12 @@ type CacheRow = SystemRow & CacheNumbers
 const EVERY_MS = 5_000
 const LINES_EVERY_MS = 30_000
 /**
- * The lines of a node are a question of their own: only the first nodes have them, and only where
- * there is room.
+ * Each node's sparklines need a separate request, so they are only shown for the first rows, and
+ * only on wide screens.
  */
 const LINES_MAX = 20
 const WIDE = matchMedia('(min-width: 1361px)')
-/** What the cache declares for the charts of its node. */
+/** The metrics that the cache system declares for a node's charts. */
 const CHARTS = {
   hits: 'cache.cache_hit_ratio',
   entries: 'cache.cache_entries',
@@ -77,12 +77,15 @@ export function Caches() {
   )
 }
 
-/** Itself, or as a consequence of something else. */
+/** Returns whether a problem, or one of its consequences, concerns the cache. */
 function isOfCache({ code, consequences }: Problem): boolean {
   return [code, ...consequences.map((one) => one.code)].some((one) => one.startsWith('cache_'))
 }
 
-/** Where most reads miss. Caches that nobody reads come after them, then those without numbers. */
+/**
+ * Sorts the caches with the lowest hit rate first. Caches without reads come next, followed by
+ * those that report no metrics.
+ */
 function worstFirst(a: CacheRow, b: CacheRow): number {
   const [hitsA, hitsB] = [a.hit_percent ?? 101, b.hit_percent ?? 101]
   return (
@@ -103,7 +106,7 @@ function verdictOf(caches: readonly CacheRow[]): string {
     (sum, one) => sum + ((one.reads_per_second ?? 0) * (one.hit_percent ?? 0)) / 100,
     0,
   )
-  // Only if none misses, all of them hit.
+  // Round down, so that 100 % is only shown if no read missed.
   const what =
     reads === 0
       ? 'Nothing was read'

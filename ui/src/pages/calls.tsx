@@ -1,4 +1,4 @@
-/** Why was this call refused, failed or slow? */
+/** The calls page shows why calls were refused, failed or were slow. */
 import type { CallRow } from '../../../src/wire/monitoring/management.ts'
 import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
@@ -58,7 +58,7 @@ export function Calls() {
   )
 }
 
-/** A call of several functions has a row for each. */
+/** Returns a row's key. A call that involves several functions has one row per function. */
 function idOf({ function: name, id }: CallRow): string {
   return `${name}\n${id}`
 }

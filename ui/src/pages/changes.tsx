@@ -1,4 +1,6 @@
-/** What changed before it broke, who did it, and what is the way back? */
+/**
+ * The changes page shows what changed before something broke, who changed it, and how to undo it.
+ */
 import type { AuditRecord, Change } from '../../../src/wire/monitoring/management.ts'
 import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
@@ -13,11 +15,14 @@ import { PeopleChanges, personOf, Reason, WayBack } from '../parts/people-change
 import { clock, named, whole } from '../words.ts'
 
 const EVERY_MS = 5_000
-/** Each node of the cluster is asked for its records. */
+/** The audit log is polled less often, because the request is sent to every node in the cluster. */
 const RECORDS_EVERY_MS = 10_000
 const LAST_SECONDS = 86_400
 const SAME_SECONDS = 10
-/** Of a change that the fabric notices some seconds after somebody made it. */
+/**
+ * Maps change types to the audit actions that cause them. The fabric notices these changes a few
+ * seconds after a user makes them.
+ */
 const ACTION_OF: Readonly<Record<string, string>> = {
   node_drained: 'node.drain',
   node_undrained: 'node.undrain',
@@ -114,17 +119,23 @@ function AllChanges() {
   )
 }
 
-/** The node asked knows what people did to the nodes of its cluster only from their records. */
+/**
+ * Merges the audit records into the list of changes. The serving node only knows what users did to
+ * the other nodes in its cluster from those nodes' audit logs.
+ */
 function withRecords(changes: readonly Change[], records: readonly AuditRecord[]): Change[] {
   const known = new Set(changes.map(({ event_id: id }) => id))
-  /** The fabric tells of it too, without the note. */
+  /**
+   * Detects changes that duplicate an audit record. The fabric reports the same action as an event,
+   * but without the user's note.
+   */
   const isRecorded = ({ at, node_id: node, text, type }: Change): boolean =>
     records.some((one) => {
       if (Math.abs(one.at - at) > SAME_SECONDS) return false
       if (type === 'problem_acknowledged') return gist(one.text).startsWith(gist(text))
       return node !== null && one.action === ACTION_OF[type] && one.subjects[0]?.id === node
     })
-  /** Another node may have recorded that it was taken back. */
+  /** Another node may have recorded that a change was undone. */
   const takenBack = new Map(records.map(({ id, taken_back: by }) => [id, by]))
   const others = records
     .filter(({ id }) => !known.has(id))
@@ -147,7 +158,10 @@ function withRecords(changes: readonly Change[], records: readonly AuditRecord[]
   return [...kept, ...others].sort((a, b) => b.at - a.at)
 }
 
-/** One click can change many things alike; they come within the same minute. */
+/**
+ * Returns the key for grouping similar changes. One click can cause many of them, and they occur
+ * within the same minute.
+ */
 function sayingOf({
   actor,
   at,
@@ -163,7 +177,7 @@ function sayingOf({
   return [type, actor, Math.floor(at / 60), gist(text, names)].join('\n')
 }
 
-/** What began within five minutes after a change. */
+/** Links to a problem that started within five minutes after a change. */
 function Then({ problemId }: { readonly problemId: string }) {
   const problem = problems.value.find(({ id }) => id === problemId)
   return (

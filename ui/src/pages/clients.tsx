@@ -1,4 +1,7 @@
-/** Who is connected, what does he have in hand, and how do I end his connection? */
+/**
+ * The clients page shows which clients are connected and which messages they hold, and lets the
+ * user disconnect them.
+ */
 import type { ClientRow } from '../../../src/wire/monitoring/management-clients.ts'
 import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'

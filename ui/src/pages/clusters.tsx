@@ -1,4 +1,7 @@
-/** What hangs together, what is cut off, and which route does a call take? */
+/**
+ * The clusters page shows how the clusters are connected, which ones are cut off, and which route a
+ * call takes.
+ */
 import { signal, useSignal } from '@preact/signals'
 import type { FunctionComponent } from 'preact'
 import { useEffect } from 'preact/hooks'
@@ -17,10 +20,13 @@ interface MapProps {
   readonly route: readonly string[]
   readonly onPick: (cluster: string) => void
 }
-/** The map comes with its own libraries. */
+/** The map component is loaded on demand, because it brings its own libraries. */
 const FabricMap = signal<FunctionComponent<MapProps> | undefined>(undefined)
 const UNWELL_MAX = 6
-/** So many stand side by side: what comes below moves up. */
+/**
+ * Up to this many clusters are drawn in a single row, so the map is shorter and the content below
+ * it moves up.
+ */
 const FEW = 3
 
 export function Clusters() {
@@ -32,14 +38,15 @@ export function Clusters() {
       (loaded) => {
         FabricMap.value = loaded.FabricMap
       },
-      // The node is silent, or was upgraded while this page was open.
+      // Fall back to the table if the map cannot be loaded, because the node is not responding or
+      // was upgraded while this page was open.
       () => {
         isTable.value = true
       },
     )
   }, [])
   const pick = (cluster: string): void => {
-    // The first click says from where, the second to where.
+    // The first click selects the source of the route, and the second selects its destination.
     if (from === undefined || to !== undefined) go(link(null, { from: cluster, to: null }))
     else if (cluster !== from) go(link(null, { to: cluster }))
   }
@@ -107,7 +114,7 @@ export function Clusters() {
   )
 }
 
-/** Clusters with trouble, and links that broke. */
+/** Lists the unhealthy clusters and the broken links. */
 function Unwell() {
   const unwell = clusters.value
     .filter(({ status }) => !isWell(status))

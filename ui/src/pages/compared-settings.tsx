@@ -1,4 +1,4 @@
-/** Which settings differ between the nodes of this cluster? */
+/** This page shows which settings differ between the nodes of this cluster. */
 import type { SettingDifference } from '../../../src/wire/monitoring/management-settings.ts'
 import { useAnswer } from '../data/answer.ts'
 import { nameOf } from '../data/fabric.ts'

@@ -1,4 +1,4 @@
-/** What can be called, and what was refused? */
+/** The functions page shows which functions can be called, and which calls were refused. */
 import type { FunctionRow } from '../../../src/wire/monitoring/management.ts'
 import { useAnswer } from '../data/answer.ts'
 import { BADNESS, isWell, statusWith } from '../data/fabric.ts'
@@ -108,7 +108,7 @@ function FunctionTable({ rows }: { readonly rows: readonly FunctionRow[] }) {
   )
 }
 
-/** Why a function is not healthy, in the words of its last error. */
+/** Returns why a function is unhealthy, using its last error message if it has live nodes. */
 function whyOf({ last_error: error, nodes, status }: FunctionRow): string {
   if (isWell(status)) return ''
   if (nodes === 0) return 'no node has it'

@@ -1,11 +1,14 @@
-/** The address names something that is not there: what it may have meant. */
+/**
+ * The page for a URL that names something that does not exist. It suggests what the user may have
+ * meant.
+ */
 import { link } from '../address.ts'
 import { named } from '../words.ts'
 
 interface MissingProps {
   readonly what: 'page' | 'node' | 'function' | 'queue' | 'problem' | 'call'
   readonly name: string
-  /** `href` below `/ui`. */
+  /** The existing items to choose suggestions from. Each `href` is relative to `/ui`. */
   readonly known?: readonly { readonly name: string; readonly href: string }[]
 }
 
@@ -66,13 +69,16 @@ export function Missing({ known = [], name, what }: MissingProps) {
   )
 }
 
-/** What stands before one of several alternatives: "a, b or c". */
+/** Returns the separator that precedes an item in a list of alternatives, such as "a, b or c". */
 function separator(at: number, count: number): string {
   if (at === 0) return ''
   return at === count - 1 ? ' or ' : ', '
 }
 
-/** Letters to be inserted, removed or replaced (Levenshtein). */
+/**
+ * Returns the Levenshtein distance: the number of letters that must be inserted, removed or
+ * replaced.
+ */
 function distance(a: string, b: string): number {
   let row = Array.from({ length: b.length + 1 }, (_, i) => i)
   for (let i = 1; i <= a.length; i++) {

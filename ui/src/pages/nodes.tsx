@@ -1,4 +1,4 @@
-/** Which nodes are not healthy, slow, or different from the others? */
+/** The nodes page shows which nodes are unhealthy, slow, or different from the others. */
 import { useMemo } from 'preact/hooks'
 import type { ManagedStatus, NodeRow } from '../../../src/wire/monitoring/management.ts'
 import { link, parameter } from '../address.ts'
@@ -86,7 +86,7 @@ function ClusterSilence({ cluster }: { readonly cluster: string }) {
   )
 }
 
-/** The name of the cluster or region follows. */
+/** Returns the start of the heading. The caller appends the name of the cluster or region. */
 function titleOf(cluster: string | undefined, region: string | undefined): string {
   if (cluster !== undefined) return 'Nodes of cluster '
   return region === undefined ? 'Nodes' : 'Nodes of region '

@@ -1,4 +1,7 @@
-/** Where does a call of mine run, why there, why not elsewhere, and who else calls it? */
+/**
+ * The page for one function. It shows where a call would run, why that node is chosen over the
+ * others, and who else calls the function.
+ */
 import type {
   CallerRow,
   FunctionRow,
@@ -91,7 +94,7 @@ function aboutOf({ doc, name, nodes, ...row }: FunctionRow): string {
   return `${about}${where} ${nodes === 1 ? 'runs' : 'run'} version ${row.versions.map(named).join(', ')}.${numbers}`
 }
 
-/** In its own words, and where it was thrown. */
+/** Shows the function's last error message and the node on which it was thrown. */
 function LastError({ row: { last_error: error, status } }: { readonly row: FunctionRow }) {
   if (error === undefined || error === null) return null
   return (
@@ -139,7 +142,7 @@ function Answer({
   readonly row: FunctionRow | undefined
 }) {
   const isServed = candidates.some(({ chosen }) => chosen)
-  // A node takes the call, which does not mean that it succeeds.
+  // A node may accept the call even though the function is failing.
   const isFailing = row !== undefined && !isWell(row.status)
   const subjects = candidates.flatMap(({ nodes }) =>
     nodes.map(({ name, node_id: id }) => ({ kind: 'node' as const, id, text: name })),
@@ -171,7 +174,7 @@ interface Program extends Omit<CallerRow, 'node_id'> {
   readonly connections: number
 }
 
-/** Each connection of a program has a port of its own: those of one machine are one row. */
+/** Groups the callers by host, because every connection of an application has a different port. */
 function programsOf(rows: readonly CallerRow[]): readonly Program[] {
   const sum = (some: readonly CallerRow[], pick: (row: CallerRow) => number): number =>
     some.reduce((total, row) => total + pick(row), 0)

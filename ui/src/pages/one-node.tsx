@@ -1,4 +1,7 @@
-/** What is the matter with a node, what did it do, and who does that now? */
+/**
+ * The page for one node. It shows what is wrong with the node, what work it did, and which nodes do
+ * that work now.
+ */
 import type { ComponentChildren } from 'preact'
 import type { NodeDetail, Problem, Sighting } from '../../../src/wire/monitoring/management.ts'
 import { link } from '../address.ts'
@@ -41,13 +44,13 @@ import {
 } from '../words.ts'
 import { Missing } from './missing.tsx'
 
-/** What is the matter with a node mostly shows in one of these. */
+/** Most problems with a node show up in one of these metrics. */
 const METRICS = ['calls_per_second', 'failed_percent', 'loop_delay_ms', 'memory_bytes']
 const MORE_METRICS = ['p95_ms', 'cpu_percent', 'messages_waiting']
 
-/** @param id of a node, or its name */
+/** @param id The node's id or name. */
 export function OneNode({ id }: { readonly id: string }) {
-  // Names are known once all nodes are.
+  // A name can only be resolved once the node list has been loaded.
   if (nodes.value.length === 0) return <p class="lead">Asking the node…</p>
   const nodeId = nodeOf(id)?.peek().node_id
   if (nodeId !== undefined) return <Detail key={nodeId} nodeId={nodeId} />
@@ -107,7 +110,8 @@ function Detail({ nodeId }: { readonly nodeId: string }) {
 }
 
 /**
- * A node knows at once whether it is drained. What others know of it follows some seconds later.
+ * Prefers the node's own drain state. A node knows immediately that it is drained, whereas other
+ * nodes only learn it a few seconds later.
  */
 function withOwnState(node: NodeDetail): NodeDetail {
   const isDrained = node.drain !== null
@@ -124,11 +128,12 @@ function sentenceOf(
   if (status === 'unavailable')
     return `Gone: last seen ${clock(last_seen, now.value, true)}, ${duration(now.value - last_seen)} ago.`
   const why = reason === '' ? '' : `: ${visible(reason)}`
-  // A node whose clock is ahead started in the future.
+  // Omit the uptime if the start time is in the future, which happens when the node's clock is
+  // ahead.
   const up =
     started === null || started > now.value ? '' : ` Up for ${duration(now.value - started)}.`
   const troubles = problems.filter(({ severity }) => severity !== 'info').length
-  // Its functions and queues can be in trouble while the node itself is well.
+  // A node's functions and queues can have problems while the node itself is healthy.
   const state =
     isWell(status) && troubles > 0
       ? `The node runs, with ${counted(troubles, 'problem')} in what it does`
@@ -143,7 +148,7 @@ function own({ node_id: nodeId }: NodeDetail): readonly Problem[] {
   )
 }
 
-/** Whether a command does not stand with a problem already. */
+/** Returns a filter that drops the commands that are already shown with one of the problems. */
 function isNew(shown: readonly Problem[]): (command: string) => boolean {
   return (command) => shown.every((problem) => problem.command !== command)
 }
@@ -180,7 +185,7 @@ function presentFacts(
   ]
 }
 
-/** The last words of a node that is gone. */
+/** Returns the last metrics that a node reported before it went down. */
 function lastFacts({ last_report: last }: NodeDetail): readonly (readonly [string, string])[] {
   if (last === undefined) return []
   const facts = [
@@ -194,8 +199,9 @@ function lastFacts({ last_report: last }: NodeDetail): readonly (readonly [strin
 }
 
 /**
- * What others saw of a node that is gone: what holds now, which has no time, then the latest. What
- * was seen again and again is one line.
+ * Lists what other nodes observed about a node that is down. Observations that still hold have no
+ * timestamp and come first, followed by the others, newest first. Repeated observations are merged
+ * into one row.
  */
 function Sightings({ node: { sightings } }: { readonly node: NodeDetail }) {
   const timeOf = ({ at }: Sighting): number => at ?? Number.POSITIVE_INFINITY
@@ -232,12 +238,15 @@ function Sightings({ node: { sightings } }: { readonly node: NodeDetail }) {
   )
 }
 
-/** Systems offer things in a namespace of their own, and programs offer services in any other. */
+/**
+ * Returns whether a namespace contains application services. Each system uses its own namespace,
+ * and any other namespace belongs to applications.
+ */
 function isService(kind: string): boolean {
   return !hasPage(kind) && systems.value?.some(({ name }) => name === kind) !== true
 }
 
-/** By the name that it has in the DNS. */
+/** Links to a service by its DNS name. */
 function Service({ name }: { readonly name: string }) {
   return (
     <a href={link('/services', { service: name })}>
@@ -289,8 +298,9 @@ function WorkName({ cluster, kind, name }: WorkNameProps) {
 }
 
 /**
- * Who else does some work now: a node that is gone does not.
- * @param count of all, of which `nodes` are the first
+ * Lists the other nodes that currently do the same work, excluding nodes that are down.
+ *
+ * @param count The total number of other nodes. `nodes` holds only the first few.
  */
 function Others({
   count,

@@ -1,4 +1,6 @@
-/** One problem, found by its id: also one that is over. */
+/**
+ * The page for one problem, looked up by its id. It also shows problems that have been resolved.
+ */
 import { link } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { Refusal } from '../data/api.ts'

@@ -1,4 +1,7 @@
-/** Why does a queue not drain, since when, when is it full, and why are there dead letters? */
+/**
+ * The page for one queue. It shows why and since when the queue is not draining, when it will be
+ * full, and why there are dead letters.
+ */
 import type { Problem, QueueDetail } from '../../../src/wire/monitoring/management.ts'
 import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
@@ -19,7 +22,7 @@ import { capitalized, clock, counted, duration, named, visible, whole } from '..
 import { Missing } from './missing.tsx'
 
 export function OneQueue({ cluster, name }: { readonly cluster: string; readonly name: string }) {
-  // Of several that have this name.
+  // The `node` parameter selects one of several queues that have the same name.
   const node = parameter('node')
   const state = useAnswer('/queues/{cluster}/{name}', {
     parts: { cluster, name },
@@ -34,7 +37,7 @@ export function OneQueue({ cluster, name }: { readonly cluster: string; readonly
             <bdi>{named(queue.name)}</bdi>
           </h1>
           <p class="lead">{sentenceOf(queue)}</p>
-          {/* Its node would have to do it. */}
+          {/* Actions need the queue's node to be available. */}
           {queue.status !== 'unavailable' && (
             <Actions
               subject="queue"
@@ -93,7 +96,10 @@ function NoCharts({ nodes: [node] }: Pick<QueueDetail, 'nodes'>) {
   )
 }
 
-/** What it may have been meant: asked for only then. */
+/**
+ * Suggests similar queue names. The list of queues is only fetched when the requested queue does
+ * not exist.
+ */
 function NoQueue({ id }: { readonly id: string }) {
   const { answer } = useAnswer('/catalog?type=queues', { query: { limit: 1000 } }, 0).value
   const known = (answer?.queues ?? []).map((one) => ({
@@ -115,12 +121,15 @@ function sentenceOf(queue: QueueDetail): string {
   }
   const what = sinceWhen(visible(summary), since)
   const numbers = `${waiting === 0 ? 'No message waits' : `${counted(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'}`}, ${whole(in_flight)} in flight`
-  // One in trouble has the words of its problem, which do not say so.
+  // The summary of an unhealthy queue describes its problem and does not mention that it is paused.
   const paused = queue.paused === true && queue.verdict !== 'paused' ? 'Paused. ' : ''
   return `${paused}${what}. ${numbers}.${forecastOf(queue)}`
 }
 
-/** An error at the end of the sentence goes on to its end: then the time comes first. */
+/**
+ * Adds the start time to a summary. If the summary ends with an error message, the time goes first,
+ * so that it does not read as part of the error.
+ */
 function sinceWhen(summary: string, since: number | null): string {
   if (since === null) return capitalized(summary)
   const when = clock(since, now.value)
@@ -134,7 +143,7 @@ function forecastOf({ empty_at: empty, full_at: full }: QueueDetail): string {
   return empty === null ? '' : ` At this pace it is empty at ${clock(empty, now.value)}.`
 }
 
-/** What is wrong with the queue itself, and what keeps it from draining. */
+/** Returns the problems of the queue itself, and the problem that keeps it from draining. */
 function own({
   cluster_id: cluster,
   name,
@@ -147,8 +156,8 @@ function own({
 type Consumer = QueueDetail['consumer_list'][number]
 
 /**
- * Whoever holds messages for longer, and acknowledges none, does no work, unless his queue allows
- * more.
+ * A consumer counts as stuck if it holds messages for longer than this without acknowledging any,
+ * unless the queue's visibility timeout is longer.
  */
 const HELD_SECONDS = 60
 
@@ -189,7 +198,9 @@ function Consumers({ queue }: { readonly queue: QueueDetail }) {
   )
 }
 
-/** Leads to its connection, from which it can be disconnected. */
+/**
+ * Shows a consumer's name, linked to its entry on the clients page, where it can be disconnected.
+ */
 function ConsumerName({ consumer }: { readonly consumer: Consumer }) {
   const { address, id, program, status } = consumer
   const client = program ?? address
@@ -206,7 +217,10 @@ function isHanging(
   return now.value - Math.max(since, last ?? 0) > allowed
 }
 
-/** Whether a queue is in trouble, and this consumer has acknowledged nothing since then. */
+/**
+ * Returns whether the queue is unhealthy and this consumer has acknowledged nothing since the
+ * problem began.
+ */
 function isInVain(
   { last_acknowledged_at: last }: Consumer,
   { since, status }: QueueDetail,
@@ -229,7 +243,10 @@ function ConsumerMark({
   )
 }
 
-/** Nodes of older releases say only when it asked for messages. */
+/**
+ * Returns when the consumer last acknowledged a message. Nodes of older releases only report when
+ * it last asked for messages.
+ */
 function lastSign({ last_acknowledged_at: acknowledged, last_at: asked }: Consumer): string {
   if (acknowledged === undefined) return asked === null ? '–' : `asked ${clock(asked, now.value)}`
   return acknowledged === null ? 'nothing' : clock(acknowledged, now.value, true)

@@ -1,4 +1,7 @@
-/** Is it healthy? If not: why, since when, and what to do. */
+/**
+ * The overview shows whether the fabric is healthy and, if not, why, since when, and what to do
+ * about it.
+ */
 import type { ClusterRow, FabricHealth } from '../../../src/wire/monitoring/management.ts'
 import { link } from '../address.ts'
 import { clusters, faults, health, nodes, now, openFaults } from '../data/fabric.ts'
@@ -13,7 +16,7 @@ import { isNarrow } from '../parts/width.ts'
 import { allOf, capitalized, clock, counted, duration, whole } from '../words.ts'
 
 const PROBLEMS_MAX = 4
-/** With more clusters there is a row for each region. */
+/** With more clusters than this, the table has one row per region instead. */
 const CLUSTERS_MAX = 20
 
 export function Overview() {
@@ -57,7 +60,7 @@ function Verdict({
   readonly health: FabricHealth
 }) {
   const isWell = status === 'healthy'
-  // What is not known yet is not well.
+  // Do not claim that the fabric is healthy while the state of some nodes is still unknown.
   if (isWell && pending > 0)
     return (
       <>
@@ -86,21 +89,21 @@ function Verdict({
             {`, ${clock(last.since, now.value)}, for ${duration((last.until ?? last.last_at) - last.since)}.`}
           </>
         )}
-        {/* Before the node asked was started, nothing is known. */}
+        {/* The serving node knows nothing about the time before it started. */}
         {isWell && last === null && since <= known_since && ' This node has watched since then.'}
       </p>
     </>
   )
 }
 
-/** How many nodes are healthy, in words. */
+/** Returns a sentence that says how many nodes are healthy. */
 function healthyOf(well: number, all: number): string {
   if (well !== all)
     return `${whole(well)} of ${whole(all)} nodes ${well === 1 ? 'is' : 'are'} healthy.`
   return all === 1 ? 'The node does its work.' : `${allOf(all)} nodes do their work.`
 }
 
-/** What still waits for somebody, and what somebody knows of. */
+/** Shows how many faults still need attention, and how many are acknowledged or silenced. */
 function Counts() {
   const [critical, warnings] = (['critical', 'warning'] as const).map(
     (severity) => openFaults.value.filter((one) => one.severity === severity).length,
@@ -133,8 +136,8 @@ function Counts() {
 }
 
 /**
- * One table, as long as that fills no more than half of the window; else a row for each cluster,
- * and with many clusters one for each region.
+ * Lists every node if that fills no more than half of the window. Otherwise it shows one row per
+ * cluster, or one row per region if there are many clusters.
  */
 function Members({ rows }: { readonly rows: readonly ClusterRow[] }) {
   if (nodes.value.length * (isNarrow.value ? 46 : 28) > innerHeight / 2) {

@@ -1,4 +1,7 @@
-/** What is wrong now, who saw it, what came first, and what was wrong last night? */
+/**
+ * The problems page shows what is wrong now, which nodes observed it, what happened first, and
+ * which problems were resolved recently.
+ */
 import type { Problem } from '../../../src/wire/monitoring/management.ts'
 import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
@@ -18,7 +21,7 @@ const NONE: Readonly<Record<string, string>> = {
 export function Problems() {
   const past = useAnswer('/problems', { query: { state: 'over', limit: 1000 } }, 10_000).value
   const state = parameter('state') ?? 'now'
-  // An empty list would say that all is well.
+  // Show a loading message, because an empty list would suggest that everything is fine.
   if (health.value === undefined)
     return (
       <>
@@ -75,7 +78,7 @@ export function Problems() {
   )
 }
 
-/** What is for information only is no problem. */
+/** Informational entries are not counted as problems. */
 function isFault({ severity }: Problem): boolean {
   return severity !== 'info'
 }

@@ -1,4 +1,7 @@
-/** Which queues do not drain? What happens stands in words, before how many. */
+/**
+ * The queues page shows which queues are not draining. Each row describes the queue's state in
+ * words before it gives the numbers.
+ */
 import type { QueueRow } from '../../../src/wire/monitoring/management.ts'
 import { link } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
@@ -24,7 +27,8 @@ import {
 } from '../words.ts'
 
 /**
- * Each line is a question of its own: only the first queues have one, and only where it is seen.
+ * Each sparkline needs a separate request, so they are only fetched for the first rows, and only if
+ * the screen is wide enough to show them.
  */
 const LINES_MAX = 20
 const WIDE = matchMedia('(min-width: 1181px)')
@@ -75,7 +79,7 @@ export function Queues() {
   )
 }
 
-/** Two queues of one cluster can have the same name. */
+/** The key includes the nodes, because two queues in one cluster can have the same name. */
 function keyOf({ cluster_id: cluster, name, nodes }: QueueRow): string {
   return [cluster, name, ...nodes].join('\n')
 }
@@ -99,7 +103,9 @@ function QueueTable({ rows }: { readonly rows: readonly QueueRow[] }) {
       compareNames(a.cluster_id, b.cluster_id),
   )
   const alike = Map.groupBy(rows, ({ cluster_id: id, name }) => `${id}/${name}`)
-  /** Where several queues of a cluster have one name, the node tells them apart. */
+  /**
+   * If several queues in a cluster have the same name, the node's name is shown to tell them apart.
+   */
   const nodeToName = ({ cluster_id: id, name, nodes }: QueueRow): string | null =>
     (alike.get(`${id}/${name}`)?.length ?? 0) > 1 ? (nodes[0] ?? null) : null
   return (
@@ -123,7 +129,7 @@ function QueueTable({ rows }: { readonly rows: readonly QueueRow[] }) {
         {sorted.map((one, at) => {
           const colour = TONE_OF[one.status]
           const isStuck = colour !== ''
-          // A node that is gone took its numbers along: what is not known is not zero.
+          // The counts of a queue whose node is down are unknown, and must not be shown as zero.
           const isKnown = one.status !== 'unavailable'
           const countOf = (value: number): string => (isKnown || value > 0 ? whole(value) : '–')
           return (

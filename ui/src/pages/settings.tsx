@@ -1,4 +1,7 @@
-/** Light or dark, keys, and: which node is asked, and what may I do? */
+/**
+ * The settings page has the theme and the keyboard shortcuts, and shows which node serves the
+ * dashboard and what the user may do.
+ */
 import { link } from '../address.ts'
 import { signOut } from '../data/api.ts'
 import { mayReadChanges, who } from '../data/fabric.ts'
@@ -98,7 +101,7 @@ export function Settings() {
               [
                 'You may',
                 me.permissions
-                  // A part of `operate`, for older programs.
+                  // `drain` is part of `operate`, and is only reported for older clients.
                   .filter((one) => one !== 'drain')
                   .map((one) => PERMISSIONS[one] ?? visible(one))
                   .join(', '),

@@ -1,6 +1,6 @@
 /**
- * A node that others can reach wants a token. It is pasted once and becomes a cookie that no script
- * can read.
+ * The sign-in page. A node that is reachable from other hosts requires a token. The user pastes it
+ * once, and it is exchanged for a cookie that scripts cannot read.
  */
 import { useSignal } from '@preact/signals'
 import { command } from '../data/api.ts'
@@ -20,7 +20,7 @@ export function SignIn({ reason }: { readonly reason: string }) {
   )
 }
 
-/** @param title of its button */
+/** @param title The label of the submit button. */
 export function TokenForm({ title }: { readonly title: string }) {
   const token = useSignal('')
   const problem = useSignal('')

@@ -1,13 +1,13 @@
 /**
- * What a further system of the nodes shows. Its definition says which question the page answers,
- * and with what.
+ * The page for an additional system of the nodes. The system's definition specifies what the page
+ * is about and which tables it shows.
  */
 import type { SystemPage } from '../../../src/wire/monitoring/management.ts'
 import { Filter } from '../parts/filter.tsx'
 import { SystemTables } from '../parts/system-table.tsx'
 import { visible } from '../words.ts'
 
-/** @param systems those that have the same page */
+/** @param systems The systems that share this page. */
 export function SystemPages({ systems }: { readonly systems: readonly SystemPage[] }) {
   const used = systems.filter((system) => system.in_use)
   const [first] = systems

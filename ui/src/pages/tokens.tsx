@@ -1,4 +1,4 @@
-/** Who has a token of his own, until when, and was it used lately? */
+/** The tokens page shows who has a token, when it expires, and when it was last used. */
 import { useSignal } from '@preact/signals'
 import type { TokenRow } from '../../../src/wire/monitoring/management-tokens.ts'
 import { useAnswer } from '../data/answer.ts'
@@ -11,7 +11,7 @@ import { Heads } from '../parts/listing.tsx'
 import { clock, counted, duration, named } from '../words.ts'
 
 const EVERY_MS = 10_000
-/** Whoever has it should get another one by then. */
+/** A token that expires within this time is flagged, so that its holder can get a new one. */
 const SOON_SECONDS = 7 * 86_400
 
 export function Tokens() {

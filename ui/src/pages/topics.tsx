@@ -1,4 +1,4 @@
-/** Who would hear a publication, and who would not? */
+/** The topics page shows who would receive a message published on a topic, and who would not. */
 import { parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { Asked } from '../parts/asked.tsx'
@@ -24,7 +24,7 @@ export function Topics() {
       <div class="filters">
         <Filter label="A topic, or a part of a pattern" placeholder="orders.eu.created" />
       </div>
-      {/* Patterns are no topics: only a whole topic can be published. */}
+      {/* Only a concrete topic can be published to, so skip this for input with wildcards. */}
       {topic !== undefined && !/[*#]/.test(topic) && <Hearers topic={topic} />}
       <Asked state={state.value}>
         {({ topics }) => {

@@ -1,10 +1,13 @@
-/** Fields for what an action takes, as its schema describes it. */
+/** Form fields for the input of an action, generated from its schema. */
 import { useId } from 'preact/hooks'
 import type { OfferedAction } from '../../../src/wire/monitoring/management-actions.ts'
 import { useAnswer } from '../data/answer.ts'
 import { capitalized, visible } from '../words.ts'
 
-/** As JSON Schema has it; what is not listed here is text. */
+/**
+ * A property in JSON Schema format. Anything that these keywords do not describe is treated as
+ * text.
+ */
 interface Member {
   readonly type?: string
   readonly description?: string
@@ -13,7 +16,7 @@ interface Member {
   readonly minimum?: number
   readonly maximum?: number
   readonly default?: unknown
-  /** It is the name of such a thing, of the same cluster. */
+  /** If set, the value is the name of a resource of this kind in the same cluster. */
   readonly 'x-subject'?: string
   readonly items?: { readonly type?: string }
 }
@@ -21,11 +24,11 @@ interface Member {
 export interface ActionField extends Member {
   readonly name: string
   readonly isRequired: boolean
-  /** Undefined: anything. */
+  /** The allowed values, or undefined if any value is allowed. */
   readonly choices: readonly string[] | undefined
 }
 
-/** What was typed or chosen, by name. */
+/** The values that the user has typed or selected, by field name. */
 export type Typed = Readonly<Record<string, string>>
 
 interface Schema {
@@ -37,7 +40,11 @@ export function schemaOf({ input }: OfferedAction): Schema {
   return { properties: {}, required: [], ...(input as Partial<Schema>) }
 }
 
-/** @param preset what is settled already, and needs no field */
+/**
+ * Returns the form fields for an action.
+ *
+ * @param preset The input values that are already fixed and need no field.
+ */
 export function fieldsOf(action: OfferedAction, preset: object): readonly ActionField[] {
   const { properties, required } = schemaOf(action)
   return Object.entries(properties)
@@ -53,14 +60,15 @@ export function fieldsOf(action: OfferedAction, preset: object): readonly Action
 }
 
 /**
- * One that is neither set nor has a default stays as it is at the node: a box could not show that.
+ * Returns the allowed values of a property. A boolean without a default is offered as a choice,
+ * because leaving it unset keeps the node's current value, and a checkbox cannot express that.
  */
 function choicesOf(member: Member): readonly unknown[] | undefined {
   if (member.type === 'boolean' && member.default === undefined) return [true, false]
   return member.enum ?? member.anyOf?.map((one) => one.const)
 }
 
-/** What is left empty is left out. */
+/** Converts the form values to the action's input. Empty fields are omitted. */
 export function inputOf(fields: readonly ActionField[], typed: Typed): Record<string, unknown> {
   return Object.fromEntries(
     fields.flatMap((field) => {
@@ -77,7 +85,10 @@ function typedValue({ items, type }: ActionField, text: string): unknown {
   return items?.type === 'string' ? text.split(/[\s,]+/) : jsonList(text)
 }
 
-/** What is no JSON is sent as it is: the node says what is wrong with it. */
+/**
+ * Parses a JSON list. Invalid JSON is sent unchanged, so that the node can report what is wrong
+ * with it.
+ */
 function jsonList(text: string): unknown {
   try {
     return [JSON.parse(text)].flat()
@@ -92,7 +103,7 @@ export function isComplete(fields: readonly ActionField[], typed: Typed): boolea
 
 interface FieldProps {
   readonly field: ActionField
-  /** What the action is done to: `CLUSTER/NAME`. */
+  /** The resource that the action applies to, as `CLUSTER/NAME`. */
   readonly target: string
   readonly value: string
   readonly onChange: (value: string) => void
@@ -175,7 +186,7 @@ function Control({ field, id, onChange, target, value }: FieldProps & { readonly
   )
 }
 
-/** Queues of the same cluster, to choose one. */
+/** Suggests the other queues in the same cluster. */
 function OtherQueues({ id, target }: { readonly id: string; readonly target: string }) {
   const { answer } = useAnswer('/catalog?type=queues', { query: { limit: 1000 } }, 0).value
   const [cluster] = target.split('/', 1)

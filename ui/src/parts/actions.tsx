@@ -1,6 +1,6 @@
 /**
- * What can be done to the thing that a page is about: a row of buttons, and a dialog that says what
- * will happen before it does.
+ * The actions for the resource that a page shows: a row of buttons, and a dialog that previews the
+ * effect of an action before it runs.
  */
 import { type Signal, useSignal } from '@preact/signals'
 import type { ComponentChildren } from 'preact'
@@ -20,30 +20,39 @@ import { named, visible } from '../words.ts'
 import { Field, fieldsOf, inputOf, isComplete, schemaOf, type Typed } from './action-fields.tsx'
 import { Command } from './command.tsx'
 
-/** What an action is done to. */
+/** The resource that an action applies to. */
 interface Target {
-  /** `node`, `queue`, `problem`. */
+  /** The kind of resource, such as `node`, `queue` or `problem`. */
   readonly subject: string
-  /** As paths have it: the URL of a node, `CLUSTER/NAME` of a queue. */
+  /** The id used in API paths: the URL for a node, or `CLUSTER/NAME` for a queue. */
   readonly id: string
-  /** For people. */
+  /** The display name. */
   readonly name: string
 }
 
-/** Members of the input that are settled, and need no field; undefined ones are left out. */
+/**
+ * Input values that are already fixed and need no form field. Values that are undefined are omitted
+ * from the request.
+ */
 export type Preset = Readonly<Record<string, unknown>>
 
 interface ActionsProps extends Target {
-  /** As its own path answers it: its state decides what is offered. */
+  /**
+   * The resource as returned by its own API endpoint. Its state determines which actions are
+   * offered.
+   */
   readonly thing: object
   /**
-   * What the page has settled for an action, such as the messages that are ticked; undefined: it is
-   * not offered here. Default: nothing.
+   * Returns the input that the page has already fixed for an action, such as the selected messages,
+   * or undefined to hide the action. By default, all actions are offered with no preset input.
    */
   readonly preset?: (action: OfferedAction) => Preset | undefined
-  /** Buttons look like links: for lists, where there would be many. */
+  /**
+   * If true, the buttons look like links. Use this in lists, which would otherwise be full of
+   * buttons.
+   */
   readonly isQuiet?: boolean
-  /** Before the buttons. */
+  /** Content to show before the buttons. */
   readonly children?: ComponentChildren
 }
 
@@ -52,7 +61,7 @@ interface Chosen {
   readonly preset: Preset
 }
 
-/** Nothing at all where whoever asks may do nothing. */
+/** Shows a button for each available action. Renders nothing if the user may not perform any. */
 export function Actions({
   children,
   preset = () => ({}),
@@ -70,7 +79,8 @@ export function Actions({
   if (offered.length === 0 && open.value === undefined) return null
   const usual = offered.filter(({ action }) => action.rare !== true)
   const rare = offered.filter(({ action }) => action.rare === true)
-  // A button that takes the place of another keeps its focus: hence no names as keys.
+  // Buttons are keyed by position and not by name, so that a button that replaces another keeps the
+  // focus.
   const button = (one: Chosen, at: number) => (
     <button
       key={at}
@@ -105,9 +115,12 @@ export function Actions({
 }
 
 interface TakeBackProps {
-  /** What takes something back, as its record has it; nothing does where it is null or absent. */
+  /**
+   * The action that undoes a change, taken from its audit record. It is null or undefined if the
+   * change cannot be undone.
+   */
   readonly call: ActionCall | null | undefined
-  /** Of that record. */
+  /** The id of the audit record. */
   readonly recordId: string
 }
 
@@ -147,18 +160,18 @@ interface DialogProps {
   readonly action: OfferedAction
   readonly target: Target
   readonly preset: Preset
-  /** Id of the record of what it takes back. */
+  /** The id of the audit record that this action undoes. */
   readonly reverts?: string
   readonly close: () => void
 }
 
-/** What a dry run said. */
+/** The result of a dry run. */
 interface Preview {
   readonly answer?: ActionAnswer
   readonly problem?: Error
 }
 
-/** While somebody types. */
+/** The debounce delay for the preview while the user is typing. */
 const REST_MS = 300
 const REASON_MAX = 500
 
@@ -331,7 +344,7 @@ function Effect({ answer, isReady, problem }: Preview & { readonly isReady: bool
   )
 }
 
-/** What an order would do, asked again when it changes. */
+/** Runs a dry run of the action, and repeats it whenever the input changes. */
 function usePreview(order: Order, isReady: boolean, isForced: boolean): Preview {
   const found = useSignal<Preview>({})
   const asked = useRef(false)
@@ -358,7 +371,10 @@ function usePreview(order: Order, isReady: boolean, isForced: boolean): Preview 
   return found.value
 }
 
-/** Refused to protect the fabric: an administrator may decide otherwise. */
+/**
+ * Returns whether the user can override a refusal. An administrator may force an action that was
+ * refused to protect the fabric.
+ */
 function canForce(problem: Error | undefined): boolean {
   return (
     problem instanceof Refusal &&
@@ -373,14 +389,20 @@ function whyFailed(error: Error): string {
     : asSentence(error.message)
 }
 
-/** Pages that are not served by https have no `crypto.randomUUID`. */
+/**
+ * Creates a random idempotency key. `crypto.randomUUID` is not available on pages that are not
+ * served over HTTPS.
+ */
 function newKey(): string {
   return [...crypto.getRandomValues(new Uint8Array(16))]
     .map((byte) => byte.toString(16).padStart(2, '0'))
     .join('')
 }
 
-/** As it begins: that may be a name. */
+/**
+ * Ends a text with a full stop if necessary. The first letter is not capitalised, because the text
+ * may start with a name.
+ */
 export function asSentence(text: string): string {
   return `${visible(text)}${/[.?!…]$/.test(text) ? '' : '.'}`
 }

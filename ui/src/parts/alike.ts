@@ -1,14 +1,15 @@
-/** Rows that say the same are one row with a count. */
+/** Groups rows that say the same thing, so that they can be shown as one row with a count. */
 
 export interface Alike<T> {
   readonly latest: T
-  /** `latest` among them. */
+  /** All rows in the group, including `latest`. */
   readonly all: readonly T[]
 }
 
 /**
- * In the order of their first ones.
- * @param rows the latest first
+ * Groups the rows by the key that `sayingOf` returns. The groups are ordered by their first row.
+ *
+ * @param rows The rows, newest first.
  */
 export function alike<T>(rows: readonly T[], sayingOf: (row: T) => string): readonly Alike<T>[] {
   return [...Map.groupBy(rows, sayingOf).values()].flatMap((all) => {
@@ -18,7 +19,8 @@ export function alike<T>(rows: readonly T[], sayingOf: (row: T) => string): read
 }
 
 /**
- * A text without what differs between those that say the same: counts, times, and the names in it.
+ * Normalises a text for grouping by masking the parts that vary between similar messages: counts,
+ * times and the given names.
  */
 export function gist(text: string, names: readonly string[] = []): string {
   return names

@@ -1,6 +1,6 @@
 /**
- * Around whatever was asked for by itself: what to show while there is no answer, and how old an
- * answer is.
+ * Wraps content that a page fetches itself. It shows a placeholder or an error until the response
+ * arrives, and the age of the data if a refresh fails.
  */
 import type { ComponentChildren } from 'preact'
 import type { Answered } from '../data/answer.ts'
@@ -11,7 +11,7 @@ import { clock, visible } from '../words.ts'
 
 interface AskedProps<T> {
   readonly state: Answered<T>
-  /** In place of an answer that says "no such thing". */
+  /** The content to show if the response is "not found". */
   readonly missing?: ComponentChildren
   readonly children: (answer: T) => ComponentChildren
 }
@@ -28,7 +28,7 @@ export function Asked<T>({ children, missing, state: { answer, at, problem } }: 
   }
   return (
     <>
-      {/* A node that answers nothing has a line of its own. */}
+      {/* If the node does not respond at all, a separate banner already says so. */}
       {problem !== undefined && connection.value.state === 'live' && (
         <p
           role="alert"

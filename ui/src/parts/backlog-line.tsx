@@ -1,6 +1,6 @@
 /**
- * How many messages waited in a queue, as a small line. All lines share a scale, so that those of
- * calm queues are flat.
+ * A sparkline of a queue's backlog. All sparklines share a minimum scale, so that quiet queues look
+ * flat.
  */
 import { useAnswer } from '../data/answer.ts'
 import { rangeQuery } from '../range.ts'
@@ -8,7 +8,7 @@ import { knownPart } from './known-part.ts'
 import { SmallLine } from './small-line.tsx'
 
 const EVERY_MS = 30_000
-/** The scale reaches at least this far. */
+/** The minimum value at the top of the scale. */
 const TOP_MIN = 500
 
 export function BacklogLine({ queue }: { readonly queue: string }) {

@@ -1,6 +1,6 @@
 /**
- * Who was considered for a call or a message, and why each was chosen, passed over or ruled out. A
- * hundred equal reasons are one line.
+ * Lists the candidates for a call or a message, and why each was chosen, passed over or ruled out.
+ * Candidates with the same reasons share one row.
  */
 import type { CandidateGroup } from '../../../src/wire/monitoring/management.ts'
 import { isWell, nodeOf } from '../data/fabric.ts'
@@ -12,7 +12,7 @@ import { Heads } from './listing.tsx'
 interface CandidatesProps {
   readonly groups: readonly CandidateGroup[]
   readonly title?: string
-  /** Whoever is chosen fails, or does worse than it should. */
+  /** Whether the chosen candidate is failing or degraded. */
   readonly isFailing?: boolean
 }
 
@@ -59,7 +59,10 @@ export function Candidates({
   )
 }
 
-/** Not all are nodes: a lock is held by a program. */
+/**
+ * Shows a candidate's name, as a link if it is a node. Not all candidates are nodes: a lock, for
+ * example, is held by an application.
+ */
 function Candidate({
   node: { name, node_id: id },
 }: {
@@ -73,7 +76,10 @@ function Candidate({
   )
 }
 
-/** Only what is wrong with a node has a colour: not to be chosen is nothing wrong. */
+/**
+ * Shows a candidate's status icon. A candidate that was not chosen is only coloured if its node is
+ * unhealthy, because not being chosen is not a fault.
+ */
 function State({
   group: { chosen, nodes, qualifies },
   isFailing,

@@ -1,8 +1,8 @@
 /**
- * One chart. A drag over it chooses that time for the whole page.
+ * A single chart. Dragging across it selects that time range for the whole page.
  *
- * Lines are drawn in a box of 1000 x 100 that is stretched to its place; only text and marks have a
- * size of their own.
+ * Lines are drawn in a 1000 x 100 box that is stretched to fit the available space. Only text and
+ * markers have a fixed size.
  */
 import type { Signal } from '@preact/signals'
 import type { Problem, Timeline } from '../../../src/wire/monitoring/management.ts'
@@ -13,20 +13,26 @@ import { plainly, problemPage } from './links.tsx'
 import { shownOf } from './metrics.ts'
 import { useWidth } from './width.ts'
 
-/** The last few steps may not be complete. */
+/**
+ * The latest value only counts as stale if it is more than this many steps old, because the last
+ * few steps may be incomplete.
+ */
 const OLD_STEPS = 4
-/** Of a time on the axis, with some room, px. */
+/** The width of a time label on the axis, including spacing, in pixels. */
 const LABEL_WIDTH = 40
 
 interface ChartProps {
   readonly metric: string
   readonly timeline: Timeline
   readonly marked: readonly Problem[]
-  /** The marks of the others are the same: one is enough for keys and screen readers. */
+  /**
+   * Whether this is the first chart of its group. All charts have the same markers, so only the
+   * first exposes them to the keyboard and to screen readers.
+   */
   readonly isFirst: boolean
-  /** Under the pointer, as a place in `times`. */
+  /** The position of the pointer, as an index into `times`. */
   readonly at: Signal<number | undefined>
-  /** Where a drag began. */
+  /** The index at which the current drag began. */
   readonly from: Signal<number | undefined>
 }
 
@@ -49,7 +55,7 @@ export function Chart({
   const picked = at.value === undefined ? undefined : times[at.value]
   const latestAt = values.findLastIndex((value) => value !== null)
   const latest = values[latestAt]
-  // What a node that is gone reported last is no number of now.
+  // The last value from a node that is down must not be presented as current.
   const isOld = at.value === undefined && latestAt >= 0 && latestAt < values.length - OLD_STEPS
   const shown = at.value === undefined ? latest : values[at.value]
   const marks = marked.filter(({ since }) => since >= start && since <= end)
@@ -154,8 +160,10 @@ function toneOf(value: number | null | undefined, limit: number | undefined): st
 }
 
 /**
- * Of the critical ones those whose time fits on the axis, between its ends and beside each other.
- * @param at where one stands, px
+ * Returns the critical problems whose time labels fit on the axis without overlapping its end
+ * labels or each other.
+ *
+ * @param at Returns the position of a problem on the axis, in pixels.
  */
 function labelled(
   marks: readonly Problem[],
@@ -173,7 +181,10 @@ function labelled(
     })
 }
 
-/** A gap in what is known is a gap in the line; a single value in it is a dot. */
+/**
+ * Returns the SVG path for a series. Missing values leave a gap in the line, and an isolated value
+ * is drawn as a dot.
+ */
 function lineOf(
   times: readonly number[],
   values: readonly (number | null)[],

@@ -1,6 +1,6 @@
 /**
- * Small charts on one time axis, with a mark where each problem began. What they show can be read
- * as a table, too.
+ * A group of small charts on a shared time axis, with a marker where each problem began. The data
+ * can also be viewed as a table.
  */
 import { useSignal } from '@preact/signals'
 import type { Problem, Timeline } from '../../../src/wire/monitoring/management.ts'
@@ -16,10 +16,10 @@ import { shownOf } from './metrics.ts'
 const EVERY_MS = 10_000
 
 interface ChartsProps {
-  /** As the timeline is asked for: `node:ws://…`. */
+  /** The scope of the timeline request, such as `node:ws://…`. */
   readonly scope: string
   readonly metrics: readonly string[]
-  /** Their beginnings are marked; without it those of all faults. */
+  /** The problems whose start times are marked. Defaults to all faults. */
   readonly marked?: readonly Problem[]
 }
 
@@ -30,7 +30,7 @@ export function Charts({ marked = faults.value, metrics, scope }: ChartsProps) {
     EVERY_MS,
   ).value
   const isTable = useSignal(false)
-  // All of them follow the pointer.
+  // The charts share this signal, so that they all follow the pointer.
   const at = useSignal<number | undefined>(undefined)
   const from = useSignal<number | undefined>(undefined)
   const timeline = answer && knownPart(answer.timeline)
@@ -80,7 +80,7 @@ export function Charts({ marked = faults.value, metrics, scope }: ChartsProps) {
   )
 }
 
-/** Nothing, while the first answer is awaited. */
+/** Explains why there is no data. Returns an empty string while the first response is pending. */
 function whyUnknown(problem: Error | undefined): string {
   if (problem === undefined) return ''
   if (problem instanceof Refusal && problem.status === 404) return 'No numbers are known.'

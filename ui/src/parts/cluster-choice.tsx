@@ -1,13 +1,13 @@
-/** A cluster that a question is about, and that stands in the address. */
+/** A drop-down for selecting a cluster. The selection is stored in the URL. */
 import { go, link, parameter } from '../address.ts'
 import { clusters } from '../data/fabric.ts'
 import { named } from '../words.ts'
 
 interface ClusterChoiceProps {
   readonly label: string
-  /** In the address. */
+  /** The name of the URL parameter. */
   readonly name: string
-  /** What no choice means. */
+  /** The label of the option that selects no cluster. */
   readonly none: string
 }
 

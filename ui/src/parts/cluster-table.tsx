@@ -1,6 +1,6 @@
 /**
- * Who is there, in a fabric of many nodes: a row for each cluster, or for each region, and a square
- * for each node.
+ * The membership table for a fabric with many nodes. It has one row per cluster or region, and one
+ * square per node.
  */
 import type { ClusterRow, ManagedStatus, NodeRow } from '../../../src/wire/monitoring/management.ts'
 import { link } from '../address.ts'
@@ -12,11 +12,11 @@ import { pitchFor, Squares } from './squares.tsx'
 import { useOrder } from './still.ts'
 import { useWidth } from './width.ts'
 
-/** What a row stands for. */
+/** The cluster or region that a row represents. */
 interface Group {
   readonly name: string
   readonly href: string
-  /** A second line on a phone. */
+  /** The text of the row's second line on a phone. */
   readonly about: string
   readonly clusters: readonly ClusterRow[]
 }
@@ -67,7 +67,7 @@ function MemberTable({ first, groups, title }: MemberTableProps) {
   )
   const longest = Math.max(0, ...rows.map((row) => row.nodes.length))
   const pitch = pitchFor(longest, width - 16)
-  // Names say more than squares, wherever all of a row have room.
+  // Show names instead of squares if they fit in every row, because names are more informative.
   const isNamed = rows.every(({ nodes: own }) => widthOfNames(own) < width - 16)
   return (
     <section>
@@ -139,8 +139,8 @@ function MemberTable({ first, groups, title }: MemberTableProps) {
 }
 
 /**
- * Of a number of waiting messages, by the worst queue behind it. Where none waits, it is not the
- * number that is wrong.
+ * Returns the CSS class for a count of waiting messages, based on the worst queue in these
+ * clusters. Clusters with no waiting messages are ignored, because their count is not the problem.
  */
 function worstQueueIn(clusters: readonly ClusterRow[]): string {
   const severities = clusters.flatMap(({ cluster_id: cluster, messages_waiting: waiting }) =>
@@ -154,12 +154,12 @@ function worstQueueIn(clusters: readonly ClusterRow[]): string {
   return severities.includes('critical') ? 'crit strong' : 'warn strong'
 }
 
-/** About so wide are marks and names, px. */
+/** Estimates the width of the nodes' status icons and names, in pixels. */
 function widthOfNames(nodes: readonly NodeRow[]): number {
   return nodes.reduce((sum, { name }) => sum + 38 + named(name).length * 7.2, 0)
 }
 
-/** The worst is named. */
+/** Shows the name of the node with the worst status, and the number of other unhealthy nodes. */
 function Unwell({ nodes: unwell }: { readonly nodes: readonly NodeRow[] }) {
   const [first, ...others] = unwell.toSorted((a, b) => BADNESS[b.status] - BADNESS[a.status])
   if (first === undefined) return null

@@ -1,10 +1,13 @@
-/** How the columns of a table are headed and written, by their names: they carry their units. */
+/** Derives a table column's heading and format from its name, whose suffix gives the unit. */
 import { now } from '../data/fabric.ts'
 import { amount, capitalized, clock, duration, megabytes, visible } from '../words.ts'
 
 export interface Column {
   readonly heading: string
-  /** Undefined: text, or whatever else there is. */
+  /**
+   * Formats a numeric value. It is undefined for columns without a unit, which hold text or other
+   * values.
+   */
   readonly write: ((value: number | null) => string) | undefined
   readonly isTime: boolean
 }

@@ -1,12 +1,13 @@
 /**
- * Commands that can be copied. They come ready and quoted from the node: no page puts one together.
+ * Shows shell commands with a copy button. The node sends each command complete and correctly
+ * quoted, and the dashboard never builds one itself.
  */
 import { useSignal } from '@preact/signals'
 import { Sentence } from './links.tsx'
 
 const ANSWER_MS = 1_500
 
-/** Those that show more of what a page is about. */
+/** Shows commands that give more detail on the subject of a page. */
 export function Commands({ children: commands }: { readonly children: readonly string[] }) {
   return (
     <>
@@ -20,7 +21,8 @@ export function Commands({ children: commands }: { readonly children: readonly s
 interface CommandProps {
   readonly children: string
   /**
-   * Whose machine it is for: a node, or the address of a client. Absent: it does the same on any.
+   * The host on which the command must be run, given as a node or a client's address. It is omitted
+   * if the command works the same on any host.
    */
   readonly machine?: string | undefined
 }
@@ -40,7 +42,11 @@ export function Command({ children: text, machine }: CommandProps) {
   )
 }
 
-/** @param label default: the text itself */
+/**
+ * A button that copies a text to the clipboard.
+ *
+ * @param label Describes the text for screen readers. Defaults to the text itself.
+ */
 export function Copy({
   children: text,
   label = text,
@@ -52,7 +58,7 @@ export function Copy({
   const copy = async (): Promise<void> => {
     answer.value = await navigator.clipboard.writeText(text).then(
       () => 'Copied',
-      // Pages that are not served from this machine or by https may not write to the clipboard.
+      // Browsers only allow writing to the clipboard on pages served from localhost or over HTTPS.
       () => 'Select it, and copy',
     )
     setTimeout(() => {

@@ -1,6 +1,6 @@
 /**
- * Messages that a queue has given up: with their errors, and to be sent back, moved or deleted, all
- * of them, those with one error, or those ticked.
+ * Lists a queue's dead letters with their errors. The user can redrive, move or delete all of them,
+ * those with a given error, or the selected ones.
  */
 import { useSignal } from '@preact/signals'
 import type { QueueDetail } from '../../../src/wire/monitoring/management.ts'
@@ -16,7 +16,10 @@ import { MessageTable, onDeadLetters } from './queue-messages.tsx'
 
 const EVERY_MS = 5_000
 const SHOWN_MAX = 100
-/** Beyond them, messages can be ticked. */
+/**
+ * The maximum number of error filters to show. Messages with rarer errors can still be selected
+ * individually.
+ */
 const ERRORS_MAX = 8
 
 export function DeadLetters({ queue }: { readonly queue: QueueDetail }) {
@@ -27,7 +30,7 @@ export function DeadLetters({ queue }: { readonly queue: QueueDetail }) {
         <p class="quiet">There are none.</p>
       </section>
     )
-  // Messages are shown only to those who may operate the queue.
+  // Only users who may operate the queue can see the messages themselves.
   return mayOperate() ? <Letters queue={queue} /> : <Reasons queue={queue} />
 }
 
@@ -39,7 +42,8 @@ function Letters({ queue }: { readonly queue: QueueDetail }) {
     { parts: { cluster, name }, query: { error: error.value, limit: SHOWN_MAX } },
     EVERY_MS,
   ).value
-  // Its node is of another version.
+  // Fall back to the summary if the request is refused, as it is when the queue's node runs another
+  // version.
   if (state.answer === undefined && state.problem instanceof Refusal)
     return <Reasons queue={queue} />
   return (

@@ -1,6 +1,6 @@
 /**
- * What a node that takes no new work still does: when it is at an end, the node can be stopped
- * without loss.
+ * Shows the work that a draining node still has to finish. Once that is done, the node can be
+ * stopped without losing anything.
  */
 import { signal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
@@ -8,7 +8,7 @@ import type { NodeDetail } from '../../../src/wire/monitoring/management.ts'
 import { now } from '../data/fabric.ts'
 import { clock, counted, visible, whole } from '../words.ts'
 
-/** Nodes that restarted while this page was open, with when they had started before. */
+/** The nodes that restarted while this page was open, each with its previous start time. */
 const restarts = signal<Readonly<Record<string, number | undefined>>>({})
 
 export function Drained({ node }: { readonly node: NodeDetail }) {
@@ -17,7 +17,7 @@ export function Drained({ node }: { readonly node: NodeDetail }) {
   useEffect(() => {
     const known = restarts.peek()
     if (isRestarting) restarts.value = { ...known, [id]: started ?? 0 }
-    // Somebody has let it take work again before it ended.
+    // The node was put back into service before it restarted, so forget the restart.
     else if (node.answers && drain === null && known[id] !== undefined && started === known[id])
       restarts.value = { ...known, [id]: undefined }
   }, [id, isRestarting, started, node.answers, drain === null])
@@ -27,7 +27,7 @@ export function Drained({ node }: { readonly node: NodeDetail }) {
       <p role="status">{`Out of service since ${clock(drain.since, now.value)}. ${leftOf(drain)}`}</p>
     )
   const isBack = started !== null && started > (before ?? started)
-  // One that has come back and does not answer any more is no restart.
+  // If the node came back and then stopped responding again, do not present that as a restart.
   if (before === undefined || node.answers !== isBack) return null
   return (
     <p role="status">

@@ -1,4 +1,6 @@
-/** Why something is as it is: asked by its name, of the system that knows. */
+/**
+ * A form that asks a system to explain the state of something, such as a cache key, given its name.
+ */
 import { useEffect, useRef } from 'preact/hooks'
 import type { Resolution } from '../../../src/wire/monitoring/management.ts'
 import { go, link, parameter } from '../address.ts'
@@ -14,21 +16,24 @@ import { Sentence } from './links.tsx'
 const EVERY_MS = 5_000
 
 interface ExplainProps {
-  /** As `/routes/resolve` knows it. */
+  /** The kind of item, as named in `/routes/resolve`. */
   readonly kind: string
-  /** What the name is that of. It stands in the address, too. */
+  /** What the entered name refers to, such as `key`. It is also the name of the URL parameter. */
   readonly subject: string
   readonly question: string
   readonly example: string
-  /** Of the list of candidates. */
+  /** The title of the list of candidates. */
   readonly title?: string
 }
 
-/** Asked when the name is complete: nodes ask each other for it. */
+/**
+ * The request is only sent when the form is submitted, not while the user types, because nodes have
+ * to query each other to answer it.
+ */
 export function Explain({ example, kind, question, subject, title = 'Nodes' }: ExplainProps) {
   const name = parameter(subject)
   const place = useRef<HTMLElement>(null)
-  // The row that was clicked may stand far above.
+  // Scroll the explanation into view, because the clicked row may be far above it.
   useEffect(() => {
     if (name !== undefined) place.current?.scrollIntoView({ block: 'nearest' })
   }, [name])
@@ -95,7 +100,7 @@ function Answer({
   )
 }
 
-/** What holds now, and what happened when. */
+/** Shows the evidence: facts that currently hold, and past events with their times. */
 function Seen({ evidence }: { readonly evidence: NonNullable<Resolution['evidence']> }) {
   if (evidence.length === 0) return null
   return (

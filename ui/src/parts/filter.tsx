@@ -1,4 +1,4 @@
-/** A field that narrows a list, and stands in the address. */
+/** A text field that filters a list. Its value is stored in the URL. */
 import { go, link, parameter } from '../address.ts'
 
 export function Filter({
@@ -19,13 +19,13 @@ export function Filter({
   )
 }
 
-/** Whether any of the texts has what the field asks for. */
+/** Returns whether any of the texts contains the filter's value. */
 export function isFound(...texts: readonly string[]): boolean {
   const wanted = parameter('q')?.toLowerCase()
   return wanted === undefined || texts.some((text) => text.toLowerCase().includes(wanted))
 }
 
-/** For a list that is empty because of its filters. */
+/** The message for a list in which no item matches the filters. */
 export function NothingFound({ path, what }: { readonly path: string; readonly what: string }) {
   return (
     <p class="nothing">

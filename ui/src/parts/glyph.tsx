@@ -1,4 +1,7 @@
-/** A state as a shape, a colour and a word: no state is shown by its colour alone. */
+/**
+ * Status icons. Each status has a shape, a colour and a word, so that no status is conveyed by
+ * colour alone.
+ */
 import type { ComponentChild } from 'preact'
 import type { ManagedStatus, ProblemSeverity } from '../../../src/wire/monitoring/management.ts'
 
@@ -22,7 +25,7 @@ export const WORD_OF: Readonly<Record<ManagedStatus, string>> = {
   detached: 'detached',
 }
 
-/** The class of text that tells of trouble. */
+/** The CSS class for text that describes each status. */
 export const TONE_OF: Readonly<Record<ManagedStatus, '' | 'warn' | 'crit'>> = {
   healthy: '',
   degraded: 'warn',
@@ -42,13 +45,16 @@ const WORDS: Readonly<Record<Mark, string>> = {
 
 interface GlyphProps {
   readonly mark: Mark | ProblemSeverity
-  /** A word for it stands beside it. */
+  /**
+   * Set this if the status is also written next to the icon. The icon is then hidden from screen
+   * readers.
+   */
   readonly isQuiet?: boolean
   readonly word?: string
 }
 
 export function Glyph({ isQuiet = false, mark, word = WORDS[mark] }: GlyphProps) {
-  // Nearly all are healthy: a plain dot costs less than a drawing.
+  // Nearly all items are healthy, and a plain dot is cheaper to render than an SVG.
   if (mark === 'ok')
     return isQuiet ? (
       <i class="glyph dot" aria-hidden="true" />
@@ -58,7 +64,8 @@ export function Glyph({ isQuiet = false, mark, word = WORDS[mark] }: GlyphProps)
       </>
     )
   const shape = SHAPES[mark]
-  // Screen readers join the word and the name that follows: the space keeps them apart.
+  // The trailing space keeps screen readers from joining the icon's label with the name that
+  // follows.
   return isQuiet ? (
     <svg class={`glyph ${mark}`} viewBox="0 0 12 12" aria-hidden="true">
       {shape}

@@ -1,7 +1,7 @@
-/** Of numbers over time: what charts draw, large or small. */
+/** A helper for the time series that charts and sparklines draw. */
 import type { Timeline } from '../../../src/wire/monitoring/management.ts'
 
-/** Without the time before the node asked began to watch. */
+/** Removes the part of a timeline from before the serving node started observing. */
 export function knownPart(timeline: Timeline): Timeline {
   const { known_since: since, series, step_seconds: step, times } = timeline
   const first = times.findIndex((time) => time + step > since)

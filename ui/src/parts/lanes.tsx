@@ -1,6 +1,6 @@
 /**
- * What was wrong in the last 24 hours, as bars on one time axis: what came first stands out.
- * Problems of one kind share a line.
+ * Shows the problems of the last 24 hours as bars on a shared time axis, so that it is easy to see
+ * what happened first. Problems of the same kind share a row.
  */
 import type { Problem } from '../../../src/wire/monitoring/management.ts'
 import { health, now } from '../data/fabric.ts'
@@ -13,12 +13,12 @@ const HOUR_SECONDS = 3_600
 export function Lanes({ problems }: { readonly problems: readonly Problem[] }) {
   const end = now.value
   if (problems.length === 0) return null
-  // The axis begins with the first of them: those of the last hour would be a hairline at the end
-  // of a whole day.
+  // Start the axis near the first problem. On a full-day axis, the problems of the last hour would
+  // be mere hairlines at the end.
   const first = Math.min(...problems.map(({ since }) => since))
   const hours = Math.ceil((end - first) / HOUR_SECONDS + 0.1)
   const length = Math.min(DAY_SECONDS, hours * HOUR_SECONDS)
-  // Before the node asked began to watch, nothing is known.
+  // Nothing is known about the time before the serving node started observing.
   const start = Math.max(end - length, Math.min(first, health.value?.known_since ?? 0))
   const kinds = [...Map.groupBy(problems, ({ code }) => code)]
     .map(([code, all]) => ({ code, all: all.toSorted((a, b) => b.since - a.since) }))
@@ -45,7 +45,7 @@ export function Lanes({ problems }: { readonly problems: readonly Problem[] }) {
 }
 
 interface LaneProps {
-  /** Of one kind, the latest first. */
+  /** Problems of a single kind, newest first. */
   readonly problems: readonly Problem[]
   readonly start: number
   readonly end: number
@@ -87,7 +87,7 @@ function Lane({ end, problems, start }: LaneProps) {
   )
 }
 
-/** The first clause of a sentence: what follows it is for those who open it. */
+/** Returns the first clause of a summary. The rest is shown on the problem's own page. */
 function headline(summary: string): string {
   return plainly(summary.replace(/(?:[,;:] .*|\.)$/s, ''))
 }

@@ -1,6 +1,6 @@
 /**
- * Links to whatever has a page. Names are text of others: they are isolated from the direction of
- * the text around them.
+ * Links to resources that have their own page. Names are untrusted text, so they are isolated from
+ * the direction of the surrounding text.
  */
 import type { ComponentChildren } from 'preact'
 import type { Subject } from '../../../src/wire/monitoring/management.ts'
@@ -17,13 +17,18 @@ const PAGES: Readonly<Record<Subject['kind'], (id: string) => string>> = {
   call: (id) => link(`/calls/${encodeURIComponent(id)}`),
 }
 
-/** @param id `CLUSTER/NAME`; a name may contain slashes, a cluster does not */
+/**
+ * Returns the path of a queue's page.
+ *
+ * @param id The queue as `CLUSTER/NAME`. The queue name may contain slashes, but the cluster name
+ *   cannot.
+ */
 export function queuePath(id: string): string {
   const [cluster = '', ...name] = id.split('/')
   return `/queues/${encodeURIComponent(cluster)}/${encodeURIComponent(name.join('/'))}`
 }
 
-/** Whether things of a kind have a page. */
+/** Returns whether resources of this kind have their own page. */
 export function hasPage(kind: string): kind is Subject['kind'] {
   return Object.hasOwn(PAGES, kind)
 }
@@ -53,7 +58,7 @@ export function Name({ children, id, kind }: NameProps) {
 
 const NODE_URL = /\b(?:wss?|tcps?):\/\/[^\s'",;()]*\w/g
 
-/** The text of a sentence without links: nodes have their names. */
+/** Returns a sentence as plain text without links, with node URLs replaced by node names. */
 export function plainly(text: string): string {
   return visible(text.replace(NODE_URL, nameOf))
 }
@@ -64,8 +69,8 @@ interface SentenceProps {
 }
 
 /**
- * A sentence in which everything that has a page is a link to it. Nodes have their names there,
- * also where the sentence has their addresses.
+ * Renders a sentence in which every resource that has a page is a link. Node URLs in the sentence
+ * are replaced by node names.
  */
 export function Sentence({ subjects = [], text }: SentenceProps) {
   const urls = (text.match(NODE_URL) ?? []).filter((url) => nodeOf(url) !== undefined)

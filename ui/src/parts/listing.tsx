@@ -1,7 +1,7 @@
-/** The shape of what pages list: a table under its title, and facts by their names. */
+/** Layout components for pages: a table with a title, and a list of labelled facts. */
 import type { ComponentChildren } from 'preact'
 
-/** Of a column. `style`: classes of its heading. `about`: shown while the pointer rests on it. */
+/** A column heading. `style` holds its CSS classes, and `about` is its tooltip. */
 type Head = readonly [title: ComponentChildren, style?: string, about?: string | undefined]
 
 export function Heads({ children }: { readonly children: readonly Head[] }) {
@@ -21,7 +21,7 @@ export function Heads({ children }: { readonly children: readonly Head[] }) {
 interface ListingProps {
   readonly title: string
   readonly heads: readonly Head[]
-  /** In place of a table without rows. */
+  /** The text to show instead of the table if there are no rows. */
   readonly none: string
   readonly children: readonly ComponentChildren[]
 }
@@ -43,7 +43,7 @@ export function Listing({ children: rows, heads, none, title }: ListingProps) {
 }
 
 interface FactsProps {
-  /** False: there is no such fact. */
+  /** The facts as name and value pairs. Entries that are false are skipped. */
   readonly children: readonly (readonly [name: string, value: ComponentChildren] | false)[]
 }
 

@@ -1,30 +1,33 @@
 /**
- * A list of which only the visible rows exist. All rows are equally high, so where one stands
- * follows from its number.
+ * A virtualised list that renders only the visible rows. All rows have the same height, so a row's
+ * position follows from its index.
  *
- * While it scrolls, rows are made by the hundred a second: each is one component, with few
- * elements. A row is drawn again when a signal that its cells read has changed.
+ * Scrolling creates hundreds of rows per second, so each row is a single component with few
+ * elements. A row is re-rendered when a signal that its cells read changes.
  *
- * It is a table that is laid out as blocks: screen readers get its headings, and the number of all
- * rows.
+ * The list is a table laid out as blocks, so screen readers still get the headings and the total
+ * number of rows.
  */
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren, VNode } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import { isNarrow } from './width.ts'
 
-/** Rows above and below the window, so that a fast scroll shows no gaps. */
+/**
+ * The number of extra rows rendered above and below the viewport, so that fast scrolling shows no
+ * gaps.
+ */
 const SPARE = 12
 
 export interface Column<T> {
   readonly title: ComponentChildren
   readonly cell: (item: T) => ComponentChildren
-  /** Class of a cell that stands out. */
+  /** Returns the CSS class for a highlighted cell. */
   readonly tone?: (item: T) => string
-  /** As in `grid-template-columns`. */
+  /** The column width, in `grid-template-columns` syntax. */
   readonly width: string
   readonly isNumber?: boolean
-  /** 2 goes on a phone, 3 on a tablet too. */
+  /** Columns with priority 2 are hidden on phones, and those with priority 3 on tablets too. */
   readonly priority?: 1 | 2 | 3
 }
 
@@ -40,7 +43,7 @@ interface LongListProps<T extends object> {
   readonly columns: readonly Column<T>[]
   readonly keyOf: (item: T) => string
   readonly hrefOf: (item: T) => string
-  /** What a phone shows below the first column. */
+  /** Returns the content that is shown below the first column on a phone. */
   readonly below?: (item: T) => ComponentChildren
 }
 
@@ -70,7 +73,7 @@ export function LongList<T extends object>({
       const first = Math.max(0, Math.floor(above / height) - SPARE)
       const last = Math.ceil((above + innerHeight) / height) + SPARE
       const [from, to] = shown.peek()
-      // A few rows more or less make no new picture.
+      // Do not re-render if the range has only moved by a few rows.
       if (Math.abs(first - from) >= SPARE / 2 || Math.abs(last - to) >= SPARE / 2)
         shown.value = [first, last]
     }
@@ -96,8 +99,8 @@ export function LongList<T extends object>({
       .filter(({ priority = 1 }) => priority <= priorityMax)
       .map(({ width }, i) => (priorityMax === 1 && i === 0 ? 'minmax(0, 1fr)' : width))
       .join(' ')
-  // Rows that are on the page already are not compared anew while it scrolls: only those that come
-  // cost something.
+  // Reuse the rows that are already rendered, so that they are not diffed again while scrolling and
+  // only new rows cost time.
   const before =
     drawn.current?.items === items && drawn.current.height === height
       ? drawn.current.rows
@@ -160,9 +163,9 @@ export function LongList<T extends object>({
 interface RowProps<T extends object> extends Pick<LongListProps<T>, 'columns' | 'hrefOf'> {
   readonly below: LongListProps<T>['below'] | undefined
   readonly item: T
-  /** Its number, from 0. */
+  /** The row's zero-based index. */
   readonly at: number
-  /** Where it stands, as in CSS. */
+  /** The row's vertical position, as a CSS length. */
   readonly top: string
 }
 

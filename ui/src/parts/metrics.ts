@@ -1,6 +1,6 @@
 /**
- * How the numbers of a chart are called and written, and from when on they show that something is
- * wrong.
+ * Defines the title and format of each chart metric, and the threshold above which it indicates a
+ * problem.
  */
 import type { TimelineMetric } from '../../../src/wire/monitoring/management.ts'
 import { systems } from '../data/fabric.ts'
@@ -9,9 +9,9 @@ import { amount, capitalized, megabytes, percent, plainNumber, visible, whole } 
 export interface Shown {
   readonly title: string
   readonly write: (value: number | null | undefined) => string
-  /** The scale reaches at least this far, so that noise does not look like trouble. */
+  /** The minimum value at the top of the scale, so that noise does not look like a problem. */
   readonly least?: number
-  /** From here on something is wrong. */
+  /** Values at or above this threshold indicate a problem. */
   readonly limit?: number
 }
 
@@ -28,7 +28,10 @@ const METRICS: Readonly<Record<TimelineMetric, Shown>> = {
   dead_letters: { title: 'Dead letters', write: whole, least: 10 },
 }
 
-/** Further systems of a node count what they like. */
+/**
+ * Returns how to display a metric. A node's additional systems can define their own metrics, which
+ * use the declared title or one derived from the name.
+ */
 export function shownOf(metric: string): Shown {
   const own = METRICS[metric as TimelineMetric]
   if (own !== undefined) return own

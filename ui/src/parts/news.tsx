@@ -1,6 +1,6 @@
 /**
- * Tells of a critical problem that begins while somebody looks: to screen readers at once, and to
- * whoever looks at another page.
+ * Announces a critical problem that starts while the dashboard is open. Screen readers read it out
+ * immediately, and users on any other page see a notification.
  */
 import { useSignal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
@@ -20,7 +20,7 @@ export function News() {
     if (!isKnown) return
     const { current: before } = known
     known.current = new Set(critical.map(({ id }) => id))
-    // Whoever opens the page reads it.
+    // Problems that already exist when the dashboard is opened are not announced.
     const news = before && critical.filter(({ id }) => !before.has(id))
     if (news?.[0] !== undefined) [fresh.value] = news
   }, [isKnown, critical.map(({ id }) => id).join()])

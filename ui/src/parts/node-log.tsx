@@ -1,4 +1,4 @@
-/** The latest log lines of a node, and how to let it log more for a while. */
+/** Shows a node's latest log lines, and lets the user temporarily increase its logging. */
 import { useSignal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
 import type { NodeDetail } from '../../../src/wire/monitoring/management.ts'
@@ -22,13 +22,14 @@ const MARKS: Readonly<Partial<Record<LogLine['level'], string>>> = {
 }
 
 /**
- * What is offered at the top of the page: whether the log was changed is known where its lines are.
+ * Selects the actions for the top of the node's page. `restore-log` is left out, because only the
+ * log section knows whether the logging was changed.
  */
 export function onNodeItself({ name }: OfferedAction): Preset | undefined {
   return name === RESTORE ? undefined : {}
 }
 
-/** Asked for when somebody opens it, or lets the node log more. */
+/** The log is only fetched when the user opens this section or increases the node's logging. */
 export function NodeLog({ node }: { readonly node: NodeDetail }) {
   const isOpen = useSignal(false)
   const place = useRef<HTMLDetailsElement>(null)
@@ -108,7 +109,7 @@ function settingOf({ debug_scopes: scopes, level, until }: Log): string {
   return `The node logs lines from ${level} on${more}${end}.`
 }
 
-/** The latest first: new ones come where somebody looks. */
+/** Shows the newest line first, so that new lines appear where the user is looking. */
 function Lines({ lines }: Pick<Log, 'lines'>) {
   if (lines.length === 0) return <p class="quiet">There are no such lines.</p>
   return (

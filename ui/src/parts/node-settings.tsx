@@ -1,4 +1,6 @@
-/** The settings of a node with where each comes from, and reading its file again. */
+/**
+ * Shows a node's settings and the source of each one, with an action to reload the settings file.
+ */
 import { useSignal } from '@preact/signals'
 import type { NodeDetail } from '../../../src/wire/monitoring/management.ts'
 import type { OfferedAction } from '../../../src/wire/monitoring/management-actions.ts'
@@ -12,12 +14,12 @@ import { Asked } from './asked.tsx'
 import { Heads } from './listing.tsx'
 import { WhenOpened } from './when-opened.tsx'
 
-/** Offered beside the settings. */
+/** Selects the actions that are offered next to the settings. */
 export function onSettings({ name }: Pick<OfferedAction, 'name'>): Preset | undefined {
   return name === 'reload-settings' ? {} : undefined
 }
 
-/** Asked for when somebody opens it. */
+/** The settings are only fetched when the user opens this section. */
 export function NodeSettings({ node }: { readonly node: NodeDetail }) {
   return (
     <WhenOpened title="Settings">

@@ -1,6 +1,6 @@
 /**
- * The list of nodes: the worst first, else by name. The reason stands last, so that a healthy row
- * ends early.
+ * The table of nodes, sorted by worst status first and then by name. The reason is the last column,
+ * so the rows of healthy nodes are shorter.
  */
 import type { Signal } from '@preact/signals'
 import { useMemo, useRef } from 'preact/hooks'
@@ -23,7 +23,7 @@ import { pageOf } from './links.tsx'
 import { type Column, type Heading, LongList } from './long-list.tsx'
 import { isPointed } from './still.ts'
 
-/** Numbers older than this are shown with their age. */
+/** Metrics older than this are shown with their age. */
 const FRESH_SECONDS = 60
 
 interface Sortable {
@@ -32,7 +32,9 @@ interface Sortable {
   readonly about?: string
 }
 
-/** What `sort=` names; `-failed` begins with the highest. */
+/**
+ * The values of the `sort=` parameter. A leading minus, as in `-failed`, sorts in descending order.
+ */
 const SORTS = {
   name: { title: 'Node', by: (row) => row.name },
   cluster: { title: 'Cluster', by: (row) => row.cluster_id },
@@ -57,8 +59,8 @@ const SORTS = {
 type Sort = keyof typeof SORTS
 
 /**
- * From here on a number stands out. It has a colour only where the node is not healthy: the mark
- * says whether something is wrong.
+ * The thresholds at which a metric is highlighted. It is only coloured if the node is unhealthy,
+ * because the status icon is what says whether something is wrong.
  */
 const BANDS: Partial<Record<Sort, readonly [warning: number, critical: number]>> = {
   failed: [1, 5],
@@ -71,14 +73,14 @@ type Item = Signal<NodeRow>
 
 interface NodeTableProps {
   readonly isWanted?: (row: NodeRow) => boolean
-  /** A heading for each cluster. */
+  /** Whether to group the nodes under a heading for each cluster. */
   readonly isGrouped?: boolean
 }
 
 export function NodeTable({ isGrouped = false, isWanted }: NodeTableProps) {
   const sort = parameter('sort') ?? ''
-  // Rows keep their places while numbers change: a new order needs a new question, or another
-  // member.
+  // Rows keep their positions while metrics change. They are only re-sorted when the sort order,
+  // the filter or the membership changes.
   const listed = nodes.value
   const places = useRef<{ readonly sort: string; readonly of: ReadonlyMap<string, number> }>(
     undefined,
@@ -86,7 +88,7 @@ export function NodeTable({ isGrouped = false, isWanted }: NodeTableProps) {
   const items = useMemo(() => {
     const wanted = isWanted === undefined ? listed : listed.filter((row) => isWanted(row.peek()))
     const order = orderOf(sort)
-    // A status that changes moves no row under the pointer.
+    // While the user is pointing at the page, a status change must not move any rows.
     const before = isPointed.peek() && places.current?.sort === sort ? places.current.of : undefined
     const placeOf = (row: Item): number => before?.get(row.peek().node_id) ?? listed.length
     const sorted = wanted.toSorted((a, b) =>
@@ -107,7 +109,10 @@ export function NodeTable({ isGrouped = false, isWanted }: NodeTableProps) {
   )
 }
 
-/** Clusters in the order of their first nodes: those with trouble come first. */
+/**
+ * Groups the rows by cluster. Clusters are ordered by their first node, so those with problems come
+ * first.
+ */
 function grouped(rows: readonly Item[]): (Item | Heading)[] {
   return [...Map.groupBy(rows, (row) => row.peek().cluster_id)].flatMap(([cluster, members]) => {
     const unwell = members.filter((row) => !isWell(row.peek().status)).length
@@ -129,7 +134,7 @@ function orderOf(sort: string): (a: Item, b: Item) => number {
   return (x, y) => {
     const [a, b] = [by(x.peek()), by(y.peek())]
     if (a === null && b === null) return byName(x.peek(), y.peek())
-    // What is not known stands last in either order.
+    // Unknown values sort last in both directions.
     if (a === null) return 1
     if (b === null) return -1
     const order = typeof a === 'string' ? compareNames(a, String(b)) : a - Number(b)
@@ -137,7 +142,10 @@ function orderOf(sort: string): (a: Item, b: Item) => number {
   }
 }
 
-/** Numbers begin with the highest, names with the first; once more turns the order round. */
+/**
+ * A column heading that sorts the table. The first click sorts numbers in descending order and
+ * names in ascending order, and another click reverses the order.
+ */
 function SortLink({ name }: { readonly name: Sort }) {
   const { title, ...more }: Sortable = SORTS[name]
   const present = parameter('sort') ?? ''
@@ -170,7 +178,7 @@ function numberColumn(
     width: `${width}px`,
     isNumber: true,
     priority,
-    // Its last numbers are on its page, with their time.
+    // The last metrics of a node that is down are shown on its own page, with their timestamp.
     cell: (row) => (row.value.status === 'unavailable' ? '–' : write(row.value)),
     ...(band !== undefined && {
       tone(row) {
@@ -213,12 +221,12 @@ function reasonOf(
 }
 
 /**
- * How long it is up; for numbers that are no longer fresh, their age. A component of its own, since
- * it changes each second.
+ * Shows a node's uptime, or the age of its metrics if they are stale. It is a separate component
+ * because it changes every second.
  */
 function Uptime({ row }: { readonly row: Item }) {
   const { observed_at: at, started_at: started, status } = row.value
-  // A node whose clock is ahead started in the future.
+  // The start time is in the future if the node's clock is ahead.
   if (status === 'unavailable' || started === null || started > now.value) return '–'
   const age = at === null ? 0 : now.value - at
   return age > FRESH_SECONDS ? (

@@ -1,6 +1,6 @@
 /**
- * What was done last from this page, with what takes it back. It stays until somebody closes it, or
- * goes to another page.
+ * Shows the result of the user's last action, with a button to undo it. It stays until the user
+ * closes it or navigates to another page.
  */
 import { useSignal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
@@ -59,7 +59,10 @@ export function Outcome() {
   )
 }
 
-/** It is kept nowhere else. */
+/**
+ * Shows a newly created token. It is not stored anywhere else, so this is the only chance to copy
+ * it.
+ */
 function Token({ children: token }: { readonly children: string }) {
   return (
     <>

@@ -1,4 +1,7 @@
-/** Who changed what on the nodes of the cluster, or tried to, over weeks. */
+/**
+ * Shows the audit log of the last weeks: who changed, or tried to change, what on the cluster's
+ * nodes.
+ */
 import type { AuditRecord } from '../../../src/wire/monitoring/management.ts'
 import { actionOf } from '../data/actions.ts'
 import { useAnswer } from '../data/answer.ts'
@@ -92,18 +95,21 @@ export function PeopleChanges() {
   )
 }
 
-/** In the words of whoever did it. */
+/** Shows the reason that the user gave for a change. */
 export function Reason({ children: reason }: { readonly children: string | null | undefined }) {
   return reason ? <span class="quiet">{` (${visible(reason)})`}</span> : null
 }
 
 interface WayBackProps {
   readonly change: Pick<AuditRecord, 'taken_back' | 'undo' | 'undo_call'>
-  /** Of its record. */
+  /** The id of the change's audit record. */
   readonly id: string
 }
 
-/** A button, where whoever looks may do it; else the command. */
+/**
+ * Shows how to undo a change: a button if the current user may do so, and otherwise the CLI
+ * command.
+ */
 export function WayBack({ change: { taken_back: by, undo, undo_call: call }, id }: WayBackProps) {
   if (by !== undefined)
     return (
@@ -113,12 +119,18 @@ export function WayBack({ change: { taken_back: by, undo, undo_call: call }, id 
   return undo === null ? null : <Command>{undo}</Command>
 }
 
-/** Somebody without a name is known by the machine from which it was done. */
+/**
+ * Returns the display name of the actor. An anonymous actor is identified by the host from which
+ * the change was made.
+ */
 export function personOf({ actor, node_id: at }: AuditRecord): string {
   return actor === 'this machine' ? `the machine of ${nameOf(at)}` : machineOf(actor)
 }
 
-/** One click can change many things alike; they come within the same minute. */
+/**
+ * Returns the key for grouping similar records. One click can cause many of them, and they occur
+ * within the same minute.
+ */
 function sayingOf(record: AuditRecord): string {
   const { actor, at, id, outcome, subjects, text, undo, undo_call: call } = record
   if (undo !== null || call) return id

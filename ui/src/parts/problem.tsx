@@ -1,4 +1,7 @@
-/** A problem: what is wrong, since when, what to do, what follows from it, and who saw it. */
+/**
+ * Displays a problem: what is wrong, since when, what to do, what its consequences are, and which
+ * nodes observed it.
+ */
 import type { ComponentChildren } from 'preact'
 import type { Problem } from '../../../src/wire/monitoring/management.ts'
 import { link } from '../address.ts'
@@ -11,17 +14,14 @@ import { Name, plainly, problemPage, Sentence } from './links.tsx'
 import { Silenced, Silencing } from './silences.tsx'
 import { useStill } from './still.ts'
 
-/**
- * What follows from a problem is listed up to this number where it is one of several things on a
- * page.
- */
+/** The maximum number of consequences to list, unless the problem is shown in full detail. */
 const CONSEQUENCES_MAX = 3
 
 interface ProblemProps {
   readonly problem: Problem
-  /** `brief`: two lines. `full`: with who saw it. */
+  /** The level of detail. `brief` shows two lines, and `full` includes the evidence. */
   readonly detail?: 'brief' | 'normal' | 'full' | undefined
-  /** Who saw it is shown at once. */
+  /** Whether the evidence is expanded initially. */
   readonly isOpen?: boolean | undefined
 }
 
@@ -30,15 +30,16 @@ interface ProblemListProps {
   readonly detail?:
     | ProblemProps['detail']
     | ((problem: Problem, at: number) => ProblemProps['detail'])
-  /** Of the first one. */
+  /** Whether the first problem's evidence is expanded initially. */
   readonly isOpen?: boolean | undefined
-  /** Below the last. */
+  /** Content to show below the last problem. */
   readonly children?: ComponentChildren
 }
 
 /**
- * What is wrong with the thing that a page is about; nothing where all is well. What stands below
- * it does not move under the pointer.
+ * Lists the problems of the resource that a page shows, and renders nothing if there are none.
+ * While the user is pointing at the page, the list keeps its size so that the content below it does
+ * not move.
  */
 export function ProblemList({ children, detail, isOpen = false, problems }: ProblemListProps) {
   const shown = useStill(problems)
@@ -133,7 +134,10 @@ function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProp
   )
 }
 
-/** Evidence begins with the name of the node that saw it. */
+/**
+ * Shows one line of evidence. The line starts with the name of the node that observed it, which
+ * becomes a link.
+ */
 function Witness({ line }: { readonly line: string }) {
   const end = line.indexOf(': ')
   const node = end < 0 ? undefined : nodeOf(line.slice(0, end))?.peek()
@@ -148,14 +152,20 @@ function Witness({ line }: { readonly line: string }) {
   )
 }
 
-/** The sentence has its own count of the seconds: a second one beside it would differ. */
+/**
+ * Matches summaries that already state a duration. A second duration next to it would show a
+ * slightly different value.
+ */
 const SAYS_HOW_LONG = / for \d[\d.,]* (?:s|min|h|d)\b/
 
 interface WhenProps extends Pick<Problem, 'since' | 'until'> {
   readonly hasLength: boolean
 }
 
-/** "since 02:41" shows everything around that time. */
+/**
+ * Shows when a problem started. The text, such as "since 02:41", is a link that selects the time
+ * range around it.
+ */
 function When({ hasLength, since, until }: WhenProps) {
   const around = {
     since: String(Math.floor(since - 600)),

@@ -1,6 +1,6 @@
 /**
- * What keeps the messages of a queue from its consumers: limits for each key, and jobs that wait
- * for other jobs.
+ * Shows what is keeping a queue's messages from its consumers: per-key limits, and jobs that are
+ * waiting for other jobs.
  */
 import type { QueueDetail } from '../../../src/wire/monitoring/management.ts'
 import { counted, named, whole } from '../words.ts'

@@ -1,6 +1,6 @@
 /**
- * Messages of a queue, one by one, to be ticked; and which actions are for those that were ticked,
- * for all of a kind, or for the queue as a whole.
+ * Lists a queue's messages with checkboxes. Also decides which actions apply to the selected
+ * messages, to all messages of one kind, or to the whole queue.
  */
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren } from 'preact'
@@ -18,10 +18,13 @@ import { WhenOpened } from './when-opened.tsx'
 
 const EVERY_MS = 5_000
 const SHOWN_MAX = 100
-/** Of a payload, in its line. */
+/** The maximum number of characters of a payload that are shown in its row. */
 const LINE_MAX = 160
 
-/** Settled by the list in which somebody acts: none of them needs a field. */
+/**
+ * The inputs that select messages. The list in which the user acts determines them, so none of them
+ * needs a form field.
+ */
 const CHOICE = {
   message_ids: undefined,
   error: undefined,
@@ -29,14 +32,19 @@ const CHOICE = {
   moved: undefined,
 }
 
-/** What can be done to the queue as a whole. */
+/** Selects the actions that apply to the whole queue. */
 export function onWholeQueue(action: OfferedAction): Preset | undefined {
   const { properties, required } = schemaOf(action)
   const isOnDeadLetters = 'error' in properties && !('dead_letters' in properties)
   return isOnDeadLetters || required.includes('message_ids') ? undefined : CHOICE
 }
 
-/** @param chosen which dead letters; neither: all */
+/**
+ * Selects the actions that apply to dead letters.
+ *
+ * @param chosen The dead letters to act on, by id or by error. If neither is given, the action
+ *   applies to all of them.
+ */
 export function onDeadLetters(chosen: {
   readonly message_ids?: readonly string[]
   readonly error?: string | undefined
@@ -58,7 +66,7 @@ function onMessages(ids: readonly string[]): (action: OfferedAction) => Preset |
   }
 }
 
-/** Asked for when somebody opens them. */
+/** The messages are only fetched when the user opens this section. */
 export function WaitingMessages({ queue }: { readonly queue: QueueDetail }) {
   if (queue.waiting === 0) return null
   return (
@@ -102,19 +110,21 @@ function Waiting({ queue }: { readonly queue: QueueDetail }) {
 
 interface MessageTableProps {
   readonly rows: readonly (MessageRow | DeadLetterRow)[]
-  /** Those that are not listed included. */
+  /** The total number of messages, including those that are not listed. */
   readonly total: number
   readonly heads: readonly [what: string, age: string]
   /**
-   * Above the table.
-   * @param ids of those that are ticked
+   * Renders the content above the table.
+   *
+   * @param ids The ids of the selected messages.
    */
   readonly children: (ids: readonly string[]) => ComponentChildren
 }
 
 export function MessageTable({ children, heads, rows, total }: MessageTableProps) {
   const ticked = useSignal<ReadonlySet<string>>(new Set())
-  // Others may have dealt with some of them.
+  // Ignore selected messages that are no longer listed, because a consumer or another user may have
+  // handled them.
   const ids = rows.map(({ message_id: id }) => id).filter((id) => ticked.value.has(id))
   const tick = (some: readonly string[], isTicked: boolean): void => {
     const rest = [...ticked.value].filter((id) => !some.includes(id))
@@ -193,7 +203,7 @@ function Message({ isTicked, onChange, row }: MessageProps) {
   )
 }
 
-/** The whole of a long one is shown on request. */
+/** Shows a message's payload. A long payload is shortened and can be expanded. */
 function Payload({
   row: { is_cut: isCut, message_id: id, payload, topic },
 }: {

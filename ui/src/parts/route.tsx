@@ -1,4 +1,7 @@
-/** Which clusters a call passes between two others, the routes not taken, and why. */
+/**
+ * Shows the route that a call takes between two clusters, the alternative routes, and why they were
+ * not chosen.
+ */
 import { useEffect } from 'preact/hooks'
 import type { RouteOption } from '../../../src/wire/monitoring/management.ts'
 import { useAnswer } from '../data/answer.ts'
@@ -11,7 +14,7 @@ const EVERY_MS = 5_000
 interface RouteProps {
   readonly from: string
   readonly to: string
-  /** For the map. */
+  /** Receives the chosen route, so that the map can highlight it. */
   readonly onFound: (path: readonly string[]) => void
 }
 

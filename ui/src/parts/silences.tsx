@@ -1,6 +1,6 @@
 /**
- * Planned work: what notifies nobody for a time, who said so and why, and the buttons that begin
- * and end it.
+ * Silences suppress notifications for a limited time during planned work. These components show who
+ * created each one and why, and have the buttons to start and end them.
  */
 import type { Silence } from '../../../src/wire/monitoring/management-silences.ts'
 import { useAnswer } from '../data/answer.ts'
@@ -12,7 +12,7 @@ import { Name } from './links.tsx'
 const EVERY_MS = 10_000
 const OWN_ACTIONS: readonly string[] = ['silence', 'unsilence']
 
-/** Those that run; the one that ends first comes first. */
+/** Returns the active silences, starting with the one that ends soonest. */
 export function useSilences(): readonly Silence[] {
   return useAnswer('/silences', {}, EVERY_MS).value.answer?.silences ?? []
 }
@@ -26,7 +26,7 @@ export function silenceOn(
 }
 
 interface SilencingProps extends Pick<Silence, 'id' | 'subject'> {
-  /** That runs. */
+  /** The active silence for this subject, if there is one. */
   readonly silence: Silence | undefined
   readonly isQuiet?: boolean
 }
@@ -49,7 +49,7 @@ export function Silenced({ silence }: { readonly silence: Silence | undefined })
   return <p class="faint">{`Silenced ${saidOf(silence)}`}</p>
 }
 
-/** All that run; nothing where there are none. */
+/** Lists all active silences, and renders nothing if there are none. */
 export function Silences() {
   const silences = useSilences()
   if (silences.length === 0) return null

@@ -1,11 +1,11 @@
-/** Values over time as a small line beside a number. */
+/** A sparkline, which shows values over time as a small line next to a number. */
 const WIDTH = 96
 const HEIGHT = 16
 
 interface SmallLineProps {
-  /** Null is a gap. */
+  /** The values to draw. A null value leaves a gap. */
   readonly values: readonly (number | null)[]
-  /** Where the scale ends. */
+  /** The value at the top of the scale. */
   readonly top: number
 }
 

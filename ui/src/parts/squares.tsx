@@ -1,15 +1,18 @@
 /**
- * A square for each node, in their order: where the colour breaks, one is not healthy. Thousands of
- * them are one drawing.
+ * Draws one square per node, in order, so that an unhealthy node stands out by its colour. Even
+ * thousands of squares are a single SVG.
  */
 import type { ManagedStatus } from '../../../src/wire/monitoring/management.ts'
 import { MARK_OF } from './glyph.tsx'
 
-/** How squares stand: the same for all rows of a table, so that longer means more. */
+/**
+ * The spacing of the squares. All rows of a table use the same spacing, so that a longer row means
+ * more nodes.
+ */
 export interface Pitch {
-  /** From one square to the next, px. */
+  /** The distance from one square to the next, in pixels. */
   readonly step: number
-  /** Squares in a line. */
+  /** The number of squares per line. */
   readonly columns: number
 }
 
@@ -17,8 +20,8 @@ const STEP_MAX = 12
 const STEP_MIN = 6
 
 /**
- * The largest squares with which the longest row fits on one line; below the smallest ones it takes
- * several.
+ * Returns the largest spacing at which the longest row fits on one line. If it does not fit at the
+ * minimum size, it wraps onto several lines.
  */
 export function pitchFor(count: number, width: number): Pitch {
   const step = Math.max(STEP_MIN, Math.min(STEP_MAX, Math.floor(width / Math.max(1, count))))

@@ -1,21 +1,22 @@
 /**
- * Nothing moves under the pointer. While somebody points at the page, what is listed keeps its
- * place: a problem that is over stays where it was, and a new one waits until the pointer has gone
- * or rests. A new critical problem is told meanwhile (news.tsx).
+ * Keeps content from moving under the pointer. While the user is pointing at the page, listed items
+ * keep their positions. A resolved problem stays where it was, and a new one only appears once the
+ * pointer has left or is idle. New critical problems are still announced in the meantime (see
+ * news.tsx).
  */
 import { signal } from '@preact/signals'
 import { useRef } from 'preact/hooks'
 import type { Problem } from '../../../src/wire/monitoring/management.ts'
 import { health, now, problems } from '../data/fabric.ts'
 
-/** A pointer that has not moved for so long is about to click nothing. */
+/** If the pointer has not moved for this long, the user is assumed not to be about to click. */
 const REST_MS = 10_000
 
-/** Whether a mouse is over the content of the page, and has moved lately. */
+/** Whether a mouse is over the page's content and has moved recently. */
 export const isPointed = signal(false)
 let movedAtMs = 0
 
-/** For the element that holds the content. */
+/** The event handlers for the element that contains the page's content. */
 export const pointing = {
   onPointerMove({ pointerType }: PointerEvent): void {
     if (pointerType !== 'mouse') return
@@ -36,10 +37,13 @@ function lookAgain(): void {
   else isPointed.value = false
 }
 
-/** Problems as they are, in as many lines as they had when the pointer came. */
+/**
+ * Returns the current problems. While the user is pointing at the page, the list keeps the same
+ * lines that it had when the pointer arrived.
+ */
 export function useStill(present: readonly Problem[]): readonly Problem[] {
   const shown = useRef<readonly Problem[] | undefined>(undefined)
-  // Before the node has answered there is nothing that could move.
+  // Before the node's first response, there is nothing on the page that could move.
   if (health.value === undefined) return present
   shown.current =
     isPointed.value && shown.current !== undefined ? shown.current.map(inPlace) : present
@@ -55,8 +59,11 @@ function inPlace(old: Problem): Problem {
 }
 
 /**
- * Rows in order. While somebody points at the page they keep their places, and new ones come last.
- * @param question another one means a new order
+ * Sorts the rows. While the user is pointing at the page, existing rows keep their positions and
+ * new rows are added at the end.
+ *
+ * @param question Identifies the query. When it changes, the rows are re-sorted regardless of the
+ *   pointer.
  */
 export function useOrder<T>(
   rows: readonly T[],

@@ -1,6 +1,6 @@
 /**
- * What a system shows: its problems, its tables, why something in them is as it is, and its charts.
- * All of it is declared by its definition.
+ * Renders a system's page: its problems, its tables, explanations for their rows, and its charts.
+ * All of these are declared in the system's definition.
  */
 import type { ComponentChildren } from 'preact'
 import type {
@@ -25,7 +25,7 @@ import { hasPage, Name, plainly, Sentence } from './links.tsx'
 import { ProblemList } from './problem.tsx'
 
 const EVERY_MS = 5_000
-/** More are found by the filter. */
+/** The maximum number of rows to show. Other rows can be found with the filter. */
 const ROWS_MAX = 200
 const MARKS = ['critical', 'warning', 'info', 'ok'] as const
 const WORDS = {
@@ -34,14 +34,17 @@ const WORDS = {
   info: 'for information',
   ok: 'as it should be',
 } as const
-/** Characters of a cell that is never broken. */
+/** Cells with up to this many characters are never wrapped. */
 const WHOLE_MAX = 22
-/** Columns that stay on a phone, and on a narrow screen. */
+/** The number of columns that stay visible on a phone (`FEW`) and on a narrow screen (`SOME`). */
 const [FEW, SOME] = [2, 5]
 
 interface SystemTablesProps {
   readonly system: SystemPage
-  /** For a page that shows more than its tables. */
+  /**
+   * A filter field to show next to the first table's title, for pages that contain more than these
+   * tables.
+   */
   readonly filter?: ComponentChildren
 }
 
@@ -67,14 +70,14 @@ export function SystemTables({
   )
 }
 
-/** Itself, or as a consequence of something else. */
+/** Returns whether a problem, or one of its consequences, has one of the codes. */
 function isOf(codes: readonly string[], { code, consequences }: Problem): boolean {
   return codes.includes(code) || consequences.some((one) => codes.includes(one.code))
 }
 
 interface TableSectionProps {
   readonly table: SystemTable
-  /** Beside the title. */
+  /** A filter field to show next to the title. */
   readonly filter: ComponentChildren
 }
 
@@ -125,7 +128,10 @@ function TableSection({ filter, table }: TableSectionProps) {
   )
 }
 
-/** Each node has a row for every cluster that it knows. */
+/**
+ * Counts the items in a table. Clusters are counted by name, because every node has a row for each
+ * cluster that it knows.
+ */
 function countOf(rows: readonly SystemRow[], what: string): number {
   return what === 'cluster' ? new Set(rows.map(({ name }) => name)).size : rows.length
 }
@@ -150,11 +156,11 @@ interface ShownColumn extends Column {
   readonly name: string
   readonly about: string
   readonly isNumber: boolean
-  /** Classes of its heading and its cells. */
+  /** The CSS classes of the column's heading and cells. */
   readonly style: string
 }
 
-/** All but the name. */
+/** Returns all columns except `name`. */
 function columnsOf({ columns }: SystemTable, rows: readonly SystemRow[]): readonly ShownColumn[] {
   return Object.entries(columns)
     .filter(([name]) => name !== 'name')
@@ -173,7 +179,7 @@ function Rows({ hasClusters, rows, table }: RowsProps) {
   const isNamed = 'name' in columns
   const subject = explain?.subject ?? what
   const shown = columnsOf(table, rows)
-  // What has a page offers them there.
+  // Resources that have their own page offer their actions there instead.
   const hasActions = isNamed && !hasPage(subject) && canActOn(subject)
   const common = {
     table,
@@ -217,7 +223,7 @@ interface RowProps {
   readonly columns: readonly ShownColumn[]
   readonly hasClusters: boolean
   readonly hasMarks: boolean
-  /** What actions on a row have as their subject; undefined: there are none. */
+  /** The subject of the actions on this row, or undefined if there are no actions. */
   readonly actionsOn: string | undefined
 }
 
@@ -234,7 +240,7 @@ function Row({ actionsOn: subject, columns, hasClusters, hasMarks, row, table }:
             {row.name}
           </Name>
         )}
-        {/* Several nodes can have one of the same name. */}
+        {/* Show the node too, because several nodes can have an item with the same name. */}
         {isNamed && <div class="below">{named(nameOf(row.node_id))}</div>}
       </td>
       {hasClusters && (
@@ -269,7 +275,9 @@ function Row({ actionsOn: subject, columns, hasClusters, hasMarks, row, table }:
   )
 }
 
-/** Where its rows can be explained, the name leads there. */
+/**
+ * Shows a row's name. If the table supports explanations, the name links to the row's explanation.
+ */
 function RowName({ explain, name }: Pick<SystemTable, 'explain'> & Pick<SystemRow, 'name'>) {
   if (explain === null) return <bdi>{named(name)}</bdi>
   return (
@@ -279,7 +287,7 @@ function RowName({ explain, name }: Pick<SystemTable, 'explain'> & Pick<SystemRo
   )
 }
 
-/** The class for the width of a column. */
+/** Returns the CSS class for a column's width. */
 function widthOf(name: string, isNumber: boolean, isTime: boolean): string {
   if (isNumber) return 'num w-number'
   if (isTime) return 'w-time'
@@ -287,8 +295,9 @@ function widthOf(name: string, isNumber: boolean, isTime: boolean): string {
 }
 
 /**
- * The class that hides a column where there is no room for it.
- * @param at its place, from 0
+ * Returns the CSS class that hides a column on screens that are too narrow for it.
+ *
+ * @param at The column's zero-based position.
  */
 function priorityOf(at: number): string {
   if (at < FEW) return ''
@@ -302,8 +311,8 @@ function contentOf(row: SystemRow, column: string, hasMarks: boolean): unknown {
 }
 
 /**
- * Names and addresses stay whole. What is too long for that breaks between words, or anywhere where
- * it has none.
+ * Returns the CSS class for wrapping a cell. Short values, such as names and addresses, are not
+ * wrapped. Longer ones wrap between words, or anywhere if they contain a very long word.
  */
 function wrapOf(value: unknown): string {
   const text = Array.isArray(value) ? value.join(', ') : value
@@ -311,12 +320,18 @@ function wrapOf(value: unknown): string {
   return /\S{40}/.test(text) ? ' wrap' : ' wrap words'
 }
 
-/** What it says of its state is what others know of it. */
+/**
+ * Returns whether the row belongs to a node that is down. The state in such a row is only what
+ * other nodes know about it.
+ */
 function isOfGoneNode({ mark, node_id: id }: SystemRow): boolean {
   return mark === undefined && nodeOf(id)?.value.status === 'unavailable'
 }
 
-/** A row that says nothing of itself is as well as its node. */
+/**
+ * Shows a row's status icon. A row without a status of its own shows its node's status if the node
+ * is unhealthy, and "not known" otherwise.
+ */
 function Mark({ row: { mark, node_id: id } }: { readonly row: SystemRow }) {
   if (mark !== undefined) return <Glyph mark={mark} word={WORDS[mark]} />
   const status = nodeOf(id)?.value.status ?? 'healthy'

@@ -1,4 +1,7 @@
-/** What is asked for only when somebody opens it. */
+/**
+ * A collapsible section whose content is only rendered, and therefore only fetched, while it is
+ * open.
+ */
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren } from 'preact'
 

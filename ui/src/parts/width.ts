@@ -1,9 +1,9 @@
-/** For what is drawn to fit: how wide the page is, and its parts. */
+/** Measures the width of the page and its elements, for content that is drawn to fit. */
 import { type ReadonlySignal, signal, useSignal } from '@preact/signals'
 import type { RefObject } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 
-/** The page is as narrow as a phone: rows have two lines. */
+/** Whether the page is as narrow as a phone, in which case table rows have two lines. */
 export const isNarrow = matching('(max-width: 720px)')
 
 function matching(query: string): ReadonlySignal<boolean> {
@@ -15,7 +15,10 @@ function matching(query: string): ReadonlySignal<boolean> {
   return matches
 }
 
-/** How wide an element is, in pixels. 0 until it is on the page. */
+/**
+ * Returns a ref for an element and that element's width in pixels. The width is 0 until the element
+ * is mounted.
+ */
 export function useWidth<E extends HTMLElement>(): readonly [RefObject<E | null>, number] {
   const element = useRef<E>(null)
   const width = useSignal(0)

@@ -1,6 +1,7 @@
 /**
- * What a fabric at rest costs: messages of gossip, which is for Python nodes, and of the comparison
- * of records, which this version uses. And whether the vector clocks of the nodes agree.
+ * Measures the traffic of an idle fabric: the gossip messages, which exist for Python nodes, and
+ * the record comparison messages, which this implementation uses. Also reports whether the nodes'
+ * vector clocks agree.
  */
 import { pairs } from '../../report.ts'
 import { pause, startAll, withFabric } from '../lab.ts'
@@ -34,7 +35,7 @@ export const gossip: Scenario = ({ lab, say, signal }) =>
         bytes_sent_estimate: sync.bytes_sent_estimate - (then?.sync.bytes_sent_estimate ?? 0),
         pending_messages: now.state_info.pending_messages,
         clock_entries: Object.keys(clock).length,
-        /** Events of others that this node has not heard of. */
+        /** The number of events on other nodes that this node has not seen yet. */
         clock_lag: [...latest].reduce(
           (sum, [node, events]) => sum + events - (clock[node] ?? 0),
           0,

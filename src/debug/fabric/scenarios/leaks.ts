@@ -1,13 +1,16 @@
 /**
- * Whether nodes leave anything open when they stop: ports, connections, timers. With `--systems`,
- * systems of your own are examined too.
+ * Checks whether stopped nodes leak ports, connections or timers. With `--systems`, your own
+ * systems are checked too.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startAll, withFabric } from '../lab.ts'
 import type { Scenario } from './scenario.ts'
 
 const ROUNDS = 3
-/** Closed sockets are gone a few turns later. */
+/**
+ * The time to wait after each round, because closed sockets are only released a few event loop
+ * turns later.
+ */
 const SETTLE_MS = 300
 
 export const leaks: Scenario = async ({ lab, say }) => {
@@ -21,7 +24,8 @@ export const leaks: Scenario = async ({ lab, say }) => {
       `round ${round}: ${[...open].map(([kind, count]) => `${kind}=${count}`).join(' ') || 'nothing open'}`,
     )
   }
-  // The first round may open what the process keeps for all that follow.
+  // Use the first round as the baseline, because it may open resources that the process keeps for
+  // all later rounds.
   const [first, last] = [rounds[0], rounds.at(-1)]
   const growing = [...(last ?? [])].flatMap(([kind, count]) => {
     const more = count - (first?.get(kind) ?? 0)

@@ -1,4 +1,6 @@
-/** What nodes with many functions take, and how fast they accept connections. */
+/**
+ * Measures how much memory nodes with many functions use, and how quickly they accept connections.
+ */
 import { connect } from '../../../client-node.ts'
 import { createDurations } from '../../logs/durations.ts'
 import { rounded } from '../../report.ts'

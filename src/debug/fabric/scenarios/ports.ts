@@ -1,6 +1,6 @@
 /**
- * Whether ports are given out once, and given back, when several programs of a machine ask at the
- * same time.
+ * Checks that each port is allocated only once, and is released again, when several programs on one
+ * host request ports at the same time.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

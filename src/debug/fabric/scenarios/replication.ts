@@ -1,4 +1,7 @@
-/** How long it takes until all nodes of a cluster read a changed value of the cache. */
+/**
+ * Measures how long it takes until all nodes in a cluster read the new value of a changed cache
+ * entry.
+ */
 import { waitUntil } from '../../../testing/index.ts'
 import { createDurations } from '../../logs/durations.ts'
 import { pairs } from '../../report.ts'

@@ -1,9 +1,9 @@
-/** A measurement on a fabric that `fabric-lab` starts. */
+/** Types for scenarios, which are measurements on a fabric that `fabric-lab` starts. */
 import type { Finding, ToolRun } from '../../tool.ts'
 import type { LabOptions } from '../lab.ts'
 
 export interface ScenarioOptions extends ToolRun {
-  /** Arranged as the command line says. */
+  /** The options for the fabric, with the size and topology from the command line. */
   readonly lab: LabOptions
 }
 

@@ -85,7 +85,8 @@ describe('suggestions for the graph of clusters', () => {
     const cuts = suggestionsFor({ graph, hasAllLinks: () => true }).filter(
       ({ optimization_type: type }) => type === 'add_redundancy',
     )
-    // The two ends need a further link, and a hundred suggestions are kept.
+    // Only a hundred suggestions are kept, and two of them propose another link for the ends of the
+    // chain.
     expect(cuts).toHaveLength(98)
   })
 })

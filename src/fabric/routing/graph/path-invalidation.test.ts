@@ -8,7 +8,7 @@ import { PathRouter } from './path-router.ts'
 
 const link = (latencyMs: number) => ({ latencyMs, bandwidthMbps: 100, reliabilityScore: 1 })
 
-/** a to d by b or by c, and e beside them. */
+/** Builds a graph in which a reaches d through b or c, with e as an additional neighbour of a. */
 function diamond() {
   const env = createVirtualEnv({ seed: 1 })
   const graph = new FederationGraph()
@@ -134,7 +134,8 @@ describe('the cached paths of a graph that is measured all the time', () => {
               fresh.findOptimalPath('a', act.target, act.hops),
             )
           } else if (act.remove) graph.removeEdge(act.from, act.to)
-          // Powers of two: none is within a fifth of another.
+          // The latencies are powers of two, so no two different values are within 20 % of each
+          // other.
           else graph.addEdge(act.from, act.to, link(2 ** act.power))
         }
       }),

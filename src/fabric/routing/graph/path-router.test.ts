@@ -14,7 +14,7 @@ const link = (latencyMs: number): EdgeMetrics => ({
 
 type Edge = readonly [a: string, b: string, latencyMs: number]
 
-/** Nodes weigh nothing unless a weight is given, so that costs are sums of latencies. */
+/** Nodes have zero weight unless one is given, so that path costs are sums of latencies. */
 function routerOf(edges: readonly Edge[], weights: Readonly<Record<string, number>> = {}) {
   const env = createVirtualEnv({ seed: 1 })
   const graph = new FederationGraph()
@@ -245,7 +245,8 @@ describe('equal-cost paths', () => {
         for (const path of paths) expect(costOf(path)).toBe(lowest)
         if (paths.length > 1) several++
         if (paths.length === 4) return
-        // None is left: without the edges used, graphology finds no path as cheap.
+        // No equal-cost path was missed: once the used edges are removed, graphology finds no path
+        // that is as cheap.
         for (const path of paths) {
           for (const [i, to] of path.slice(1).entries()) {
             oracle.dropEdge(path[i], to)
@@ -292,7 +293,7 @@ describe('the statistics of a router', () => {
 
   it('average the time of searches, the first taken as it is', () => {
     const { graph } = routerOf(CHAIN)
-    // A search reads the clock twice, and each look into the cache once.
+    // A search reads the clock twice, and each cache lookup reads it once.
     const times = [0, 10, 10, 10, 30]
     const clock = { wall: () => 0, monotonic: () => times.shift() ?? 30 }
     const router = new PathRouter(clock, graph)

@@ -26,8 +26,8 @@ const NODES = 9
 const name = (i: number): string => `n${i}`
 
 /**
- * One cost for each ordered pair; costs are small integers, so that sums are exact and ties are
- * many.
+ * Generates at most one cost for each ordered pair of nodes. Costs are small integers, so that sums
+ * are exact and ties are common.
  */
 const randomArcs = fc
   .uniqueArray(fc.tuple(fc.nat(NODES - 1), fc.nat(NODES - 1), fc.nat(6)), {
@@ -51,8 +51,8 @@ function costOf(path: readonly string[], list: readonly Arc[]): number {
 }
 
 /**
- * What an independent library says: its Dijkstra over a graph with a copy of each node for each
- * number of hops, in which the hop limit is part of the graph.
+ * Computes the expected costs with an independent library. Its Dijkstra runs on a graph with one
+ * copy of each node per hop count, which builds the hop limit into the graph.
  */
 function oracle(list: readonly Arc[], source: string, hopsMax: number): Map<string, number> {
   const graph = new DirectedGraph()

@@ -18,7 +18,9 @@ const OPTIONS: LinkStateOptions = {
   areaPolicy: null,
 }
 
-/** The cluster of `oslo-2` is `oslo`; a node called `ghost` is not known. */
+/**
+ * Derives the cluster from a node id, so `oslo-2` belongs to `oslo`. The node `ghost` is unknown.
+ */
 const clusterOf = (nodeId: string): string | undefined =>
   nodeId === 'ghost' ? undefined : nodeId.split('-')[0]
 
@@ -54,7 +56,7 @@ function node(
     sent,
     link: (...nodeIds: string[]) =>
       peers.push(...nodeIds.map((nodeId) => ({ nodeId, clusterId: clusterOf(nodeId) as string }))),
-    /** An update as it comes from its creator. */
+    /** Delivers an update, by default directly from its creator. */
     hears: (creatorId: string, update: LinkStateUpdate, senderId = creatorId) =>
       state.receive(update, { creatorId, senderId }),
   }
@@ -250,7 +252,7 @@ describe('the graph', () => {
     hears('moss-2', update(env, 'moss', 1, [neighbor('oslo', 1), neighbor('voss', 1)]))
     hears('oslo-1', update(env, 'oslo', 1, [neighbor('bergen', 9), neighbor('moss', 500)]))
     hears('voss-1', update(env, 'voss', 1, [neighbor('bergen', 30)]))
-    // Back from oslo it is far, but that is not the way we go.
+    // The link back from oslo is expensive, but the path does not use that direction.
     expect(pathTo(state, 'bergen')).toEqual(['moss', 'oslo', 'bergen'])
     hears('oslo-1', update(env, 'oslo', 2, [neighbor('bergen', 90), neighbor('moss', 500)]))
     expect(pathTo(state, 'bergen')).toEqual(['moss', 'voss', 'bergen'])

@@ -19,14 +19,14 @@ import { DEFAULT_ROUTE_POLICY, type RoutePolicy } from './route-policy.ts'
 const policy = (given: Partial<RoutePolicy>): RoutePolicy => ({ ...DEFAULT_ROUTE_POLICY, ...given })
 
 interface Given {
-  /** Linked nodes as `cluster.number`; default one each of oslo, voss and lyon. */
+  /** The linked nodes, named `cluster.number`. Defaults to one node each of oslo, voss and lyon. */
   readonly peers?: readonly string[]
   readonly options?: Partial<RouteControlOptions>
   readonly deps?: Partial<RouteControlDeps>
   readonly lines?: string[]
 }
 
-/** Node `moss.1` at 100 Unix seconds. */
+/** Sets up node `moss.1` with the clock at 100 Unix seconds. */
 function setUp({
   peers = ['oslo.1', 'voss.1', 'lyon.1'],
   options = {},
@@ -94,7 +94,10 @@ function setUp({
     },
     withdraw: (path: string, from = `${path.split(' ')[0]}.1`) =>
       control.receive(sampleWithdrawal(path, { at: env.clock.wall() }), from),
-    /** What left since the last call, in short: `announce moss oslo bergen -> voss.1 lyon.1`. */
+    /**
+     * Returns a summary of the messages sent since the last call, such as `announce moss oslo
+     * bergen -> voss.1 lyon.1`.
+     */
     async sentNow() {
       await env.advance(1)
       return sent

@@ -14,7 +14,7 @@ import { isWithdrawal } from './ports.ts'
 
 const clusterOf = (nodeId: string): string => nodeId.replace(/\..*/, '')
 
-/** One node a cluster, `c0` to `c<n-1>`, all linked with all. */
+/** Creates a full mesh of single-node clusters, `c0` to `c<n-1>`. */
 function fullMesh(count: number): SimulatedClusters {
   const clusters = simulateClusters()
   for (let i = 0; i < count; i++) clusters.add(`c${i}`)
@@ -30,7 +30,8 @@ describe.each([8, 20])('a full mesh of %i clusters', (count) => {
     clusters.sent.length = 0
     clusters.node('c0').control.announceOwn()
     await clusters.time.advance(500)
-    // One to each neighbour, and each of those sends it to all but the two it leads through.
+    // The origin sends one message to each neighbour. Each neighbour forwards it to every cluster
+    // except the two on its path.
     const bound = count - 1 + (count - 1) * (count - 2)
     console.log(
       `full mesh of ${count}: one announcement costs ${clusters.sent.length} messages (bound ${bound})`,
@@ -66,7 +67,7 @@ describe.each([8, 20])('a full mesh of %i clusters', (count) => {
       if (clusterId !== 'c0') expect(control.table.select('c0')).toBeUndefined()
     }
     console.log(`full mesh of ${count}: a withdrawal costs ${clusters.sent.length} messages`)
-    // Each tries the other routes it kept, one after the other, and announces each to its
+    // Each node tries its remaining routes one after another, and announces each of them to its
     // neighbours.
     expect(clusters.sent.length).toBeLessThanOrEqual(
       2 * (ROUTES_PER_DESTINATION_MAX + 1) * count * count,
@@ -106,7 +107,7 @@ describe('fifty clusters at random', () => {
 })
 
 describe('a cluster of several nodes', () => {
-  /** Only `alpha.1` is linked to `beta`, only `alpha.2` to `gamma`. */
+  /** Only `alpha.1` is linked to `beta`, and only `alpha.2` is linked to `gamma`. */
   function alpha() {
     const clusters = simulateClusters()
     for (const nodeId of ['alpha.1', 'alpha.2', 'alpha.3', 'beta.1', 'gamma.1'])

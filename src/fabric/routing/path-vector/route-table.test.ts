@@ -17,7 +17,7 @@ import { DEFAULT_ROUTE_POLICY } from './route-policy.ts'
 import { createRouteOrder } from './route-score.ts'
 import { RouteTable, type RouteTableOptions } from './route-table.ts'
 
-/** The table of cluster `moss`, at 100 Unix seconds. */
+/** Sets up the route table of cluster `moss`, with the clock at 100 Unix seconds. */
 function setUp(options: Partial<RouteTableOptions> = {}, replaces = false) {
   const env = createVirtualEnv({ seed: 1, startWall: 100 })
   const changes: RouteChange[] = []
@@ -540,8 +540,8 @@ describe('selection', () => {
   )
 
   /**
-   * The same rules, without any of the table's arrangements: a plain list, searched and sorted anew
-   * for every question.
+   * Implements the same rules without the table's optimisations, as a plain list that is searched
+   * and sorted for every query.
    */
   function oracle(clock: VirtualEnv['clock']) {
     const order = createRouteOrder(DEFAULT_ROUTE_POLICY)

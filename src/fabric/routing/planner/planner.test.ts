@@ -10,16 +10,18 @@ import type { OfferedRoute, PlannerPeer, PlannerPorts } from './ports.ts'
 type Edge = readonly [a: string, b: string, latencyMs?: number]
 
 interface World {
-  /** Of the static graph. */
+  /** The edges of the static graph. */
   readonly edges?: readonly Edge[]
-  /** Linked nodes; `oslo-1` is of cluster `oslo`. */
+  /** The linked nodes. The node `oslo-1` belongs to cluster `oslo`. */
   readonly links?: readonly string[]
   readonly loads?: Readonly<Record<string, number>>
   readonly routes?: readonly OfferedRoute[]
   readonly linkState?: {
     readonly mode: LinkStateMode
     readonly ecmpPaths?: number
-    /** By the node that says so: clusters its cluster has a link to, with latencies. */
+    /**
+     * For each reporting node, the clusters that its cluster is linked to, with their latencies.
+     */
     readonly said: Readonly<Record<string, Readonly<Record<string, number>>>>
   }
   readonly options?: Partial<PlannerOptions>
@@ -28,7 +30,7 @@ interface World {
 
 const clusterOf = (nodeId: string): string => nodeId.split('-')[0] as string
 
-/** A planner in cluster `a`. */
+/** Creates a planner in cluster `a`. */
 function plannerIn({
   edges = [],
   links = [],
@@ -603,7 +605,7 @@ describe('every plan', () => {
               plan.reason === 'already_local' ? asked.visited : visited,
             )
             expect(plan.steps.every(({ outcome }) => outcome !== 'chosen')).toBe(true)
-            // Nobody is next door whom it could still have been given to.
+            // No linked neighbour remains that could have taken the message.
             const open = given.links.filter(
               (id) => !asked.visitedNodes.includes(id) && clusterOf(id) !== 'a',
             )
@@ -626,8 +628,8 @@ describe('every plan', () => {
           for (const cluster of visited) expect(path).not.toContain(cluster)
           expect(given.links).toContain(peer)
           expect(asked.visitedNodes).not.toContain(peer)
-          // A node of the own cluster only stands in for a link to the next cluster, and takes a
-          // hop.
+          // A node of the local cluster is used only to reach the next cluster, and the detour
+          // costs a hop.
           const isDetour = clusterOf(peer) === 'a'
           if (!isDetour) expect(clusterOf(peer)).toBe(next)
           expect(path.length - 1 + Number(isDetour)).toBeLessThanOrEqual(budget)

@@ -5,7 +5,10 @@ import type { RouteKeyAnnouncement } from '../../../wire/index.ts'
 import { KeyGossip } from './key-gossip.ts'
 import { KeyRegistry } from './key-registry.ts'
 
-/** Node of cluster moss at 100 Unix seconds, linked to one of lyon and one of oslo. */
+/**
+ * Sets up a node of cluster moss, linked to one node each of lyon and oslo, with the clock at 100
+ * Unix seconds.
+ */
 function setUp({
   pinning = false,
   sendTo = () => {},

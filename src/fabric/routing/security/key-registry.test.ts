@@ -4,7 +4,7 @@ import { sampleCrypto, samplePublicKey } from '../../../../test/support/route-cr
 import { createVirtualEnv } from '../../../base/index.ts'
 import { KeyRegistry, type KeyRegistryOptions, type KeySource } from './key-registry.ts'
 
-/** A registry at 100 Unix seconds. */
+/** Sets up a registry with the clock at 100 Unix seconds. */
 function setUp(options: Partial<KeyRegistryOptions> = {}) {
   const env = createVirtualEnv({ seed: 1, startWall: 100 })
   const registry = new KeyRegistry(

@@ -14,7 +14,7 @@ import { KeyRegistry } from './key-registry.ts'
 import { RouteSignatures } from './route-signatures.ts'
 import { DEFAULT_ROUTE_SECURITY, type RouteSecurityConfig } from './security-config.ts'
 
-/** Signs with seed 1; `registered` are the known keys of lyon. */
+/** Sets up signing with seed 1. `registered` lists the known keys of lyon. */
 function setUp(config: Partial<RouteSecurityConfig> = {}, registered: readonly number[] = []) {
   const env = createVirtualEnv({ seed: 1, startWall: 100 })
   const registry = new KeyRegistry({ clock: env.clock, crypto: sampleCrypto }, { pinning: false })
@@ -290,8 +290,8 @@ describe('mutated messages', () => {
 type Random = ReturnType<typeof createSeededRandom>
 
 /**
- * The message with one of its values changed a little: text by one character, a number by a little
- * or much, a list by one element.
+ * Returns the message with one value changed: a string by one character, a number by a small or
+ * large amount, or a list by one element.
  */
 function mutate(message: RouteMessage, random: Random): RouteMessage {
   const copy = JSON.parse(JSON.stringify(message)) as Record<string, unknown>
@@ -347,8 +347,8 @@ function text(value: string, random: Random, alphabet = 'abcdefghij zü\\"'): st
 }
 
 /**
- * Whether nothing that counts was changed: a signature does not cover the order of tags, nor the
- * key it came with.
+ * Returns true if the messages differ only in ways that a signature does not cover, which are the
+ * order of tags and the embedded key.
  */
 function sameMeaning(a: RouteMessage, b: RouteMessage): boolean {
   return (

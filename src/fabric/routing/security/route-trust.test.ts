@@ -53,7 +53,10 @@ function node(
 
 const environment = () => createVirtualEnv({ seed: 1, startWall: 100 })
 
-/** Lyon signs, oslo demands signatures by known keys and learns them by gossip. */
+/**
+ * Sets up two neighbours. Lyon signs its routes, and oslo requires signatures by known keys, which
+ * it learns by gossip.
+ */
 function neighbours(env: VirtualEnv) {
   const oslo = node(env, 'oslo', { config: STRICT })
   const outcomes: string[] = []
@@ -97,8 +100,8 @@ describe('rotation under load', () => {
           sampleAnnouncement('lyon bergen', { at: env.clock.wall(), epoch: step }),
         ),
       )
-      // What was signed up to two seconds ago arrives now, after the news of a rotation that was
-      // announced since.
+      // Messages signed up to two seconds ago arrive now, after a key rotation that was announced
+      // in the meantime.
       const arriving = inFlight.length > 20 ? inFlight.shift() : undefined
       if (arriving !== undefined) {
         const verdict = oslo.signatures.verify(arriving)

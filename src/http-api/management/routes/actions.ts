@@ -1,4 +1,4 @@
-/** `/actions`: what can be done, for pages and commands that offer it. */
+/** `/actions` lists the available actions, so that the dashboard and the CLI can offer them. */
 import { managementAnswers } from '../../../wire/index.ts'
 import { type ManagementContext, type ManagementRoute, queryTexts } from '../route.ts'
 

@@ -1,4 +1,4 @@
-/** `/audit`: who changed what. */
+/** `/audit` serves the audit log, which records who changed what. */
 import { AUDIT_OUTCOMES, managementAnswers } from '../../../wire/index.ts'
 import { queryText } from '../../route.ts'
 import { latestFirst, PAGE_QUERY, pageOf } from '../pages.ts'

@@ -1,6 +1,6 @@
 /**
- * `/catalog`, `/queues/…` and `/systems`: what can be called, heard and worked on, and what systems
- * show.
+ * `/catalog`, `/queues/…` and `/systems` list the fabric's functions, topics and queues, and the
+ * tables and charts that systems declare.
  */
 import { managementAnswers, type SystemRow } from '../../../wire/index.ts'
 import { pathParameter, queryText } from '../../route.ts'
@@ -73,7 +73,7 @@ export function catalogRoutes({ views }: ManagementContext): ManagementRoute[] {
   ]
 }
 
-/** Everything of one type, as far as it was asked for. */
+/** Returns one page of the catalog entries of a type, filtered by the request's query. */
 async function rowsOf(type: string, views: ManagementViews, request: ManagementRequest) {
   if (type === 'functions') {
     return listed(request, await views.functions(), ({ clusters, name }) => ({
@@ -126,7 +126,7 @@ function listed<T>(
   return { ...pageOf(request, found, (row) => about(row).key), asked, answered }
 }
 
-/** By which the rows of a system are in order, and told apart. */
+/** Returns the key that sorts and uniquely identifies a row of a system's table. */
 export function systemRowKey({ id = '', name, node_id: node }: SystemRow): string {
   return `${name}\n${id === '' ? node : ''}\n${id}`
 }

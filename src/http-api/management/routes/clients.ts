@@ -1,4 +1,7 @@
-/** `/clients`: who is connected, and what each of them has in hand. */
+/**
+ * `/clients` lists the connected clients, with the calls and queue messages that each has in
+ * flight.
+ */
 import { managementAnswers } from '../../../wire/index.ts'
 import { queryText } from '../../route.ts'
 import { latestFirst, PAGE_QUERY, pageOf } from '../pages.ts'

@@ -1,6 +1,6 @@
 /**
- * `/topology` and `/routes/…`: what hangs together, which way messages take, who would get one, and
- * what systems explain.
+ * `/topology` and `/routes/…` show how clusters are connected, which route a message takes and
+ * which node would receive it. They also serve the explanations of systems.
  */
 import { managementAnswers } from '../../../wire/index.ts'
 import { RequestRefusal } from '../../errors.ts'

@@ -1,6 +1,6 @@
 /**
- * `/health`: how fabric, clusters and nodes are, and why. `/problems` has the same causes, each
- * once and with all that is known of it.
+ * `/health` reports the health of the fabric, its clusters and its nodes, with the causes.
+ * `/problems` lists the same causes, each only once and in full detail.
  */
 import {
   type HealthCause,
@@ -13,7 +13,10 @@ import {
 import { PAGE_QUERY, pageOf } from '../pages.ts'
 import { type ManagementContext, type ManagementRoute, queryTexts, queryWords } from '../route.ts'
 
-/** Named with one node or cluster. `/problems` has all. */
+/**
+ * The maximum number of causes that are listed for one node or cluster. `/problems` lists all of
+ * them.
+ */
 const CAUSES_MAX = 10
 
 export function healthRoute({ views }: ManagementContext): ManagementRoute {
@@ -77,7 +80,7 @@ export function healthRoute({ views }: ManagementContext): ManagementRoute {
   }
 }
 
-/** Problems by what they are about. */
+/** An index of problems by the nodes and clusters that they affect. */
 class Causes {
   readonly #ofNode = new Map<string, Problem[]>()
   readonly #ofCluster = new Map<string, Problem[]>()
@@ -122,7 +125,8 @@ interface Row {
 function healthOf(scope: 'cluster' | 'node', row: Row, problems: readonly Problem[]): HealthOf {
   const { failed_percent, id, messages_waiting, name, reason, status } = row
   const known = status === 'healthy' ? [] : problems.slice(0, CAUSES_MAX).map(causeOf)
-  // A node that was drained on purpose has no problem, and one that has just gone has none yet.
+  // This fallback cause is used if no problem explains the status. A node that was drained on
+  // purpose has no problem, and one that has only just gone down has none yet.
   const own: HealthCause = {
     code: status,
     severity: status === 'critical' || status === 'unavailable' ? 'critical' : 'info',

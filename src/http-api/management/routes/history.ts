@@ -1,4 +1,4 @@
-/** `/calls`, `/timelines/{id}`, `/events/history` and `/metrics/timeline`: what has been. */
+/** The history routes: `/calls`, `/timelines/{id}`, `/events/history` and `/metrics/timeline`. */
 import { CALL_OUTCOMES, managementAnswers, TIMELINE_METRICS } from '../../../wire/index.ts'
 import { RequestRefusal } from '../../errors.ts'
 import { namesIn, pathParameter, queryText } from '../../route.ts'
@@ -15,10 +15,10 @@ import { RANGE_QUERY, rangeOf } from './range.ts'
 
 const DAY_SECONDS = 86_400
 const CHART_SECONDS = 10_800
-/** As many points as a chart shows, about. */
+/** The default number of points, which is roughly as many as a chart can show. */
 const POINTS = 180
 const POINTS_MAX = 2_000
-/** Steps that fall on whole minutes and hours. */
+/** The default step sizes in seconds, chosen to align with whole minutes and hours. */
 const STEPS = [5, 10, 20, 30, 60, 120, 300, 600, 900, 1_800, 3_600]
 
 const METRICS_MAX = 20

@@ -1,6 +1,6 @@
 /**
- * `/queues/…/messages` and `/queues/…/dead-letters`: what is in a queue, for those who may change
- * it.
+ * `/queues/…/messages` and `/queues/…/dead-letters` show the contents of a queue. They require
+ * permission to change the queue.
  */
 import { managementAnswers } from '../../../wire/index.ts'
 import { pathParameter, queryText } from '../../route.ts'
@@ -8,7 +8,7 @@ import { askedPage, PAGE_QUERY, pageAfter } from '../pages.ts'
 import type { ManagementContext, ManagementRequest, ManagementRoute } from '../route.ts'
 import { notFound } from './not-found.ts'
 
-/** The contents of messages take room. */
+/** The page size limit is low because the rows include message payloads. */
 const LIMIT_MAX = 200
 
 export function messageRoutes({ views }: ManagementContext): ManagementRoute[] {

@@ -1,4 +1,4 @@
-/** `/nodes/{id}/log`: the latest lines of the log of any node of the cluster. */
+/** `/nodes/{id}/log` returns the latest log lines of any node in the cluster. */
 import { LOG_LINES_MAX } from '../../../telemetry/index.ts'
 import { managementAnswers } from '../../../wire/index.ts'
 import { LOCAL_ACTOR } from '../../access.ts'

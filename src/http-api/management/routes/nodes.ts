@@ -1,4 +1,4 @@
-/** `/nodes…`: who is there, and everything about one of them. */
+/** `/nodes` lists all nodes, and `/nodes/{id}` returns the details of one. */
 import { MANAGED_STATUSES, managementAnswers } from '../../../wire/index.ts'
 import { pathParameter } from '../../route.ts'
 import { LargeMembers } from '../answers.ts'
@@ -7,7 +7,10 @@ import { LIMIT_MAX, PAGE_QUERY, pageOf } from '../pages.ts'
 import { type ManagementContext, type ManagementRoute, queryTexts, queryWords } from '../route.ts'
 import { notFound } from './not-found.ts'
 
-/** As columns a row takes a few bytes. */
+/**
+ * The page size limit for the columnar format. It is higher because each row takes only a few
+ * bytes.
+ */
 const COLUMN_ROWS_MAX = 10_000
 
 export function nodeRoutes({ views }: ManagementContext): ManagementRoute[] {
@@ -49,8 +52,8 @@ export function nodeRoutes({ views }: ManagementContext): ManagementRoute[] {
           as === 'columns' ? COLUMN_ROWS_MAX : LIMIT_MAX,
         )
         if (as === 'rows') return { nodes: rows, page }
-        // A part of the list would take the place of the whole in what is kept for the next who
-        // asks.
+        // Use a throwaway serializer for a partial list, so that it does not evict the cached full
+        // list.
         const columnsOf = rows === all ? columnsOfAll : createNodeColumns()
         return new LargeMembers(['"columns":', columnsOf(rows), `,"page":${JSON.stringify(page)}`])
       },

@@ -1,8 +1,11 @@
-/** The answer for a name that nothing has: with the known names that come nearest. */
+/** The 404 response for an unknown name, which suggests the closest known name. */
 import { nearestName } from '../../../telemetry/index.ts'
 import { RequestRefusal } from '../../errors.ts'
 
-/** @param why a short sentence without its end */
+/**
+ * Builds a 404 refusal for an unknown resource.
+ * @param why A possible reason, as a short sentence without the final full stop.
+ */
 export function notFound(
   kind: string,
   name: string,

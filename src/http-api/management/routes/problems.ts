@@ -1,4 +1,4 @@
-/** `/problems…`: what is wrong, what was, and taking notice of it. */
+/** `/problems…` lists current and past problems, and lets operators acknowledge them. */
 import { isFigure } from '../../../telemetry/index.ts'
 import { managementAnswers, PROBLEM_SEVERITIES, type Problem } from '../../../wire/index.ts'
 import { RequestRefusal } from '../../errors.ts'
@@ -113,7 +113,11 @@ export function problemRoutes({
   ]
 }
 
-/** @throws RequestRefusal 400 for anything that would be lost */
+/**
+ * Reads the optional note from a request body.
+ * @throws {RequestRefusal} With status 400 if the body contains anything that would not be stored,
+ *   such as other fields or an overlong note.
+ */
 function noteIn(body: unknown): string | undefined {
   const { note, ...others } = (body ?? {}) as Readonly<Record<string, unknown>>
   if (note === undefined && Object.keys(others).length === 0) return undefined
@@ -125,7 +129,7 @@ function noteIn(body: unknown): string | undefined {
   )
 }
 
-/** The order in which {@link ProblemViews.present} lists them. */
+/** Returns a sort key that matches the order of {@link ProblemViews.present}. */
 function worstFirst({ code, id, severity, since }: Problem): string {
   return `${PROBLEM_SEVERITIES.indexOf(severity)} ${Number(isFigure({ code }))} ${since.toFixed(3).padStart(16, '0')} ${id}`
 }

@@ -1,4 +1,7 @@
-/** A range of time in a query: the last seconds, or from one time to another. */
+/**
+ * Parses a time range from a query. The range is either the last N seconds, or a start and an end
+ * time.
+ */
 import { RequestRefusal } from '../../errors.ts'
 import { type ManagementRequest, queryNumber } from '../route.ts'
 
@@ -9,8 +12,9 @@ export const RANGE_QUERY = {
 } as const
 
 /**
- * @param otherwise seconds until now.
- * @throws RequestRefusal 400
+ * Returns the requested time range in Unix seconds.
+ * @param otherwise The default length of the range in seconds.
+ * @throws {RequestRefusal} With status 400 if a value is invalid or the range is empty.
  */
 export function rangeOf(
   request: ManagementRequest,

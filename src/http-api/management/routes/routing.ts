@@ -1,4 +1,6 @@
-/** `/routes` and `/link-state`: the routes to all clusters, and the links that nodes report. */
+/**
+ * `/routes` lists the routes to all clusters, and `/link-state` lists the links that nodes report.
+ */
 import { type LinkStateEntry, managementAnswers } from '../../../wire/index.ts'
 import { PAGE_QUERY, pageOf } from '../pages.ts'
 import { type ManagementContext, type ManagementRoute, queryTexts } from '../route.ts'
@@ -44,7 +46,7 @@ export function routingRoutes({ identity, views }: ManagementContext): Managemen
   ]
 }
 
-/** By which the entries are in order. */
+/** Returns the sort key of a link-state entry. */
 function linkStateKey({ area, creator, origin }: LinkStateEntry): string {
   return `${origin}\n${area ?? ''}\n${creator}`
 }

@@ -1,4 +1,4 @@
-/** `/whoami` and `/session`: who asks, and a cookie in place of a token. */
+/** `/whoami` identifies the caller, and `/session` exchanges a token for a session cookie. */
 import { managementAnswers, type Whoami } from '../../../wire/index.ts'
 import { RequestRefusal } from '../../errors.ts'
 import { queryText, TextAnswer } from '../../route.ts'
@@ -91,7 +91,7 @@ export function sessionRoutes({
       description: 'Sign out',
       permission: null,
       reply({ credentials, setCookie }) {
-        // Another page may not sign anybody out.
+        // Run the origin and CSRF checks first, so that another website cannot sign the user out.
         actors.identify(credentials)
         setCookie(actors.signOut(credentials))
         return {}

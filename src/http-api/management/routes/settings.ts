@@ -1,5 +1,6 @@
 /**
- * `/nodes/{id}/settings` and `/settings/differences`: how the nodes of this cluster are configured.
+ * `/nodes/{id}/settings` and `/settings/differences` show how the nodes of this cluster are
+ * configured.
  */
 import { managementAnswers } from '../../../wire/index.ts'
 import { pathParameter } from '../../route.ts'

@@ -1,4 +1,4 @@
-/** `/tokens`: whose signed tokens there are, until when, and whether they are used. */
+/** `/tokens` lists the signed tokens with their holder, expiry and last use. */
 import { managementAnswers } from '../../../wire/index.ts'
 import { latestFirst, PAGE_QUERY, pageOf } from '../pages.ts'
 import type { ManagementContext, ManagementRoute } from '../route.ts'

@@ -1,10 +1,10 @@
 /**
- * Services in Consul. A question with the index of the last answer waits until something has
- * changed; an index that falls starts anew
+ * Discovers clusters from Consul services. A query that carries the index of the last response
+ * blocks until something changes. If the index goes backwards, it is reset
  * (https://developer.hashicorp.com/consul/api-docs/features/blocking).
  *
- * A registration has a check that the node renews. The id of the service is that of the cluster: at
- * one agent, one node holds the entry, and another one takes it over when its check has failed.
+ * A registration has a TTL check that the node renews. The service id is the cluster id, so one
+ * node holds the entry at each agent, and another node takes over when the holder's check fails.
  */
 import { hostForUrl, memberAt } from '../../../base/index.ts'
 import { textsOf } from '../cluster-list.ts'
@@ -22,11 +22,11 @@ import {
 } from '../source.ts'
 import { type SourceConfig, serverOf } from '../source-config.ts'
 
-/** Of an instance one of whose checks does not pass. */
+/** The health score of an instance that has a failing check. */
 const FAILING_CHECK_SCORE = 50
-/** Consul adds up to a sixteenth to the time it waits. */
+/** The timeout for a blocking query. Consul adds up to one sixteenth to the requested wait time. */
 const WAIT_MS_MAX = CHANGE_WAIT_SECONDS * 1000 * (1 + 1 / 16) + ANSWER_MS_MAX
-/** An entry whose node is gone is removed after this; Consul takes no shorter time. */
+/** Consul removes a dead node's entry after this time, which is the shortest that it accepts. */
 const REMOVED_AFTER = '60s'
 
 type Ask = (path: string, how: HttpAsk) => Promise<HttpAnswer>
@@ -124,7 +124,7 @@ function registration(
       throw new SourceError(`${agent}${path} answered ${status}: ${text.slice(0, 200).trim()}`)
   }
 
-  /** Who holds the entry at this agent; undefined: nobody. */
+  /** Returns the node that holds the entry at this agent, or undefined if no node does. */
   async function holder(signal: AbortSignal): Promise<string | undefined> {
     const { status, text } = await ask(`/v1/agent/service/${id}`, { signal })
     if (status !== 200) return undefined
@@ -169,7 +169,7 @@ function registration(
         })
         if (status === 200) return held
       } else if (held !== undefined) {
-        // 200 only while its checks pass.
+        // The status is 200 only while the holder's checks pass.
         const { status } = await ask(`/v1/agent/health/service/id/${id}`, { signal })
         if (status === 200) return held
       }

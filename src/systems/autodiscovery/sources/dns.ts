@@ -1,6 +1,6 @@
 /**
- * Nodes in the DNS: SRV records, which have ports, or the addresses of a name, as Docker answers
- * for the containers of a service.
+ * Discovers nodes in DNS. It uses either SRV records, which include ports, or the addresses of a
+ * name, such as those that Docker returns for a service's containers.
  */
 import type { DnsAsk, SourceIo } from '../io.ts'
 import { FOUND_MAX, type FoundCluster, firstOf, nodeAt, type Source } from '../source.ts'
@@ -8,11 +8,14 @@ import { FOUND_MAX, type FoundCluster, firstOf, nodeAt, type Source } from '../s
 export interface DnsOptions extends Omit<DnsAsk, 'signal'> {
   readonly name: string
   readonly intervalSeconds: number
-  /** Of the URLs that are made of the records. */
+  /** The scheme of the URLs that are built from the records. */
   readonly scheme: 'ws' | 'wss'
-  /** Where the nodes listen; undefined: SRV records say it. */
+  /** The port that the nodes listen on. If it is undefined, SRV records supply the ports. */
   readonly port?: number
-  /** SRV records name hosts that only `server` may know: it is asked for their addresses too. */
+  /**
+   * Whether to ask `server` for the addresses of the SRV targets too, because other name servers
+   * may not know those hosts.
+   */
   readonly resolvesHosts?: boolean
 }
 
@@ -40,7 +43,7 @@ export function dnsSource(
       return (await io.addresses(name, { ...how, signal })).map((address) =>
         found(address, port, {}),
       )
-    // A target of the root means: decidedly not available here (RFC 2782).
+    // A target of "." means that the service is decidedly not available at this domain (RFC 2782).
     const listed = (await io.srv(name, { ...how, signal })).filter(
       ({ name: target }) => target !== '' && target !== '.',
     )
@@ -52,7 +55,7 @@ export function dnsSource(
         const [address] = await io.addresses(host, { ...how, signal })
         if (address !== undefined) hosts.set(host, address)
       })
-      // A host without an answer keeps its name.
+      // A host that cannot be resolved is listed by its name.
       await Promise.allSettled(asked)
     }
     return listed.map((record) => {

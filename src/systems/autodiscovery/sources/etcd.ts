@@ -1,7 +1,7 @@
 /**
- * Clusters in etcd, over its JSON gateway: `PREFIX/CLUSTER` holds one cluster as the HTTP list has
- * it, under a lease. One node of a cluster holds the entry; when its lease has ended, another one
- * writes it.
+ * Discovers clusters in etcd through its JSON gateway. The key `PREFIX/CLUSTER` holds one cluster,
+ * in the same format as an entry of the HTTP list, and is attached to a lease. One node of the
+ * cluster holds the entry, and another node writes it when that lease expires.
  */
 import { memberAt } from '../../../base/index.ts'
 import { listedClusters } from '../cluster-list.ts'
@@ -26,7 +26,8 @@ export function etcdSource(config: SourceConfig, io: Pick<SourceIo, 'request'>):
   const server = serverOf(config, 2379)
   const prefix = `${(config.prefix ?? '/mpreg/fabric/clusters').replace(/\/+$/, '')}/`
   /**
-   * Each ends, after a pause or at a restart of the server. With a user there is always a new one.
+   * Tokens expire after a period of inactivity or when the server restarts. If a user name is
+   * configured, a new token can always be obtained.
    */
   let token = config.token ?? undefined
 
@@ -39,7 +40,10 @@ export function etcdSource(config: SourceConfig, io: Pick<SourceIo, 'request'>):
       caFile,
     })
 
-  /** @returns false: there is no user */
+  /**
+   * Logs in to get a new token.
+   * @returns False if no user name is configured.
+   */
   async function authenticate(signal: AbortSignal): Promise<boolean> {
     if (!username) return false
     token = undefined
@@ -82,7 +86,7 @@ export function etcdSource(config: SourceConfig, io: Pick<SourceIo, 'request'>):
         )
         if (memberAt(page, 'header') === undefined)
           throw new SourceError(`${server} answered with something that is not of etcd`)
-        // Without keys, the list is left out.
+        // etcd omits `kvs` when no keys match.
         const pairs = memberAt(page, 'kvs') === undefined ? [] : listIn(page, server, 'kvs')
         for (const pair of pairs) {
           const key = decoded(textIn(pair, 'key'))
@@ -103,7 +107,10 @@ export function etcdSource(config: SourceConfig, io: Pick<SourceIo, 'request'>):
   }
 }
 
-/** Its time is over, the server was restarted, or rights have changed since. */
+/**
+ * Whether etcd rejected the token, because it expired, the server restarted, or permissions changed
+ * after it was issued.
+ */
 function isTokenRefused({ status, text }: HttpAnswer): boolean {
   return status === 401 || (status === 400 && text.includes('auth'))
 }
@@ -120,7 +127,7 @@ function registration(ask: Ask, path: string, ttlSeconds: number, own: OwnCluste
     health_status: 'healthy',
     health_score: 100,
   }
-  /** Undefined: this node does not hold the entry. */
+  /** The id of this node's lease, or undefined if this node does not hold the entry. */
   let lease: string | undefined
 
   async function revoke(signal: AbortSignal): Promise<void> {
@@ -132,7 +139,7 @@ function registration(ask: Ask, path: string, ttlSeconds: number, own: OwnCluste
   async function isKept(signal: AbortSignal): Promise<boolean> {
     if (lease === undefined) return false
     const kept = await ask('/v3/lease/keepalive', { ID: lease }, signal)
-    // A lease that has ended has no time left.
+    // etcd reports no remaining TTL for an expired lease.
     if (Number(textIn(kept, 'result', 'TTL') ?? 0) <= 0) return false
     const [pair] = pairsOf(await ask('/v3/kv/range', { key }, signal))
     return textIn(pair, 'lease') === lease
@@ -157,7 +164,8 @@ function registration(ask: Ask, path: string, ttlSeconds: number, own: OwnCluste
       if (memberAt(written, 'succeeded') === true) return server_url
       const [read] = listIn(written, 'etcd', 'responses')
       const holder = holderOf(pairsOf(memberAt(read, 'response_range'))[0])
-      // From an earlier life of this node: its lease would end the entry soon.
+      // Overwrite an entry that is unreadable or left from an earlier run of this node, whose lease
+      // would soon expire and remove it.
       if (holder === server_url || holder === undefined) {
         await ask('/v3/kv/put', put.request_put, signal)
         return server_url
@@ -174,7 +182,7 @@ function pairsOf(range: unknown): readonly unknown[] {
   return Array.isArray(pairs) ? pairs : []
 }
 
-/** Undefined: not known. */
+/** Returns the URL of the node that wrote an entry, or undefined if it cannot be read. */
 function holderOf(pair: unknown): string | undefined {
   try {
     return textIn(JSON.parse(decoded(textIn(pair, 'value'))), 'server_url')
@@ -183,7 +191,10 @@ function holderOf(pair: unknown): string | undefined {
   }
 }
 
-/** The first key after all that begin so: the gateway takes a range by its end. */
+/**
+ * Returns the first key after all keys with this prefix. The gateway needs it as the end of the
+ * range.
+ */
 function after(prefix: string): string {
   return prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1)
 }

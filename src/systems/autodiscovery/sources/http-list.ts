@@ -1,4 +1,4 @@
-/** A server of one's own that lists clusters as JSON, and takes those that register. */
+/** A source for a custom HTTP server that lists clusters as JSON and accepts registrations. */
 import { maskCredentials } from '../../../base/index.ts'
 import { listedClusters } from '../cluster-list.ts'
 import type { HttpAnswer, HttpAsk, SourceIo } from '../io.ts'
@@ -13,11 +13,14 @@ export function httpListSource(config: SourceConfig, io: Pick<SourceIo, 'request
   const ttlSeconds = config.registrationTtl ?? 120
   const { caFile, token } = config
 
-  /** @param tolerated a status besides those of success */
+  /**
+   * Makes an authenticated request, and throws if the status is not a success.
+   * @param tolerated An additional status to accept as success.
+   */
   async function ask(path: string, how: HttpAsk, tolerated?: number): Promise<HttpAnswer> {
     const headers = { authorization: token ? `Bearer ${token}` : undefined }
     const answer = await io.request(path, { ...how, headers, caFile })
-    // Each 2xx is success (RFC 9110, 15.3).
+    // Every 2xx status means success (RFC 9110, 15.3).
     if ((answer.status < 200 || answer.status > 299) && answer.status !== tolerated)
       throw new SourceError(`${path} answered ${answer.status}`)
     return answer

@@ -1,7 +1,7 @@
 /**
- * Endpoints of labelled services in Kubernetes: it copies the labels of a service to its
- * EndpointSlices. They are listed in pages and then watched. A version that the server has
- * forgotten (410 Gone) starts a new list
+ * Discovers the endpoints of labelled Kubernetes services. Kubernetes copies a service's labels to
+ * its EndpointSlices, which are listed page by page and then watched. If the server no longer has
+ * the resource version (410 Gone), they are listed again
  * (https://kubernetes.io/docs/reference/using-api/api-concepts/).
  */
 import { hostForUrl, memberAt } from '../../../base/index.ts'
@@ -18,20 +18,20 @@ import {
 } from '../source.ts'
 import { needed, type SourceConfig, serverOf } from '../source-config.ts'
 
-/** What is known of the slices, and of which version. */
+/** The known EndpointSlices, and the resource version that they reflect. */
 interface Known {
   readonly version: string
   readonly slices: ReadonlyMap<string, readonly FoundCluster[]>
 }
 
 const PROTOCOL = 'kubernetes'
-/** What a pod finds about itself. */
+/** The directory where a pod finds its service account's credentials. */
 const POD_FILES = '/var/run/secrets/kubernetes.io/serviceaccount'
 const SLICES_PER_PAGE = 50
 const LISTS_MAX = 3
 const GONE = 410
 
-/** Where Kubernetes tells a pod to find its API. */
+/** Returns the API server's URL from the environment variables that Kubernetes sets in a pod. */
 function podApi(): string | undefined {
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = '443' } = process.env
   return host ? `https://${hostForUrl(host)}:${port}` : undefined
@@ -54,7 +54,7 @@ export function kubernetesSource(
     signal: AbortSignal,
     waitSeconds = 0,
   ): Promise<HttpAnswer> {
-    // What a pod gets there is renewed.
+    // Read the token for every request, because Kubernetes rotates it.
     const token = await io.read(config.tokenFile ?? `${POD_FILES}/token`)
     const answer = await io.request(
       `${path}?${new URLSearchParams({ labelSelector: label, ...query })}`,
@@ -63,7 +63,7 @@ export function kubernetesSource(
         headers: { authorization: token === undefined ? token : `Bearer ${token.trim()}` },
         caFile: api.startsWith('https:') ? (config.caFile ?? `${POD_FILES}/ca.crt`) : undefined,
         timeoutMs: waitSeconds * 1000 + ANSWER_MS_MAX,
-        // One event is reason enough to look; the next question continues after it.
+        // Stop watching after the first event. The next query resumes from there.
         ...(waitSeconds > 0 && { isEnough: (text: string) => text.includes('\n') }),
       },
     )
@@ -78,7 +78,10 @@ export function kubernetesSource(
     return answer
   }
 
-  /** Undefined: the list was forgotten while it was read. */
+  /**
+   * Lists all slices. Returns undefined if the listing expired on the server before it was fully
+   * read.
+   */
   async function list(signal: AbortSignal): Promise<Known | undefined> {
     const slices = new Map<string, readonly FoundCluster[]>()
     let version = ''
@@ -97,7 +100,10 @@ export function kubernetesSource(
     return { version, slices }
   }
 
-  /** Undefined: the server has forgotten that version. */
+  /**
+   * Waits for a change and returns the updated slices, or undefined if the server no longer has the
+   * known version.
+   */
   async function changed(known: Known, signal: AbortSignal): Promise<Known | undefined> {
     const query = {
       watch: '1',
@@ -130,7 +136,7 @@ export function kubernetesSource(
   }
 }
 
-/** The ready endpoints of an EndpointSlice. */
+/** Returns the ready endpoints of an EndpointSlice. */
 function endpointsOf(slice: unknown, namespace: string): readonly FoundCluster[] {
   const ports = memberAt(slice, 'ports')
   const open = (Array.isArray(ports) ? ports : []).filter(
@@ -144,7 +150,7 @@ function endpointsOf(slice: unknown, namespace: string): readonly FoundCluster[]
   const endpoints = memberAt(slice, 'endpoints')
   if (port === undefined || !Array.isArray(endpoints)) return []
   return endpoints.slice(0, FOUND_MAX).flatMap((endpoint) => {
-    // Where nothing is known of it, it counts as ready.
+    // An endpoint whose readiness is unknown counts as ready.
     if (memberAt(endpoint, 'conditions', 'ready') === false) return []
     const addresses = memberAt(endpoint, 'addresses')
     const address: unknown = Array.isArray(addresses) ? addresses[0] : undefined
@@ -160,7 +166,7 @@ function nameOf(slice: unknown): string {
   return textIn(slice, 'metadata', 'name') ?? ''
 }
 
-/** Of an error: a proxy in between may answer with something else. */
+/** Parses an error response if it is JSON. A proxy may have responded in another format. */
 function parsed(text: string): unknown {
   try {
     return JSON.parse(text)
@@ -170,8 +176,9 @@ function parsed(text: string): unknown {
 }
 
 /**
- * The slices after the events of a watch; undefined: the server has forgotten the version.
- * @throws SourceError
+ * Applies watch events to the known slices. Returns undefined if the server no longer has the known
+ * version.
+ * @throws {SourceError} If an event is not JSON or reports an error.
  */
 function withEvents(
   known: Known,
@@ -181,7 +188,8 @@ function withEvents(
 ): Known | undefined {
   const slices = new Map(known.slices)
   let { version } = known
-  // What comes after the last event may be cut; what has no end at all is no event.
+  // Drop the text after the last newline, which may be a truncated event. A response without any
+  // newline is parsed whole, so that one that is not an event fails.
   const events = text.includes('\n') ? text.slice(0, text.lastIndexOf('\n')) : text
   for (const line of events.split('\n').filter((one) => one.trim() !== '')) {
     const event = jsonOf(line, path)

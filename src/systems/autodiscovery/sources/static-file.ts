@@ -1,4 +1,4 @@
-/** A file with a list of clusters. One that is not there holds none. */
+/** A source that reads a cluster list from a file. A missing file counts as an empty list. */
 import { parseJsonText } from '../../../files/index.ts'
 import { listedClusters } from '../cluster-list.ts'
 import type { SourceIo } from '../io.ts'

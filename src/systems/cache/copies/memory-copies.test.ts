@@ -131,7 +131,7 @@ describe('copies in memory', () => {
     copies.keep(copyOf('user', undefined, 4), LEVELS)
     expect(held()).toEqual([])
     again()
-    // What they come from is not here.
+    // The entry that they depend on is not in this cache.
     expect([await copies.drop(({ key }) => key.identifier === 'user', BOB), held()]).toEqual([
       2,
       [],

@@ -11,8 +11,8 @@ const UNKNOWN_PLACE = 2 ** 30
 const [ADA, BOB] = ['ws://ada:1', 'ws://bob:1']
 
 /**
- * A node without others.
- * @param replaces whether it replaces values where they are
+ * Creates a node without peers.
+ * @param replaces Whether it replaces values in place.
  */
 function created(replaces: boolean) {
   const env = createVirtualEnv({ seed: 1 })
@@ -84,7 +84,7 @@ describe('a value that replaces one of the same node', () => {
           for (const { copies, env, levels } of both) {
             const described = { ...NO_METADATA, ...metadata, dependencies }
             if (kind === 'write') {
-              // Keys of clients are texts.
+              // Clients pass their keys as strings.
               const isRewritten =
                 isOfClient &&
                 tags.length === 0 &&

@@ -33,13 +33,13 @@ function copyOf(
 }
 const text = (identifier: string): string => keyText(cacheKeyOf({ namespace: 'n', identifier }))
 
-/** A node that can start anew with the same storage. */
+/** Creates a node that can be restarted with the same storage. */
 function created(limits: Partial<StoredCopiesLimits> = {}) {
   const virtual = createVirtualEnv({ seed: 1, startWall: 1_000 })
   let aheadSeconds = 0
   const clock = { ...virtual.clock, wall: () => virtual.clock.wall() + aheadSeconds }
   const env = { ...virtual, clock }
-  /** Sets the clock of the machine. */
+  /** Shifts the host's clock by the given number of seconds. */
   const setClock = (seconds: number): void => {
     aheadSeconds += seconds
   }

@@ -38,7 +38,8 @@ describe('local cache', () => {
     ['cost_based', ['b', 'c']],
   ] as const)('%s evicts the right one', (policy, left) => {
     const cache = cacheOf({ policy, entriesMax: 2 })
-    // a is used last; b is read most, lives longest and costs most; others depend on a.
+    // Entry a is used last, and others depend on it. Entry b is read most often, lives longest and
+    // costs most.
     cache.put('a', 1, { ttlSeconds: 10, costMs: 1 })
     cache.put('b', 2, { costMs: 1000, dependencies: ['a'] })
     for (const key of ['b', 'b', 'a']) cache.get(key)
@@ -97,7 +98,7 @@ describe('local cache', () => {
       )
       fc.assert(
         fc.property(fc.array(operation, { maxLength: 60 }), (operations) => {
-          /** What was put and has not left, by its own account. */
+          /** The entries that were put and that the cache has not reported as removed. */
           const model = new Map<string, { value: number; sizeBytes: number; until: number }>()
           const cache = cacheOf({
             policy,

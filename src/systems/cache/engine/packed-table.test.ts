@@ -4,7 +4,10 @@ import { type Codec, PackedTable } from './packed-table.ts'
 import { hashOf } from './slot-index.ts'
 import { NONE } from './slot-lists.ts'
 
-/** A text, whose length is a number of its own, and what it has in common with others. */
+/**
+ * A codec for strings. It stores the byte length both as a per-entry number and as data shared with
+ * other entries.
+ */
 const codec: Codec<string, { readonly bytes: number }> = {
   numbers: 1,
   encode(value, into) {
@@ -70,7 +73,7 @@ it('has what was put in it, and nothing else', () => {
           (slot) => [table.keyAt(slot), table.valueAt(slot, table.keyAt(slot))] as const,
         )
         expect(new Map(found)).toEqual(model)
-        // An ending of a key may be passed apart, and fetching changes nothing.
+        // The suffix of a key may be passed separately, and prefetching changes nothing.
         table.prefetch(
           Int32Array.from(model.keys(), (key) => table.hash(key)),
           model.size,

@@ -9,7 +9,7 @@ const keyOf = (number: number) => ({ namespace: 'users', identifier: `${number}`
 describe('nodes that compare what changed', () => {
   it('need one hash if nothing differs, and a few kilobytes for one entry among thousands', async () => {
     const { heal, node, partition, sent, time } = simulateCaches({ nodes: 2, bytesMax: 2 ** 23 })
-    /** Of all comparisons since the last look. */
+    /** Returns the sizes of all comparisons since the last call. */
     const bytesOf = () => {
       const payloads = sent
         .splice(0)

@@ -1,6 +1,6 @@
 /**
- * Nodes of the Python implementation take single operations and whole digests, and leave it to
- * others to pass operations on.
+ * Nodes of the Python implementation accept only single operations and whole digests, and rely on
+ * other nodes to forward operations.
  */
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv, type VirtualEnv } from '../../../base/index.ts'

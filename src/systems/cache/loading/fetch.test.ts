@@ -23,7 +23,7 @@ function created() {
   })
   const cache = createNodeCache(levels, 'oak', fetching)
   let runs = 0
-  /** Each load returns its number, after a while. */
+  /** Each load returns its sequence number after a delay. */
   const fetch = (options?: FetchOptions, takesMs = 100) =>
     cache.fetch(
       key,
@@ -148,7 +148,7 @@ describe('a fetched value', () => {
       [1, 2],
       [3, 4],
     ]) {
-      // The second time, a value that is old is being renewed.
+      // In the second pass, a stale value is being refreshed.
       const options = { ttlSeconds: 60, staleSeconds: 600 }
       const before = fetch(options)
       await env.advance(50)

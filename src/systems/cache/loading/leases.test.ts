@@ -25,7 +25,7 @@ describe('the lease of a key', () => {
     await ask('b', 100.5)
     expect(Object.keys(answers)).toEqual(['a'])
     await ask('c', 100.7)
-    // Whoever waited before begins now, which is late enough.
+    // The node that was already waiting starts its load now, which is after the change.
     expect(Object.keys(answers)).toEqual(['a', 'b'])
     leases.end(text, leaseOf('a'), outcomeOf('a'))
     await env.advance(1)

@@ -12,7 +12,7 @@ const busy: CacheFacts = {
   versions: [],
 }
 
-/** Each differs from a cache that does its work. */
+/** Each case lists only how it differs from a healthy cache. */
 const CASES: Readonly<
   Record<string, { readonly cache: Partial<CacheFacts>; readonly finds: readonly string[] }>
 > = {
@@ -61,7 +61,9 @@ const examine = (...nodes: readonly object[]) =>
     .examine({ nodes, trustsClock: () => true } as unknown as Examination<CacheNodeFacts>)
     .map(({ code, node, severity, subject }) => `${severity} ${code} ${node} ${subject}`)
 
-/** Nodes that hold versions of one entry, by how long ago each was written. */
+/**
+ * Creates nodes that each hold a version of one entry, given how long ago each version was written.
+ */
 const holding = (...ages: readonly number[]) =>
   ages.map((age, index) => ({
     node_id: 'abc'[index],

@@ -9,7 +9,7 @@ const IDS = [0, 1, 2].map((index) => `ws://n${index}:1`)
 const home = IDS.indexOf(rendezvous('accounts:ada:v1.0.0', IDS) as string)
 const [other, third] = [0, 1, 2].filter((index) => index !== home) as [number, number]
 
-/** What a promise comes to while time passes. */
+/** Advances time and returns the outcome of the promise. */
 async function settled<T>(
   time: { advance(ms: number): Promise<void> },
   promise: Promise<T>,

@@ -4,7 +4,10 @@ import { ElectionLines } from './election-lines.ts'
 import { Member } from './member.ts'
 import { mixedTiming, RAFT_TIMES } from './mixed-timing.ts'
 
-/** A member that stands for election and gets one vote, and then hears of a later term. */
+/**
+ * Returns the log lines of a member that stands for election, gets one vote, and then sees a later
+ * term.
+ */
 function linesOf(isOn: boolean): string[] {
   const env = createVirtualEnv({ seed: 1, startWall: 1_797_704_906 })
   const timing = mixedTiming(3, 'ws://a:1', RAFT_TIMES)

@@ -26,7 +26,7 @@ const entry = (index: number, term: number): Entry => ({
 const entries = (term: number, from: number, to: number) =>
   Array.from({ length: to - from + 1 }, (_, at) => entry(from + at, term))
 
-/** Member `a` of a group with Python members; its disk is at once. */
+/** Starts member `a` of a group with Python members. Its disk writes complete immediately. */
 function startMember(stored: Partial<StoredState> = {}) {
   const member = new Member(
     {
@@ -57,7 +57,7 @@ function startMember(stored: Partial<StoredState> = {}) {
   return {
     member,
     store,
-    /** What is stored now. */
+    /** Returns the currently stored state. */
     disk: () => disk,
     ask(from: string, request: RaftRequest): RaftAnswer | undefined {
       member.handleRequest(0, from, 1, request)

@@ -12,7 +12,7 @@ import type { CoordinationAnswers, CoordinationRequest } from './requests.ts'
 
 const SELF = 'ws://a:1#0'
 
-/** A group of one member, which stores at once unless it is told to wait. */
+/** Starts a single-member group, whose writes complete immediately unless they are held. */
 async function startGroup() {
   const env = createVirtualEnv({ seed: 1 })
   const machine = new CoordinationMachine()
@@ -51,7 +51,7 @@ async function startGroup() {
         },
         5_000,
       ),
-    /** @returns what ends the wait */
+    /** @returns A function that releases the held writes. */
     holdWrites(): () => void {
       const { promise, resolve } = Promise.withResolvers<void>()
       stored = promise
@@ -125,7 +125,7 @@ describe('a group that is full', () => {
     expect(keyValues.get('number')?.value).toBe('"8"')
     expect(keyValues.get('key/2')).toBeUndefined()
     expect(keyValues.get('new')?.value).toBe(value)
-    // Who watches does not hear that a key was deleted which has a value.
+    // A watcher must not see a deletion for a key that still has a value.
     const seen = keyValues.changesAfter(1, 'key/1', Number.POSITIVE_INFINITY)?.items
     expect(seen?.map(({ key, value: found }) => [key, found === null])).toEqual([['key/1', false]])
   })
@@ -147,7 +147,7 @@ describe('a group that is full', () => {
       machine.keyValues,
       [],
     ) as readonly Command[]
-    // They skip what they do not know.
+    // Earlier releases ignore fields that they do not know.
     const known = JSON.stringify([room, values], (name, each) =>
       name === 'isReplaced' ? undefined : each,
     )
@@ -168,7 +168,7 @@ describe('a list that needs several answers', () => {
     const ask: Ask = async (request, timeoutMs) => {
       if (request.ask === 'list') {
         pages++
-        // Keys before and after the place that the reader has come to.
+        // Writes keys both before and after the reader's current position.
         const write = (key: string, value: string | null) =>
           answer(
             { ask: 'write', id: env.random.ulid(), expected: [], writes: [{ key, value }] },

@@ -1,6 +1,6 @@
 /**
- * `catalog_query`: entries of one kind, filtered, in order, page by page, without what the viewer
- * may not see.
+ * Implements `catalog_query`, which returns catalog entries of one kind, filtered, sorted and
+ * paginated. Entries that the viewer may not see are omitted.
  */
 
 import {
@@ -44,7 +44,7 @@ import {
   reaches,
 } from './query-context.ts'
 
-/** Fields of a request that decide about the answer, paging and viewer excepted. */
+/** The request fields that affect the result, other than those for pagination and the viewer. */
 const FIELDS = [
   'namespace',
   'scope',
@@ -66,7 +66,10 @@ const FIELDS = [
 type Filter<Entry> = (entry: Entry) => boolean
 type Order<Entry> = (a: Entry, b: Entry) => number
 
-/** @throws QueryError for an unknown kind or scope, RpcError 429 (both when called) */
+/**
+ * Creates the `catalog_query` command. When called, the command throws QueryError for an unknown
+ * kind or scope, and RpcError 429 if the caller is rate limited.
+ */
 export function createCatalogQuery(context: QueryContext): Command {
   const { policy } = context.visibility
   const inOrder = Object.fromEntries(
@@ -95,7 +98,8 @@ export function createCatalogQuery(context: QueryContext): Command {
     return inOrder[kind](listed(kind)).filter(
       (entry) =>
         isInArea(area, entry, context) &&
-        // Nodes of mixed versions agree on nodes: they are listed whatever their scope.
+        // Nodes are listed regardless of their scope, so that nodes of different versions return
+        // the same list.
         (kind === 'nodes' || reaches(entry.scope, area)) &&
         hasAll(tags, entry.tags) &&
         isWanted(entry) &&
@@ -122,15 +126,15 @@ export function createCatalogQuery(context: QueryContext): Command {
   }
 }
 
-/** Of the one thing asked for; empty: none. */
+/** Returns the name of the single function or queue that a request asks for, or an empty string. */
 function nameAsked(kind: CatalogKind, request: QueryFields): string {
   if (kind === 'functions') return queryText(request.function_name)
   return kind === 'queues' ? queryText(request.queue_name) : ''
 }
 
 /**
- * The plural is the name; the singular will do.
- * @throws QueryError
+ * Parses the requested entry kind. Kinds have plural names, but the singular is accepted too.
+ * @throws {QueryError} If the kind is unknown.
  */
 function kindOf(asked: unknown): CatalogKind {
   const word = queryText(asked).trim().toLowerCase().replaceAll('-', '_')
@@ -141,8 +145,8 @@ function kindOf(asked: unknown): CatalogKind {
 }
 
 /**
- * What is asked of the entries of each kind besides place, scope and tags. Each reads its fields of
- * the request once.
+ * The filters for each kind of entry, applied in addition to location, scope and tags. Each factory
+ * reads its request fields once.
  */
 const FILTERS: {
   readonly [Kind in CatalogKind]: (
@@ -206,16 +210,16 @@ const FILTERS: {
 }
 
 /**
- * Wildcards of subscriptions stand for whole words, in a name without dots too: a dot on both sides
- * says so.
+ * Matches a topic against a subscription pattern. Subscription wildcards stand for whole segments,
+ * even in a name without dots. Adding a leading dot to both strings enforces that.
  */
 function isSubscribed(pattern: string, topic: string): boolean {
   return matchesTopicGlob(`.${pattern}`, `.${topic}`)
 }
 
 /**
- * Nodes have no namespace: the beginning of anything they are known by will do, as in
- * `cluster_map_v2`.
+ * Applies a namespace filter to a node. Nodes have no namespace, so as in `cluster_map_v2`, the
+ * filter matches a prefix of the node's id, cluster, resources or capabilities.
  */
 export function isNodeNamed(
   prefix: string,

@@ -1,4 +1,7 @@
-/** `cluster_map_v2`: nodes by scope, place and what they offer, page by page. */
+/**
+ * Implements `cluster_map_v2`, which returns a paginated list of nodes, filtered by scope,
+ * location, resources and capabilities.
+ */
 import type { ClusterMap, MappedNode } from '../../../fabric/index.ts'
 import { byClusterAndNode, float, type NodeEntry, pageOf, queryList } from '../../../wire/index.ts'
 import { isNodeNamed } from './catalog-query.ts'
@@ -13,14 +16,15 @@ import {
 } from './query-context.ts'
 
 /**
- * @param mapped a node with what is known of its load; undefined when it is gone for good
- * @throws QueryError for an unknown scope, RpcError 429
+ * Creates the `cluster_map_v2` command. When called, the command throws QueryError for an unknown
+ * scope, and RpcError 429 if the caller is rate limited.
+ * @param mapped Returns a node with its known load, or undefined if the node is permanently gone.
  */
 export function createClusterMapQuery(
   context: QueryContext,
   mapped: (entry: NodeEntry) => MappedNode | undefined,
 ): Command {
-  /** This node as it is now: what it last announced may be a moment old. */
+  /** Use this node's current state, because its last announcement may be slightly out of date. */
   function nodes(): readonly NodeEntry[] {
     const listed = context.source.list('nodes')
     return context.source.isCopy === true

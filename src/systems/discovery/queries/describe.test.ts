@@ -7,7 +7,10 @@ import { Functions } from './functions.ts'
 
 type Asked = Readonly<Record<string, unknown>>
 
-/** Functions `a.<n>` of as many nodes as there are answers; a node answers what its own says. */
+/**
+ * Sets up one node for each answer, offering the function `a.<n>`. Each node replies with its own
+ * answer.
+ */
 function describing(
   answers: readonly ((asked: Asked) => string | Error)[],
   members: object = { spec_digest: 'd' },

@@ -1,6 +1,6 @@
 /**
- * `rpc_describe`: functions with their whole specifications. Most nodes announce a summary only;
- * the rest is asked of them when somebody wants it.
+ * Implements `rpc_describe`, which returns functions with their full specifications. Most nodes
+ * announce only a summary, so specifications are fetched from those nodes on demand.
  */
 
 import type { Viewer } from '../../../authorization/index.ts'
@@ -25,15 +25,19 @@ import { type Functions, itemOf, type ListedFunction } from './functions.ts'
 import { type Command, functionAsked, openQuestion, type QueryContext } from './query-context.ts'
 
 /**
- * `local`: this node's. `catalog`: as far as the catalog knows. `auto`: what it lacks is asked for.
- * `scatter`: all is asked.
+ * Where specifications come from. `local` describes only this node's functions, and `catalog` uses
+ * only what the catalog has. `auto` fetches specifications that the catalog lacks, and `scatter`
+ * fetches all of them.
  */
 type Mode = 'auto' | 'local' | 'catalog' | 'scatter'
 
-/** Nodes asked at the same time. */
+/** The number of nodes that are queried concurrently. */
 const NODES_AT_ONCE = 16
 const TIMEOUT_SECONDS = 5
-/** More items than a page has: the answer of a node is one page. */
+/**
+ * The limit sent to each node. It exceeds the page size, so that a node's response fits in one
+ * page.
+ */
 const ITEMS_MAX = 2000
 const DESCRIBE_LOCAL = 'rpc_describe_local'
 
@@ -88,7 +92,10 @@ export function createDescribe(
   }
 }
 
-/** @throws QueryError */
+/**
+ * Parses the requested mode.
+ * @throws {QueryError} If the mode is unknown.
+ */
 function modeOf(asked: unknown): Mode {
   const word = queryText(asked).trim().toLowerCase() || 'auto'
   if (word === 'node') return 'local'
@@ -101,15 +108,15 @@ function wantsSpec({ detail_level }: QueryFields): boolean {
 }
 
 interface Fetched {
-  /** By {@link keyOf}. */
+  /** The specifications, keyed by {@link keyOf}. */
   readonly specs: ReadonlyMap<string, unknown>
-  /** In the order of cluster and node. */
+  /** The nodes that failed, sorted by cluster and node. */
   readonly errors: readonly NodeFailure[]
 }
 
 /**
- * Asks the nodes of some functions for their specifications, a few nodes at a time. A node that
- * fails leaves its functions without.
+ * Fetches the functions' specifications from their nodes, a few nodes at a time. If a node fails,
+ * no specifications are fetched for its functions.
  */
 async function askNodes(
   callNode: CallNode,
@@ -140,10 +147,10 @@ async function askNodes(
   return { specs, errors: errors.flat() }
 }
 
-/** Functions of one node. */
+/** A non-empty list of functions that are on the same node. */
 type OfNode = readonly [ListedFunction, ...ListedFunction[]]
 
-/** Nodes in the order of cluster and id. */
+/** Groups functions by node, sorted by cluster and node id. */
 function nodesOf(functions: readonly ListedFunction[]): OfNode[] {
   const nodes = [
     ...Map.groupBy(functions, ({ node_id }) => node_id).values(),
@@ -151,7 +158,10 @@ function nodesOf(functions: readonly ListedFunction[]): OfNode[] {
   return nodes.sort(([a], [b]) => byClusterAndNode(a, b))
 }
 
-/** @throws QueryError */
+/**
+ * Reads a numeric request field, or returns `otherwise` if it is absent.
+ * @throws {QueryError} If the value is not a number.
+ */
 function numberAsked(
   request: QueryFields,
   field: 'max_nodes' | 'timeout_seconds',
@@ -163,7 +173,10 @@ function numberAsked(
   return asked
 }
 
-/** By digest where all have one; names and ids otherwise. */
+/**
+ * Builds the request for one node. It selects functions by digest if they all have one, and
+ * otherwise by name and id.
+ */
 function questionFor(node: OfNode, request: QueryFields, { tenantId }: Viewer): object {
   const digests = node.map(({ specDigest }) => specDigest)
   return {
@@ -184,7 +197,10 @@ function unique(words: readonly string[]): string[] {
   return [...new Set(words)]
 }
 
-/** Every node has it under this name and id, whether or not it is let into the catalog here. */
+/**
+ * Builds a catalog entry for a node's `rpc_describe_local`. Every node has that function under this
+ * name and id, even if the local catalog does not admit its entry.
+ */
 function endpoint({ cluster_id, node_id }: ListedFunction): FunctionEntry {
   const identity = { name: DESCRIBE_LOCAL, function_id: DESCRIBE_LOCAL, version: '1.0.0' }
   return {
@@ -200,8 +216,8 @@ function endpoint({ cluster_id, node_id }: ListedFunction): FunctionEntry {
 }
 
 /**
- * What was not asked for is left out.
- * @throws RpcError with what the node says went wrong
+ * Extracts the requested specifications from a node's response, and ignores any others.
+ * @throws {RpcError} If the node reported an error.
  */
 function specsIn(answered: unknown, node: OfNode): (readonly [string, unknown])[] {
   const [{ cluster_id, node_id }] = node
@@ -213,8 +229,9 @@ function specsIn(answered: unknown, node: OfNode): (readonly [string, unknown])[
 }
 
 /**
- * Specifications stay the text they are: their digest is over it.
- * @throws RpcError
+ * Parses a node's response. Specifications are kept as raw text, because their digest is computed
+ * over that text.
+ * @throws {RpcError} If the node reported an error or the response has no items.
  */
 function itemsIn(answered: unknown): RecordOf<typeof describedFunctions>['items'] {
   const text = answered instanceof RawJson ? answered.text : ''

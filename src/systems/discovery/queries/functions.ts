@@ -1,9 +1,9 @@
 /**
- * Functions as listings show them: one item for each version on each node. `rpc_list` and
- * `rpc_report` are answered here, `rpc_describe` in describe.ts.
+ * Builds function listings, with one item per version per node. This file implements `rpc_list` and
+ * `rpc_report`, and describe.ts implements `rpc_describe`.
  *
- * Empty fields (null, `''`) are left out unless a field is always written; readers default what is
- * missing.
+ * Empty fields (null or `''`) are omitted, except for fields that are always written. Readers use
+ * defaults for missing fields.
  */
 
 import {
@@ -44,7 +44,7 @@ import {
   reaches,
 } from './query-context.ts'
 
-/** A function of this node or another. */
+/** A function on this node or on another node. */
 export interface ListedFunction {
   readonly identity: RpcSpec['identity']
   readonly version: Version
@@ -55,10 +55,10 @@ export interface ListedFunction {
   readonly tags: readonly string[]
   readonly scope: string
   readonly capabilities: readonly string[]
-  /** One line for people. */
+  /** A one-line description for display. */
   readonly doc: string
   readonly specDigest: string
-  /** Undefined when its node does not announce it. */
+  /** The function's summary, or undefined if its node does not announce one. */
   readonly summary: unknown
   readonly spec: unknown
 }
@@ -67,14 +67,17 @@ export class Functions {
   readonly #context: QueryContext
   readonly #registry: Pick<Registry, 'list'>
   readonly #isDead: (nodeId: string) => boolean
-  /** By what is registered or announced, which never changes. */
+  /**
+   * Caches each listing by the registration or catalog entry that it was built from. Those objects
+   * never change.
+   */
   readonly #listed = new WeakMap<RegisteredFunction | FunctionEntry, ListedFunction>()
   readonly #ownInOrder = keepInOrder(compareListed)
   readonly #allInOrder = keepInOrder(compareListed)
 
   /**
-   * @param isDead whether a node was found dead. Its record lives on for a while, in case it
-   *   returns
+   * @param isDead Whether a node has been declared dead. Its catalog entries are kept for a while
+   *   in case it returns.
    */
   constructor(
     context: QueryContext,
@@ -112,8 +115,8 @@ export class Functions {
   }
 
   /**
-   * What a request asks for and the viewer may see, in order.
-   * @param whose `own`: of this node only
+   * Returns the functions that match a request and that the viewer may see, in sorted order.
+   * @param whose Pass `own` to list only this node's functions.
    */
   matching(request: QueryFields, viewer: Viewer, whose: 'all' | 'own'): readonly ListedFunction[] {
     const { policy } = this.#context.visibility
@@ -159,8 +162,8 @@ export class Functions {
   }
 
   /**
-   * What a function and its node can do, together: some nodes announce it with the function, some
-   * with the node.
+   * Combines the capabilities of a function and of its node, because some nodes announce them on
+   * the function and others on the node.
    */
   #capabilitiesOf(fn: ListedFunction): readonly string[] {
     const { nodeId, ownNode, source } = this.#context
@@ -196,7 +199,10 @@ function registeredFunction(
   }
 }
 
-/** A node announces a summary of its functions; the rest follows from it where it can. */
+/**
+ * Builds a listing from a catalog entry. Nodes announce a summary of each function, and the other
+ * fields are derived from it where possible.
+ */
 function announcedFunction(entry: FunctionEntry): ListedFunction {
   const { cluster_id, identity, node_id, resources, scope, tags } = entry
   const { capabilities, namespace, summary } = summaryOfEntry(entry)
@@ -218,8 +224,8 @@ function announcedFunction(entry: FunctionEntry): ListedFunction {
 }
 
 /**
- * An item of a listing.
- * @param spec undefined: not known
+ * Builds one item of a listing.
+ * @param spec The full specification, or undefined if it is not known.
  */
 export function itemOf(
   fn: ListedFunction,
@@ -259,7 +265,7 @@ function union(many: unknown, one: unknown): ReadonlySet<string> {
   return new Set([...queryList(many), ...queryList(one)])
 }
 
-/** Most frequent first. */
+/** Counts how often each key occurs, most frequent first. */
 function counts(keys: readonly string[]): Record<string, unknown>[] {
   const byKey = new Map<string, number>()
   for (const key of keys) byKey.set(key, (byKey.get(key) ?? 0) + 1)
@@ -268,7 +274,7 @@ function counts(keys: readonly string[]): Record<string, unknown>[] {
     .map(([key, count]) => (key === '' ? { count } : { key, count }))
 }
 
-/** Whether a function is one that a request describes, by its names, tags and words. */
+/** Builds a predicate that matches functions against a request's names, tags and search text. */
 function askedFor(request: QueryFields): (fn: ListedFunction) => boolean {
   const namespace = queryText(request.namespace)
   const names = union(request.function_names, request.function_name)

@@ -1,4 +1,4 @@
-/** Ingress: by which nodes a request gets into a cluster. */
+/** Finds a cluster's ingress, meaning the nodes through which a request can enter that cluster. */
 import {
   compareCodePoints,
   encodeJson,
@@ -14,32 +14,35 @@ import { hasAll } from './query-context.ts'
 
 export interface IngressQuery {
   /**
-   * Nodes that are visible that far go first; all others only where they are not asked for
-   * strictly.
+   * Nodes that are visible in this scope are preferred. Other nodes are a fallback, unless
+   * `isStrict` is set.
    */
   readonly scope: Scope | undefined
-  /** No node at all rather than one that is not visible so far. */
+  /**
+   * Whether to return no nodes instead of falling back to nodes that are not visible in `scope`.
+   */
   readonly isStrict: boolean
-  /** All of them must be offered. */
+  /** A node must have all of these capabilities. */
   readonly capabilities: readonly string[]
   readonly tags: readonly string[]
-  /** URLs; infinite: all. */
+  /** The maximum number of URLs, or infinity for no limit. */
   readonly limit: number
 }
 
 export interface Ingress {
   readonly urls: readonly string[]
-  /** Nodes they are of. */
+  /** The number of nodes that matched. */
   readonly nodeCount: number
   readonly result: 'ok' | 'limited' | 'empty'
-  /** Why there are none. */
+  /** The reason why there are no URLs. */
   readonly reason?: 'strict_scope_no_match' | 'no_nodes_after_filters'
 }
 
 /**
- * @param scope of the query the ways in go with: a preference, where the request names no scope for
- *   them.
- * @throws QueryError
+ * Reads the ingress options from a request.
+ * @param scope The scope of the enclosing query. It is used as a preference if the request has no
+ *   `ingress_scope`.
+ * @throws {QueryError} If `ingress_scope` is not a known scope.
  */
 export function ingressQuery(request: QueryFields, scope: Scope | undefined): IngressQuery {
   const explicit = queryScope(request.ingress_scope)
@@ -54,8 +57,9 @@ export function ingressQuery(request: QueryFields, scope: Scope | undefined): In
 }
 
 /**
- * @param nodes of the cluster.
- * @param urlsOf by which a node can be reached; none for one that is gone
+ * Selects the ingress URLs of one cluster.
+ * @param nodes The cluster's nodes.
+ * @param urlsOf Returns the URLs at which a node can be reached, or none if the node is gone.
  */
 export function ingressOf(
   nodes: readonly NodeEntry[],
@@ -80,7 +84,10 @@ export function ingressOf(
   }
 }
 
-/** What the lines of MPREG_DEBUG_SUMMARY_INGRESS say of a look-up, before and after it. */
+/**
+ * This function and the next format the MPREG_DEBUG_SUMMARY_INGRESS lines that are logged before
+ * and after a lookup.
+ */
 export function lookupStart(
   cluster: string,
   { capabilities, isStrict, limit, scope, tags }: IngressQuery,

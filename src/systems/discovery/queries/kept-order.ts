@@ -1,13 +1,13 @@
 /**
- * A list in order from one question to the next. To sort a hundred thousand entries for each page
- * of a listing would stop the node for most of a second; to see that nothing has changed takes less
- * than a millisecond, to sort in what came some ten.
+ * Keeps a list sorted from one query to the next. Sorting 100,000 entries for every page of a
+ * listing would block the node for most of a second. Checking that nothing has changed takes less
+ * than a millisecond, and merging in new entries takes about ten.
  */
 export type KeptOrder<T> = (current: readonly T[]) => readonly T[]
 
 /**
- * Holds the list of the last question.
- * @param compare must not change its mind about two items
+ * Creates a sorter that remembers the list from the previous call.
+ * @param compare Must always give the same result for the same two items.
  */
 export function keepInOrder<T>(compare: (a: T, b: T) => number): KeptOrder<T> {
   let last: readonly T[] = []
@@ -17,7 +17,8 @@ export function keepInOrder<T>(compare: (a: T, b: T) => number): KeptOrder<T> {
     last = current
     const added = new Set(current)
     const stayed = sorted.filter((item) => added.delete(item))
-    // Sorting takes what is in order already as it is.
+    // The final sort is cheap, because the algorithm takes advantage of runs that are already
+    // sorted.
     sorted = added.size === 0 ? stayed : [...stayed, ...[...added].sort(compare)].sort(compare)
     return sorted
   }

@@ -1,5 +1,5 @@
 /**
- * What is answered about namespaces and their rules: `namespace_status`,
+ * Implements the commands for namespaces and their rules: `namespace_status`,
  * `namespace_policy_validate`, `_apply`, `_export`, `_audit`, and `discovery_access_audit`.
  */
 
@@ -24,20 +24,20 @@ import type { PolicyLog } from '../policy-log.ts'
 import type { SummaryExport } from '../summaries/summary-export.ts'
 import type { Command } from './query-context.ts'
 
-/** Checks and changes of the rules remembered. */
+/** The number of rule validations and changes kept in the audit log. */
 const POLICY_AUDIT_MAX = 500
-/** Problems of rules that the audit of a check remembers; its answer has all. */
+/** The number of rule errors kept in an audit entry. The response itself lists all of them. */
 const ERRORS_KEPT_MAX = 20
-/** Of either audit, in what monitoring shows. */
+/** The number of entries from each of the two audit logs that monitoring shows. */
 const REPORTED_MAX = 20
 
 export interface NamespaceDeps {
   readonly clock: Clock
   readonly visibility: Pick<Visibility, 'access' | 'policy' | 'viewers'>
   readonly exporter: Pick<SummaryExport, 'exportedOf'>
-  /** Where changes of the rules are kept; undefined: in memory. */
+  /** Persists rule changes. If it is undefined, they are kept only in memory. */
   readonly log?: PolicyLog | undefined
-  /** Called after other rules came into force. */
+  /** Called after new rules take effect. */
   onApplied(): void
 }
 
@@ -82,8 +82,9 @@ export class Namespaces {
   }
 
   /**
-   * @returns how many rules there would be.
-   * @throws Error naming what is wrong with them
+   * Validates a request's rules without applying them.
+   * @returns The number of rules that there would be.
+   * @throws {Error} If the rules are invalid. The message lists the problems.
    */
   readonly checkRules = ({ rules }: QueryFields): number => {
     if (rules === undefined) return this.#deps.visibility.policy.rules.length
@@ -93,8 +94,9 @@ export class Namespaces {
   }
 
   /**
-   * What is left out of the request stays as it is.
-   * @param actor whoever is allowed to do it
+   * Replaces the rules. Fields that the request omits keep their current values.
+   * @param actor The name to record in the audit log. The caller must already have checked
+   *   authorization.
    */
   readonly replaceRules = (request: QueryFields, actor: string): object | Promise<object> => {
     const { log, onApplied, visibility } = this.#deps
@@ -110,7 +112,7 @@ export class Namespaces {
       }
       return { applied: result.valid, ...result }
     }
-    // What is in force is also there after a restart.
+    // Persist the rules before applying them, so that rules in effect always survive a restart.
     return log === undefined ? applied() : log.write(entry, next).then(applied)
   }
 
@@ -140,14 +142,14 @@ export class Namespaces {
       .map((entry) => new RawJson(accessAuditEntry.write(entry))),
   })
 
-  /** Takes up what earlier runs of the node kept. */
+  /** Restores the rules and audit entries that earlier runs of the node stored. */
   async restore(): Promise<void> {
     const restored = await this.#deps.log?.restore()
     for (const entry of restored?.entries ?? []) this.#changes.add(entry)
     if (restored?.isApplied) this.#deps.onApplied()
   }
 
-  /** The policy in force, and the latest that happened around it, for monitoring. */
+  /** Reports the current policy and its recent audit entries, for monitoring. */
   readonly report = (): NamespacePolicyStatus => {
     const { clock, visibility } = this.#deps
     const { access, policy } = visibility
@@ -164,7 +166,10 @@ export class Namespaces {
     }
   }
 
-  /** Checks the rules of a request, or those in force when it brings none. */
+  /**
+   * Validates the request's rules, or the current rules if the request has none, and adds an audit
+   * entry.
+   */
   #examine(event: string, request: QueryFields, actor: string) {
     const { clock, visibility } = this.#deps
     const { rules: present } = visibility.policy
@@ -191,7 +196,10 @@ function ruleJson(rule: NamespaceRule): RawJson {
   return new RawJson(namespaceRule.write(rule))
 }
 
-/** Who shows a credential is known by it; of others there is only what they say of themselves. */
+/**
+ * Returns the actor for the audit log. A caller with a credential is identified by that credential.
+ * For other callers, only the name that they give is available.
+ */
 function actorOf(request: QueryFields, caller: Caller): string {
   const named = queryName(request, 'actor').trim()
   const identity = knownIdentity(caller)
@@ -199,7 +207,7 @@ function actorOf(request: QueryFields, caller: Caller): string {
   return caller.isAdmin ? `admin${named === '' ? '' : ` (${named})`}` : named
 }
 
-/** How many of the latest; undefined: all. */
+/** Returns how many of the latest entries are requested, or undefined for all of them. */
 function countAsked({ limit }: QueryFields): number | undefined {
   const asked = queryText(limit) === '' ? Number.NaN : Number(limit)
   return Number.isFinite(asked) ? Math.trunc(asked) : undefined

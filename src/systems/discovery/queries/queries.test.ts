@@ -93,7 +93,7 @@ describe('catalog_query', () => {
     expect(await names({ scope: 'local' })).toEqual([])
     expect(await names({ tags: ['beta'] })).toEqual(['svc.alpha.one 1.0.0 ws://a:1'])
     expect(await ids({ scope: 'local' })).toEqual([SELF])
-    // Nodes know no floor.
+    // The minimum scope does not apply to nodes.
     expect(await ids({ scope: 'global' })).toEqual(['ws://b:1', 'ws://a:1', SELF])
   })
 
@@ -114,7 +114,7 @@ describe('catalog_query', () => {
     expect(await names({ cluster_id: 'fern' })).toHaveLength(1)
     expect(await names({ node_id: 'ws://a:1' })).toHaveLength(3)
     expect(await names({ capabilities: 'cache' })).toEqual(['svc.alpha.one 1.10.0 ws://b:1'])
-    // A capability of the function or of its node.
+    // A capability may belong to the function or to its node.
     expect(await names({ capabilities: ['ocr', 'rpc'] })).toEqual(['kw 1.0.0 ws://a:1'])
     expect(await names({ resources: ['gpu'] })).toEqual([])
   })
@@ -208,7 +208,7 @@ describe('catalog_query', () => {
     expect([await seen('services', 'moss'), await seen('services', 'fern')]).toEqual([0, 1])
     expect([await seen('topics', 'moss'), await seen('topics', 'fern')]).toEqual([1, 2])
     expect(denied).toEqual([])
-    // Who asks for it by name is put on record.
+    // A request that names a hidden namespace is recorded as a denial.
     expect(
       (await ask(createCatalogQuery(deps), { entry_type: 'functions', namespace: 'svc.alpha' }))
         .items,
@@ -226,7 +226,7 @@ describe('catalog_query', () => {
     ]) {
       expect((await ask(createCatalogQuery(deps), named)).items).toEqual([])
     }
-    // Of a field that this kind does not have nothing is asked.
+    // A filter on a field that this entry type does not have is ignored.
     expect(
       (
         await ask(createCatalogQuery(deps), {
@@ -404,7 +404,8 @@ describe('rpc_list and rpc_report', () => {
     expect(listing.denied).toEqual([
       expect.objectContaining({ event: 'rpc_list', reason: 'viewer_denied' }),
     ])
-    // One by name is on record too; of many, who knows which was meant.
+    // A request for a single name is also recorded as a denial. A request for several is not,
+    // because it is unclear which one was meant.
     for (const request of [
       { function_name: 'svc.a' },
       { function_names: ['svc.a'] },

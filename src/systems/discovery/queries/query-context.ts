@@ -1,6 +1,6 @@
 /**
- * What all queries have in common: where they read, who asks, how far to look, and whether the
- * namespace asked for is open to them.
+ * Shared by all queries: the catalog to read, the viewer's identity, the area to search, and the
+ * check that the viewer may see the requested namespace.
  */
 
 import type { Viewer, Visibility } from '../../../authorization/index.ts'
@@ -19,37 +19,42 @@ import {
 import type { CatalogSource } from '../catalog-source.ts'
 import type { QueryCache } from '../resolver/query-cache.ts'
 
-/** A command of discovery: what is asked, by whom, and the call that runs. */
+/**
+ * A discovery command. It receives the request fields, the caller's identity and the running call.
+ */
 export type Command = (request: QueryFields, caller: Caller, call: Call) => object | Promise<object>
 
 export interface QueryContext {
   readonly clock: Pick<Clock, 'wall'>
   readonly clusterId: string
-  /** Known once the node's port is. */
+  /** This node's id, which is available once the node's port is known. */
   nodeId(): string
   readonly visibility: Pick<Visibility, 'access' | 'policy' | 'viewers'>
   readonly source: CatalogSource
-  /** Between a query and its evaluation: an answer may be one that was computed before. */
+  /** Evaluates a query through the cache, so the result may have been computed earlier. */
   readonly recall: QueryCache['recall']
-  /** This node, as it announces itself. */
+  /** Returns this node's own catalog entry. */
   ownNode(): NodeEntry
 }
 
 export interface Question {
   readonly viewer: Viewer
-  /** The namespace asked for; empty: all. */
+  /** The requested namespace, or an empty string for all namespaces. */
   readonly namespace: string
-  /** False: the viewer may not see what it asks for, and gets nothing. */
+  /** Whether the viewer may see what it requested. If not, the result is empty. */
   readonly isOpen: boolean
 }
 
 /**
- * @param command as the audit names it
- * @param budget whose calls it counts among. Default: its own
- * @param name of the one thing asked for, if it is; where that is hidden, the denial is put on
- *   record as for a namespace
- * @param namespaceField of the request
- * @throws RpcError 429, QueryError for a namespace, name or tenant that is too long
+ * Identifies the viewer, applies the rate limit, and checks access to the requested namespace and
+ * name.
+ * @param command The command's name in the audit log.
+ * @param budget The rate limit bucket that the call counts against. Defaults to the command's own.
+ * @param name The name of the single item requested, if there is one. If that item is hidden, the
+ *   denial is audited in the same way as for a namespace.
+ * @param namespaceField The request field that holds the namespace.
+ * @throws {RpcError} With code 429 if the caller is rate limited.
+ * @throws {QueryError} If a namespace, name or tenant is too long.
  */
 export function openQuestion(
   { visibility: { access, viewers } }: Pick<QueryContext, 'visibility'>,
@@ -70,8 +75,8 @@ export function openQuestion(
   const viewer = viewers.of(caller, request)
   const namespace = queryName(request, namespaceField)
   access.admit(budget, viewer, namespace, caller)
-  // Blanks around a name are no way around its rule: the topics of a namespace are named without
-  // them.
+  // Trim the namespace so that surrounding whitespace cannot bypass its rule. A namespace's topics
+  // use the trimmed name.
   const judged = [namespace.trim(), queryName({ name }, 'name')].filter((asked) => asked !== '')
   return {
     viewer,
@@ -80,27 +85,32 @@ export function openQuestion(
   }
 }
 
-/** The function a request is about, if it names exactly one. */
+/**
+ * Returns the function that a request names if it names exactly one, and otherwise an empty string.
+ */
 export function functionAsked(request: QueryFields): string {
   const names = new Set([...queryList(request.function_names), ...queryList(request.function_name)])
   const [only = ''] = names
   return names.size === 1 ? only : ''
 }
 
-/** Undefined: any version will do. */
+/** Returns the request's version constraint, or undefined if any version is acceptable. */
 export function constraintAsked(request: QueryFields): VersionConstraint | undefined {
   const text = queryText(request.version_constraint)
   return text === '' ? undefined : parseConstraint(text)
 }
 
-/** Where a query looks. */
+/** The part of the fabric that a query searches. */
 export interface Area {
   readonly scope: Scope | undefined
   readonly cluster: string
   readonly node: string
 }
 
-/** @throws QueryError for an unknown scope */
+/**
+ * Reads the search area from a request.
+ * @throws {QueryError} If the scope is unknown.
+ */
 export function areaOf(request: QueryFields): Area {
   return {
     scope: queryScope(request.scope),
@@ -109,7 +119,10 @@ export function areaOf(request: QueryFields): Area {
   }
 }
 
-/** `local` is this node, `zone` its cluster; wider scopes restrict nothing. */
+/**
+ * Whether an entry lies in the area. Scope `local` means this node and `zone` means its cluster.
+ * Wider scopes impose no restriction.
+ */
 export function isInArea(
   { cluster, node, scope }: Area,
   entry: { readonly cluster_id: string; readonly node_id: string },
@@ -121,7 +134,7 @@ export function isInArea(
   return (scope !== 'local' && scope !== 'zone') || entry.cluster_id === clusterId
 }
 
-/** Whether an entry reaches as far as is asked. */
+/** Whether an entry's scope is at least as wide as the requested scope. */
 export function reaches(entryScope: string, { scope }: Area): boolean {
   return scope === undefined || scopeRank(entryScope) >= scopeRank(scope)
 }

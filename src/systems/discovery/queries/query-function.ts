@@ -1,6 +1,6 @@
 /**
- * The functions of discovery. Each is asked with one optional object, whose fields keyword
- * arguments override.
+ * The discovery functions. Each takes one optional object, and keyword arguments override that
+ * object's fields.
  */
 import { requestFunction } from '../../../rpc/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
@@ -29,7 +29,7 @@ const SUMMARIES = {
 
 export type QueryName = keyof typeof SUMMARIES
 
-/** A command for one of them runs on the node where it arrives. */
+/** Calls to these functions run on the node that receives them. */
 export const DISCOVERY_FUNCTIONS = Object.fromEntries(
   Object.keys(SUMMARIES).map((name) => [name, 'where_it_arrives' as const]),
 )

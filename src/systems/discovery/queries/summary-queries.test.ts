@@ -240,7 +240,7 @@ describe('summary_query', () => {
     expect(of({ ingress_capabilities: ['cache'] })).toEqual({ moss: [`${SELF}/in`] })
     expect(of({ ingress_scope: 'region' })).toEqual({ moss: [`${SELF}/in`] })
     expect(of({ ingress_scope: 'global' })).toBeUndefined()
-    // Asked for by the scope of the query, it is a preference only.
+    // When the ingress scope comes from the scope of the query, it is only a preference.
     expect(of({ scope: 'global' })).toEqual({ moss: [`${N1}/in`, `${N2}/in`, `${SELF}/in`] })
     expect(ask({ include_ingress: true, service_id: 'svc.eu.b' }).ingress).toBeUndefined()
   })

@@ -1,4 +1,7 @@
-/** The commands about summaries and streams: `summary_query`, `summary_watch`, `catalog_watch`. */
+/**
+ * Implements the commands for summaries and streams: `summary_query`, `summary_watch` and
+ * `catalog_watch`.
+ */
 
 import { governedNames, namesOfFunction, viewerDenial } from '../../../authorization/index.ts'
 import type { Caller } from '../../../rpc/index.ts'
@@ -35,10 +38,10 @@ import {
 
 export interface SummaryQueryDeps {
   readonly host: Pick<SystemHost, 'diagnostics' | 'isBuiltin' | 'nodeId'>
-  /** Summaries of other clusters, where they are followed. */
+  /** The summaries of other clusters, if this node follows them. */
   readonly store: Pick<SummaryStore, 'list' | 'snapshot'> | undefined
   readonly summariesOf: SummariesOf
-  /** By which a node can be reached; none for one that is gone. */
+  /** Returns the URLs at which a node can be reached, or none if the node is gone. */
   urlsOf(nodeId: string): readonly string[]
 }
 
@@ -92,8 +95,8 @@ export class SummaryQueries {
   }
 
   /**
-   * From summaries of other clusters, where that is asked for and followed, else from what the
-   * catalog holds.
+   * Returns the stored summaries of other clusters if the scope is `region` or `global` and this
+   * node follows them. Otherwise it builds summaries from the catalog.
    */
   #summaries({ viewer, namespace }: Question, area: Area, serviceId: string): ServiceSummary[] {
     const { host, store, summariesOf } = this.#deps
@@ -120,7 +123,7 @@ export class SummaryQueries {
     return summariesOf(functions, scope)
   }
 
-  /** URLs by cluster; without those that have none. */
+  /** Returns the ingress URLs of each cluster, omitting clusters that have none. */
   #ingress(
     request: QueryFields,
     clusters: ReadonlySet<string>,
@@ -138,7 +141,10 @@ export class SummaryQueries {
     })
   }
 
-  /** @throws RpcError 403 for a namespace the viewer may not see */
+  /**
+   * Returns the topic to subscribe to.
+   * @throws {RpcError} With code 403 if the viewer may not see the namespace.
+   */
   #watch(
     command: string,
     request: QueryFields,

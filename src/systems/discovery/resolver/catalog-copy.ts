@@ -1,10 +1,11 @@
 /**
- * A resolver's catalog: a copy of the fabric's that follows its changes, narrowed to the namespaces
- * the operator wants.
+ * A resolver's catalog. It is a copy of the fabric's catalog that follows its changes, limited to
+ * the namespaces that the operator configured.
  *
- * Entries live as long as they do in the fabric: those of a node known by its beats while it beats,
- * the others by their own time stamps. What has no namespace (nodes, caches) is always followed.
- * The copy holds at most what the fabric's catalog holds, which has a bound.
+ * Entries live as long as they do in the fabric. If a node is tracked by heartbeats, its entries
+ * last while the heartbeats continue. Other entries expire by their own timestamps. Entries without
+ * a namespace, such as nodes and caches, are always followed. The copy is bounded, because it never
+ * holds more than the fabric's catalog, which is itself bounded.
  */
 
 import { literalPrefix, summaryOfEntry } from '../../../authorization/index.ts'
@@ -31,7 +32,7 @@ import {
 } from '../../../wire/index.ts'
 import type { CatalogSource } from '../catalog-source.ts'
 
-/** When something last happened, Unix seconds, and what it came to. */
+/** When an operation last ran, in Unix seconds, and the counts that it produced. */
 interface Happened<C> {
   readonly at: number | null
   readonly counts?: C
@@ -58,7 +59,10 @@ export class CatalogCopy implements CatalogSource {
   #lastSeed: Happened<EntryCounts> = NEVER
   #lastPrune: Happened<EntryCounts> = NEVER
 
-  /** @param namespaces followed, with all below them; none: all */
+  /**
+   * @param namespaces The namespaces to follow, including their descendants. An empty list follows
+   *   all namespaces.
+   */
   constructor(
     clock: Pick<Clock, 'wall'>,
     nodeId: string,
@@ -71,12 +75,12 @@ export class CatalogCopy implements CatalogSource {
     this.#namespaces = namespaces
   }
 
-  /** Grows with each change. */
+  /** A counter that increases with each change. */
   get generation(): number {
     return this.#generation
   }
 
-  /** False when nothing in the change is followed. */
+  /** Applies a catalog change. Returns false if it affects nothing that this copy follows. */
   apply({ counts, delta }: Pick<CatalogChange, 'delta' | 'counts'>): boolean {
     let touched = 0
     for (const kind of CATALOG_KINDS) {
@@ -84,7 +88,7 @@ export class CatalogCopy implements CatalogSource {
       for (const key of delta[REMOVALS_OF[kind]]) {
         const at = placeOf(kind, key)
         const known = table.get(at)
-        // A node's place does not show its cluster.
+        // A node's table key does not include its cluster, so the cluster is compared separately.
         if (known === undefined || (typeof key !== 'string' && known.cluster_id !== key.cluster_id))
           continue
         table.delete(at)
@@ -93,7 +97,8 @@ export class CatalogCopy implements CatalogSource {
       for (const entry of delta[kind]) {
         const at = placeOf(kind, entry)
         if (this.#isFollowed({ kind, entry } as AnyEntry)) table.set(at, entry)
-        // It may have been followed until it turned to other namespaces.
+        // The entry may have been followed before it moved to other namespaces, so remove any old
+        // copy.
         else if (!table.delete(at)) continue
         touched++
       }
@@ -113,7 +118,7 @@ export class CatalogCopy implements CatalogSource {
     return true
   }
 
-  /** Begins anew with what the fabric's catalog holds. */
+  /** Replaces the copy with the current contents of the fabric's catalog. */
   seed(): void {
     for (const table of Object.values(this.#tables)) table.clear()
     this.#fabric.each((listed) => {
@@ -127,7 +132,7 @@ export class CatalogCopy implements CatalogSource {
     }
   }
 
-  /** Drops what has expired. */
+  /** Removes expired entries. */
   prune(): void {
     const now = this.#clock.wall()
     const counts = this.#counted((kind) => {
@@ -153,7 +158,10 @@ export class CatalogCopy implements CatalogSource {
       : undefined
   }
 
-  /** An entry as answers show it: stamped with the latest sign of life of its node. */
+  /**
+   * Returns an entry as it appears in responses, with the time at which its node was last known to
+   * be alive.
+   */
   announced<E extends CatalogEntry>(entry: E): E {
     return this.#fabric.announced(entry)
   }
@@ -177,7 +185,7 @@ export class CatalogCopy implements CatalogSource {
       entry_counts: this.#counted((kind) => this.#tables[kind].size),
       stats: {
         deltas_applied: this.#applied,
-        /** None of their namespaces is followed. */
+        /** Deltas that affected none of the followed namespaces. */
         deltas_skipped: this.#skipped,
         last_delta_id: this.#lastDelta.update_id ?? null,
         last_delta_cluster: this.#lastDelta.cluster_id ?? null,
@@ -213,7 +221,7 @@ export class CatalogCopy implements CatalogSource {
   }
 }
 
-/** Undefined for what has none. */
+/** Returns an entry's namespaces, or undefined for kinds of entry that have none. */
 function namespacesOf({ entry, kind }: AnyEntry): readonly string[] | undefined {
   switch (kind) {
     case 'functions':
@@ -233,8 +241,8 @@ function namespacesOf({ entry, kind }: AnyEntry): readonly string[] | undefined 
 }
 
 /**
- * Where an entry stands in its table. Nodes are looked up by their id alone; subscriptions have ids
- * of their own.
+ * Returns an entry's key in its table. Nodes are keyed by node id alone, and subscriptions by their
+ * own id.
  */
 function placeOf(kind: CatalogKind, key: CatalogKey | CatalogEntry): string {
   if (typeof key === 'string') return key

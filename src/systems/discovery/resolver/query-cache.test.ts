@@ -112,7 +112,7 @@ describe('query cache', () => {
     set([...'abcdef'])
     expect(ask('whole').items).toHaveLength(6)
     expect(kept()).toBe(2)
-    // What has gone makes room again.
+    // Expired answers free their capacity.
     await env.advance(30_001)
     cache.prune()
     set([...'abcde'])

@@ -1,23 +1,26 @@
 /**
- * Answers to queries, kept for a while: fresh ones are given out as they are, stale ones too while
- * a new one is worked out behind them (stale-while-revalidate, RFC 5861), and an empty answer
- * counts as one.
+ * Caches query results. Fresh results are served directly. Stale results are served too while they
+ * are recomputed in the background (stale-while-revalidate, RFC 5861). Empty results are also
+ * cached.
  *
- * A change of what is queried makes every answer stale at once. The key must name all that an
- * answer depends on, the viewer included.
+ * Any change to the underlying data makes all results stale at once. A cache key must include
+ * everything that its result depends on, including the viewer.
  */
 import type { Env } from '../../../base/index.ts'
 import { KEPT_ITEMS_MAX } from '../constants.ts'
 
 export interface QueryCacheOptions {
   readonly ttlSeconds: number
-  /** How long an answer may still be served after that. */
+  /** How long a result may still be served after its TTL has passed. */
   readonly staleSeconds: number
-  /** Lifetime of an empty answer. */
+  /** The TTL of an empty result. */
   readonly negativeTtlSeconds: number
-  /** Over all kinds; 0: nothing is kept. */
+  /** The maximum number of cached results across all kinds of query. 0 disables caching. */
   readonly entriesMax: number
-  /** In all answers together: an answer is the whole list that pages are cut from. */
+  /**
+   * The maximum total number of items in all cached results. Each result is the full list, before
+   * pagination.
+   */
   readonly itemsMax?: number
 }
 
@@ -25,11 +28,14 @@ type CachedQuery = 'catalog' | 'cluster_map'
 
 export interface Recalled<T> {
   readonly items: readonly T[]
-  /** Unix seconds of the computation. */
+  /** When the result was computed, in Unix seconds. */
   readonly generatedAt: number
 }
 
-/** In the words of the protocol: entries and the five counters of each kind. */
+/**
+ * Cache statistics under their wire protocol names: the entry count and five counters for each kind
+ * of query.
+ */
 export type QueryCacheSnapshot = Readonly<
   Record<
     `${CachedQuery}_${'entries' | 'hits' | 'misses' | 'stale_serves' | 'negative_hits' | 'refreshes'}`,
@@ -40,7 +46,10 @@ export type QueryCacheSnapshot = Readonly<
 interface Entry {
   readonly kind: CachedQuery
   readonly items: readonly unknown[]
-  /** Unix seconds; the other times are monotonic: a clock that is put back makes no answer last. */
+  /**
+   * When the result was computed, in Unix seconds. The other times are monotonic, so that setting
+   * the clock back cannot extend a result's life.
+   */
   readonly generatedAt: number
   readonly expiresAtMs: number
   readonly staleUntilMs: number
@@ -51,9 +60,9 @@ interface Entry {
 export class QueryCache {
   readonly #env: Pick<Env, 'clock' | 'timers' | 'log'>
   readonly #options: QueryCacheOptions
-  /** In the order in which they were worked out. */
+  /** The cached results, in the order in which they were computed. */
   readonly #entries = new Map<string, Entry>()
-  /** Items in all of them. */
+  /** The total number of items in all cached results. */
   #kept = 0
   #generation = 0
   readonly #counters = {
@@ -67,10 +76,11 @@ export class QueryCache {
   }
 
   /**
-   * Works an answer out now, or later too: what computes it must not hold on to the time of the
-   * question.
-   * @param kind `catalog` for `catalog_query`, `cluster_map` for `cluster_map_v2`
-   * @param query equal for queries that have equal answers, the viewer's part in it included
+   * Returns a cached result or computes one. `evaluate` may also be called later for a refresh, so
+   * it must not capture the time of the request.
+   * @param kind `catalog` for `catalog_query`, or `cluster_map` for `cluster_map_v2`.
+   * @param query The cache key. Queries with the same key must have the same result, so the key
+   *   must include the viewer.
    */
   recall<T>(kind: CachedQuery, query: string, evaluate: () => readonly T[]): Recalled<T> {
     const counter = this.#counters[kind]
@@ -90,18 +100,18 @@ export class QueryCache {
     return { items: entry.items as readonly T[], generatedAt: entry.generatedAt }
   }
 
-  /** What is queried has changed. */
+  /** Marks all results as stale, because the underlying data has changed. */
   outdate(): void {
     this.#generation++
   }
 
-  /** Forgets all answers: they may not even be served while new ones are worked out. */
+  /** Removes all results, so that they are not even served as stale during a refresh. */
   clear(): void {
     this.#entries.clear()
     this.#kept = 0
   }
 
-  /** Drops what may not be served any more. */
+  /** Removes results that are too old to be served. */
   prune(): void {
     const now = this.#env.clock.monotonic()
     for (const [key, { staleUntilMs }] of this.#entries) if (now > staleUntilMs) this.#drop(key)
@@ -151,7 +161,7 @@ export class QueryCache {
     if (entry.isRefreshing) return
     entry.isRefreshing = true
     this.#env.timers.after(0, () => {
-      // Dropped, or worked out anew, in the meantime.
+      // The entry was removed or recomputed in the meantime.
       if (this.#entries.get(key) !== entry) return
       try {
         this.#store(entry.kind, key, evaluate())

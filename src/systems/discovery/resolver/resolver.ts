@@ -1,7 +1,7 @@
 /**
- * Resolver mode: queries are answered from a copy of the catalog, and their answers are kept for a
- * while. A node that serves many discovery queries reads neither the catalog for each of them nor
- * works out again what has not changed.
+ * In resolver mode, queries are answered from a copy of the catalog and their results are cached. A
+ * node that serves many discovery queries then does not have to read the catalog for each one, or
+ * recompute results that have not changed.
  */
 import type { Cancel, Env } from '../../../base/index.ts'
 import type { Catalog } from '../../../fabric/index.ts'
@@ -9,12 +9,12 @@ import type { Settings } from '../../../settings/index.ts'
 import { CatalogCopy } from './catalog-copy.ts'
 import { QueryCache } from './query-cache.ts'
 
-/** Shorter intervals would only keep the node busy. */
+/** The minimum prune and resync interval. Anything shorter would only waste work. */
 const INTERVAL_MIN_SECONDS = 1
 
 export class Resolver {
   readonly source: CatalogCopy
-  /** Undefined: answers are not kept. */
+  /** The result cache, or undefined if caching is disabled. */
   readonly queryCache: QueryCache | undefined
   readonly #env: Env
   readonly #catalog: Catalog
@@ -46,7 +46,7 @@ export class Resolver {
     this.#running = [
       this.#catalog.observe(({ counts, delta, isNoticeable }) => {
         if (Object.values(counts).every((count) => count === 0)) return
-        // What only renews lifetimes changes no answer.
+        // A change that only renews TTLs does not affect any result.
         if (this.source.apply({ counts, delta }) && isNoticeable) this.queryCache?.outdate()
       }),
       ...this.#every(pruneSeconds, () => this.#prune()),
@@ -59,7 +59,7 @@ export class Resolver {
     this.#running = []
   }
 
-  /** Begins anew with what the fabric's catalog holds. */
+  /** Rebuilds the copy from the fabric's catalog. */
   resync(): void {
     this.source.seed()
     this.queryCache?.outdate()
@@ -77,7 +77,10 @@ export class Resolver {
     this.queryCache?.prune()
   }
 
-  /** @param seconds 0 or less: never */
+  /**
+   * Runs `run` periodically.
+   * @param seconds The interval. Zero or a negative value disables the timer.
+   */
   #every(seconds: number, run: () => void): readonly Cancel[] {
     if (seconds <= 0) return []
     return [this.#env.timers.every(Math.max(INTERVAL_MIN_SECONDS, seconds) * 1000, run)]

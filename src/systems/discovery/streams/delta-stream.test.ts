@@ -33,7 +33,7 @@ function setUp(wanted: (topic: string) => boolean = () => true) {
     env,
     stop,
     taken: () => sent.splice(0),
-    /** Gossip brings additions. */
+    /** Adds entries as if they had arrived by gossip. */
     add(...entries: AnyEntry[]) {
       const draft = draftDelta()
       for (const { entry, kind } of entries) draft.add(kind, entry)

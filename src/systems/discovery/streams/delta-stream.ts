@@ -1,14 +1,14 @@
 /**
- * The stream of changes of this node's catalog, for subscribers of this node: each change as one
- * message, and again in parts under the namespaces it concerns. Nothing is published to a topic
- * without subscribers, nor for a change that only renews a lifetime.
+ * Publishes this node's catalog changes to its local subscribers. Each change is published once in
+ * full, and again in parts on the topics of the namespaces that it affects. Nothing is published to
+ * a topic without subscribers, or for a change that only renews a TTL.
  *
- * Of a change that concerns several namespaces, each gets its own part: the whole under each of
- * them would be as large as its square, some gigabytes when a node with a thousand namespaces
- * joins.
+ * When a change affects several namespaces, each one gets only its own part. Publishing the whole
+ * change to each would grow quadratically, reaching gigabytes when a node with a thousand
+ * namespaces joins.
  *
- * Subscriptions to discovery's own topics are left out: following the stream would be a change, and
- * every stream would show everybody else's following it.
+ * Subscriptions to discovery's own topics are omitted. Otherwise subscribing to the stream would
+ * itself be a change, and every subscriber would see all the other subscriptions to it.
  */
 
 import { literalPrefix } from '../../../authorization/index.ts'
@@ -40,26 +40,30 @@ export interface DeltaStreamHost {
   readonly env: Pick<Env, 'clock' | 'random'>
   readonly settings: Pick<Settings, 'clusterId' | 'name'>
   nodeId(): string
-  /** Only subscribers of this node get the stream. */
+  /** The local topic exchange. Only this node's subscribers receive the stream. */
   readonly exchange: Pick<Exchange, 'isWanted' | 'publish'>
 }
 
-/** @returns ends it */
+/**
+ * Starts publishing catalog changes.
+ * @returns A function that stops the stream.
+ */
 export function startDeltaStream(
   { env, exchange, nodeId, settings }: DeltaStreamHost,
   catalog: Pick<Catalog, 'observe' | 'list'>,
 ): Cancel {
   const { clusterId, name: publisher } = settings
   /**
-   * Subscriptions that are left out: their removal names nothing but the id. As many as the catalog
-   * has.
+   * The ids of the omitted subscriptions, which are needed because a removal carries only an id.
+   * The size of the catalog bounds this set.
    */
   const unspoken = new Set(catalog.list('topics').filter(isOwnTopic).map(idOf))
 
   function shown(delta: CatalogDelta): CatalogDelta {
     const { topic_removals: removals, topics } = delta
     if (topics.length === 0 && removals.length === 0) return delta
-    // Before the additions: a subscription that changes its patterns is removed and added at once.
+    // Process removals before additions, because a subscription that changes its patterns is
+    // removed and added in the same delta.
     const removed = removals.filter((id) => !unspoken.delete(id))
     const added: TopicEntry[] = []
     for (const entry of topics) {
@@ -111,7 +115,7 @@ function idOf({ subscription_id }: TopicEntry): string {
   return subscription_id
 }
 
-/** In order; the cluster when a delta concerns no namespace. */
+/** Returns the sorted namespaces that a delta affects, or its cluster id if it affects none. */
 function namespacesIn(delta: CatalogDelta): readonly string[] {
   const found = new Set<string>()
   share(delta, (namespace) => {
@@ -131,8 +135,9 @@ function partsOf(
 }
 
 /**
- * Puts what a delta has into the parts of its namespaces. Nodes and caches belong to none.
- * @param partOf undefined: not asked for
+ * Distributes a delta's entries among its per-namespace parts. Nodes and caches belong to no
+ * namespace.
+ * @param partOf Returns the part for a namespace, or undefined if that namespace is not needed.
  */
 function share(delta: CatalogDelta, partOf: (namespace: string) => DeltaDraft | undefined): void {
   const of = (namespace: string) => (namespace === '' ? undefined : partOf(namespace))

@@ -35,7 +35,7 @@ const env = createVirtualEnv({ seed: 1, startWall: 100 })
 const policy = new NamespacePolicy({ enabled: true, defaultAllow: true, rules: [secret] })
 const guard = new StreamGuard(env.clock, policy)
 
-/** Additions, as the stream shows them. */
+/** Returns the messages that the stream publishes when these entries are added. */
 function deltas(...entries: AnyEntry[]): readonly Message[] {
   const catalog = createCatalog({ env, nodeId: 'ws://self:1', clusterId: 'moss', instanceId: 'i' })
   const sent: Message[] = []

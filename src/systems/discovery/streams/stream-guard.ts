@@ -1,7 +1,7 @@
 /**
- * The namespace policy on discovery's own topics: each subscriber is shown of a message what it may
- * see, whoever published it. Without this a subscription to `mpreg.discovery.#` would show every
- * namespace the queries hide.
+ * Enforces the namespace policy on discovery's own topics. Each subscriber receives only the parts
+ * of a message that it may see, regardless of the publisher. Without this, a subscription to
+ * `mpreg.discovery.#` would reveal every namespace that queries hide.
  */
 
 import type { NamespacePolicy, Viewer } from '../../../authorization/index.ts'
@@ -25,14 +25,17 @@ import {
 
 type Sees = (namespace: string) => boolean
 
-/** A message as all its subscribers have it in common. */
+/** The filtering state for one message, shared by all its subscribers. */
 interface Judged {
   readonly message: Message
   readonly rules: NamespacePolicy['rules']
   readonly defaultAllow: boolean
-  /** By viewer. */
+  /** The filtered message for each viewer. */
   readonly shown: Map<string, Message | undefined>
-  /** @throws FrameError, as the next does */
+  /**
+   * Parses the payload on first use. This function and `summaries` throw FrameError if the payload
+   * is malformed.
+   */
   readonly delta: () => CatalogDeltaMessage
   readonly summaries: () => SummaryMessage
 }
@@ -41,8 +44,8 @@ export class StreamGuard {
   readonly #clock: Pick<Clock, 'wall'>
   readonly #policy: NamespacePolicy
   /**
-   * A message goes to many subscribers, most of whom see the same of it: only the last one is
-   * remembered, and read once.
+   * The most recent message. A message goes to many subscribers, most of whom see the same parts of
+   * it, so it is cached and parsed only once.
    */
   #last: Judged | undefined
 
@@ -51,7 +54,10 @@ export class StreamGuard {
     this.#policy = policy
   }
 
-  /** What a viewer is shown of a message on a topic of discovery; undefined: nothing. */
+  /**
+   * Filters a message on a discovery topic for a viewer. Returns undefined if the viewer may see
+   * none of it.
+   */
   shownTo(message: Message, viewer: Viewer): Message | undefined {
     if (!this.#policy.enabled) return message
     const known = this.#judged(message)
@@ -92,7 +98,7 @@ function shown({ delta, message, summaries }: Judged, sees: Sees): Message | und
       : undefined
   } catch (error) {
     if (!(error instanceof FrameError)) throw error
-    // What can not be read can not be judged either.
+    // A message that cannot be parsed cannot be checked against the policy, so it is withheld.
     return undefined
   }
 }
@@ -142,8 +148,8 @@ function isUnder(base: string, topic: string): boolean {
 }
 
 /**
- * Without what a viewer may not see. Of what was removed the delta has names only; of a
- * subscription an id, which says nothing.
+ * Removes the entries that a viewer may not see. Removals are filtered by name, which is all that
+ * they carry. A removed subscription has only an id, which reveals nothing.
  */
 function visible(delta: CatalogDelta, sees: Sees): CatalogDelta {
   const isSeen = (kind: CatalogKind) => (entry: CatalogEntry) =>
@@ -170,7 +176,7 @@ const FILTERED = {
   topics_added: 'topics',
 } as const satisfies Readonly<Record<string, keyof CatalogDelta>>
 
-/** No more than what is left. */
+/** Caps each count at the number of entries that remain after filtering. */
 function countsOf(
   { counts }: CatalogDeltaMessage,
   delta: CatalogDelta,

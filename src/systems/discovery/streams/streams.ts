@@ -1,6 +1,6 @@
 /**
- * What a node publishes of discovery and follows of others: the stream of its catalog's changes,
- * summaries of services, those of other clusters, and a resolver where the settings ask for one.
+ * Owns the discovery streams that a node publishes and follows: its catalog changes, its service
+ * summaries, the summaries of other clusters, and the resolver if one is configured.
  */
 
 import { exportDenial } from '../../../authorization/index.ts'
@@ -31,18 +31,18 @@ import { SummaryStore } from '../summaries/summary-store.ts'
 import { startDeltaStream } from './delta-stream.ts'
 import { StreamGuard } from './stream-guard.ts'
 
-/** Parts that are switched off are undefined. */
+/** A snapshot of all streams. Disabled components are undefined. */
 export type DiscoveryStreamsSnapshot = ReturnType<DiscoveryStreams['snapshot']>
 
 export class DiscoveryStreams {
-  /** Undefined unless the node runs as one. */
+  /** The resolver, if the node runs in resolver mode. */
   resolver: Resolver | undefined
-  /** Summaries of other clusters; undefined: they are not followed. */
+  /** The summaries of other clusters, or undefined if this node does not follow them. */
   readonly store: SummaryStore | undefined
   readonly exporter: SummaryExport
   readonly ruledTopics: RuledTopics
   readonly #host: SystemHost
-  /** Throws before the start. */
+  /** Returns the fabric. Throws if the node has not started yet. */
   readonly #fabric: () => FabricHost
   readonly #storeForward: StoreForward
   readonly #nodes: HostingNodes = {
@@ -105,7 +105,10 @@ export class DiscoveryStreams {
     })
   }
 
-  /** Before the fabric starts: from here on every change of its catalog is seen. */
+  /**
+   * Starts following the catalog. Call it before the fabric starts, so that no catalog change is
+   * missed.
+   */
   follow(): void {
     const { env, nodeId, settings } = this.#host
     const { catalog } = this.#fabric()
@@ -120,7 +123,7 @@ export class DiscoveryStreams {
       this.#running = [...this.#running, ...this.#followSummaries(this.store)]
   }
 
-  /** Once the node offers what it has. */
+  /** Starts exporting summaries. Call it once the node has announced what it offers. */
   startExport(): void {
     if (!this.#host.settings.discoverySummaryExportEnabled) return
     this.exporter.start()
@@ -168,7 +171,10 @@ export class DiscoveryStreams {
     ]
   }
 
-  /** What summaries say of a node: failure detection decides, then its last status. */
+  /**
+   * Returns a node's health for use in summaries. Failure detection takes precedence over the
+   * node's last reported status.
+   */
   #healthOf(id: string): NodeHealth {
     if (id === this.#host.nodeId()) return 'up'
     const { membership, peers } = this.#fabric()
@@ -176,7 +182,8 @@ export class DiscoveryStreams {
     if (state === 'failed' || state === 'left') return 'down'
     if (state === 'suspect') return 'doubtful'
     const status = peers.statusOf(id)?.status ?? 'ok'
-    // That the own link to a node ended says nothing about one that others find alive.
+    // Losing this node's own link to a peer does not mean that the peer is down, if other nodes
+    // find it alive.
     if (status === 'disconnected') return state === 'alive' ? 'up' : 'down'
     return status === 'ok' ? 'up' : 'doubtful'
   }

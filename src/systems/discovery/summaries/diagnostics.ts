@@ -1,10 +1,13 @@
 /**
- * Lines that say how summaries came about, and the ways into a cluster: of
+ * Diagnostic output on how summaries and cluster ingress were determined. It is enabled by
  * MPREG_DEBUG_DISCOVERY_SUMMARY and MPREG_DEBUG_SUMMARY_INGRESS.
  */
 import type { SystemHost } from '../../contract/index.ts'
 
-/** @param action made only where the channel is on */
+/**
+ * Writes one diagnostic line.
+ * @param action Builds the text. It is called only if the channel is enabled.
+ */
 export function explain(
   { diagnostics, nodeId }: Pick<SystemHost, 'diagnostics' | 'nodeId'>,
   channel: 'summary_ingress' | 'discovery_summary',

@@ -1,24 +1,28 @@
 /**
- * Hold-down (as in routing protocols): what is exported of a namespace changes at most once in a
- * while, so that a service that comes and goes does not make every other cluster follow.
+ * Implements hold-down, as in routing protocols. A namespace's exported summaries change at most
+ * once per hold-down period, so that a flapping service does not cause updates in every other
+ * cluster.
  *
- * What a namespace says is compared without its time stamps. A change within the hold-down time is
- * put off: until then the set that was accepted last goes out again, with fresh times.
+ * Summaries are compared without their timestamps. A change within the hold-down period is
+ * deferred. Until the period ends, the last accepted set is exported again with fresh timestamps.
  */
 import { compareCodePoints, type ServiceSummary } from '../../../wire/index.ts'
 
 export interface HoldDownDecision {
-  /** `held`: the change waits, and `summaries` are those accepted before. */
+  /**
+   * The outcome. `held` means that the change is deferred and `summaries` is the previously
+   * accepted set.
+   */
   readonly verdict: 'new' | 'unchanged' | 'changed' | 'held'
   readonly summaries: readonly ServiceSummary[]
-  /** Accepted before and no longer among them. */
+  /** Previously accepted summaries whose services are no longer in the set. */
   readonly gone: readonly ServiceSummary[]
 }
 
 interface Accepted {
   readonly said: string
   readonly summaries: readonly ServiceSummary[]
-  /** Unix seconds of the last change that was accepted. */
+  /** Time of the last accepted change, in Unix seconds. */
   readonly at: number
 }
 
@@ -30,21 +34,22 @@ export class HoldDown {
     this.#seconds = seconds
   }
 
-  /** Namespaces with an accepted set. */
+  /** The namespaces that have an accepted set of summaries. */
   get namespaces(): readonly string[] {
     return [...this.#accepted.keys()]
   }
 
   /**
-   * @param current what there is to say of a namespace; not empty.
-   * @param now Unix seconds
+   * Decides which summaries to export for a namespace.
+   * @param current The namespace's current summaries. Must not be empty.
+   * @param now The current time, in Unix seconds.
    */
   decide(namespace: string, current: readonly ServiceSummary[], now: number): HoldDownDecision {
     const said = whatIsSaid(current)
     const last = this.#accepted.get(namespace)
     if (last?.said === said)
       return { verdict: 'unchanged', summaries: refreshed(last.summaries, now), gone: [] }
-    // A clock that was put back does not hold anything for longer.
+    // Setting the clock back must not extend the hold-down period.
     if (last !== undefined && now >= last.at && now - last.at < this.#seconds)
       return { verdict: 'held', summaries: refreshed(last.summaries, now), gone: [] }
     this.#accepted.set(namespace, { said, summaries: current, at: now })
@@ -54,8 +59,8 @@ export class HoldDown {
   }
 
   /**
-   * Ends a namespace.
-   * @returns what was accepted last
+   * Stops tracking a namespace.
+   * @returns Its last accepted summaries.
    */
   forget(namespace: string): readonly ServiceSummary[] {
     const last = this.#accepted.get(namespace)?.summaries ?? []
@@ -73,8 +78,8 @@ function serviceOf({ service_id, source_cluster }: ServiceSummary): string {
 }
 
 /**
- * One line for each service: all of a summary that matters to its readers, times and lifetimes left
- * out.
+ * Serializes summaries for comparison, with one line per service. It includes every field that
+ * matters to readers, but not timestamps or TTLs.
  */
 function whatIsSaid(summaries: readonly ServiceSummary[]): string {
   const lines = summaries.map((summary) =>

@@ -1,10 +1,10 @@
 /**
- * Service summaries, worked out from what the catalog holds: one for each function and cluster,
- * without the functions nodes have by themselves.
+ * Computes service summaries from the catalog. There is one summary per function and cluster,
+ * excluding built-in functions.
  *
- * Regions are those of the hosting nodes. Health and latency are this node's own view of them: what
- * failure detection and their last status say, and the round trips it has measured. What it has no
- * word of counts as healthy, since an entry whose node is gone leaves the catalog.
+ * Regions come from the hosting nodes. Health and latency reflect this node's own view of those
+ * nodes, based on failure detection, their last status and measured round trips. A node about which
+ * nothing is known counts as healthy, because the entries of a dead node leave the catalog.
  */
 import type { Settings } from '../../../settings/index.ts'
 import {
@@ -16,7 +16,7 @@ import {
   type ServiceSummary,
 } from '../../../wire/index.ts'
 
-/** A summary outlives two rounds that got lost. */
+/** A summary's TTL spans three export rounds, so that it survives two lost rounds. */
 const ROUNDS_PER_TTL = 3
 
 export function summaryTtlSeconds(settings: Settings): number {
@@ -24,19 +24,19 @@ export function summaryTtlSeconds(settings: Settings): number {
   return Math.max(settings.fabricCatalogTtlSeconds, ROUNDS_PER_TTL * roundSeconds)
 }
 
-/** This node's word on another one. */
+/** This node's assessment of another node's health. */
 export type NodeHealth = 'up' | 'doubtful' | 'down'
 
 export interface HostingNodes {
-  /** Empty when it is not known. */
+  /** Returns a node's region, or an empty string if it is unknown. */
   regionOf(nodeId: string): string
   healthOf(nodeId: string): NodeHealth
-  /** Undefined when none was measured. */
+  /** Returns the round-trip time to a node, or undefined if none has been measured. */
   roundTripMs(nodeId: string): number | undefined
 }
 
 export interface SummaryInit {
-  /** Unix seconds. */
+  /** The current time, in Unix seconds. */
   readonly now: number
   readonly ttlSeconds: number
   readonly scope: Scope | undefined
@@ -44,8 +44,9 @@ export interface SummaryInit {
 }
 
 /**
- * @param functions only those that may be shown.
- * @param scope of the summaries; undefined: they name none
+ * Builds the summaries for a list of functions.
+ * @param functions The functions, already filtered to those that may be shown.
+ * @param scope The scope to put in the summaries, or undefined for none.
  */
 export type SummariesOf = (
   functions: readonly FunctionEntry[],
@@ -89,13 +90,13 @@ function summaryOf(
   }
 }
 
-/** A name without a dot is a namespace of its own. */
+/** Returns a function's namespace. A name without a dot is its own namespace. */
 export function summaryNamespace(functionName: string): string {
   return namespaceOf(functionName) || functionName
 }
 
 /**
- * Healthy when all are up, critical when none is.
+ * Returns `healthy` if all hosts are up, `critical` if all are down, and `degraded` otherwise.
  * @internal
  */
 export function healthBand(hosts: readonly NodeHealth[]): HealthBand {
@@ -104,8 +105,8 @@ export function healthBand(hosts: readonly NodeHealth[]): HealthBand {
 }
 
 /**
- * Bounds of the series 1, 2, 5, 10, 20 …: a band that moved with every measurement would be a
- * change every time it is exported.
+ * Returns the range of round-trip times, widened to steps of the series 1, 2, 5, 10, 20 and so on.
+ * An exact range would move with every measurement, and count as a change in every export.
  * @internal
  */
 export function latencyBand(
@@ -121,7 +122,7 @@ export function latencyBand(
   ]
 }
 
-/** Between any two nodes of the world it takes less. */
+/** The latency steps. The last one exceeds the round trip between any two nodes in the world. */
 const STEPS_MS = [
   0, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 20_000, 50_000,
 ]

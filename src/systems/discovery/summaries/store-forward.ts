@@ -1,8 +1,8 @@
 /**
- * The latest summaries published here, for those who subscribe later.
+ * Keeps the latest summaries published on this node, for late subscribers.
  *
- * They replace what the general backlog would keep of these topics: summaries come round again and
- * again, so a long history of them says nothing more than the last few.
+ * This store replaces the general backlog for the summary topics. Summaries are republished
+ * periodically, so a long history says no more than the last few messages.
  */
 import { type Clock, TopicTrie } from '../../../base/index.ts'
 import type { Message, TopicPattern } from '../../../wire/index.ts'
@@ -11,12 +11,15 @@ export class StoreForward {
   readonly #clock: Pick<Clock, 'monotonic'>
   readonly #windowSeconds: number
   readonly #messagesMax: number
-  /** In order of arrival, which their age counts from: the clocks of others may be wrong. */
+  /**
+   * The messages in arrival order. Age is measured from arrival, because other nodes' clocks may be
+   * wrong.
+   */
   #kept: { readonly message: Message; readonly arrivedMs: number }[] = []
 
   /**
-   * @param windowSeconds 0 or less: nothing is kept.
-   * @param messagesMax 0: nothing is kept
+   * @param windowSeconds How long messages are kept. Zero or a negative value disables the store.
+   * @param messagesMax How many messages are kept. Zero disables the store.
    */
   constructor(clock: Pick<Clock, 'monotonic'>, windowSeconds: number, messagesMax: number) {
     this.#clock = clock
@@ -28,7 +31,7 @@ export class StoreForward {
     return this.#windowSeconds > 0 && this.#messagesMax > 0
   }
 
-  /** Messages kept now. */
+  /** The number of messages currently kept. */
   get size(): number {
     return this.#since(this.#windowSeconds).length
   }
@@ -42,8 +45,8 @@ export class StoreForward {
   }
 
   /**
-   * What a subscription missed, oldest first.
-   * @param backlogSeconds how far back; 0: as far as there is something
+   * Returns the messages that a new subscription missed, oldest first.
+   * @param backlogSeconds How far back to go. Zero means all kept messages.
    */
   replay(patterns: readonly TopicPattern[], backlogSeconds: number): Message[] {
     if (this.#kept.length === 0) return []

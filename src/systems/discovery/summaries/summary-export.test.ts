@@ -47,7 +47,7 @@ function setUp(options: Partial<Settings> = {}) {
     exporter,
     warnings,
     followed,
-    /** What was sent since the last look. */
+    /** Returns the messages sent since the last call. */
     taken: () => sent.splice(0),
     set: (names: string[]) => {
       services = names
@@ -58,7 +58,7 @@ function setUp(options: Partial<Settings> = {}) {
 const topicsOf = (messages: readonly Message[]) =>
   messages.map(({ topic }) => topic.replace('mpreg.discovery.summary', '…'))
 
-/** Endpoints by service, as the message for all namespaces has them. */
+/** Returns the endpoint count of each service, taken from the message for all namespaces. */
 function announced(messages: readonly Message[]): Record<string, number> {
   const everything = messages.find(({ topic }) => topic === 'mpreg.discovery.summary') as Message
   const { summaries } = payloadOf(everything) as { summaries: ServiceSummary[] }

@@ -1,11 +1,11 @@
 /**
- * Export of service summaries: what a cluster announces of its services, round by round.
+ * Exports a cluster's service summaries in periodic rounds.
  *
- * Each round publishes all summaries in one message, which renews the lifetime of those that have
- * not changed. A namespace also gets a message of its own while a subscriber follows only that
- * namespace, when it changed, and otherwise often enough for late subscribers. A service that is
- * gone is withdrawn by a summary without endpoints that expires at once: readers replace older
- * summaries by newer ones, and have no other way to remove one.
+ * Each round publishes all summaries in one message, which renews the TTL of the unchanged ones. A
+ * namespace also gets its own message when it has changed, when a subscriber follows only that
+ * namespace, and otherwise often enough for late subscribers. A service that no longer exists is
+ * withdrawn with a summary that has no endpoints and expires immediately. Readers replace older
+ * summaries with newer ones, and have no other way to remove one.
  */
 import type { Cancel, Env } from '../../../base/index.ts'
 import type { Settings } from '../../../settings/index.ts'
@@ -33,25 +33,28 @@ export interface SummaryExportDeps {
   readonly env: Env
   readonly settings: Settings
   nodeId(): string
-  /** What may be exported now, to the scope of the settings. */
+  /** Returns the summaries that may currently be exported to the configured scope. */
   summaries(): readonly ServiceSummary[]
   /**
-   * To subscribers here and on other nodes.
-   * @param content what is in it
+   * Publishes a message to subscribers on this node and on other nodes.
+   * @param content The namespaces and summaries that the message contains.
    */
   publish(message: Message, content: Pick<SummaryMessage, 'namespaces' | 'summaries'>): void
   readonly storeForward: StoreForward
-  /** Whether a topic has a subscription that does not cover the topic of everything. */
+  /**
+   * Whether `topic` has a subscription that does not also match `everything`, the topic that
+   * carries all summaries.
+   */
   isFollowedAlone(topic: string, everything: string): boolean
 }
 
-/** What was exported of a namespace. */
+/** Export statistics for one namespace. */
 export interface NamespaceExport {
   readonly namespace: string
-  /** Rounds it was part of. */
+  /** The number of rounds that included the namespace. */
   readonly exports_total: number
   readonly summaries_exported: number
-  /** Unix seconds. */
+  /** Time of the last export, in Unix seconds. */
   readonly last_export_at: number
   readonly last_export_count: number
 }
@@ -60,25 +63,28 @@ export class SummaryExport {
   readonly #deps: SummaryExportDeps
   readonly #holdDown: HoldDown
   /**
-   * A namespace that has not changed for so long is exported again: before its summaries end, and
-   * before it leaves the store.
+   * An unchanged namespace is exported again after this time, which is before its summaries expire
+   * and before its message leaves the store-and-forward buffer.
    */
   readonly #repeatSeconds: number
-  /** When a namespace last had a message of its own, Unix seconds. */
+  /** When each namespace last had its own message, in Unix seconds. */
   readonly #announcedAt = new Map<string, number>()
-  /** The one exported longest ago comes first. */
+  /** Statistics per namespace, with the least recently exported first. */
   readonly #figures = new Map<string, NamespaceExport>()
   #totals = {
-    /** Rounds. */
+    /** The number of export rounds. */
     exports_total: 0,
     summaries_exported: 0,
     last_export_count: 0,
-    /** Changes of a namespace that were put off. */
+    /** The number of times that hold-down deferred a namespace's change. */
     hold_downs_total: 0,
   }
   #lastNamespaces: readonly string[] = []
   #lastExportAt: number | undefined
-  /** Namespaces of the last round without figures. */
+  /**
+   * The number of namespaces in the last round that got no statistics because the limit was
+   * reached.
+   */
   #uncounted = 0
   #cancel: Cancel | undefined
 
@@ -93,7 +99,7 @@ export class SummaryExport {
     )
   }
 
-  /** Begins with a round. */
+  /** Runs one round immediately, and then schedules the periodic rounds. */
   start(): void {
     this.round()
     const { env, settings } = this.#deps
@@ -105,7 +111,7 @@ export class SummaryExport {
     this.#cancel?.()
   }
 
-  /** One round, now. */
+  /** Runs one export round. */
   round(): void {
     const { env } = this.#deps
     const now = env.clock.wall()
@@ -131,7 +137,7 @@ export class SummaryExport {
       all.push(...announced)
       if (decision.verdict === 'held') this.#totals.hold_downs_total++
       const since = now - (this.#announcedAt.get(namespace) ?? Number.NEGATIVE_INFINITY)
-      // Below 0 the clock was put back.
+      // A negative value means that the clock was set back.
       const isDue = since < 0 || since >= this.#repeatSeconds || this.#isFollowedAlone(namespace)
       if (isDue || decision.verdict === 'new' || decision.verdict === 'changed')
         own.set(namespace, announced)
@@ -159,7 +165,10 @@ export class SummaryExport {
     this.#lastExportAt = now
   }
 
-  /** What was exported of a namespace and those below it; undefined: nothing. */
+  /**
+   * Returns the export totals of a namespace and its descendants, or undefined if none of them was
+   * exported.
+   */
   exportedOf(
     namespace: string,
   ): Pick<NamespaceExport, 'last_export_at' | 'summaries_exported'> | undefined {
@@ -200,7 +209,7 @@ export class SummaryExport {
     )
   }
 
-  /** What there is to say of each namespace. */
+  /** Returns the current summaries of each exported namespace. */
   #current(): Map<string, ServiceSummary[]> {
     const { settings, summaries } = this.#deps
     const { discoverySummaryExportNamespaces: exported } = settings
@@ -212,8 +221,8 @@ export class SummaryExport {
   }
 
   /**
-   * Figures of what is exported no more make room for others, those of the same round do not: they
-   * would take turns for ever.
+   * Updates a namespace's statistics. At the limit, it evicts only a namespace that is no longer
+   * exported, because namespaces in the same round would keep evicting one another.
    */
   #count(
     namespace: string,

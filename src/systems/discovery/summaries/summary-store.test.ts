@@ -133,7 +133,7 @@ describe('summaries of other clusters', () => {
     await advance(100_000)
     expect(names()).toEqual([])
     store.prune()
-    // The clock was put right.
+    // The sender's clock has been corrected.
     receive([summarySample('svc.a', { generated_at: 221 })])
     expect(names()).toEqual(['svc.a'])
   })

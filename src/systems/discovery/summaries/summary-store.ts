@@ -1,13 +1,14 @@
 /**
- * Summaries that nodes of this and other clusters have published, as far as they are still good.
+ * Stores the unexpired summaries that nodes of this and other clusters have published.
  *
- * One for each namespace, service, source cluster and scope: several nodes of a cluster say the
- * same, and of what they say the latest counts. Messages are believed as they come; who may publish
- * on these topics is decided where they are published.
+ * There is one entry per namespace, service, source cluster and scope. Several nodes of a cluster
+ * publish the same summary, and the latest one wins. Messages are trusted as received, because
+ * permission to publish on these topics is checked where they are published.
  *
- * Clocks of other clusters may be wrong, by hours: a lifetime is counted from when a message comes,
- * less how old it says the summary was when it was published. Among nodes that announce the same
- * service, the one whose clock is furthest ahead counts as long as it announces it.
+ * The clocks of other clusters may be wrong by hours. A summary's TTL is therefore counted from the
+ * arrival of its message, minus the summary's age at publication according to that message. If
+ * several nodes announce the same service, the one whose clock is furthest ahead wins for as long
+ * as it keeps announcing.
  */
 import type { Clock } from '../../../base/index.ts'
 import {
@@ -24,27 +25,32 @@ import {
 import { SUMMARIES_MAX } from '../constants.ts'
 
 export interface SummaryStoreOptions {
-  /** Namespaces that are taken, with all below them; none: all. */
+  /**
+   * The namespaces to accept, including their descendants. An empty list accepts all namespaces.
+   */
   readonly namespaces: readonly string[]
-  /** Scopes of messages that are taken; none: all, and messages without one. */
+  /**
+   * The message scopes to accept. An empty list accepts all messages, including those without a
+   * scope.
+   */
   readonly scopes: readonly Scope[]
   readonly entriesMax?: number
-  /** Called for a summary that found no room. */
+  /** Called for a summary that is dropped because the store is full. */
   onFull(summary: ServiceSummary): void
 }
 
 type Statistics = NonNullable<SummaryCacheStatus['stats']>
 
-/** What became of a message. */
+/** The result of processing a message. */
 export interface SummaryReception {
   readonly message: SummaryMessage
-  /** Summaries of it that were news. */
+  /** The number of its summaries that were new or newer than the stored ones. */
   readonly applied: number
 }
 
 interface Kept {
   readonly summary: ServiceSummary
-  /** Monotonic. */
+  /** Expiry time on the monotonic clock. */
   readonly endsAtMs: number
 }
 
@@ -68,7 +74,8 @@ export class SummaryStore {
   }
 
   /**
-   * Takes in a message of the summary topics; undefined when it can not be read or is not followed.
+   * Processes a message from the summary topics. Returns undefined if it is malformed, or if its
+   * scope or namespaces are not followed.
    */
   receive(published: Message): SummaryReception | undefined {
     let message: SummaryMessage
@@ -87,7 +94,7 @@ export class SummaryStore {
       return undefined
     }
     const before = this.#counters.summaries_applied
-    // What a summary does not say of itself, the message says of all.
+    // A summary that has no source cluster or scope of its own inherits them from the message.
     const common = { source_cluster, ...(scope !== undefined && { scope }) }
     for (const summary of summaries) this.#apply({ ...common, ...summary }, published_at)
     this.#counters.messages_applied++
@@ -99,17 +106,18 @@ export class SummaryStore {
     return { message, applied: this.#counters.summaries_applied - before }
   }
 
-  /** Live summaries of a scope, and those that have none. */
+  /** Returns the unexpired summaries that have the given scope or no scope. */
   list(scope: Scope): ServiceSummary[] {
     return this.#live().filter((summary) => summary.scope === undefined || summary.scope === scope)
   }
 
-  /** Drops what has expired. */
+  /** Removes expired summaries. */
   prune(): void {
     const now = this.#clock.monotonic()
     this.#lastPruneAt = this.#clock.wall()
     for (const [key, { endsAtMs }] of this.#entries) {
-      // Until now one that was taken back has kept older copies of itself out.
+      // A withdrawn summary stays until it is pruned here, which blocks older copies of it from
+      // being stored again.
       if (now <= endsAtMs) continue
       this.#entries.delete(key)
       this.#counters.summaries_expired++
@@ -152,7 +160,10 @@ export class SummaryStore {
     this.#counters.summaries_applied++
   }
 
-  /** Whether it can be dropped. One that was withdrawn still keeps older copies of itself out. */
+  /**
+   * Whether an entry has expired and can be replaced by any summary. A withdrawn summary does not
+   * count, because it still blocks older copies.
+   */
   #isOver({ endsAtMs, summary }: Kept): boolean {
     return this.#clock.monotonic() > endsAtMs && summary.endpoint_count > 0
   }

@@ -1,9 +1,9 @@
 /**
- * Ledger-backed queues of several hubs, joined: each hub has a queue and a chain of its own, and
- * one organisation decides on policies for all of them.
+ * Connects the ledger-backed queues of several hubs. Each hub has its own queue and chain, and one
+ * DAO sets the policies for all of them.
  *
- * All of it is in one process. `deliver` carries messages to where the other hub is: by a queue of
- * the fabric, or by a call.
+ * Everything runs in one process. The `deliver` option transports messages to the destination hub,
+ * for example through a fabric queue or a call.
  */
 import { describeThrown, type Env, type LogScope, withOwnMethods } from '../../../base/index.ts'
 import { createGenesis } from '../chain/block.ts'
@@ -17,11 +17,14 @@ import { coordinatorOf, type FederationRoute, type QueueHub, routeBetween } from
 
 export interface BridgeOptions {
   /**
-   * Carries a message to its destination; rejects if that failed. Default: messages wait in the
-   * queue of the hub that sends them.
+   * Transports a message to its destination, and rejects if that fails. By default, messages stay
+   * in the sending hub's queue.
    */
   readonly deliver?: ((message: QueueMessage, route: FederationRoute) => Promise<void>) | undefined
-  /** Where the chain of a hub is kept. Default: it ends with the process. */
+  /**
+   * Opens the ledger for a hub. By default, each hub's chain is kept in memory and is lost when the
+   * process exits.
+   */
   readonly ledgerOf?: ((hub: QueueHub) => Promise<Ledger>) | undefined
 }
 
@@ -29,14 +32,14 @@ export interface HubNumbers {
   readonly messages_routed: number
   readonly messages_failed: number
   readonly queue_depth: number
-  /** Share of the latest messages that arrived; 1 without any. */
+  /** The fraction of recent messages that were delivered, or 1 if there have been none. */
   readonly health_score: number
 }
 
 export interface RegionNumbers {
   readonly messages_delivered: number
   readonly average_hops: number
-  /** As measured; null: nothing was carried. */
+  /** The measured mean latency, or null if no message has been transported. */
   readonly average_latency_ms: number | null
 }
 
@@ -50,26 +53,34 @@ export interface BridgeStatus {
   readonly active_global_policies: number
   readonly total_messages_processed: number
   readonly overall_success_rate: number
-  /** By source and destination: `eu_us`. */
+  /** Statistics keyed by source and destination region, such as `eu_us`. */
   readonly cross_region_performance: Readonly<Record<string, RegionNumbers>>
   readonly hub_metrics: Readonly<Record<string, HubNumbers>>
 }
 
 export interface QueueBridge {
-  /** Decides on policies for all hubs. */
+  /** The governance that sets the policies for all hubs. */
   readonly governance: QueueGovernance
-  /** Makes the queue of a hub. The first regional hub of a region speaks for it. */
+  /**
+   * Adds a hub and creates its queue. The first regional hub in a region becomes that region's
+   * coordinator.
+   */
   integrate(hub: QueueHub): Promise<LedgerQueue>
-  /** @returns whether there is a way, and the message went it; the log says why not */
+  /**
+   * Sends a message from one hub to another.
+   * @returns Whether a route exists and the message was sent along it. The reason for a failure is
+   *   logged.
+   */
   send(senderHub: string, message: QueueMessageInit, destinationHub: string): Promise<boolean>
   /**
-   * @returns the id of the proposal.
-   * @throws DaoError, LedgerQueueError (by way of the promise)
+   * Proposes a routing policy for all hubs. Rejects with DaoError or LedgerQueueError if the
+   * proposal is not accepted for a vote.
+   * @returns The proposal's id.
    */
   proposeGlobalPolicy(proposerId: string, spec: PolicySpec): Promise<string>
   /**
-   * Puts in force at all hubs what has passed.
-   * @throws LedgerQueueError (by way of the promise)
+   * Applies the policy from a passed proposal to all hubs. Rejects with LedgerQueueError if it
+   * cannot be applied.
    */
   executeGlobalPolicy(proposalId: string): Promise<QueuePolicy>
   status(): BridgeStatus
@@ -78,7 +89,7 @@ export interface QueueBridge {
 interface Joined {
   readonly hub: QueueHub
   readonly queue: LedgerQueue
-  /** Whether each of the latest messages arrived. */
+  /** Whether each of the most recent messages was delivered. */
   readonly latest: boolean[]
   routed: number
   failed: number
@@ -105,11 +116,11 @@ class HubBridge implements QueueBridge {
   readonly #env: Env
   readonly #log: LogScope
   readonly #options: BridgeOptions
-  /** Its organisation decides for all hubs. */
+  /** The queue whose DAO makes the decisions for all hubs. */
   readonly #council: LedgerQueue
-  /** By the id of the hub. */
+  /** The hubs, keyed by id. */
   readonly #joined = new Map<string, Joined>()
-  /** By source and destination: `eu_us`. */
+  /** Statistics keyed by source and destination region, such as `eu_us`. */
   readonly #regions = new Map<string, Region>()
 
   constructor(env: Env, options: BridgeOptions) {
@@ -217,8 +228,8 @@ class HubBridge implements QueueBridge {
       if (way.cross_region) await this.#coordinate(wrapped, hub, destination)
       latencyMs = await this.#carry(wrapped, way)
     } finally {
-      // Also one that did not arrive: whoever sends it hears that, and nobody else takes it from
-      // here.
+      // Remove the message even if delivery failed. The sender is told about the failure, and
+      // nothing else consumes this queue.
       if (this.#options.deliver !== undefined) queue.withdraw(wrapped.message_id)
     }
     if (this.#log.debugOn)
@@ -226,7 +237,10 @@ class HubBridge implements QueueBridge {
     if (way.cross_region) this.#measure(`${hub.region}_${destination.region}`, way.hops, latencyMs)
   }
 
-  /** Between regions, the coordinators answer for a message as well. */
+  /**
+   * Records a cross-region message in the queue of the source region's coordinator too, because
+   * coordinators share responsibility for it.
+   */
   async #coordinate(message: QueueMessage, source: QueueHub, destination: QueueHub): Promise<void> {
     const all = [...this.#joined.values()].map(({ hub }) => hub)
     const from = coordinatorOf(all, source.region) as QueueHub
@@ -253,8 +267,8 @@ class HubBridge implements QueueBridge {
   }
 
   /**
-   * Measured where messages are carried.
-   * @returns its duration
+   * Transports a message with `deliver` and times it.
+   * @returns The duration in milliseconds, or undefined if no `deliver` is configured.
    */
   async #carry(message: QueueMessage, route: FederationRoute): Promise<number | undefined> {
     const { deliver } = this.#options
@@ -276,7 +290,7 @@ class HubBridge implements QueueBridge {
   }
 }
 
-/** The ledger of a hub that has none elsewhere: it ends with the process. */
+/** Creates the default in-memory ledger for a hub. It is lost when the process exits. */
 function chainOf(env: Env, { hub_id: id }: QueueHub): Ledger {
   const genesis = createGenesis(env, { miner: `hub_${id}_genesis` })
   return createLedger({ env }, createChain(env, { id: `hub_${id}`, genesis }))

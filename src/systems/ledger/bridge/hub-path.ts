@@ -1,6 +1,6 @@
 /**
- * The way of a message over the hubs that are there: within a region directly, and between regions
- * by way of their coordinators.
+ * Computes a message's route through the known hubs. The route is direct within a region, and
+ * passes through the coordinators between regions.
  */
 import type { QueueMessage, QueuePriority } from '../queue/message.ts'
 
@@ -20,7 +20,7 @@ export interface FederationRoute {
   readonly hops: number
   readonly cost_per_mb: number
   readonly cross_region: boolean
-  /** 1: the most urgent. */
+  /** The service level, where 1 is the most urgent. */
   readonly sla_tier: number
 }
 
@@ -28,13 +28,13 @@ const DIRECT_COST_PER_MB = 5
 const HUB_COST_PER_MB = 2
 const SLA_TIERS: Partial<Record<QueuePriority, number>> = { emergency: 1, high: 2 }
 
-/** The regional hub that was there first speaks for its region. */
+/** Returns a region's coordinator, which is the first regional hub that joined. */
 export function coordinatorOf(hubs: Iterable<QueueHub>, region: string): QueueHub | undefined {
   for (const hub of hubs) if (hub.tier === 'regional' && hub.region === region) return hub
   return undefined
 }
 
-/** Undefined: no hubs connect the two. */
+/** Returns the route between two hubs, or undefined if no hubs connect them. */
 export function routeBetween(
   hubs: ReadonlyMap<string, QueueHub>,
   source: QueueHub,

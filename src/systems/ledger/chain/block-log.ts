@@ -1,26 +1,29 @@
 /**
- * The blocks that chains share, each of which knows how many of them are its own.
+ * A list of blocks that several chains share. Each chain knows how many of the blocks belong to it.
  *
- * A chain that takes another way after some block goes on in a log of its own, which has the blocks
- * before from the other one. So leaving a chain takes the same time at any height, and a node with
- * a full disk leaves one with each record that it can not store.
+ * A chain that diverges after some block continues in a new log, which refers to the old log for
+ * the earlier blocks. Forking therefore takes constant time at any height. That matters because a
+ * node with a full disk forks for every record that it cannot store.
  */
 import type { Block } from './block.ts'
 
-/** Each look-up may pass through so many logs. */
+/** The maximum number of logs that a lookup may have to pass through. */
 const DEPTH_MAX = 16
 
 export class BlockLog {
   readonly #base: BlockLog | undefined
   readonly #depth: number
-  /** Height of the first block that the base does not have. */
+  /** Height of the first block that is held in this log and not in its base. */
   readonly #start: number
   readonly #blocks: Block[] = []
-  /** Heights. */
+  /** Block heights, keyed by block hash here and by transaction id below. */
   readonly #byHash = new Map<string, number>()
   readonly #byTransaction = new Map<string, number>()
 
-  /** @param start of the blocks of `base`, those from this height on are not part of it */
+  /**
+   * @param start The height at which this log diverges. Blocks of `base` from this height on are
+   *   not part of it.
+   */
   constructor(base?: BlockLog, start = 0) {
     this.#base = base
     this.#start = start
@@ -54,7 +57,7 @@ export class BlockLog {
       this.#byTransaction.set(id, block.height)
   }
 
-  /** A log that goes on after the block at a height. */
+  /** Returns a new log that shares the blocks up to and including `height`. */
   upTo(height: number): BlockLog {
     if (this.#base !== undefined && height < this.#start) return this.#base.upTo(height)
     if (this.#depth < DEPTH_MAX) return new BlockLog(this, height + 1)

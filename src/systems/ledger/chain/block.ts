@@ -1,10 +1,10 @@
 /**
- * Blocks: transactions that belong together, tied to those before them by a hash.
+ * A block groups transactions, and is linked to the previous block by a hash.
  *
- * `block_hash` is that of the Python implementation. It covers the block before, the transactions
- * and the time, but neither height, miner, difficulty and clock nor who signed. A sealed chain
- * therefore has a second one in each block, `header_hash`, which covers all of it; other
- * implementations skip it.
+ * `block_hash` is computed as in the Python implementation. It covers the previous block, the
+ * transactions and the timestamp, but not the height, miner, difficulty, vector clock or signers.
+ * In a sealed chain, each block therefore has a second hash, `header_hash`, which covers
+ * everything. Other implementations ignore it.
  */
 import {
   type Env,
@@ -36,9 +36,9 @@ import {
 export interface Block extends Timed {
   readonly block_id: string
   readonly height: number
-  /** Empty for the first block. */
+  /** The hash of the previous block, or an empty string for the first block. */
   readonly previous_hash: string
-  /** Empty without transactions. */
+  /** The Merkle root of the transactions, or an empty string if there are none. */
   readonly merkle_root: string
   readonly vector_clock: VectorClock
   readonly transactions: readonly Transaction[]
@@ -46,33 +46,33 @@ export interface Block extends Timed {
   readonly difficulty: number
   readonly nonce: number
   readonly block_hash: string
-  /** Only in sealed chains. */
+  /** A hash that covers the whole block. It is present only in sealed chains. */
   readonly header_hash?: string
 }
 
 export interface GenesisInit
   extends Partial<Omit<Block, 'block_hash' | 'header_hash' | 'merkle_root'>> {
   readonly miner: string
-  /** Every block gets a hash that covers all of it. */
+  /** Whether to seal the chain, which gives every block a hash that covers all its fields. */
   readonly isSealed?: boolean | undefined
 }
 
 export interface NextBlockInit {
   readonly miner: string
   readonly transactions?: readonly Transaction[] | undefined
-  /** Default: that of the block before. */
+  /** Defaults to the difficulty of the previous block. */
   readonly difficulty?: number | undefined
   readonly nonce?: number | undefined
 }
 
-/** Times of blocks rise by at least this. */
+/** The minimum increase in timestamp from one block to the next. */
 const STEP_SECONDS = 1e-6
 
 type World = Pick<Env, 'clock' | 'random'>
 
 /**
- * The first block of a chain.
- * @throws BlockError
+ * Creates the first block of a chain.
+ * @throws {BlockError} If a field is invalid.
  */
 export function createGenesis(
   { clock, random }: World,
@@ -94,8 +94,8 @@ export function createGenesis(
 }
 
 /**
- * The block after `previous`, sealed if that is.
- * @throws BlockError
+ * Creates the block that follows `previous`. It is sealed if `previous` is sealed.
+ * @throws {BlockError} If a field is invalid.
  */
 export function nextBlock({ clock, random }: World, previous: Block, init: NextBlockInit): Block {
   const { difficulty = previous.difficulty, miner, nonce = 0, transactions = [] } = init
@@ -120,7 +120,10 @@ export function nextBlock({ clock, random }: World, previous: Block, init: NextB
     : { ...block, header_hash: headerHash(block, previous.header_hash) }
 }
 
-/** What is wrong with a block that a program may have put together by itself. */
+/**
+ * Checks the fields and hashes of a block that an application may have assembled itself. Returns
+ * the problem, or undefined if the block is consistent.
+ */
 export function blockInconsistency(block: Block): string | undefined {
   const wrong = fieldProblem(block)
   if (wrong !== undefined) return wrong
@@ -135,9 +138,9 @@ export function blockInconsistency(block: Block): string | undefined {
 }
 
 /**
- * Why a block that was made or read here can not follow `previous` at the time `now`; undefined: it
- * can.
- * @param previous undefined: it is the first one
+ * Returns the reason why a block cannot follow `previous` at the time `now`, or undefined if it
+ * can. The block must have been created or decoded by this module.
+ * @param previous The previous block, or undefined if `block` is the first one.
  */
 export function blockProblem(
   block: Block,
@@ -154,19 +157,23 @@ export function blockProblem(
 }
 
 /**
- * That a transaction is in a block, for those who know only the block's Merkle root.
- * @throws RangeError
+ * Builds a proof that a transaction is in a block. Verifying it requires only the block's Merkle
+ * root.
+ * @throws {RangeError} If the block has no transaction at `index`.
  */
 export function transactionProof(block: Block, index: number): MerkleProof {
   return treeOf(block.transactions).proof(index)
 }
 
-/** What proof of work asks of a hash, whatever the difficulty is. */
+/**
+ * Whether a block's hash satisfies proof of work. The block's difficulty has no effect on this
+ * check.
+ */
 export function hasWork({ block_hash: hash }: Pick<Block, 'block_hash'>, prefix = '0000'): boolean {
   return hash.startsWith(prefix)
 }
 
-/** As the Python implementation prints it. */
+/** Serializes a block exactly as the Python implementation does. */
 export function blockJson(block: Block): string {
   const { header_hash, transactions } = block
   const clock = Object.entries(block.vector_clock).map(
@@ -177,9 +184,10 @@ export function blockJson(block: Block): string {
 }
 
 /**
- * Reads a block of any implementation.
- * @param given JSON text, or what it was parsed to
- * @throws BlockError when it is none, or one of its hashes is that of another one
+ * Decodes a block written by any implementation.
+ * @param given JSON text, or the value parsed from it.
+ * @throws {BlockError} If it is not a valid block, or one of its hashes does not match its
+ *   contents.
  */
 export function decodeBlock(given: unknown): Block {
   const fields = fieldsOf(given, 'a block', BlockError)
@@ -223,8 +231,8 @@ function rootProblem(root: string, given: string): string {
 type BlockParts = Omit<Block, 'block_hash' | 'merkle_root'>
 
 /**
- * Members in the order of the JSON form.
- * @throws BlockError
+ * Builds a block and computes its hashes. The properties are in the same order as in the JSON form.
+ * @throws {BlockError} If a field is invalid.
  */
 function blockOf(given: BlockParts, time: Timed): Block {
   const block = {
@@ -259,7 +267,10 @@ function hashText(block: Omit<Block, 'block_hash'>): string {
   return `${block.previous_hash}:${block.merkle_root}:${timeText(block)}:${block.nonce}`
 }
 
-/** @param before that of the block before; empty for the first one */
+/**
+ * Computes the hash that covers the whole block.
+ * @param before The previous block's header hash, or an empty string for the first block.
+ */
 function headerHash(
   { block_hash, block_id, difficulty, height, miner, transactions, vector_clock }: Block,
   before: string,

@@ -1,4 +1,4 @@
-/** Chains and the texts they are stored as. */
+/** Converts between chains and their stored form. */
 
 import {
   type BlockRow,
@@ -17,7 +17,8 @@ import { spacedJson } from './text.ts'
 import type { CheckSignature } from './transaction.ts'
 
 /**
- * Blocks that are read at once. To check them takes milliseconds, and then others get their turn.
+ * The number of blocks read at a time. Verifying them takes a few milliseconds, after which other
+ * work can run.
  */
 const PAGE = 100
 
@@ -40,19 +41,20 @@ export function blockRow(block: Block): BlockRow {
 }
 
 export interface LoadOptions {
-  /** Unix seconds: the first block may not be from the future. */
+  /** The current time in Unix seconds. The first block must not be dated in the future. */
   readonly now: number
   readonly rules?: ChainRules
   /**
-   * Nobody else writes there: signatures were checked before they were stored, and the seals show
-   * that they are the same.
+   * Set this if only this node writes to the store. Signatures in sealed blocks are then not
+   * verified again, because they were verified before being stored and the seals prove that they
+   * are unchanged.
    */
   readonly isOwn?: boolean
 }
 
 /**
- * The stored chain with that id, all of it checked.
- * @throws ChainError, BlockError (by way of the promise)
+ * Loads and verifies the stored chain with the given id. Rejects with ChainError if the chain is
+ * missing or unreadable, and with BlockError if a block is invalid.
  */
 export async function loadChain(
   rows: ChainRows,
@@ -77,7 +79,10 @@ export async function loadChain(
 
 const isSealedBefore: CheckSignature = () => undefined
 
-/** @throws ChainError */
+/**
+ * Parses a stored chain's configuration.
+ * @throws {ChainError} If it is not valid JSON.
+ */
 export function configOf({ chain_id: id, consensus_config, crypto_config }: ChainRow): {
   readonly consensus: object
   readonly crypto: object
@@ -96,8 +101,8 @@ export function configOf({ chain_id: id, consensus_config, crypto_config }: Chai
 }
 
 /**
- * The blocks that are stored from a height on. The next ones are read while somebody works on
- * these.
+ * Yields pages of stored blocks, starting at a height. The next page is prefetched while the caller
+ * processes the current one.
  */
 export async function* storedBlocks(
   rows: Pick<ChainRows, 'read'>,
@@ -107,15 +112,15 @@ export async function* storedBlocks(
   let page = rows.read(id, from, PAGE)
   for (let found = await page; found.length > 0; found = await page) {
     page = rows.read(id, (found.at(-1) as BlockRow).height + 1, PAGE)
-    // Whoever stops early does not hear how it went.
+    // Avoid an unhandled rejection if the caller stops early and never awaits this page.
     page.catch(() => {})
     yield found
   }
 }
 
 /**
- * Hands over block after block, and a way to check signatures in other threads meanwhile.
- * @throws BlockError for the first block that is wrong (by way of the promise)
+ * Passes each stored block to `take`, along with a function that verifies signatures in background
+ * threads. Rejects with BlockError for the first invalid block.
  */
 export async function readBlocks(
   rows: Pick<ChainRows, 'read'>,
@@ -138,14 +143,17 @@ export async function readBlocks(
       await signatures.settled(PAGE)
     }
   } catch (error) {
-    // A signature before this block may be wrong too, and then that comes first.
+    // An earlier block may have a bad signature, and that error should be reported first.
     await signatures.settled(0)
     throw error
   }
   await signatures.settled(0)
 }
 
-/** @throws BlockError for a row that is not exactly what a block is stored as */
+/**
+ * Decodes a stored row.
+ * @throws {BlockError} If the row is not exactly the stored form of a valid block.
+ */
 function blockIn(row: BlockRow): Block {
   const { block_hash, block_json: text, height, timestamp } = row
   const differs = (what: string) =>
@@ -160,7 +168,10 @@ function blockIn(row: BlockRow): Block {
   throw differs('its text is not as it was written')
 }
 
-/** Members may stand in another order: those of a clock do in files of Python nodes. */
+/**
+ * Whether stored text matches the block's serialized form, apart from key order. Files from Python
+ * nodes order the keys of a vector clock differently.
+ */
 function isAsPrinted(text: string, block: Block): boolean {
   const printed = blockJson(block)
   if (printed === text) return true
@@ -168,7 +179,7 @@ function isAsPrinted(text: string, block: Block): boolean {
   return spacedJson(given) === text && canonicalJson(given) === canonicalJson(new RawJson(printed))
 }
 
-/** A chain that is in memory, as others are stored. */
+/** Exposes an in-memory chain through the same read interface as stored chains. */
 export function memoryRows(chain: Chain): Pick<ChainRows, 'chains' | 'read'> {
   return {
     chains: async () => [{ ...chainRow(chain), height: chain.height }],
@@ -177,8 +188,8 @@ export function memoryRows(chain: Chain): Pick<ChainRows, 'chains' | 'read'> {
 }
 
 /**
- * Chains in the storage of a node that has no files: one log each, whose state is what the chain
- * says of itself.
+ * Stores a chain in a node's log store, for nodes that have no files. Each chain is one log, whose
+ * state holds the chain's metadata.
  */
 export function chainLogs({ logs }: NodeStorage, id: string): ChainRows {
   const log = `ledger/${id}`
@@ -186,7 +197,7 @@ export function chainLogs({ logs }: NodeStorage, id: string): ChainRows {
   return {
     async chains() {
       const { next, state } = await logs.bounds(log)
-      // The first position is 1, and the first height 0.
+      // Log positions start at 1, while block heights start at 0.
       return state === null ? [] : [{ ...(JSON.parse(state) as ChainRow), height: next - 2 }]
     },
     read: async (_id, height, max) =>

@@ -115,7 +115,7 @@ describe('a chain', () => {
     expect(main.isSurpassedBy(grown(2, 3))).toBe(true)
     expect(grown(2, 3).isSurpassedBy(main)).toBe(false)
     expect(main.isSurpassedBy(grown(2, 3, createChain(createLedgerWorld(5))))).toBe(false)
-    // Work costs nothing, and no hash covers it.
+    // Claiming a high difficulty costs nothing here, and no hash covers it.
     expect(grown(1, 200).isSurpassedBy(grown(1_000_000, 1))).toBe(false)
   })
 

@@ -1,7 +1,7 @@
 /**
- * Chains of blocks. A chain never changes: adding a block returns another one.
+ * An immutable chain of blocks. Adding a block returns a new chain.
  *
- * Both share their blocks, so adding takes the same time at any height.
+ * The old and new chains share their blocks, so adding takes constant time at any height.
  */
 import type { Env } from '../../../base/index.ts'
 import { RawJson } from '../../../wire/index.ts'
@@ -29,22 +29,22 @@ import { spacedJson, timeText } from './text.ts'
 import type { CheckSignature, Transaction, TransactionRules } from './transaction.ts'
 
 /**
- * What those who hold a chain ask of it besides. It is not part of the chain: others may ask for
- * less.
+ * Additional rules that the holder of a chain enforces. They are not part of the chain, so other
+ * holders may be less strict.
  */
 export interface ChainRules {
-  /** The public key of each sender that is known. */
+  /** The public key of each known sender. */
   readonly keys?: Readonly<Record<string, string>>
   /**
-   * Who may make blocks; default: anybody. Blocks are not signed, so this is no protection against
-   * those who lie about their name.
+   * The miners that may create blocks. By default, any miner may. Blocks are not signed, so this
+   * does not protect against a miner that uses a false name.
    */
   readonly authorities?: readonly string[]
 }
 
 export interface ChainInit {
   readonly genesis: Block
-  /** Default: `default`. */
+  /** The chain's id. Defaults to `default`. */
   readonly id?: string | undefined
   readonly consensus?: Partial<ConsensusConfig> | undefined
   readonly crypto?: Partial<CryptoConfig> | undefined
@@ -63,8 +63,8 @@ export interface ChainSummary {
 }
 
 /**
- * The difficulty of a block counts up to this when chains compete: it costs nothing, and no hash
- * covers it.
+ * The cap on a block's difficulty when competing chains are compared. Claiming a high difficulty
+ * costs nothing, and the block hash does not cover it.
  */
 const WORK_COUNTED_MAX = 100
 const DIFFICULTY_MAX = 100
@@ -86,7 +86,7 @@ export class Chain {
   readonly #log: BlockLog
   readonly #totals: Totals
 
-  /** Made by {@link createChain} and {@link decodeChain}. */
+  /** Use {@link createChain} or {@link decodeChain} to create an instance. */
   constructor(parts: ChainParts, log: BlockLog, height: number, totals: Totals) {
     this.id = parts.id
     this.consensus = parts.consensus
@@ -125,7 +125,7 @@ export class Chain {
     for (let height = from; height <= this.height; height++) yield this.#log.at(height) as Block
   }
 
-  /** Fees that a node has received, less those it has paid. */
+  /** Returns the fees that a node has received, minus the fees that it has paid. */
   balance(node: string): number {
     let sum = 0
     for (const { transactions } of this.blocks()) {
@@ -135,28 +135,32 @@ export class Chain {
     return sum
   }
 
-  /** Why a block can not be the next one at the time `now`; undefined: it can. */
+  /** Returns the reason why a block cannot be added at the time `now`, or undefined if it can. */
   problem(block: Block, now: number): string | undefined {
     return blockInconsistency(block) ?? this.#problem(block, now)
   }
 
-  /** @throws BlockError */
+  /**
+   * Returns a new chain with the block appended.
+   * @throws {BlockError} If the block is invalid or does not follow the latest block.
+   */
   add(block: Block, now: number): Chain {
     return this.#with(block, 'Invalid block: cannot be added to chain', this.problem(block, now))
   }
 
   /**
-   * Adds a block that others have taken already: it was not from the future then.
-   * @param given JSON text, or what it was parsed to
-   * @throws BlockError
+   * Appends a block that was already accepted elsewhere. It is validated as of its own timestamp,
+   * because it was not in the future when it was accepted.
+   * @param given JSON text, or the value parsed from it.
+   * @throws {BlockError} If the block is invalid or does not follow the latest block.
    */
   restore(given: unknown): Chain {
     return this.restoreDecoded(decodeBlockAt(this.height + 1, given))
   }
 
   /**
-   * The same for one that was read here.
-   * @throws BlockError
+   * Like `restore`, but takes a block that has already been decoded.
+   * @throws {BlockError} If the block is invalid or does not follow the latest block.
    */
   restoreDecoded(block: Block, checkSignature?: CheckSignature): Chain {
     return this.#with(block, 'Invalid block', this.#problem(block, block.timestamp, checkSignature))
@@ -178,7 +182,8 @@ export class Chain {
     const next = this.height + 1
     if (problem !== undefined)
       throw new BlockError(`${refusal} at height ${next}: ${problem}`, { height: next })
-    // Whoever made the block may have added it to this very chain already.
+    // The block's creator may already have added it to this same chain, in which case the log can
+    // be reused.
     const log =
       this.#log.length === next || this.#log.at(next) === block
         ? this.#log
@@ -187,7 +192,10 @@ export class Chain {
     return new Chain(this, log, next, totalsWith(this.#totals, block))
   }
 
-  /** @param parts default: those of this chain */
+  /**
+   * Returns the chain truncated after `height`.
+   * @param parts The id, configuration and rules of the result. Defaults to those of this chain.
+   */
   #upTo(height: number, parts: ChainParts = this): Chain {
     const totals = this.blocks()
       .take(height + 1)
@@ -196,9 +204,10 @@ export class Chain {
   }
 
   /**
-   * The blocks of another chain, under the id, the configuration and the rules of this one.
-   * @throws ChainError when it has another origin, BlockError for the first block that breaks a
-   *   rule of this one
+   * Returns a chain that has the blocks of `other`, but the id, configuration and rules of this
+   * chain.
+   * @throws {ChainError} If `other` has a different first block.
+   * @throws {BlockError} For the first block that breaks one of this chain's rules.
    */
   following(other: Chain): Chain {
     const isSame = (one: Block | undefined, another: Block | undefined) =>
@@ -215,8 +224,9 @@ export class Chain {
   }
 
   /**
-   * The chain up to a block, to go on from there in another way.
-   * @throws ChainError
+   * Returns a copy of the chain that ends at the given block, so that it can continue differently
+   * from there.
+   * @throws {ChainError} If no block has that hash.
    */
   fork(blockHash: string): Chain {
     const block = this.withHash(blockHash)
@@ -225,7 +235,7 @@ export class Chain {
     return this.#upTo(block.height, { id: `${id}_fork`, consensus, crypto, rules })
   }
 
-  /** The difficulty that keeps the time between blocks near its target. */
+  /** Returns the difficulty that keeps the time between blocks close to its target. */
   nextDifficulty(): number {
     const { block_time_target: target, difficulty_adjustment_interval: interval } = this.consensus
     const { difficulty, timestamp } = this.latest
@@ -251,8 +261,8 @@ export class Chain {
   }
 
   /**
-   * Whether another chain of the same origin has more behind it: more work, or as much and a later
-   * last block.
+   * Whether another chain with the same first block should win over this one, because it has more
+   * work, or equal work and a later last block.
    */
   isSurpassedBy(other: Chain): boolean {
     if (other.genesis.block_hash !== this.genesis.block_hash) return false
@@ -261,13 +271,14 @@ export class Chain {
   }
 }
 
-/** A chain that is in memory has checked its signatures. */
+/** Skips signature checks, because a chain in memory has already verified its signatures. */
 const signedAsItIs: CheckSignature = () => undefined
 
 /**
- * Why a block breaks a rule of its chain that does not follow from the block before it; undefined:
- * it breaks none.
- * @param heightOf the block of a transaction that the chain has already
+ * Checks the chain-wide rules, which cannot be checked from the previous block alone. Returns the
+ * violation, or undefined if there is none.
+ * @param heightOf Returns the height of the block that contains a transaction, if the chain already
+ *   has that transaction.
  */
 export function ruleProblem(
   block: Block,
@@ -293,8 +304,9 @@ export function ruleProblem(
 }
 
 /**
- * A chain of one block.
- * @throws ChainError, BlockError
+ * Creates a chain that contains only its first block.
+ * @throws {ChainError} If the id or configuration is invalid.
+ * @throws {BlockError} If the first block is invalid.
  */
 export function createChain(
   env: Pick<Env, 'clock' | 'random'>,
@@ -304,7 +316,11 @@ export function createChain(
   return begun({ ...init, genesis }, env.clock.wall())
 }
 
-/** @throws ChainError, BlockError */
+/**
+ * Starts a chain from a given first block, which is validated at the time `now`.
+ * @throws {ChainError} If the id or configuration is invalid.
+ * @throws {BlockError} If the first block is invalid.
+ */
 export function begun(
   { consensus, crypto, genesis, id = 'default', rules = {} }: ChainInit,
   now: number,
@@ -326,8 +342,8 @@ export function begun(
 }
 
 /**
- * The chain with one more block.
- * @throws BlockError
+ * Builds the next block from the transactions, and returns the chain with that block appended.
+ * @throws {BlockError} If the block is invalid.
  */
 export function extended(
   env: Pick<Env, 'clock' | 'random'>,
@@ -345,7 +361,7 @@ export function transactionRules({
   return { require_signatures: crypto.require_signatures, keys: rules.keys }
 }
 
-/** As the Python implementation prints it. */
+/** Serializes a chain exactly as the Python implementation does. */
 export function chainJson(chain: Chain): string {
   const { consensus, crypto, genesis, id, latest } = chain
   const summary = spacedJson({
@@ -356,10 +372,11 @@ export function chainJson(chain: Chain): string {
 }
 
 /**
- * Reads a chain of any implementation, and checks all of it.
- * @param given JSON text, or what it was parsed to
- * @param now Unix seconds: the first block may not be from the future
- * @throws ChainError, BlockError
+ * Decodes and fully verifies a chain written by any implementation.
+ * @param given JSON text, or the value parsed from it.
+ * @param now The current time in Unix seconds. The first block must not be dated in the future.
+ * @throws {ChainError} If the chain's structure or configuration is invalid.
+ * @throws {BlockError} If a block is invalid.
  */
 export function decodeChain(given: unknown, now: number, rules: ChainRules = {}): Chain {
   const fields = fieldsOf(given, 'a chain', ChainError)
@@ -372,8 +389,8 @@ export function decodeChain(given: unknown, now: number, rules: ChainRules = {})
 }
 
 /**
- * A block that is to have a height.
- * @throws BlockError
+ * Decodes the block that is expected at `height`, and names that height in any error.
+ * @throws {BlockError} If the block is invalid.
  */
 export function decodeBlockAt(height: number, given: unknown): Block {
   try {

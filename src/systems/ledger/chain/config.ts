@@ -1,14 +1,14 @@
 /**
- * What a chain says of itself: how its blocks are agreed on, and how they are hashed and signed.
- * Names and defaults are those of the JSON form.
+ * A chain's configuration: how its blocks are agreed on, hashed and signed. The names and defaults
+ * match the JSON form.
  */
 import { isObject } from '../../../base/index.ts'
 import { ChainError } from './errors.ts'
 import { spacedJson } from './text.ts'
 
 /**
- * Only `proof_of_work` is checked: hashes begin with `0000`. The others are labels; who may make
- * blocks is up to the `authorities` of those who hold the chain.
+ * Only `proof_of_work` is enforced, by requiring hashes to start with `0000`. The other types are
+ * just labels. The `authorities` rule of each chain holder decides who may create blocks.
  */
 const CONSENSUS_TYPES = [
   'proof_of_authority',
@@ -19,7 +19,7 @@ const CONSENSUS_TYPES = [
 
 export interface ConsensusConfig {
   readonly consensus_type: (typeof CONSENSUS_TYPES)[number]
-  /** Seconds. */
+  /** The target time between blocks, in seconds. */
   readonly block_time_target: number
   readonly difficulty_adjustment_interval: number
   readonly max_transactions_per_block: number
@@ -50,7 +50,10 @@ const cryptoDefaults: CryptoConfig = {
   require_signatures: false,
 }
 
-/** @throws ChainError */
+/**
+ * Fills in the defaults of a consensus configuration and validates it.
+ * @throws {ChainError} If the configuration is invalid.
+ */
 export function consensusOf(given: unknown): ConsensusConfig {
   const config = filled(consensusDefaults, given)
   if (!(CONSENSUS_TYPES as readonly unknown[]).includes(config.consensus_type))
@@ -60,7 +63,10 @@ export function consensusOf(given: unknown): ConsensusConfig {
   return config
 }
 
-/** @throws ChainError */
+/**
+ * Fills in the defaults of a cryptography configuration and validates it.
+ * @throws {ChainError} If the configuration is invalid or names an unsupported algorithm.
+ */
 export function cryptoOf(given: unknown): CryptoConfig {
   const config = filled(cryptoDefaults, given)
   if (config.hash_algorithm !== 'sha256')
@@ -74,7 +80,10 @@ export function configJson(config: ConsensusConfig | CryptoConfig): string {
   return spacedJson(config)
 }
 
-/** Members that the defaults have, each of the same type. */
+/**
+ * Merges `given` over the defaults. Unknown properties are dropped, and each value must have the
+ * same type as its default.
+ */
 function filled<T extends object>(defaults: T, given: unknown): T {
   if (given === undefined) return defaults
   if (!isObject(given)) throw new ChainError('the configuration of a chain is a JSON object')

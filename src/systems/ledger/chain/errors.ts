@@ -1,4 +1,4 @@
-/** What can be wrong with records, each with the place where it is. */
+/** Errors for invalid ledger records. Each one says where the problem is. */
 import { MpregError } from '../../../wire/index.ts'
 
 export class TransactionError extends MpregError {
@@ -6,11 +6,11 @@ export class TransactionError extends MpregError {
   readonly code = 'invalid_transaction'
 }
 
-/** A block that can not be made, read or added. */
+/** A block cannot be created, decoded or added. */
 export class BlockError extends MpregError {
   override readonly name = 'BlockError'
   readonly code = 'invalid_block'
-  /** Of the block; undefined where it has none that can be read. */
+  /** The block's height, or undefined if it could not be read. */
   readonly height: number | undefined
 
   constructor(
@@ -22,7 +22,7 @@ export class BlockError extends MpregError {
   }
 }
 
-/** A chain that is not there, has no blocks, or is another one than expected. */
+/** A chain is missing, has no blocks, or is not the expected chain. */
 export class ChainError extends MpregError {
   override readonly name = 'ChainError'
   readonly code = 'invalid_chain'

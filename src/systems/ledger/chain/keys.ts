@@ -1,18 +1,18 @@
 /**
- * Keys that sign transactions: Ed25519 (RFC 8032), in hex. Signing the same text twice gives the
- * same signature.
+ * Hex-encoded Ed25519 keys (RFC 8032) for signing transactions. Signing is deterministic, so the
+ * same text always gets the same signature.
  */
 import type { Env } from '../../../base/index.ts'
 import { createEd25519 } from '../../../wire/index.ts'
 
 export interface KeyPair {
-  /** 32 bytes. */
+  /** The 32-byte private key, in hex. */
   readonly private_key: string
-  /** 32 bytes. */
+  /** The 32-byte public key, in hex. */
   readonly public_key: string
 }
 
-/** Signs in the name of whoever has the key, and does not give the key away. */
+/** Signs on behalf of a key's owner without exposing the private key. */
 export interface Signer {
   readonly publicKey: string
   sign(text: string): string
@@ -25,12 +25,18 @@ export function generateKeyPair({ random }: Pick<Env, 'random'>): KeyPair {
   return { private_key: privateKey, public_key: publicKeyOf(privateKey) }
 }
 
-/** @throws TypeError when it is not 32 bytes in hex */
+/**
+ * Derives the public key from a private key.
+ * @throws {TypeError} If the private key is not 32 bytes in hex.
+ */
 export function publicKeyOf(privateKey: string): string {
   return ed25519.ed25519PublicKey(privateKey)
 }
 
-/** @throws TypeError when it is not 32 bytes in hex */
+/**
+ * Creates a signer for a private key.
+ * @throws {TypeError} If the private key is not 32 bytes in hex.
+ */
 export function createSigner(privateKey: string): Signer {
   return {
     publicKey: publicKeyOf(privateKey),
@@ -38,12 +44,14 @@ export function createSigner(privateKey: string): Signer {
   }
 }
 
-/** False for anything that is not a valid signature; never throws. */
+/** Verifies a signature. Returns false for any invalid input, and never throws. */
 export function isSignedBy(publicKey: string, signature: string, text: string): boolean {
   return ed25519.ed25519Verify(publicKey, signature, text)
 }
 
-/** The same in another thread, so that many are checked in less time. */
+/**
+ * Like `isSignedBy`, but runs in another thread, so that many signatures can be verified faster.
+ */
 export function isSignedApart(
   publicKey: string,
   signature: string,

@@ -1,8 +1,8 @@
 /**
- * Who holds a chain that grows.
+ * A ledger holds a chain and appends blocks to it.
  *
- * A block is checked, then it is on disk, then others see it. While one is written, more can follow
- * it: they are stored together.
+ * Each block is validated, then written to disk, and only then becomes visible. More blocks can be
+ * added while one is being written, and those are stored together.
  */
 import type { Env } from '../../../base/index.ts'
 import type { ChainRows } from '../../../storage/index.ts'
@@ -13,31 +13,33 @@ import { ChainError } from './errors.ts'
 import type { Transaction } from './transaction.ts'
 
 export interface Ledger {
-  /** What is stored. */
+  /** The chain as it is stored. */
   readonly chain: Chain
-  /** The same with blocks that are being written: what the next one follows. */
+  /**
+   * The chain including blocks that are still being written. The next block must follow this one.
+   */
   readonly head: Chain
   /**
-   * Adds a block that follows `head`.
-   * @returns the chain with it, once it is stored
-   * @throws BlockError, StorageError (by way of the promise)
+   * Adds a block that follows `head`. Rejects with BlockError if the block is invalid, and with
+   * StorageError if it cannot be stored.
+   * @returns The extended chain, once the block is stored.
    */
   add(block: Block): Promise<Chain>
   /**
-   * Makes the next block of transactions.
-   * @throws as {@link add}
+   * Builds the next block from the transactions and adds it. Rejects with the same errors as
+   * {@link add}.
    */
   append(miner: string, transactions: readonly Transaction[]): Promise<Block>
   /**
-   * Takes up the blocks of another chain of the same origin; id and rules stay.
-   * @throws ChainError, BlockError, StorageError (by way of the promise)
+   * Adopts the blocks of another chain that has the same first block, keeping this ledger's id and
+   * rules. Rejects with ChainError, BlockError or StorageError if that fails.
    */
   replace(chain: Chain): Promise<void>
 }
 
 export interface LedgerDeps {
   readonly env: Pick<Env, 'clock' | 'random'>
-  /** Undefined: the chain ends with the process. */
+  /** Where the chain is stored. If it is undefined, the chain is kept only in memory. */
   readonly rows?: ChainRows | undefined
 }
 
@@ -48,7 +50,7 @@ interface Writing {
   readonly reject: (error: unknown) => void
 }
 
-/** A ledger with a chain that is stored already, or need not be. */
+/** Creates a ledger for a chain that is already stored or does not need to be. */
 export function createLedger({ env, rows }: LedgerDeps, initial: Chain): Ledger {
   let chain = initial
   let head = initial
@@ -77,7 +79,10 @@ export function createLedger({ env, rows }: LedgerDeps, initial: Chain): Ledger 
     isWriting = false
   }
 
-  /** Those that follow what was not stored have nothing to follow. */
+  /**
+   * Rejects all pending blocks after a failed write, because they follow a block that was not
+   * stored.
+   */
   function giveUp(error: unknown, group: readonly Writing[] = []): void {
     for (const { reject } of [...group, ...waiting]) reject(error)
     waiting = []
@@ -92,7 +97,10 @@ export function createLedger({ env, rows }: LedgerDeps, initial: Chain): Ledger 
     })
   }
 
-  /** Of a chain that goes on from this one only the new blocks are written. */
+  /**
+   * If the new chain extends the stored one, only the new blocks are written. Otherwise the whole
+   * chain is rewritten.
+   */
   async function store(to: ChainRows, next: Chain): Promise<void> {
     if (next.at(chain.height) !== chain.latest)
       return await to.save(chainRow(next), [...next.blocks()].map(blockRow))
@@ -121,7 +129,7 @@ export function createLedger({ env, rows }: LedgerDeps, initial: Chain): Ledger 
         throw new ChainError(`blocks of chain ${chain.id} are being written: replace it after that`)
       const next = chain.following(other)
       isWriting = true
-      // Blocks that are added meanwhile follow it.
+      // Blocks that are added during the write must follow the new chain.
       head = next
       try {
         if (rows !== undefined) await store(rows, next)
@@ -138,9 +146,11 @@ export function createLedger({ env, rows }: LedgerDeps, initial: Chain): Ledger 
 }
 
 /**
- * A ledger with the chain that is stored under the id of `chain`, or else with this one, which is
- * then stored.
- * @throws ChainError, BlockError, StorageError
+ * Opens the stored chain that has the same id as `chain`. If there is none, it stores and uses
+ * `chain`.
+ * @throws {ChainError} If the stored chain cannot be loaded.
+ * @throws {BlockError} If a stored block is invalid.
+ * @throws {StorageError} If reading or writing fails.
  */
 export async function openLedger(
   { env, rows }: LedgerDeps & { readonly rows: ChainRows },
@@ -152,7 +162,7 @@ export async function openLedger(
   try {
     if (isNew) await rows.append(chainRow(chain), [...chain.blocks()].map(blockRow), '')
   } catch (error) {
-    // Another program may have begun it at the same moment.
+    // Another process may have created the chain at the same moment.
     if (!(await isStored())) throw error
     isNew = false
   }

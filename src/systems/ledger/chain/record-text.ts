@@ -1,17 +1,22 @@
-/** Reading records that come from elsewhere: as text, or as an object that somebody has parsed. */
+/**
+ * Helpers for reading external records, which arrive either as JSON text or as an already parsed
+ * object.
+ */
 import { isObject } from '../../../base/index.ts'
 import { RawJson } from '../../../wire/index.ts'
 import type { Timed } from './text.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
 
-/** Times that are written without a fraction or an exponent. Most texts have none. */
+/**
+ * Matches a timestamp that is written without a fraction or an exponent. Most texts contain none.
+ */
 const INTEGER_TIME = /"timestamp"\s*:\s*-?\d+(?![\d.eE])/
 const INTEGER = /^-?\d+$/
 
 /**
- * The value of a JSON text, in which integer times are `bigint`.
- * @throws SyntaxError
+ * Parses JSON, returning integer timestamps as `bigint`.
+ * @throws {SyntaxError} If the text is not JSON.
  */
 function parseRecord(text: string): unknown {
   if (!INTEGER_TIME.test(text)) return JSON.parse(text)
@@ -23,9 +28,10 @@ function parseRecord(text: string): unknown {
 }
 
 /**
- * The members of a record. Text and {@link RawJson} are parsed, anything else is taken as it is.
- * @param what it should be: `a block`
- * @param Refused the error for what is none
+ * Returns a record's fields. Strings and {@link RawJson} are parsed, and any other value is used as
+ * it is.
+ * @param what The expected kind of record, for the error message, such as `a block`.
+ * @param Refused The error class to throw if the value is not a JSON object.
  */
 export function fieldsOf(
   given: unknown,
@@ -43,7 +49,7 @@ export function fieldsOf(
   throw new Refused(`${what} is a JSON object`)
 }
 
-/** The time of a record; NaN for what is none. */
+/** Reads a record's timestamp. The result is NaN if the value is not a valid timestamp. */
 export function timeOf(given: unknown): Timed {
   if (typeof given === 'number') return { timestamp: given }
   const timestamp = typeof given === 'bigint' ? Number(given) : Number.NaN
@@ -53,19 +59,22 @@ export function timeOf(given: unknown): Timed {
 }
 
 /**
- * Whether a time can have been written as an integer, and lost that when somebody parsed the text.
- * The hash that came with the record shows which it was.
+ * Whether a timestamp may have been written as an integer, a distinction that is lost if the caller
+ * has already parsed the JSON. The record's hash shows which form was used.
  */
 export function mayBeInteger({ is_integer_time: isInteger, timestamp }: Timed): boolean {
   return isInteger !== true && Number.isSafeInteger(timestamp)
 }
 
-/** Whether a value is an integer that JavaScript holds exactly. */
+/** Whether a value is a safe integer. */
 export function isCount(given: unknown): given is number {
   return Number.isSafeInteger(given)
 }
 
-/** A text that has bytes: a lone surrogate has none, and would be hashed as another character. */
+/**
+ * Whether a value is a non-empty, well-formed string. A lone surrogate has no UTF-8 encoding, and
+ * would be hashed as a different character.
+ */
 export function isName(given: unknown): boolean {
   return typeof given === 'string' && given !== '' && given.isWellFormed()
 }

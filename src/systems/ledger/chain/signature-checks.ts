@@ -1,4 +1,4 @@
-/** Signatures that other threads check, in the order of their blocks. */
+/** Verifies signatures in background threads, and reports failures in block order. */
 import { BlockError } from './errors.ts'
 import { isSignedApart } from './keys.ts'
 import {
@@ -27,14 +27,17 @@ export function createSignatureChecks() {
     return undefined
   }
   return {
-    /** Begins to check those of the block at a height, and objects to none. */
+    /**
+     * Returns a checker for the block at this height. It only starts each verification and never
+     * reports a problem itself. Failures surface in `settled`.
+     */
     of(next: number): CheckSignature {
       height = next
       return check
     },
     /**
-     * Resolves when at most `most` are not known yet.
-     * @throws BlockError for the first one that does not fit (by way of the promise)
+     * Waits until at most `most` verifications are outstanding. Rejects with BlockError for the
+     * first invalid signature.
      */
     async settled(most: number): Promise<void> {
       const due = checks.slice(0, Math.max(0, checks.length - most))

@@ -1,10 +1,10 @@
 /**
- * The texts that get hashed, signed and stored.
+ * Produces the texts that are hashed, signed and stored.
  *
- * They are those of the Python implementation, to the last character: a float always shows a
- * fraction or an exponent, members keep their order, there is a blank after each comma and colon,
- * and everything outside printable ASCII is escaped. JavaScript has no floats without a fraction,
- * so `float(1)` of the wire room stands for `1.0`, and a plain `1` for `1`.
+ * They match the Python implementation character for character: a float always has a fraction or an
+ * exponent, properties keep their order, each comma and colon is followed by a space, and
+ * everything outside printable ASCII is escaped. JavaScript cannot tell `1.0` from `1`, so
+ * `float(1)` from the wire module stands for `1.0`, and a plain `1` for `1`.
  */
 import crypto from 'node:crypto'
 import type { Random, Sha256 } from '../../../base/index.ts'
@@ -19,11 +19,11 @@ import {
 } from '../../../wire/index.ts'
 
 export interface Timed {
-  /** Unix seconds. */
+  /** The time, in Unix seconds. */
   readonly timestamp: number
   /**
-   * It was written as an integer, and is hashed as one: `1700000000`. Every other time is hashed
-   * with a fraction: `1700000000.0`.
+   * Set if the timestamp was written as an integer, and is therefore hashed as one: `1700000000`.
+   * All other timestamps are hashed with a fraction: `1700000000.0`.
    */
   readonly is_integer_time?: true
 }
@@ -32,14 +32,14 @@ export function timeText({ is_integer_time: isInteger, timestamp }: Timed): stri
   return isInteger ? String(timestamp) : canonicalFloat(timestamp)
 }
 
-/** JSON of a text, in printable ASCII. */
+/** Encodes a string as JSON, using only printable ASCII. */
 export function quotedText(text: string): string {
   return isPlainText(text) ? `"${text}"` : canonicalJson(text)
 }
 
 /**
- * JSON as Python's `json.dumps` prints it.
- * @throws TypeError for values without a JSON form
+ * Serializes a value in the same way as Python's `json.dumps`.
+ * @throws {TypeError} If the value has no JSON form.
  */
 export function spacedJson(value: unknown): string {
   if (value instanceof RawJson) return spacedText(value.text.trim())
@@ -50,7 +50,7 @@ export function spacedJson(value: unknown): string {
   return `{${members.map(([key, member]) => `${quotedText(key)}: ${spacedJson(member)}`).join(', ')}}`
 }
 
-/** The same for a document that is still text, whose members and numbers stay as they are. */
+/** Reformats JSON text in the same style, preserving its property order and its numbers. */
 function spacedText(text: string): string {
   const parts: string[] = []
   if (text.startsWith('{')) {

@@ -1,15 +1,20 @@
-/** Transactions that wait for a block. A pool never changes: each operation returns another one. */
+/**
+ * An immutable pool of transactions that are waiting for a block. Each update returns a new pool.
+ */
 import { TransactionError } from './errors.ts'
 import { type Transaction, type TransactionRules, transactionProblem } from './transaction.ts'
 
 const SIZE_MAX = 10_000
 
 export class TransactionPool {
-  /** The oldest first. */
+  /** The transactions, oldest first. */
   readonly transactions: readonly Transaction[]
   readonly sizeMax: number
 
-  /** @throws TransactionError for a size that is none, and for more transactions than that */
+  /**
+   * @throws {TransactionError} If `sizeMax` is not positive, or there are more than `sizeMax`
+   *   transactions.
+   */
   constructor(transactions: readonly Transaction[] = [], sizeMax = SIZE_MAX) {
     if (!(sizeMax > 0)) throw new TransactionError('Max size must be positive')
     if (transactions.length > sizeMax)
@@ -21,7 +26,8 @@ export class TransactionPool {
   }
 
   /**
-   * In a full pool the oldest one makes room. A transaction that is in it already changes nothing.
+   * Adds a transaction, dropping the oldest one if the pool is full. Adding a transaction that is
+   * already in the pool has no effect.
    */
   add(transaction: Transaction): TransactionPool {
     if (this.find(transaction.transaction_id)?.signature === transaction.signature) return this
@@ -40,12 +46,14 @@ export class TransactionPool {
     return this.transactions.find(({ transaction_id: id }) => id === transactionId)
   }
 
-  /** The highest fees first, and of equal ones the oldest. */
+  /**
+   * Returns up to `max` transactions, highest fee first. Among equal fees, the oldest comes first.
+   */
   byFee(max: number): Transaction[] {
     return this.transactions.toSorted((a, b) => b.fee - a.fee).slice(0, max)
   }
 
-  /** Those that a chain takes at the time `now`. */
+  /** Returns the transactions that a chain would accept at the time `now`. */
   valid(now: number, rules: TransactionRules): Transaction[] {
     return this.transactions.filter(
       (transaction) => transactionProblem(transaction, now, rules) === undefined,

@@ -52,7 +52,8 @@ describe('a transaction', () => {
     )
     expect(signingText(integer)).toContain(':timestamp=1700000000:')
     expect(transactionJson(integer)).toContain('"timestamp": 1700000000,')
-    // A program that got it as a value has no text any more. The hash shows what the text was.
+    // An application that has parsed the JSON no longer has the original text. The hash shows which
+    // form it had.
     for (const one of [whole, integer])
       expect(decodeTransaction(JSON.parse(transactionJson(one)))).toEqual(one)
   })

@@ -1,8 +1,8 @@
 /**
- * Transactions: who did what, when, signed with the key of whoever answers for it.
+ * A transaction records who did what and when, and is signed with the responsible party's key.
  *
- * A transaction is a plain object with the members of its JSON form; bytes are hex. Its signature
- * covers all that it says, its hash a part.
+ * It is a plain object with the same fields as its JSON form, with bytes in hex. The signature
+ * covers all of its content, while the hash covers only some of the fields.
  */
 import type { Env } from '../../../base/index.ts'
 import { TransactionError } from './errors.ts'
@@ -31,7 +31,7 @@ export interface Transaction extends Timed {
   readonly payload: string
   readonly fee: number
   readonly nonce: number
-  /** Empty: it is not signed. */
+  /** The signature in hex, or an empty string if the transaction is unsigned. */
   readonly signature: string
   readonly public_key: string
   readonly signature_algorithm: string
@@ -41,28 +41,34 @@ export interface Transaction extends Timed {
 export interface TransactionInit extends Partial<Omit<Transaction, 'hash'>> {
   readonly sender: string
   readonly receiver: string
-  /** JSON, in place of a payload. Floats without a fraction are given as `float(1)`. */
+  /** A JSON value to use instead of `payload`. Write a float that has no fraction as `float(1)`. */
   readonly data?: unknown
 }
 
-/** Which transactions a chain takes. */
+/** The rules that decide which transactions a chain accepts. */
 export interface TransactionRules {
   readonly require_signatures: boolean
-  /** The public key of each sender that is known. Others may have any. */
+  /** The public key of each known sender. Other senders may use any key. */
   readonly keys?: Readonly<Record<string, string>> | undefined
 }
 
 /**
- * Names of members with what separates them in the signed text. A name with one of these in it
- * could make two transactions have the same text. URLs have colons, so colons alone are fine.
+ * Matches a field name with its separators, as it appears in the signed text. An id or name that
+ * contained one could give two different transactions the same signed text. Plain colons are
+ * allowed, because URLs contain them.
  */
 const AMBIGUOUS = /:(?:fee|nonce|operation_type|payload|receiver|sender|timestamp|transaction_id)=/
 
-/** Clocks of honest nodes may be so far apart. */
+/**
+ * How far in the future a transaction may be dated, to allow for clock skew between honest nodes.
+ */
 const AHEAD_SECONDS_MAX = 300
 const HEX = /^[0-9a-f]*$/
 
-/** @throws TransactionError */
+/**
+ * Creates an unsigned transaction.
+ * @throws {TransactionError} If a field is invalid.
+ */
 export function createTransaction(
   { clock, random }: Pick<Env, 'clock' | 'random'>,
   { data, ...given }: TransactionInit,
@@ -101,26 +107,32 @@ export function signTransaction(
   }
 }
 
-/** The bytes of a payload. */
+/** Returns a transaction's payload as bytes. */
 export function payloadOf({ payload }: Pick<Transaction, 'payload'>): Uint8Array {
   return Buffer.from(payload, 'hex')
 }
 
 /**
- * What a payload says, if it is JSON.
- * @throws SyntaxError
+ * Parses a transaction's payload as JSON.
+ * @throws {SyntaxError} If the payload is not JSON.
  */
 export function dataOf({ payload }: Pick<Transaction, 'payload'>): unknown {
   return JSON.parse(Buffer.from(payload, 'hex').toString())
 }
 
-/** What a signature covers, and what is a leaf of the block's Merkle tree. */
+/**
+ * Returns the text that is signed. The same text is the transaction's leaf in the block's Merkle
+ * tree.
+ */
 export function signingText(transaction: Omit<Transaction, 'hash'>): string {
   const { fee, nonce, operation_type, payload, receiver, sender, transaction_id: id } = transaction
   return `fee=${fee}:nonce=${nonce}:operation_type=${operation_type}:payload=${payload}:receiver=${receiver}:sender=${sender}:timestamp=${timeText(transaction)}:transaction_id=${id}`
 }
 
-/** Why a chain does not take a transaction at the time `now`; undefined: it does. */
+/**
+ * Returns the reason why a chain would reject a transaction at the time `now`, or undefined if it
+ * would accept it.
+ */
 export function transactionProblem(
   transaction: Transaction,
   now: number,
@@ -129,7 +141,10 @@ export function transactionProblem(
   return inconsistency(transaction) ?? trustProblem(transaction, now, rules)
 }
 
-/** What is wrong with a transaction that a program may have put together by itself. */
+/**
+ * Checks the fields and hash of a transaction that an application may have assembled itself.
+ * Returns the problem, or undefined if it is consistent.
+ */
 export function inconsistency(transaction: Transaction): string | undefined {
   const wrong = fieldProblem(transaction)
   if (wrong !== undefined) return wrong
@@ -138,8 +153,8 @@ export function inconsistency(transaction: Transaction): string | undefined {
 }
 
 /**
- * What is wrong with the signature of a transaction that has one; undefined: nothing, or somebody
- * else looks at it.
+ * Checks the signature of a signed transaction. Returns the problem, or undefined if the signature
+ * is valid or is verified elsewhere.
  */
 export type CheckSignature = (transaction: Transaction) => string | undefined
 
@@ -152,7 +167,10 @@ export function wrongSignature({ public_key: key }: Transaction): string {
   return `its signature does not fit what it says and the key ${key}`
 }
 
-/** The same for one that was made or read here. */
+/**
+ * Checks the timestamp and signature of a transaction that this module created or decoded, so its
+ * fields and hash are known to be valid. Returns the problem, if there is one.
+ */
 export function trustProblem(
   transaction: Transaction,
   now: number,
@@ -170,15 +188,16 @@ export function trustProblem(
   return checkSignature(transaction)
 }
 
-/** As the Python implementation prints it. */
+/** Serializes a transaction exactly as the Python implementation does. */
 export function transactionJson(transaction: Transaction): string {
   return `{"transaction_id": ${quotedText(transaction.transaction_id)}, "sender": ${quotedText(transaction.sender)}, "receiver": ${quotedText(transaction.receiver)}, "operation_type": "${transaction.operation_type}", "payload": "${transaction.payload}", "timestamp": ${timeText(transaction)}, "fee": ${transaction.fee}, "nonce": ${transaction.nonce}, "signature": "${transaction.signature}", "public_key": "${transaction.public_key}", "signature_algorithm": ${quotedText(transaction.signature_algorithm)}, "hash": "${transaction.hash}"}`
 }
 
 /**
- * Reads a transaction of any implementation.
- * @param given JSON text, or what it was parsed to
- * @throws TransactionError when it is none, or its hash is that of another one
+ * Decodes a transaction written by any implementation.
+ * @param given JSON text, or the value parsed from it.
+ * @throws {TransactionError} If it is not a valid transaction, or its hash does not match its
+ *   contents.
  */
 export function decodeTransaction(given: unknown): Transaction {
   const fields = fieldsOf(given, 'a transaction', TransactionError)
@@ -199,8 +218,9 @@ export function decodeTransaction(given: unknown): Transaction {
 }
 
 /**
- * Members in the order of the JSON form.
- * @throws TransactionError
+ * Builds a transaction and computes its hash. The properties are in the same order as in the JSON
+ * form.
+ * @throws {TransactionError} If a field is invalid.
  */
 function transactionOf(given: Omit<Transaction, 'hash'>, time: Timed): Transaction {
   const { public_key = '', signature = '', signature_algorithm = 'ed25519' } = given

@@ -1,5 +1,6 @@
 /**
- * Checking a stored chain from its first block to its last, in little memory however long it is.
+ * Verifies a stored chain from its first block to its last. Blocks are streamed and only their
+ * transaction ids are retained, so even a long chain needs little memory.
  */
 import type { ChainRows } from '../../../storage/index.ts'
 import { type Block, blockProblem } from './block.ts'
@@ -9,17 +10,17 @@ import { consensusOf, cryptoOf } from './config.ts'
 import { BlockError, ChainError } from './errors.ts'
 
 export interface VerifyOptions {
-  /** Default: the only chain that is stored. */
+  /** The chain to verify. It can be omitted if only one chain is stored. */
   readonly chainId?: string | undefined
-  /** Unix seconds: the first block may not be from the future. */
+  /** The current time in Unix seconds. The first block must not be dated in the future. */
   readonly now: number
   readonly rules?: ChainRules | undefined
   /**
-   * Hash of a block that has to be there, or its first 16 digits: without one, blocks that are
-   * missing at the end can not be noticed.
+   * The hash, or at least its first 16 digits, of a block that must be in the chain. Without it,
+   * blocks that are missing from the end cannot be detected.
    */
   readonly expected?: string | undefined
-  /** Called again and again with the number of blocks that are checked. */
+  /** Called periodically with the number of blocks verified so far. */
   readonly onProgress?: ((blocks: number) => void) | undefined
 }
 
@@ -28,12 +29,14 @@ export interface VerifiedChain {
   readonly blocks: number
   readonly transactions: number
   readonly signed: number
-  /** Every block has a hash that covers all of it. */
+  /**
+   * Whether the chain is sealed, meaning that every block has a hash that covers all its fields.
+   */
   readonly is_sealed: boolean
   readonly latest_block_hash: string
-  /** Unix seconds. */
+  /** Time of the latest block, in Unix seconds. */
   readonly latest_timestamp: number
-  /** The keys of each sender, of the first thousand. */
+  /** The public keys used by each sender, for the first 1,000 senders. */
   readonly keys: ReadonlyMap<string, ReadonlySet<string>>
 }
 
@@ -42,8 +45,8 @@ const PROGRESS_BLOCKS = 1_000
 const HASH_START = 16
 
 /**
- * @throws BlockError for the first block that is not as it was made, ChainError when there is no
- *   such chain (by way of the promise)
+ * Verifies a stored chain and summarizes it. Rejects with BlockError for the first block that is
+ * invalid or was changed, and with ChainError if the chain does not exist.
  */
 export async function verifyChain(
   rows: Pick<ChainRows, 'chains' | 'read'>,

@@ -1,4 +1,4 @@
-/** The rules that an organisation votes by. */
+/** The voting rules of an organisation. */
 import { DaoError } from './errors.ts'
 import { DAO_TYPES, type DaoConfig } from './organisation.ts'
 
@@ -18,7 +18,10 @@ const DEFAULTS: Omit<DaoConfig, 'dao_type' | 'membership_type'> = {
 
 export type DaoConfigInit = Partial<DaoConfig> & Pick<DaoConfig, 'dao_type' | 'membership_type'>
 
-/** @throws DaoError */
+/**
+ * Fills in the defaults of a configuration and validates it.
+ * @throws {DaoError} If a value is invalid.
+ */
 export function daoConfig(given: DaoConfigInit): DaoConfig {
   const config: DaoConfig = { ...DEFAULTS, ...given }
   const refuse = (isWrong: boolean, message: string): void => {

@@ -20,7 +20,7 @@ function daoOf(
   )
 }
 
-/** A proposal of the first member, with these votes and its time over. */
+/** Creates a proposal by the first member, casts these votes, and lets the voting period end. */
 function voted(
   world: LedgerWorld,
   before: Dao,

@@ -1,9 +1,8 @@
 /**
- * An organisation that votes: members make proposals, vote on them, and carry out what has passed.
- * Each step is a block of its chain.
+ * A DAO is an organisation whose members make proposals, vote on them, and execute those that pass.
+ * Each step is recorded as a block in its chain.
  *
- * An organisation never changes: each operation returns another one, whose chain has one block
- * more.
+ * An organisation is immutable. Each operation returns a new one, whose chain has one more block.
  */
 import type { Env } from '../../../base/index.ts'
 import { float } from '../../../wire/index.ts'
@@ -34,15 +33,18 @@ import { tally } from './tally.ts'
 export interface DaoInit {
   readonly name: string
   readonly description: string
-  /** Default: `dao_` and a random UUID. */
+  /** The organisation's id. Defaults to `dao_` followed by a random UUID. */
   readonly id?: string | undefined
   readonly config?: Partial<DaoConfigInit> | undefined
-  /** Default: one of its own. */
+  /** The chain that records its steps. By default, a new chain is created. */
   readonly chain?: Chain | undefined
-  /** Signs its blocks where the chain asks for signatures. Default: a new key. */
+  /**
+   * Signs the organisation's transactions if the chain requires signatures. By default, a new key
+   * is generated.
+   */
   readonly signer?: Signer | undefined
   readonly createdAt?: number | undefined
-  /** Default: nobody and nothing. */
+  /** The initial state. By default, there are no members and no proposals. */
   readonly organisation?: Organisation | undefined
 }
 
@@ -52,15 +54,15 @@ export interface ProposalInit
   extends Partial<Pick<Proposal, 'execution_data' | 'metadata' | 'proposal_id' | 'proposal_type'>> {
   readonly title: string
   readonly description: string
-  /** JSON, in place of `execution_data`. */
+  /** A JSON value to use instead of `execution_data`. */
   readonly data?: unknown
 }
 
-/** How carrying out a proposal went; default: well. */
+/** The outcome of executing a proposal. An empty object means success. */
 export interface ExecutionOutcome {
-  /** Hex. */
+  /** The result, in hex. */
   readonly result?: string
-  /** It failed, and can be tried again. */
+  /** The error message if execution failed. The proposal can then be executed again. */
   readonly error?: string
 }
 
@@ -85,7 +87,10 @@ const NOBODY: Organisation = {
 }
 const CHOICES: readonly unknown[] = ['for', 'against', 'abstain']
 
-/** @throws DaoError */
+/**
+ * Creates an organisation.
+ * @throws {DaoError} If the name, description or configuration is invalid.
+ */
 export function createDao(env: DaoEnv, init: DaoInit): Dao {
   const { createdAt = env.clock.wall(), description, id = `dao_${uuid(env.random)}`, name } = init
   if (!name) throw new DaoError('DAO name cannot be empty')
@@ -114,7 +119,7 @@ export class Dao implements Organisation {
   readonly #parts: DaoParts
   readonly #organisation: Organisation
 
-  /** Made by {@link createDao}. */
+  /** Use {@link createDao} to create an instance. */
   constructor(env: DaoEnv, parts: DaoParts, organisation: Organisation) {
     this.#env = env
     this.#parts = parts
@@ -154,17 +159,21 @@ export class Dao implements Organisation {
   get treasury_balance(): number {
     return this.#organisation.treasury_balance
   }
-  /** The one that was made last. */
+  /** The most recently created proposal. */
   get latestProposal(): Proposal | undefined {
     return [...this.proposals.values()].at(-1)
   }
 
-  /** The same organisation, whose next blocks follow those of `chain`. */
+  /** Returns the same organisation, with its future blocks appended to `chain`. */
   on(chain: Chain): Dao {
     return new Dao(this.#env, { ...this.#parts, chain }, this.#organisation)
   }
 
-  /** @throws DaoError */
+  /**
+   * Adds a member.
+   * @throws {DaoError} If the member already exists, has too little voting power, or is otherwise
+   *   invalid.
+   */
   addMember(given: MemberInit): Dao {
     const now = this.#env.clock.wall()
     const { member_id: id, voting_power: power } = given
@@ -197,7 +206,10 @@ export class Dao implements Organisation {
     )
   }
 
-  /** @throws DaoError */
+  /**
+   * Changes a member's voting power.
+   * @throws {DaoError} If the member does not exist or the power is negative.
+   */
   updateVotingPower(memberId: string, power: number): Dao {
     const member = this.#member(memberId, `Member ${memberId} not found`)
     if (!(power >= 0)) throw new DaoError('Voting power cannot be negative')
@@ -211,8 +223,8 @@ export class Dao implements Organisation {
   }
 
   /**
-   * Opens a vote; the proposer pays the deposit.
-   * @throws DaoError
+   * Creates a proposal and opens voting on it. The proposer pays the deposit.
+   * @throws {DaoError} If the proposal is invalid or the proposer is not eligible.
    */
   propose(proposerId: string, given: ProposalInit): Dao {
     const now = this.#env.clock.wall()
@@ -289,8 +301,9 @@ export class Dao implements Organisation {
   }
 
   /**
-   * Votes with the power that the member has now.
-   * @throws DaoError
+   * Casts a vote with the member's current voting power.
+   * @throws {DaoError} If the voter is not a member or has already voted, the proposal is not open
+   *   for voting, or the choice is invalid.
    */
   vote(voterId: string, proposalId: string, choice: VoteChoice, reason = ''): Dao {
     const now = this.#env.clock.wall()
@@ -331,8 +344,8 @@ export class Dao implements Organisation {
   }
 
   /**
-   * Ends a vote whose time is over.
-   * @throws DaoError
+   * Closes a vote whose voting period is over, and records the result.
+   * @throws {DaoError} If the proposal does not exist, is still open, or was already finalized.
    */
   finalize(proposalId: string): Dao {
     const now = this.#env.clock.wall()
@@ -370,7 +383,7 @@ export class Dao implements Organisation {
     }
   }
 
-  /** Why a proposal can not be executed now; undefined: it can. */
+  /** Returns the reason why a proposal cannot be executed now, or undefined if it can. */
   executionProblem(proposalId: string, executorId: string): string | undefined {
     const proposal = this.proposals.get(proposalId)
     if (proposal === undefined) return `Proposal ${proposalId} not found`
@@ -380,8 +393,8 @@ export class Dao implements Organisation {
   }
 
   /**
-   * Records that a member has carried out what was decided.
-   * @throws DaoError
+   * Records that a member has executed a passed proposal.
+   * @throws {DaoError} If the proposal cannot be executed now.
    */
   execute(
     proposalId: string,
@@ -417,14 +430,14 @@ export class Dao implements Organisation {
   }
 
   /**
-   * How a vote stands, or ended.
-   * @throws DaoError
+   * Returns the current or final tally of a proposal.
+   * @throws {DaoError} If the proposal does not exist.
    */
   result(proposalId: string): ProposalResult {
     return tally(this, this.#proposal(proposalId), this.config, this.#env.clock.wall())
   }
 
-  /** Proposals that can be voted on now. */
+  /** Returns the proposals that are open for voting. */
   activeProposals(): Proposal[] {
     const now = this.#env.clock.wall()
     return [...this.proposals.values()].filter(
@@ -433,7 +446,7 @@ export class Dao implements Organisation {
     )
   }
 
-  /** What a member voted, the latest first. */
+  /** Returns a member's votes, newest first. */
   votesBy(memberId: string): Vote[] {
     return [...this.votes.values()]
       .flat()

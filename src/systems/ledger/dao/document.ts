@@ -1,6 +1,6 @@
 /**
- * The JSON form of an organisation. It begins as that of the Python implementation, which leaves
- * out what was proposed and voted, and can not be read back; this one has all of it.
+ * The JSON form of an organisation. It extends the Python implementation's form, which omits
+ * proposals and votes and therefore cannot be loaded again. This form contains the full state.
  */
 import { type Env, isObject } from '../../../base/index.ts'
 import { float, RawJson } from '../../../wire/index.ts'
@@ -43,7 +43,10 @@ export interface DaoStatistics {
   }
 }
 
-/** @param now Unix seconds */
+/**
+ * Computes an organisation's statistics.
+ * @param now The current time, in Unix seconds.
+ */
 export function daoStatistics(dao: Dao, now: number): DaoStatistics {
   const { chain, config, members, treasury_balance, votes } = dao
   const proposals = [...dao.proposals.values()]
@@ -75,7 +78,10 @@ export function daoStatistics(dao: Dao, now: number): DaoStatistics {
   }
 }
 
-/** @param now Unix seconds */
+/**
+ * Serializes an organisation, including its chain.
+ * @param now The current time, in Unix seconds.
+ */
 export function daoJson(dao: Dao, now: number): string {
   const { chain, config, executions, members, proposals, treasury_balance, votes } = dao
   const statistics = daoStatistics(dao, now)
@@ -105,7 +111,10 @@ function byKey<T>(map: ReadonlyMap<string, T>, shown: (value: T) => unknown): ob
   return Object.fromEntries([...map].map(([key, value]) => [key, shown(value)]))
 }
 
-/** Members that are floats in the Python implementation, whatever they are now. */
+/**
+ * Marks the named properties to be written as floats, as in the Python implementation, even if they
+ * are whole numbers.
+ */
 function floats<T extends object>(value: T, names: readonly (keyof T)[]): object {
   return {
     ...value,
@@ -119,8 +128,11 @@ export interface DecodeDaoOptions {
 }
 
 /**
- * @param given what {@link daoJson} printed, or what that was parsed to.
- * @throws DaoError, ChainError, BlockError
+ * Restores an organisation from its JSON form.
+ * @param given The output of {@link daoJson}, or the value parsed from it.
+ * @throws {DaoError} If the organisation is incomplete or inconsistent.
+ * @throws {ChainError} If its chain is malformed.
+ * @throws {BlockError} If one of its blocks is invalid.
  */
 export function decodeDao(
   env: Pick<Env, 'clock' | 'random'>,
@@ -155,7 +167,7 @@ export function decodeDao(
   return dao
 }
 
-/** What does not fit together in an organisation; undefined: all does. */
+/** Returns the first inconsistency in an organisation, or undefined if there is none. */
 export function daoProblem({ members, proposals, votes }: Dao): string | undefined {
   for (const member of members.values())
     if (!(powerOf(member) >= 0)) return `Member ${member.member_id} has less than no voting power`

@@ -1,8 +1,6 @@
 import { MpregError } from '../../../wire/index.ts'
 
-/**
- * An organisation does not do what was asked, for its rules do not allow it. Nothing was changed.
- */
+/** An organisation refused an operation because its rules do not allow it. Nothing was changed. */
 export class DaoError extends MpregError {
   override readonly name = 'DaoError'
   readonly code = 'refused_by_dao'

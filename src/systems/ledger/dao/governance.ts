@@ -1,6 +1,6 @@
 /**
- * An organisation that votes on a ledger others write to as well: one step after the other, and
- * each is stored before it counts.
+ * Runs an organisation on a ledger that has other writers too. Operations run one at a time, and
+ * each takes effect only once it has been stored.
  */
 import { describeThrown, type Env, KeyedMutex } from '../../../base/index.ts'
 import type { Ledger } from '../chain/ledger.ts'
@@ -9,18 +9,22 @@ import { DaoError } from './errors.ts'
 import type { Execution, Proposal, ProposalResult, VoteChoice } from './organisation.ts'
 
 export interface Governance {
-  /** As it is stored. */
+  /** The organisation's state as it is stored. */
   readonly dao: Dao
-  /** @throws DaoError, StorageError (as all of these, by way of the promise) */
+  /**
+   * Adds a member. Like every method here, it rejects with DaoError if the rules do not allow the
+   * operation, and with StorageError if the operation cannot be stored.
+   */
   addMember(member: MemberInit): Promise<void>
   updateVotingPower(memberId: string, power: number): Promise<void>
   propose(proposerId: string, proposal: ProposalInit): Promise<Proposal>
   vote(voterId: string, proposalId: string, choice: VoteChoice, reason?: string): Promise<void>
-  /** Ends a vote whose time is over. */
+  /** Closes a vote whose voting period is over, and returns the result. */
   finalize(proposalId: string): Promise<ProposalResult>
   /**
-   * Carries out what was decided, once.
-   * @param run does it; when it fails, that is recorded, and the proposal can be tried again
+   * Executes a passed proposal once.
+   * @param run Performs the action. If it fails, the failure is recorded and the proposal can be
+   *   executed again.
    */
   execute(
     proposalId: string,

@@ -1,6 +1,6 @@
 /**
- * What an organisation consists of: members, proposals and votes, by the names of their JSON form.
- * Times are Unix seconds.
+ * The types of an organisation's state: members, proposals and votes. Field names match the JSON
+ * form, and times are in Unix seconds.
  */
 
 export const DAO_TYPES = [
@@ -23,7 +23,7 @@ export const PROPOSAL_TYPES = [
   'protocol_upgrade',
 ] as const
 
-/** Makes the blocks of all organisations, and no others. */
+/** The miner name on the blocks of all organisations. No other blocks use it. */
 export const DAO_MINER = 'dao_manager'
 
 export type DaoType = (typeof DAO_TYPES)[number]
@@ -40,7 +40,7 @@ export type ProposalStatus =
 
 export interface DaoConfig {
   readonly dao_type: DaoType
-  /** A label. */
+  /** A descriptive label that has no effect on behaviour. */
   readonly membership_type:
     | 'token_holder'
     | 'stake_based'
@@ -48,28 +48,31 @@ export interface DaoConfig {
     | 'reputation_based'
     | 'delegation_based'
   readonly voting_period_seconds: number
-  /** Between the end of the vote and the first moment at which the proposal can be executed. */
+  /**
+   * The delay between the end of voting and the earliest time at which the proposal can be
+   * executed.
+   */
   readonly execution_delay_seconds: number
-  /** Share of all voting power that has to take part; abstentions count. */
+  /** The fraction of total voting power that must take part. Abstentions count as taking part. */
   readonly quorum_threshold: number
-  /** Share of the votes for and against that has to be for. */
+  /** The fraction of the votes that must be in favour, not counting abstentions. */
   readonly approval_threshold: number
-  /** Tokens. */
+  /** The number of tokens that a member pays to make a proposal. */
   readonly proposal_deposit: number
   readonly minimum_voting_power: number
-  /** Proposals of one member within the cool-down. */
+  /** The maximum number of proposals that one member can make within the cooldown period. */
   readonly max_proposals_per_member: number
   readonly proposal_cooldown_seconds: number
-  /** In place of `approval_threshold`, for emergency actions. */
+  /** The threshold that replaces `approval_threshold` for emergency actions. */
   readonly emergency_threshold: number
   /**
-   * A deposit goes back to its proposer when the vote has a quorum, and to the treasury otherwise.
-   * False: it is gone, as on Python nodes.
+   * If true, a deposit is returned to its proposer when the vote reaches a quorum, and goes to the
+   * treasury otherwise. If false, the deposit is lost, as on Python nodes.
    */
   readonly returns_deposits: boolean
   /**
-   * The quorum is a share of the power that all had when the proposal was made. False: of what they
-   * have now, as on Python nodes.
+   * If true, the quorum is based on the total voting power at the time of the proposal. If false,
+   * it is based on the current total, as on Python nodes.
    */
   readonly keeps_total_power: boolean
 }
@@ -80,9 +83,9 @@ export interface Member {
   readonly token_balance: number
   readonly reputation_score: number
   readonly joined_at: number
-  /** A note: votes are cast by members themselves. */
+  /** This field is informational only. Members always cast their own votes. */
   readonly delegated_to: string | null
-  /** Others have no power. */
+  /** Whether the member is active. Inactive members have no voting power. */
   readonly is_active: boolean
   readonly metadata: Readonly<Record<string, unknown>>
 }
@@ -93,7 +96,7 @@ export interface Proposal {
   readonly proposal_type: ProposalType
   readonly title: string
   readonly description: string
-  /** Hex. */
+  /** The data for executing the proposal, in hex. */
   readonly execution_data: string
   readonly created_at: number
   readonly voting_starts_at: number
@@ -102,7 +105,9 @@ export interface Proposal {
   readonly deposit_amount: number
   readonly status: ProposalStatus
   readonly metadata: Readonly<Record<string, unknown>>
-  /** When it was made; only with `keeps_total_power`. */
+  /**
+   * The total voting power at the time of the proposal. It is set only with `keeps_total_power`.
+   */
   readonly total_voting_power?: number
 }
 
@@ -121,7 +126,7 @@ export interface Execution {
   readonly executor_id: string
   readonly execution_status: 'executed' | 'failed'
   readonly executed_at: number
-  /** Hex. */
+  /** The result, in hex. */
   readonly execution_result: string
   readonly gas_used: number
   readonly error_message: string
@@ -141,11 +146,11 @@ export interface ProposalResult {
   readonly approval_rate: number
 }
 
-/** Never changes: whoever changes something makes another one. */
+/** The immutable state of an organisation. Each change creates a new object. */
 export interface Organisation {
   readonly members: ReadonlyMap<string, Member>
   readonly proposals: ReadonlyMap<string, Proposal>
-  /** By proposal, in the order they were cast. */
+  /** The votes on each proposal, in the order in which they were cast. */
   readonly votes: ReadonlyMap<string, readonly Vote[]>
   readonly executions: ReadonlyMap<string, Execution>
   readonly treasury_balance: number

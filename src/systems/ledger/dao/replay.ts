@@ -1,9 +1,9 @@
 /**
- * An organisation as its chain records it: who holds a copy of the chain can see who voted what,
- * and counts for himself.
+ * Rebuilds an organisation from its chain. Anyone with a copy of the chain can see how each member
+ * voted, and count the votes independently.
  *
- * A chain does not record the rules of the vote, nor notes about members and proposals: whoever
- * reads it brings the rules.
+ * The chain does not record the voting rules or informational notes about members and proposals, so
+ * the caller must supply the rules.
  */
 import { type Env, isObject } from '../../../base/index.ts'
 import type { Chain } from '../chain/chain.ts'
@@ -18,7 +18,7 @@ import {
   type Vote,
 } from './organisation.ts'
 
-/** An organisation while its steps are read. */
+/** The mutable state of an organisation during replay. */
 interface Draft {
   readonly members: Map<string, Member>
   readonly proposals: Map<string, Proposal>
@@ -28,8 +28,9 @@ interface Draft {
 }
 
 /**
- * @param init as it was created, with its id.
- * @throws DaoError
+ * Replays a chain and returns the resulting organisation.
+ * @param init The options with which the organisation was created, including its id.
+ * @throws {DaoError} If the options are invalid.
  */
 export function replayDao(
   env: Pick<Env, 'clock' | 'random'>,
@@ -46,8 +47,8 @@ export function replayDao(
     treasury_balance: 0,
   }
   for (const { miner, transactions } of chain.blocks()) {
-    // Others can put on record whatever they like, a vote of somebody else too. It is in no block
-    // of an organisation.
+    // Other writers can record anything, including a vote in another member's name. Such records
+    // are never in a block mined by an organisation, so they are skipped.
     if (miner !== DAO_MINER) continue
     for (const transaction of transactions)
       if (transaction.receiver === init.id) take(transaction, draft, config)
@@ -118,7 +119,10 @@ function take(transaction: Transaction, draft: Draft, config: Dao['config']): vo
   }
 }
 
-/** Undefined: it is none of the steps above. */
+/**
+ * Parses a transaction's payload. Returns undefined if it is not a JSON object, and so cannot be
+ * one of the organisation's steps.
+ */
 function readable(transaction: Transaction): Readonly<Record<string, unknown>> | undefined {
   try {
     const data = dataOf(transaction)
@@ -154,7 +158,10 @@ interface VoteResult {
   readonly quorum_reached: boolean
 }
 
-/** The deposit goes back to the proposer, or to the treasury if too few have voted. */
+/**
+ * Closes a proposal. If deposits are returned, the deposit goes back to the proposer, or to the
+ * treasury if there was no quorum.
+ */
 function finalize(
   proposal: Proposal,
   { passed, quorum_reached: hasQuorum }: VoteResult,

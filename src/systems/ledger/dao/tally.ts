@@ -1,4 +1,4 @@
-/** How a vote stands, or ended. */
+/** Computes the current or final result of a vote. */
 import {
   type DaoConfig,
   type Organisation,

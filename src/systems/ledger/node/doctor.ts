@@ -1,15 +1,15 @@
-/** The doctor's rule for ledgers: one that can not be written. */
+/** The doctor rule for ledgers. It reports a ledger that cannot be written. */
 import { commands, doctorOf, type Examination, factsOf, rule } from '../../../telemetry/index.ts'
 
 export interface LedgerFacts {
-  /** Its file, or what else keeps it. */
+  /** The path of the ledger's file, or a description of where else it is kept. */
   readonly place: string
-  /** Why the latest record could not be stored. */
+  /** The reason why the latest record could not be stored. */
   readonly error?: string | undefined
 }
 
 export interface LedgerNodeFacts {
-  /** Absent: the node keeps no ledger, or is of an older version. */
+  /** This is absent if the node keeps no ledger or runs an older version. */
   readonly ledger?: LedgerFacts
 }
 
@@ -36,7 +36,7 @@ export const ledgerDoctor = doctorOf(
       command: ({ place }) => commands.storageBeside(place),
       machine: ({ node }) => node,
       nodes: ({ node }) => [node],
-      // A full disk is one fault.
+      // Link this finding to the node's storage, so that a full disk is reported as a single fault.
       effects: ({ node }) => [`storage:${node}`],
     }),
   ],

@@ -1,4 +1,4 @@
-/** One block of the ledger: what it says, who signed it, and whether it is still as it was made. */
+/** Explains one ledger block: its contents, who signed it, and whether it is unchanged. */
 import type { Explanation } from '../../../telemetry/index.ts'
 import { type Block, blockInconsistency } from '../chain/block.ts'
 import type { Chain } from '../chain/chain.ts'
@@ -7,10 +7,13 @@ import { payloadOf, type Transaction } from '../chain/transaction.ts'
 const PAYLOAD_SHOWN_MAX = 200
 const TRANSACTIONS_SHOWN_MAX = 50
 
-/** Lists show hashes cut to this. */
+/** Matches an abbreviated hash, such as those that listings show. */
 const HASH_START = /^[0-9a-f]{16,63}$/
 
-/** @param asked a height, the hash of a block or its first 16 digits, or the id of a transaction */
+/**
+ * Builds the explanation for one block.
+ * @param asked A height, a block hash or at least its first 16 digits, or a transaction id.
+ */
 export function explainBlock(chain: Chain, asked: string): Explanation {
   const block = /^\d{1,15}$/.test(asked)
     ? chain.at(Number(asked))

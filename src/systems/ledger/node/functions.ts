@@ -1,6 +1,6 @@
 /**
- * The ledger of a node for programs elsewhere: they read its blocks and check them by themselves,
- * and send what they have signed.
+ * Exposes a node's ledger to remote applications. They can read its blocks to verify them
+ * independently, and submit signed transactions.
  */
 
 import { RawJson } from '../../../wire/index.ts'
@@ -15,14 +15,15 @@ export interface LedgerFunctionsDeps {
   readonly chain: () => Chain
   readonly publicKey: () => string
   /**
-   * @returns the block that has it.
-   * @throws TransactionError, BlockError, StorageError (by way of the promise)
+   * Records a signed transaction. Rejects with TransactionError, BlockError or StorageError if it
+   * is refused or cannot be stored.
+   * @returns The block that contains the transaction.
    */
   readonly submit: (transaction: unknown) => Promise<Block>
 }
 
 const BLOCKS_MAX = 100
-/** One answer has to fit into a frame. */
+/** The size limit of one response, which must fit into a frame. */
 const CHARACTERS_MAX = 500_000
 
 export function ledgerFunctions(deps: LedgerFunctionsDeps): SystemFunction[] {

@@ -1,4 +1,4 @@
-/** The ledger of one node in numbers. */
+/** Statistics of one node's ledger. */
 import { counter, gauge, type MetricSection, metricTable } from '../../../telemetry/index.ts'
 
 export interface LedgerSnapshot {
@@ -7,7 +7,7 @@ export interface LedgerSnapshot {
   readonly transactions: number
   readonly latest_block_hash: string
   readonly public_key: string
-  /** Transactions of programs that were not taken. */
+  /** The number of transactions from applications that were refused. */
   readonly refused: number
 }
 

@@ -1,4 +1,4 @@
-/** The ledger API of a node in this process. */
+/** The ledger API of an in-process node. */
 import type { Block } from '../chain/block.ts'
 import type { Signer } from '../chain/keys.ts'
 import type { Ledger } from '../chain/ledger.ts'
@@ -6,19 +6,21 @@ import type { OperationType } from '../chain/transaction.ts'
 import type { DaoInit } from '../dao/dao.ts'
 import type { Governance } from '../dao/governance.ts'
 
-/** A chain that this node keeps, in which every transaction is signed and every block sealed. */
+/** This node's ledger. Every transaction in it is signed, and every block is sealed. */
 export interface NodeLedger extends Ledger {
-  /** The key of this node. It signs what the node records, and votes of its organisations. */
+  /** This node's signing key. It signs the node's records and the votes of its organisations. */
   readonly signer: Signer
   /**
-   * Puts something on record in the name of this node: JSON, signed, in a block of its own.
-   * @returns the block, once it is stored
-   * @throws StorageError, TransactionError for more than 1 MiB (by way of the promise)
+   * Records a JSON value on behalf of this node, as a signed transaction in its own block. Rejects
+   * with TransactionError if the value exceeds 1 MiB, and with StorageError if it cannot be stored.
+   * @returns The block, once it is stored.
    */
   record(data: unknown, options?: RecordOptions): Promise<Block>
   /**
-   * An organisation that votes on this ledger. After a restart it is as the ledger has it.
-   * @throws DaoError, ChainError
+   * Opens an organisation that votes on this ledger. After a restart, its state is rebuilt from the
+   * ledger.
+   * @throws {DaoError} If the options are invalid.
+   * @throws {ChainError} If the node has not started yet.
    */
   govern(
     organisation: Omit<DaoInit, 'chain' | 'organisation' | 'signer'> & { readonly id: string },
@@ -26,8 +28,8 @@ export interface NodeLedger extends Ledger {
 }
 
 export interface RecordOptions {
-  /** Whom it is about, or for; default: the cluster of the node. */
+  /** The subject or recipient of the record. Defaults to the node's cluster. */
   readonly receiver?: string | undefined
-  /** Default: `message`. */
+  /** The operation type. Defaults to `message`. */
   readonly type?: OperationType | undefined
 }

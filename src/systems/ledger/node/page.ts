@@ -1,6 +1,5 @@
 /**
- * What the dashboard shows of ledgers. Of records it shows how many there are, and never what they
- * say.
+ * The dashboard page for ledgers. It shows how many records there are, but never their contents.
  */
 import type { SystemPage } from '../../contract/index.ts'
 

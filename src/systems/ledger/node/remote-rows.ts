@@ -1,13 +1,16 @@
 /**
- * The chain that another node keeps, read by calls to it. Nothing of it is believed: whoever reads
- * it checks it.
+ * Reads another node's chain through remote calls. The data is not trusted, so the reader must
+ * verify it.
  */
 import type { BlockRow, ChainRows, StoredChain } from '../../../storage/index.ts'
 import { scanArray } from '../../../wire/index.ts'
 import { decodeBlockAt } from '../chain/chain.ts'
 import { blockRow } from '../chain/chain-store.ts'
 
-/** @param call returns the answer of a function as JSON text */
+/**
+ * Creates a read-only view of a remote chain.
+ * @param call Calls a function on the remote node, and returns its result as JSON text.
+ */
 export function remoteRows(
   call: (fun: string, ...args: readonly unknown[]) => Promise<string>,
 ): Pick<ChainRows, 'chains' | 'read'> {

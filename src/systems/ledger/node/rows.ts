@@ -1,4 +1,4 @@
-/** The rows of the ledger's page. */
+/** Builds the table rows for the ledger's dashboard page. */
 import type { SystemTableRow } from '../../contract/index.ts'
 import type { Chain } from '../chain/chain.ts'
 import type { Dao } from '../dao/dao.ts'
@@ -6,17 +6,20 @@ import type { Proposal } from '../dao/organisation.ts'
 
 export interface LedgerState {
   readonly chain: Chain
-  /** Why the latest record could not be stored. */
+  /** The reason why the latest record could not be stored. */
   readonly problem: string | undefined
-  /** False: it ends with the node. */
+  /** Whether the ledger is persisted. If not, it is lost when the node stops. */
   readonly isKept: boolean
   readonly bytes: number | undefined
-  /** Unix seconds; undefined: there was nothing to check. */
+  /**
+   * When the chain was verified, in Unix seconds, or undefined if there was no stored chain to
+   * verify.
+   */
   readonly checkedAt: number | undefined
   readonly refused: number
 }
 
-/** Rows of one table. */
+/** The maximum number of rows in one table. */
 const SHOWN_MAX = 200
 
 export function ledgerRow(ledger: LedgerState): SystemTableRow {
@@ -53,7 +56,10 @@ export function organisationRows(organisations: readonly Dao[]): SystemTableRow[
   })
 }
 
-/** Votes that are open, and what they have left to do. The oldest first: they wait longest. */
+/**
+ * Lists the proposals that are open or still need action. The oldest come first, because they have
+ * waited longest.
+ */
 export function voteRows(organisations: readonly Dao[], now: number): SystemTableRow[] {
   const rows = organisations.flatMap((dao) =>
     [...dao.proposals.values()].flatMap((proposal) => {
@@ -73,7 +79,7 @@ export function voteRows(organisations: readonly Dao[], now: number): SystemTabl
   return rows.sort((a, b) => a.ends_at - b.ends_at).slice(0, SHOWN_MAX)
 }
 
-/** Undefined: nothing is left to do. */
+/** Describes a proposal's state, or returns undefined if it needs no further action. */
 function stateOf(
   dao: Dao,
   { execution_time, proposal_id: id, status, voting_ends_at }: Proposal,

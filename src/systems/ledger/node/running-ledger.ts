@@ -1,6 +1,6 @@
 /**
- * The ledger of a running node. With storage in a file it has a file of its own beside that, which
- * Python programs can open too.
+ * The ledger of a running node. If the node's storage is a file, the ledger gets its own file next
+ * to it, which Python applications can also open.
  */
 import { dirname, join } from 'node:path'
 import { type Env, type LogScope, printable } from '../../../base/index.ts'
@@ -30,26 +30,28 @@ import { ledgerRow, organisationRows, voteRows } from './rows.ts'
 const FILE = 'ledger.sqlite'
 const NAMESPACE = 'mpreg:ledger'
 const KEY = 'private_key'
-/** The chain is in memory, and others read whole blocks of it. */
+/**
+ * Records are limited in size, because the chain is held in memory and clients read whole blocks.
+ */
 const RECORD_BYTES_MAX = 2 ** 20
 const NAME_CHARACTERS_MAX = 1_000
 const REASON_SHOWN_MAX = 200
 
-/** What the node has open. */
+/** The node's open ledger and the resources that go with it. */
 interface Opened {
   readonly ledger: Ledger
   readonly signer: Signer
   readonly rows: ChainRows | undefined
   readonly place: string
-  /** Unix seconds: all that was there was checked then. */
+  /** When the ledger was opened and all its existing blocks were verified, in Unix seconds. */
   readonly openedAt: number
 }
 
-/** The ledger file of a node: opened before the node starts, and closed when it stops. */
+/** Manages a node's ledger, which is opened before the node starts and closed when it stops. */
 class LedgerBook {
-  /** Transactions of programs that were refused. */
+  /** The number of transactions from applications that were refused. */
   refused = 0
-  /** Why the latest record could not be stored. */
+  /** The reason why the latest record could not be stored. */
   problem: string | undefined
   readonly organisations = new Map<string, Governance>()
   readonly #host: SystemHost
@@ -65,7 +67,10 @@ class LedgerBook {
     return this.#opened
   }
 
-  /** @throws ChainError before the node has started */
+  /**
+   * The open ledger.
+   * @throws {ChainError} If the node has not started yet.
+   */
   get running(): Opened {
     if (this.#opened === undefined)
       throw new ChainError('the ledger of this node is not open yet: start the node first')
@@ -80,7 +85,8 @@ class LedgerBook {
     if (stored?.remark !== undefined) this.#log.warn(stored.remark)
     const rows = stored && this.#watched(stored)
     const signer = await signerIn(env, storage)
-    // The chain goes on when the node gets another name.
+    // Use the stored chain's id if there is one, so that the chain continues after the node is
+    // renamed.
     const id = (await rows?.chains())?.[0]?.chain_id ?? usualId
     const begun = createChain(env, {
       id,
@@ -124,7 +130,7 @@ class LedgerBook {
     return block
   }
 
-  /** Takes a transaction that a program has signed. */
+  /** Records a transaction that an application has signed. */
   async submit(given: unknown): Promise<Block> {
     try {
       const transaction = decodeTransaction(given)
@@ -144,7 +150,7 @@ class LedgerBook {
     }
   }
 
-  /** The same rows. Each write notes whether it could be stored. */
+  /** Wraps the store so that each write sets or clears `problem`. */
   #watched(rows: ChainRows): ChainRows {
     const noting = async (stored: Promise<void>): Promise<void> => {
       try {
@@ -225,7 +231,7 @@ export function createRunningLedger(
   }
 }
 
-/** What programs use as `node.ledger`. */
+/** Creates the API that applications use as `node.ledger`. */
 function nodeLedger({ env, nodeId, settings }: SystemHost, book: LedgerBook): NodeLedger {
   return {
     get chain() {
@@ -255,7 +261,10 @@ function nodeLedger({ env, nodeId, settings }: SystemHost, book: LedgerBook): No
   }
 }
 
-/** A node keeps its key as long as its storage. */
+/**
+ * Loads or creates the node's signing key. The key is kept in the node's storage and lasts as long
+ * as that does.
+ */
 async function signerIn(env: Env, storage: NodeStorage | undefined): Promise<Signer> {
   const kept = await storage?.keys.get(NAMESPACE, KEY, 0)
   const key = kept ?? generateKeyPair(env).private_key

@@ -1,6 +1,6 @@
 import { MpregError } from '../../../wire/index.ts'
 
-/** A ledger-backed queue does not take a message, a route or a decision. */
+/** A ledger-backed queue refused a message, a route or a decision. */
 export class LedgerQueueError extends MpregError {
   override readonly name = 'LedgerQueueError'
   readonly code = 'refused_by_ledger_queue'

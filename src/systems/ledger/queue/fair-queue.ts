@@ -1,6 +1,6 @@
 /**
- * A queue by priority that nobody can take for himself: who sends much waits longer, and does not
- * get all deliveries in a row.
+ * A priority queue that no sender can monopolize. A sender that sends many messages waits longer,
+ * and cannot get every delivery in a row.
  */
 import type { Env } from '../../../base/index.ts'
 import { LedgerQueueError } from './errors.ts'
@@ -23,12 +23,12 @@ export class FairQueue {
   readonly messages: QueueMessage[] = []
   readonly #clock: Env['clock']
   readonly #policies: Policies
-  /** Senders of the latest deliveries. */
+  /** The senders of the most recently delivered messages. */
   readonly #history: string[] = []
   readonly #sent = new Map<string, number>()
-  /** Monotonic. */
+  /** Start of the current quota window, on the monotonic clock. */
   #windowStartMs: number
-  /** When messages were made, monotonic. */
+  /** Each message's creation time, on the monotonic clock. */
   readonly #madeMs = new WeakMap<QueueMessage, number>()
 
   constructor({ clock }: Pick<Env, 'clock'>, policies: Policies) {
@@ -38,8 +38,10 @@ export class FairQueue {
   }
 
   /**
-   * @returns the message with what it costs.
-   * @throws LedgerQueueError
+   * Adds a message to the queue.
+   * @returns The message, with `processing_fee` set to the fee that was charged.
+   * @throws {LedgerQueueError} If the sender is over its quota, the offered fee is too low, or the
+   *   queue is full.
    */
   add(given: QueueMessage): QueueMessage {
     this.#renewWindow()
@@ -66,7 +68,10 @@ export class FairQueue {
     return message
   }
 
-  /** Seconds since a message was made, whatever was done to the wall clock since it came. */
+  /**
+   * Returns a message's age in seconds. Changes to the wall clock after the message arrived have no
+   * effect.
+   */
   ageOf(message: QueueMessage): number {
     const nowMs = this.#clock.monotonic()
     const known = this.#madeMs.get(message)
@@ -76,14 +81,17 @@ export class FairQueue {
     return age
   }
 
-  /** Takes a message back that could not be delivered: it has paid, and counts no second time. */
+  /**
+   * Requeues a message that could not be delivered. It is not charged again, and does not count
+   * against the sender's quota again.
+   */
   retry(message: QueueMessage, retryCount: number = message.retry_count): void {
     const again = { ...message, retry_count: retryCount }
     this.#madeMs.set(again, this.#clock.monotonic() - this.ageOf(message) * 1000)
     this.#insert(again)
   }
 
-  /** Undefined: none waits. */
+  /** Removes and returns the next message, or undefined if the queue is empty. */
   take(): QueueMessage | undefined {
     this.#renewWindow()
     if (this.messages.length === 0) return undefined
@@ -93,7 +101,7 @@ export class FairQueue {
     return message
   }
 
-  /** False: it does not wait. */
+  /** Removes a message. Returns false if it is not in the queue. */
   remove(messageId: string): boolean {
     const at = this.messages.findIndex(({ message_id: id }) => id === messageId)
     if (at !== -1) this.messages.splice(at, 1)
@@ -138,8 +146,8 @@ export class FairQueue {
   }
 
   /**
-   * The first message of somebody else, when one sender has had the last deliveries; else the first
-   * one.
+   * Returns the index of the next message to deliver. That is the first one, unless its sender has
+   * had too many deliveries in a row and another sender is waiting.
    */
   #nextIndex(): number {
     const [head] = this.messages as [QueueMessage]

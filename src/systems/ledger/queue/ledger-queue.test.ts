@@ -8,7 +8,7 @@ import { routeScore } from './route-choice.ts'
 
 const WEEK_MS = 7 * 86_400_000
 
-/** Has the members agree on a policy. */
+/** Makes the members approve a policy. */
 async function agree(
   env: VirtualEnv,
   { governance }: LedgerQueue,

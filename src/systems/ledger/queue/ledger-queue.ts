@@ -1,6 +1,6 @@
 /**
- * A queue in one process that accounts for itself: what it takes, which way it sends it, and the
- * policies it follows are blocks of a ledger. Members vote on fees, fairness and routes.
+ * An in-process queue that records its own activity. Accepted messages, their routes and the
+ * queue's policies are all written to a ledger. Members vote on fees, fairness and routes.
  */
 import { type Env, withOwnMethods } from '../../../base/index.ts'
 import { float } from '../../../wire/index.ts'
@@ -27,11 +27,11 @@ import { newSigner, type RecordInBlock, recordingIn } from './record.ts'
 import { chooseRoute } from './route-choice.ts'
 
 export interface LedgerQueueInit {
-  /** Default: `queue_` and the time. */
+  /** The queue's id. Defaults to `queue_` followed by the current time. */
   readonly id?: string | undefined
-  /** Default: one that ends with the process, and asks for signatures. */
+  /** The ledger to write to. The default is an in-memory ledger that requires signatures. */
   readonly ledger?: Ledger | undefined
-  /** Default: a new key. */
+  /** Signs the queue's records. By default, a new key is generated. */
   readonly signer?: Signer | undefined
 }
 
@@ -40,9 +40,12 @@ export interface QueueNumbers {
   readonly messages_processed: number
   readonly messages_failed: number
   readonly total_fees_collected: number
-  /** Null: none was processed. */
+  /** The mean fee, or null if no message has been processed. */
   readonly average_fee_per_message: number | null
-  /** From being sent to being handed out; null: none was processed. */
+  /**
+   * The mean time from sending a message to handing it out, or null if no message has been
+   * processed.
+   */
   readonly average_latency_ms: number | null
 }
 
@@ -51,20 +54,28 @@ export interface LedgerQueue {
   readonly ledger: Ledger
   readonly governance: QueueGovernance
   readonly policies: Policies
-  /** In the order in which they would be delivered now. */
+  /** The waiting messages, in their current delivery order. */
   readonly messages: readonly QueueMessage[]
-  /** @throws LedgerQueueError (by way of the promise), which the ledger records too */
+  /**
+   * Adds a message to the queue. Rejects with LedgerQueueError if the queue refuses it. The refusal
+   * is recorded in the ledger too, unless `blockchain_record` is false.
+   */
   submit(message: QueueMessageInit): Promise<QueueMessage>
   /**
-   * Hands out the next message with its route; undefined: none waits.
-   * @throws LedgerQueueError (by way of the promise)
+   * Returns the next message with its route, or undefined if the queue is empty. Rejects with
+   * LedgerQueueError if the message cannot be routed.
    */
   next(): Promise<QueueMessage | undefined>
-  /** Takes a message out that went another way. False: it does not wait here. */
+  /**
+   * Removes a message that was delivered by other means. Returns false if it is not in this queue.
+   */
   withdraw(messageId: string): boolean
-  /** @returns its id */
+  /**
+   * Registers a route and records it in the ledger.
+   * @returns The route's id.
+   */
   registerRoute(route: QueueRouteInit, registrar: string): Promise<string>
-  /** Puts measurements on record. */
+  /** Records metrics in the ledger. */
   recordMetrics(metrics: Readonly<Record<string, unknown>>): Promise<void>
   numbers(): QueueNumbers
 }
@@ -130,7 +141,7 @@ class RecordedQueue implements LedgerQueue {
     try {
       if (isRecorded) await this.#record({ ...step, type: 'smart_contract', fee: 1 }, data)
     } catch (error) {
-      // Its sender will send it again.
+      // Remove the message, because its sender gets the error and will send it again.
       this.#queue.remove(message_id)
       throw error
     }
@@ -151,7 +162,8 @@ class RecordedQueue implements LedgerQueue {
         const data = { action: 'process_message', message_id, route_id, processed_at: this.#now() }
         await this.#recordSent(ready, 'smart_contract', data)
       } catch (error) {
-        // The ledger can not be written: the message waits until it can.
+        // Any other error means that the ledger cannot be written, so the message stays queued
+        // until it can.
         if (!(error instanceof LedgerQueueError)) {
           queue.retry(message)
           throw error
@@ -218,7 +230,9 @@ class RecordedQueue implements LedgerQueue {
     return float(this.#env.clock.wall())
   }
 
-  /** Unless its sender wants none of it on record. */
+  /**
+   * Records a step in a message's delivery, unless the sender opted out with `blockchain_record`.
+   */
   async #recordSent(
     { blockchain_record, recipient_id: receiver }: QueueMessage,
     type: 'message' | 'smart_contract',
@@ -265,7 +279,7 @@ class RecordedQueue implements LedgerQueue {
   }
 }
 
-/** It ends with the process. */
+/** Creates the default in-memory ledger, which is lost when the process exits. */
 function ledgerOfItsOwn(env: Env): Ledger {
   const chain = createChain(env, {
     id: 'message_queue',

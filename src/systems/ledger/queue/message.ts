@@ -1,6 +1,6 @@
 /**
- * Messages of ledger-backed queues, and the routes they take. They share words with the queues of
- * the fabric, and nothing else. Times are Unix seconds.
+ * The messages of ledger-backed queues, and their routes. They share terminology with the fabric's
+ * queues but are otherwise unrelated. Times are in Unix seconds.
  */
 import type { Env } from '../../../base/index.ts'
 import { uuid } from '../chain/text.ts'
@@ -16,20 +16,23 @@ export interface QueueMessage {
   readonly message_type: string
   readonly priority: QueuePriority
   /**
-   * Part of the price. Messages that are `ordered` do not overtake one another, if they have the
-   * same sender and recipient.
+   * The delivery guarantee, which also affects the fee. `ordered` messages with the same sender and
+   * recipient never overtake one another.
    */
   readonly delivery_guarantee: QueueGuarantee
   readonly payload: Uint8Array
-  /** The only route that it may take; null: any. */
+  /** The only route that the message may take, or null to allow any route. */
   readonly route_id: string | null
-  /** What its sender offers, and in the queue what it costs. */
+  /** The fee that the sender offers. Once the message is queued, it is the fee actually charged. */
   readonly processing_fee: number
   readonly created_at: number
   readonly expires_at: number | null
   readonly retry_count: number
   readonly max_retries: number
-  /** False: the ledger has nothing of it but its route. */
+  /**
+   * Whether the message's progress is recorded in the ledger. If false, only its routing is
+   * recorded.
+   */
   readonly blockchain_record: boolean
   readonly metadata: Readonly<Record<string, unknown>>
 }
@@ -51,7 +54,10 @@ const GUARANTEES: readonly string[] = [
   'ordered',
 ] satisfies readonly QueueGuarantee[]
 
-/** @throws LedgerQueueError */
+/**
+ * Fills in the defaults of a message and validates it.
+ * @throws {LedgerQueueError} If a field is invalid.
+ */
 export function queueMessage(
   { clock, random }: Pick<Env, 'clock' | 'random'>,
   given: QueueMessageInit,
@@ -111,7 +117,10 @@ export interface QueueRoute {
 export type QueueRouteInit = Partial<QueueRoute> &
   Pick<QueueRoute, 'destination_hub' | 'source_hub'>
 
-/** @throws LedgerQueueError */
+/**
+ * Fills in the defaults of a route and validates it.
+ * @throws {LedgerQueueError} If a field is invalid.
+ */
 export function queueRoute({ random }: Pick<Env, 'random'>, given: QueueRouteInit): QueueRoute {
   const route: QueueRoute = {
     route_id: given.route_id ?? `route_${uuid(random)}`,

@@ -1,4 +1,4 @@
-/** Policies that members have voted for, and what they say of fees, fairness and routes. */
+/** The policies that members have voted for, which govern fees, fairness and routes. */
 import { type Env, isObject } from '../../../base/index.ts'
 import { uuid } from '../chain/text.ts'
 import type { Proposal } from '../dao/organisation.ts'
@@ -18,7 +18,7 @@ export interface PolicyParameters {
   readonly max_queue_depth: number
   readonly max_retry_count: number
   readonly batch_size_limit: number
-  /** Whatever else the specification has. */
+  /** The remaining fields of the policy specification, which are not known parameters. */
   readonly custom_parameters: Readonly<Record<string, unknown>>
 }
 
@@ -28,7 +28,7 @@ export interface QueuePolicy {
   readonly policy_type: PolicyType
   readonly parameters: PolicyParameters
   readonly applicable_routes: readonly string[]
-  /** Unix seconds. */
+  /** When the policy takes effect, in Unix seconds. */
   readonly effective_from: number
   readonly effective_until: number | null
   readonly dao_proposal_id: string
@@ -61,7 +61,7 @@ export const POLICY_DEFAULTS: PolicyParameters = {
   custom_parameters: {},
 }
 
-/** They say what a policy is, not what it wants. */
+/** Specification fields that describe a policy and are not parameters. */
 const DESCRIPTIVE: ReadonlySet<string> = new Set([
   'name',
   'description',
@@ -74,7 +74,7 @@ const DESCRIPTIVE: ReadonlySet<string> = new Set([
   'progressive',
 ])
 
-/** The policy that a proposal which has passed stands for, in force from now on. */
+/** Builds the policy for a passed proposal. It takes effect immediately. */
 export function policyOf(
   { clock, random }: Pick<Env, 'clock' | 'random'>,
   proposal: Proposal,
@@ -123,7 +123,7 @@ export function policyOf(
   }
 }
 
-/** Those in force, in the order they were decided. */
+/** The policies that are in effect, in the order in which they were decided. */
 export interface Policies {
   active(type?: PolicyType): readonly QueuePolicy[]
   add(policy: QueuePolicy): void
@@ -131,8 +131,8 @@ export interface Policies {
 
 export function createPolicies({ clock }: Pick<Env, 'clock'>): Policies {
   /**
-   * From when until when, monotonic: rules that were agreed hold whatever is done to the wall
-   * clock.
+   * Each policy's validity period is converted to the monotonic clock, so that changes to the wall
+   * clock cannot affect agreed rules.
    */
   const decided: {
     readonly policy: QueuePolicy
@@ -161,7 +161,7 @@ export function createPolicies({ clock }: Pick<Env, 'clock'>): Policies {
   }
 }
 
-/** A number that is no known parameter. */
+/** Returns a numeric custom parameter, or `fallback` if the policy has none with that name. */
 export function customNumber({ parameters }: QueuePolicy, name: string, fallback: number): number {
   const value = parameters.custom_parameters[name]
   return typeof value === 'number' ? value : fallback
@@ -182,7 +182,7 @@ const GUARANTEE_PRICE: Readonly<Record<QueueGuarantee, number>> = {
 }
 const KIB_CHARGED_MAX = 100
 
-/** What a message costs. Without a policy for fees, all cost the same. */
+/** Computes a message's fee. Without a fee policy, all messages cost the same. */
 export function feeOf(
   { delivery_guarantee, payload, priority }: QueueMessage,
   policies: readonly QueuePolicy[],
@@ -201,7 +201,9 @@ export function feeOf(
   )
 }
 
-/** What was proposed, if it can be read. */
+/**
+ * Parses a proposal's policy specification. Returns an empty object if the JSON is not an object.
+ */
 export function specOf({ execution_data: data }: Proposal): Readonly<Record<string, unknown>> {
   const spec: unknown = JSON.parse(Buffer.from(data, 'hex').toString())
   return isObject(spec) ? spec : {}

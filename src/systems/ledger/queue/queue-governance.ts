@@ -1,6 +1,6 @@
 /**
- * How members of a queue decide on its fees, fairness and routes: a vote makes a policy, and the
- * policy is in force from then on.
+ * Lets a queue's members decide on its fees, fairness and routes. A passed proposal becomes a
+ * policy, which applies from then on.
  */
 import type { Env } from '../../../base/index.ts'
 import { float } from '../../../wire/index.ts'
@@ -10,8 +10,8 @@ import { type Policies, type PolicyType, policyOf, type QueuePolicy, specOf } fr
 import type { RecordInBlock } from './record.ts'
 
 /**
- * Names of parameters ({@link PolicyParameters}) with what they are to be, and whatever else the
- * queue knows by name.
+ * A proposed policy. It contains values for any of the {@link PolicyParameters}, plus any custom
+ * parameters that the queue recognizes.
  */
 export interface PolicySpec extends Readonly<Record<string, unknown>> {
   readonly name: string
@@ -21,8 +21,9 @@ export interface PolicySpec extends Readonly<Record<string, unknown>> {
 export interface QueueGovernance extends Omit<Governance, 'addMember' | 'execute'> {
   addMember(memberId: string, power: number, tokens: number): Promise<void>
   /**
-   * @returns the id of the proposal.
-   * @throws DaoError, LedgerQueueError (as all of these, by way of the promise)
+   * Proposes a routing policy. Like the other methods here, it rejects with DaoError or
+   * LedgerQueueError if the request is refused.
+   * @returns The proposal's id.
    */
   proposeRouting(
     proposerId: string,
@@ -31,9 +32,9 @@ export interface QueueGovernance extends Omit<Governance, 'addMember' | 'execute
   ): Promise<string>
   proposeFees(proposerId: string, spec: PolicySpec): Promise<string>
   proposePriorities(proposerId: string, spec: PolicySpec): Promise<string>
-  /** How many messages may wait, and how often one is tried again. */
+  /** Proposes limits on the number of waiting messages and on retries. */
   proposeCapacity(proposerId: string, spec: PolicySpec): Promise<string>
-  /** Puts in force what has passed, once. */
+  /** Applies a passed proposal as a policy. Each proposal can be applied only once. */
   decide(proposalId: string): Promise<QueuePolicy>
   activePolicies(type?: PolicyType): readonly QueuePolicy[]
 }
@@ -51,8 +52,8 @@ export function createQueueGovernance(deps: QueueGovernanceDeps): QueueGovernanc
   const { governance, policies } = deps
 
   /**
-   * A kind of proposals.
-   * @param metadataOf says what it is about
+   * Creates the function that submits one kind of proposal.
+   * @param metadataOf Returns the metadata that identifies the policy's type and scope.
    */
   function proposing(
     title: string,
@@ -105,10 +106,10 @@ export function createQueueGovernance(deps: QueueGovernanceDeps): QueueGovernanc
   }
 }
 
-/** Makes policies of proposals that passed, each once. */
+/** Creates `decide`, which turns each passed proposal into a policy at most once. */
 function decisionsBy(deps: QueueGovernanceDeps): QueueGovernance['decide'] {
   const { env, governance, policies, record } = deps
-  /** Ids of proposals. */
+  /** The ids of the proposals that have already been applied. */
   const decided = new Set<string>()
   return async (proposalId) => {
     const proposal = governance.dao.proposals.get(proposalId)

@@ -1,4 +1,4 @@
-/** What happens in a queue, as blocks of its ledger. */
+/** Records a queue's events as blocks in its ledger. */
 import type { Env } from '../../../base/index.ts'
 import { createSigner, generateKeyPair, type Signer } from '../chain/keys.ts'
 import type { Ledger } from '../chain/ledger.ts'
@@ -12,10 +12,13 @@ export interface RecordedStep {
   readonly miner: string
 }
 
-/** One transaction in a block of its own. Resolves when that is stored. */
+/** Records one transaction in its own block, and resolves once the block is stored. */
 export type RecordInBlock = (step: RecordedStep, data: object) => Promise<void>
 
-/** The queue answers for what it records, and signs it with its own key, whoever the sender is. */
+/**
+ * Creates the function that records a queue's events. The queue is responsible for its records, so
+ * it signs them with its own key regardless of the sender.
+ */
 export function recordingIn(
   env: Pick<Env, 'clock' | 'random'>,
   ledger: Ledger,

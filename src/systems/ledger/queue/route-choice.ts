@@ -1,6 +1,6 @@
 /**
- * Which route a message takes: the fastest, cheapest and most reliable of those that are good
- * enough for it.
+ * Chooses a message's route. Among the routes that meet the message's requirements, it picks the
+ * best combination of latency, cost and reliability.
  */
 import type { QueueMessage, QueuePriority, QueueRoute } from './message.ts'
 import type { QueuePolicy } from './policy.ts'
@@ -12,9 +12,9 @@ const DEFAULTS = {
   latency_weight: 0.4,
   cost_weight: 0.3,
   reliability_weight: 0.3,
-  /** Of two routes that are equally good, the one with fewer hops. */
+  /** Whether to break a tie between two routes in favour of the one with fewer hops. */
   prefer_direct: true,
-  /** False: costs do not count. */
+  /** Whether cost is included in a route's score. */
   cost_optimization: true,
   preferred_routes: [] as readonly string[],
 }
@@ -27,11 +27,14 @@ const LATENCY_MS_MAX: Readonly<Record<QueuePriority, number>> = {
   low: 10_000,
   bulk: 60_000,
 }
-/** The price of a message bounds that of its route, unless the message is large. */
+/**
+ * For messages below this size, the fee limits how much the route may cost. Larger messages are
+ * exempt.
+ */
 const SMALL_MIB = 0.1
 const MIB = 1024 * 1024
 
-/** The criteria after all routing policies, the latest of which decides. */
+/** Merges the criteria of all routing policies. Later policies override earlier ones. */
 function criteriaFor(priority: QueuePriority, policies: readonly QueuePolicy[]): RoutingCriteria {
   return Object.assign({}, DEFAULTS, ...policies.map((policy) => criteriaOf(priority, policy)))
 }
@@ -55,7 +58,7 @@ function criteriaOf(
   }
 }
 
-/** Undefined: none is good enough. */
+/** Returns the best eligible route, or undefined if no route is eligible. */
 export function chooseRoute(
   message: QueueMessage,
   routes: Iterable<QueueRoute>,
@@ -111,7 +114,7 @@ export function routeScore(
 
 const URGENCY: Readonly<Record<string, number>> = { emergency: 1.5, bulk: 0.8 }
 
-/** A route without a list of hops is direct. */
+/** Counts a route's hops. A route with an empty hop list is direct. */
 function hops({ path_hops: path }: QueueRoute): number {
   return Math.max(1, path.length - 1)
 }
