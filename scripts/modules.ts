@@ -147,7 +147,7 @@ export const layers: readonly Layer[] = [
   {
     modules: ['http-api'],
     holds: 'The HTTP surface. It reads telemetry, and views that the node provides',
-    sees: ['base', 'wire', 'telemetry'],
+    sees: ['base', 'wire', 'transport', 'telemetry'],
     isReserved: true,
   },
   {

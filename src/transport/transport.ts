@@ -13,7 +13,6 @@ import type { DialingProgram } from './program-header.ts'
  * Whether the connection serves a client or links two nodes (`internal`). This selects the size
  * limits and the back-pressure policy.
  */
-import type { TrustedProxies } from './security/proxies.ts'
 
 export type ConnectionKind = 'client' | 'internal'
 export type ProtocolId = 'ws' | 'wss' | 'tcp' | 'tcps' | 'memory'
@@ -260,7 +259,14 @@ export interface AccessPolicy {
    */
   readonly credentialsRequired?: boolean
   /** The reverse proxies whose report of a client's address is believed. Default: none. */
-  readonly proxies?: Pick<TrustedProxies, 'addressOf'> | undefined
+  readonly proxies?:
+    | {
+        addressOf(
+          peer: string,
+          headers: Readonly<Record<string, string | readonly string[] | undefined>>,
+        ): string
+      }
+    | undefined
   check(request: AccessRequest): RemoteIdentity | AccessRefused
   /**
    * Replaces `check` for a request that presents a signed token, which is verified asynchronously.

@@ -52,6 +52,7 @@ const COUNTER_ACTIONS = [
     permission: 'operate',
     endsWithProcess: true,
     takesNodeOut: true,
+    isAwaited: true,
     preview(counters, { name }) {
       counters.previews.push(name)
       return `${name} is hidden`
@@ -286,6 +287,16 @@ describe('an action', () => {
     end()
     await env.advance(1)
     expect(oak.records).toMatchObject([{ id: audit_id, text: 'visits went to 1' }])
+  })
+
+  it('whose answer is the only copy of its result is awaited, however long it takes', async () => {
+    const { env, node } = fabric()
+    const oak = node('oak', ['visits'])
+    const ask = await oak.start()
+    oak.counters.begun = () => new Promise((resolve) => env.timers.after(20_000, resolve))
+    const answer = ask(ADD.replace('add', 'hide'), { id: 'visits' })
+    await env.advance(21_000)
+    expect(await answer).toMatchObject({ status: 'applied' })
   })
 
   it('says what it would do, and changes nothing', async () => {
