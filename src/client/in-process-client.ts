@@ -101,8 +101,12 @@ export class InProcessClient extends QueueClient {
    * for them.
    */
   drain(): void {
+    this.flushSends()
     if (this.#state === 'open') this.#state = 'stopping'
     for (const call of this.#open) if (call.fun === RECEIVE) this.#fail(call, stopped())
+    // The node refuses new requests from here on, so those that wait for their turn run now.
+    for (const call of this.#turn?.deferred.splice(0) ?? [])
+      if (this.#open.has(call)) this.#execute(call)
   }
 
   /** Rejects open calls and all later ones. */

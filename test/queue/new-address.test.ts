@@ -52,6 +52,17 @@ it('its queues deliver at once, and are listed once', async () => {
   }
 })
 
+it('it has the messages that its program sent right before it stopped', async () => {
+  const move = movingNode({})
+  const before = await move()
+  before.queues?.create('audit')
+  const sends = Array.from({ length: 300 }, (_, n) => before.send('audit', [n, 'x'.repeat(100)]))
+  const outcomes = Promise.allSettled(sends)
+  const after = await move()
+  await outcomes
+  expect(after.queues?.get('audit')?.statistics().current_queue_size).toBe(sends.length)
+})
+
 it('its stored cache entries stay its own, so they never count as stale', async () => {
   const move = movingNode({ enableDefaultCache: true })
   const stored = { levels: ['L1', 'L2'] } as const

@@ -212,7 +212,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
         await bob.shared.fail(queue, { id: '1', consumer: 'w', attempt: 2 }, failure),
       ).toBeUndefined()
       expect(await bob.shared.fail(queue, { id: '1', consumer: 'w', attempt: 1 }, failure)).toEqual(
-        { queue, id: '1', isDead: false },
+        { queue, id: '1', isDead: false, isCancelled: false },
       )
       expect(await bodies(bob, queue, 'w')).toEqual(['m'])
       expect(
