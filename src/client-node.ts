@@ -18,7 +18,7 @@ import {
   type TypedClient,
   type TypedClusterClient,
 } from './client/index.ts'
-import { ownProgram } from './platform/program-name.ts'
+import { ownProgram, releaseIn } from './platform/program-name.ts'
 import { createSocketNetwork, type SocketNetwork } from './transport/index.ts'
 
 export * from './client/index.ts'
@@ -74,11 +74,14 @@ export async function connectCluster(options: ClusterClientOptions): Promise<unk
 }
 
 /** Adds the defaults that only a Node.js process can give. */
-function withDefaults<O extends Pick<ClientOptions, 'logDebugScopes' | 'program'>>(options: O): O {
+function withDefaults<O extends Pick<ClientOptions, 'logDebugScopes' | 'program' | 'release'>>(
+  options: O,
+): O {
   if (typeof options !== 'object' || options === null) return options
   return {
     ...options,
     program: options.program ?? ownProgram(),
+    release: options.release ?? releaseIn(),
     // A node takes this variable as a JSON list, or with commas.
     logDebugScopes:
       options.logDebugScopes ?? process.env.MPREG_LOG_DEBUG_SCOPES?.match(/[\w.]+/g) ?? undefined,

@@ -106,6 +106,11 @@ export interface ClientOptions {
    */
   readonly program?: ProgramName | undefined
   /**
+   * The release of the application, such as a version or a commit. Nodes measure its work by
+   * release, and list a new release as a change. Default in Node.js: `MPREG_RELEASE`.
+   */
+  readonly release?: string | undefined
+  /**
    * Records calls and publications as spans. Default in Node.js: the OpenTelemetry SDK, if one was
    * registered before.
    */

@@ -35,6 +35,7 @@ const connection = {
   logDebugScopes: is.texts,
   env: is.object,
   program: is.object,
+  release: is.text,
   tracer: is.object,
   contract: contractRule,
 } as const

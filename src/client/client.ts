@@ -156,7 +156,8 @@ export class NodeClient extends ClientBase {
         )
       },
     })
-    const { apiKey, authToken, connectTimeoutMs, program, tls } = options
+    const { apiKey, authToken, connectTimeoutMs, release, tls } = options
+    const program = options.program && { ...options.program, release }
     const dialOptions: DialOptions = { apiKey, authToken, connectTimeoutMs, program, tls }
     const shared = {
       send: (text: string) => this.#sendQuietly(text),

@@ -30,3 +30,8 @@ export function programOf(file: string | undefined): string {
     dir.split(path.sep).findLast((folder) => folder !== '' && !FOLDERS.includes(folder)) ?? name
   )
 }
+
+/** Returns the release that the environment names, if any. */
+export function releaseIn(environment = process.env): string | undefined {
+  return environment.MPREG_RELEASE?.trim() || undefined
+}

@@ -286,6 +286,11 @@ export class TopicExchange implements Exchange {
       .map(({ pattern }) => pattern)
   }
 
+  /** Returns how many subscriptions an owner has. */
+  subscriptionsOf(owner: Subscriber): number {
+    return this.#byOwner.get(owner)?.size ?? 0
+  }
+
   observe(observer: SubscriptionObserver): () => void {
     this.#observers.add(observer)
     return () => void this.#observers.delete(observer)

@@ -277,6 +277,11 @@ export class PubsubForwarding {
     })
   }
 
+  /** Whether a topic may have a subscriber on another node that the catalog does not list. */
+  reachesUnlisted(topic: string): boolean {
+    return (this.#hubs?.hubsFor?.(topic).length ?? 0) > 0 || this.#replies.find(topic) !== undefined
+  }
+
   /** Who would get a message published here on this topic now, and why others would not. */
   explainTopic(topic: string): TopicExplanation {
     const headers = this.#routes.nextHeaders(undefined, 'explanation')

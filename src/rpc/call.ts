@@ -33,6 +33,11 @@ export interface Caller {
    * token, or if it is the node itself.
    */
   readonly isAdmin: boolean
+  /**
+   * The name that the calling application gave itself, if any. It is not verified, so use it for
+   * logs but never to grant access.
+   */
+  readonly program?: string | undefined
 }
 
 export interface Call {
@@ -224,4 +229,9 @@ export class RunningCall implements Call {
   offAbort(listener: (reason: Error) => void): void {
     this.#cancellation.remove(listener)
   }
+}
+
+/** Returns where a call comes from, or undefined if the node does not measure its work. */
+export function originOf(call: Call): WorkOrigin | undefined {
+  return call instanceof RunningCall ? call.origin : undefined
 }

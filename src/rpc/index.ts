@@ -5,7 +5,14 @@
  * execution/executor.ts.
  */
 
-export { type Abortable, type Call, type Caller, RunningCall, unfollowed } from './call.ts'
+export {
+  type Abortable,
+  type Call,
+  type Caller,
+  originOf,
+  RunningCall,
+  unfollowed,
+} from './call.ts'
 export { CallMeters } from './execution/call-meters.ts'
 export {
   Executor,

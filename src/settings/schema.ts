@@ -96,6 +96,10 @@ const node = {
     'Display name, and publisher of the messages that the node itself publishes.',
     { flag: '--name <name>', flagDefault: 'MPREG Server' },
   ),
+  release: optional(
+    nullable(text()),
+    'Release of the application, such as a version or a commit. Its work is measured by release, and a new release is listed as a change.',
+  ),
   clusterId: setting(clusterId(), 'default-cluster', 'Cluster the node belongs to.', {
     flag: '--cluster-id <id>',
   }),

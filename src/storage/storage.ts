@@ -82,6 +82,8 @@ export interface SharedStorage extends StateStorage {
   readonly found: readonly SharedQueueState[]
   /** How others know this node. */
   identify(nodeId: string): void
+  /** Returns how many connections are in use or waited for. */
+  pool(): { readonly resource: string; readonly used: number; readonly limit: number }
   /** For people: never with a password. */
   readonly place: string
   /** Why the node's latest heartbeats have failed; undefined: the database takes them. */

@@ -7,9 +7,15 @@ describe('the program that a client names when it connects', () => {
     const name = fc.string({ minLength: 1, maxLength: 30, unit: 'grapheme' })
     fc.assert(
       fc.property(name, fc.nat(), name, (program, pid, host) => {
-        const headers = programHeader({ program, pid, host })
+        const headers = programHeader({ program, pid, host, release: host }, 7.5)
         fc.pre(Object.keys(headers).length > 0)
-        expect(dialingProgram(headers)).toEqual({ program, pid, host })
+        expect(dialingProgram(headers)).toEqual({
+          program,
+          pid,
+          host,
+          release: host,
+          uptimeSeconds: 7,
+        })
       }),
     )
   })

@@ -39,6 +39,7 @@ type NodeOptions = Pick<
   | 'logDebugScopes'
   | 'env'
   | 'program'
+  | 'release'
   | 'tracer'
   | 'contract'
 >

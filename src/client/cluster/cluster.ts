@@ -170,6 +170,8 @@ class ClusterNodesClient extends ClientBase {
         pendingMax,
         raiseRemoteFailures,
         tracer,
+        program: options.program,
+        release: options.release,
       },
       onFailed: (url, error, lost) => {
         this.#endpoints.failed(url, error)

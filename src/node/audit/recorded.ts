@@ -5,7 +5,6 @@
 import { type Call, type Caller, knownIdentity } from '../../rpc/index.ts'
 import type { ChangesOf, PeoplesChange, SystemFunction } from '../../systems/contract/index.ts'
 import { subjects } from '../../telemetry/index.ts'
-import { callerName } from '../management/calls/callers.ts'
 import type { Attempt, Audit } from './audit.ts'
 
 /** @param changeOf what a call changes; undefined: the function changes nothing */
@@ -103,7 +102,8 @@ function actionOf(
  * that, the record says so.
  */
 function actorOf(caller: Caller, by = ''): string {
-  const known = callerName(caller)
+  // The name that an application gives itself proves nothing, so it must not appear as the actor.
+  const known = caller.connectionId === '' ? 'this node' : (knownIdentity(caller) ?? caller.remote)
   if (by === '' || knownIdentity(caller) !== null) return known
   if (caller.connectionId === '') return `${known} (${by})`
   return caller.isAdmin ? `admin (${by})` : `${by} (name not proved)`

@@ -10,7 +10,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { createRealEnv, type Env, memberAt, realClock } from '../../base/index.ts'
 import { type Api, type Contract, contractRule, type WhereNamed } from '../../client/for-nodes.ts'
-import { ownProgram } from '../../platform/program-name.ts'
+import { ownProgram, releaseIn } from '../../platform/program-name.ts'
 import {
   camelCase,
   type OperatorInput,
@@ -205,6 +205,8 @@ async function assemble(
       network,
       machine,
       createMeters,
+      release:
+        settings.release ?? (network === undefined ? releaseIn(deps.environment) : undefined),
       program: network === undefined ? ownProgram().program : undefined,
       contract,
       supervised,

@@ -8,7 +8,7 @@ import type { TopicExplanation } from '../../pubsub/index.ts'
 import type { Call, CallMiddleware, FunctionOptions } from '../../rpc/index.ts'
 import type { Settings, SettingsFormat } from '../../settings/index.ts'
 import type { SystemDefinition } from '../../systems/contract/index.ts'
-import type { LogSink } from '../../telemetry/index.ts'
+import type { LogSink, WorkFeed } from '../../telemetry/index.ts'
 import type { Network } from '../../transport/index.ts'
 import type { GoodbyeReason, Message, Problem } from '../../wire/index.ts'
 import type { NamedSystems } from '../definitions.ts'
@@ -200,6 +200,11 @@ export interface Node extends NamedSystems, Presence {
    * @internal
    */
   debugProblems(): readonly Problem[] | undefined
+  /**
+   * The node's table of measurements.
+   * @internal
+   */
+  debugWork(): WorkFeed
   /**
    * How the control plane sees the fabric; undefined before the start.
    * @internal

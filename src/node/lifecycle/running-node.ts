@@ -26,7 +26,7 @@ import {
 import type { Settings, SettingsFormat } from '../../settings/index.ts'
 import type { SystemDefinition } from '../../systems/contract/index.ts'
 import { queueSystem } from '../../systems/queue/system.ts'
-import type { Log } from '../../telemetry/index.ts'
+import type { Log, WorkFeed } from '../../telemetry/index.ts'
 import {
   createSocketNetwork,
   isWildcardHost,
@@ -154,7 +154,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       env,
       network: this.#network,
       settings,
-      onRefused: createConnectionLog(env, host.refusals),
+      onRefused: createConnectionLog(env, host.refusals, host.meters?.connections),
       readSigned: signedTokenReader(settings, this.#tokens, isCredentialRequired(settings)),
     })
     this.#web = new WebServers(host, this.#network)
@@ -397,6 +397,10 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
 
   debugProblems(): readonly Problem[] | undefined {
     return this.#monitoring?.problems.present()
+  }
+
+  debugWork(): WorkFeed {
+    return this.#host.work
   }
 
   debugSnapshot(): DebugSnapshot | undefined {

@@ -2,7 +2,7 @@
  * A node's effective settings: those that it started with plus any reloaded since, and the origin
  * of each.
  */
-import type { Clock } from '../../base/index.ts'
+import type { Cancel, Clock } from '../../base/index.ts'
 import {
   type ReadAgain,
   type SettingOrigin,
@@ -28,6 +28,7 @@ export class SettingsInForce {
   readonly #clock: Pick<Clock, 'wall'>
   readonly #given: GivenSettings
   readonly #takenUp = new Map<string, SettingOrigin>()
+  readonly #observers = new Set<() => void>()
   #current: Settings
   #changedAt: number | undefined
 
@@ -61,6 +62,13 @@ export class SettingsInForce {
     this.#current = { ...this.#current, ...changes }
     this.#changedAt = this.#clock.wall()
     for (const key of Object.keys(changes)) this.#takenUp.set(snakeCase(key), originOf)
+    for (const observer of this.#observers) observer()
+  }
+
+  /** Calls the observer whenever settings have been taken up. */
+  observe(observer: () => void): Cancel {
+    this.#observers.add(observer)
+    return () => void this.#observers.delete(observer)
   }
 
   /**

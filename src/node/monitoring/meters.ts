@@ -11,6 +11,7 @@ import {
   type RequestObserver,
 } from '../../rpc/index.ts'
 import type { Settings } from '../../settings/index.ts'
+import type { NodeStorage } from '../../storage/index.ts'
 import {
   createFailureCounts,
   createRequestTally,
@@ -21,6 +22,7 @@ import {
   HangWatch,
   type RequestTally,
   type SystemMeter,
+  type WorkTable,
 } from '../../telemetry/index.ts'
 import type { CircuitState } from '../../transport/index.ts'
 import {
@@ -33,12 +35,15 @@ import {
 } from '../../wire/index.ts'
 import { Callers } from '../management/calls/callers.ts'
 import { type CallNotes, createCallNotes, SLOW_MS } from '../management/calls/recent-calls.ts'
+import { ConnectionMeters } from '../work/connection-meters.ts'
+import { measuredStorage } from '../work/measured-storage.ts'
 import { createFunctionFailures, type FunctionFailures } from './function-failures.ts'
 import { createLinkHealth, type LinkHealth } from './link-health.ts'
 
 export interface MetersDeps {
   readonly env: Env
   readonly settings: Settings
+  readonly work: WorkTable
   /**
    * Functions that wait for an event, such as long polls. Their duration says nothing about this
    * node or a link.
@@ -74,17 +79,22 @@ export class Meters implements RequestObserver {
    * `emit_federation_metrics` is off.
    */
   readonly federationDecisions: Record<string, number> | undefined
+  readonly connections: ConnectionMeters
+  /** Returns the storage with its operations measured. */
+  readonly measuredStorage: (storage: NodeStorage) => NodeStorage
   readonly #waitingFunctions: ReadonlySet<string>
   readonly #clusterId: Settings['clusterId']
   readonly #callers: Callers
   /** Accumulates successful calls and records them in batches. */
   readonly #tally: RequestTally<Caller>
 
-  constructor({ connections, env, settings, subscribers, waitingFunctions }: MetersDeps) {
+  constructor({ connections, env, settings, subscribers, waitingFunctions, work }: MetersDeps) {
     this.#waitingFunctions = waitingFunctions
     const { clock } = env
     const { clusterId, federationConfig, name } = settings
     this.#clusterId = clusterId
+    this.connections = new ConnectionMeters(clock, work)
+    this.measuredStorage = (storage) => measuredStorage(storage, clock, work)
     this.events = new EventLog(env, { settle: () => this.#tally.settle() })
     this.links = new FederationLinks({
       clock,

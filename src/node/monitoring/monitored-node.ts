@@ -12,7 +12,7 @@ export interface MonitoredNode {
   /** The software version. */
   readonly version: string
   readonly explain: Explainer
-  readonly workers: Pick<WorkerPool, 'hasRoom' | 'snapshot'>
+  readonly workers: Pick<WorkerPool, 'hasRoom' | 'queueMax' | 'snapshot'>
   readonly settings: SettingsInForce
   readonly restart: Restart
   isRunning(): boolean

@@ -21,6 +21,7 @@ import { standardOutput } from '../runtime/standard-output.ts'
 import type { Silences } from '../silences/silences.ts'
 import { silencesSystem } from '../silences/system.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'
+import { NodeWork } from '../work/node-work.ts'
 import { keepAcknowledgements } from './acknowledgements.ts'
 import { keepIncidents } from './incidents.ts'
 import { LogSwitches } from './log-switches.ts'
@@ -52,6 +53,7 @@ export class NodeMonitoring {
   readonly problems: NodeProblems
   readonly #running: RunningFabric
   readonly #management: NodeManagement
+  readonly #work: NodeWork
   readonly #log: LogSwitches
   readonly #silences: Silences
   readonly #quietAlerts: QuietAlerts
@@ -67,6 +69,7 @@ export class NodeMonitoring {
     const probe = machine?.probe ?? createProcessProbe()
     this.telemetry = new NodeTelemetry({ running, meters, probe, print: standardOutput })
     const { telemetry } = this
+    this.#work = new NodeWork(running, node, probe)
     this.#silences = systems.of(silencesSystem).api as Silences
     this.problems = new NodeProblems(
       {
@@ -110,7 +113,7 @@ export class NodeMonitoring {
 
   /** The handlers for the queries that other nodes can send to this node. */
   get answers(): SelfAnswers {
-    return this.#management.answers
+    return { ...this.#management.answers, ...this.#work.answers }
   }
 
   /** The monitoring URL, or null while the server is not listening. */
@@ -145,11 +148,13 @@ export class NodeMonitoring {
       env.timers.every(REVIEW_MS, review),
     ]
     await this.#management.start(opened)
+    await this.#work.start(this.#isStored ? opened?.keys : undefined)
     await this.#server?.start()
   }
 
   async stop(): Promise<void> {
     await this.#server?.stop()
+    this.#work.stop()
     this.#management.stop()
     await this.problems.stop()
     for (const stop of this.#stops) stop()

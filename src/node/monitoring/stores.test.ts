@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { reachableBytes } from '../../../test/support/reachable-bytes.ts'
 import { createVirtualEnv } from '../../base/index.ts'
 import { resolveSettings } from '../../settings/index.ts'
+import { WorkTable } from '../../telemetry/index.ts'
 import type { RpcRequest } from '../../wire/index.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'
 import { Meters } from './meters.ts'
@@ -41,6 +42,7 @@ function setup() {
   const meters = new Meters({
     env,
     settings,
+    work: new WorkTable(env, () => 'here'),
     waitingFunctions: new Set(),
     connections: one,
     subscribers: one,

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../base/index.ts'
 import type { FederationVerdict } from '../../fabric/index.ts'
 import { resolveSettings } from '../../settings/index.ts'
+import { WorkTable } from '../../telemetry/index.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'
 import { Meters } from './meters.ts'
 import { NodeTelemetry } from './telemetry.ts'
@@ -92,6 +93,7 @@ function telemetryBesidePeers(
   const meters = new Meters({
     env,
     settings,
+    work: new WorkTable(env, () => 'here'),
     waitingFunctions: new Set(['queue_receive']),
     connections: none,
     subscribers: none,

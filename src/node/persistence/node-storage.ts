@@ -17,11 +17,13 @@ export async function loadStorage({ persistenceConfig }: StorageSettings): Promi
 /**
  * @param machine A simulated machine, or undefined to use the real one.
  * @param beforeOpen May block until another process has released the storage.
+ * @param measured Wraps the storage so that its operations are measured.
  */
 export function createNodeStorage(
   settings: StorageSettings,
   machine: Pick<Machine, 'openStorage'> | undefined,
   beforeOpen: () => void,
+  measured: (storage: NodeStorage) => NodeStorage = (storage) => storage,
 ) {
   let storage: NodeStorage | undefined
 
@@ -34,7 +36,9 @@ export function createNodeStorage(
   return {
     /** Opens the storage on first use. Returns undefined if none is configured. */
     open() {
-      storage ??= opened()
+      if (storage !== undefined) return storage
+      const plain = opened()
+      storage = plain && measured(plain)
       return storage
     },
     /** Call this only after all writers have stopped. */

@@ -130,6 +130,7 @@ export function createWorkerPool(options: WorkerPoolOptions) {
     get hasRoom() {
       return hasRoom()
     },
+    queueMax: options.queueMax,
     snapshot: (): WorkerPoolSnapshot => ({
       threads: started?.threads.length ?? 0,
       waiting: started?.queueSize ?? 0,

@@ -32,7 +32,11 @@ function countDescriptors(): Descriptors | undefined {
     return limit === undefined
       ? undefined
       : { used: readdirSync('/proc/self/fd').length, limit: Number(limit) }
-  } catch {
-    return undefined
+  } catch (error) {
+    // Counting needs a descriptor itself, so it fails when all of them are in use.
+    const isExhausted = (error as NodeJS.ErrnoException).code === 'EMFILE'
+    return isExhausted && count !== undefined
+      ? { used: count.limit, limit: count.limit }
+      : undefined
   }
 }

@@ -77,6 +77,12 @@ export function createProcessProbe(): ProcessProbe {
       observer = undefined
       cpuBefore = undefined
     },
+    memory: () => ({
+      heap_kept_bytes: heapKept,
+      heap_limit_bytes: getHeapStatistics().heap_size_limit - YOUNG_BYTES,
+      rss_bytes: process.memoryUsage.rss(),
+      memory_limit_bytes: memoryLimit(),
+    }),
     read() {
       const { rss, heapUsed } = process.memoryUsage()
       const usedMs = cpuUsedMs()

@@ -7,6 +7,7 @@ import {
   nodeIn,
   REFUSED_CREDENTIAL,
 } from '../../transport/index.ts'
+import type { ConnectionMeters } from '../work/connection-meters.ts'
 
 /** An address that keeps retrying is logged once per this interval. */
 const LOG_INTERVAL_MS = 3_600_000
@@ -14,6 +15,7 @@ const LOG_INTERVAL_MS = 3_600_000
 export function createConnectionLog(
   { clock, log }: Env,
   refusals: RefusalLedger,
+  meters?: Pick<ConnectionMeters, 'refused'>,
 ): NonNullable<AccessOptions['onRefused']> {
   const once = logOncePer({ clock, intervalMs: LOG_INTERVAL_MS })
   return ({ reason: why, status }, request) => {
@@ -23,6 +25,7 @@ export function createConnectionLog(
         ? ofNode(request, credentialProblem(request, why))
         : (['origin_refused', originText(request)] as const)
     refusals.record('connection', remote, reason, text)
+    meters?.refused(request.headers, remote, text)
     once.log(`${remote} ${reason}`, (more) =>
       log
         .scope('server')

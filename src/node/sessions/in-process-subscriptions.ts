@@ -6,6 +6,7 @@
 import { type Env, isThenable } from '../../base/index.ts'
 import type { Exchange, Subscriber } from '../../pubsub/index.ts'
 import type { Settings } from '../../settings/index.ts'
+import type { WorkOrigin } from '../../telemetry/index.ts'
 import {
   type Message,
   MpregError,
@@ -13,11 +14,18 @@ import {
   type Subscription,
   sliceAt,
 } from '../../wire/index.ts'
+import type { TopicMeters } from '../work/topic-meters.ts'
 
 export interface OwnSubscriptionDeps {
   readonly env: Env
   readonly exchange: Exchange
   readonly settings: Pick<Settings, 'name'>
+}
+
+/** Where the deliveries to the node's own application are recorded. */
+interface ProgramMeters {
+  readonly publications?: { readonly meters: TopicMeters | undefined }
+  readonly ownOrigin?: WorkOrigin
 }
 
 /** Makes a subscription a member of its topics. */
@@ -85,13 +93,20 @@ export class SubscriptionError extends MpregError {
 
 /** Like {@link subscribeInProcess}, but in the form that applications use. */
 export function subscribeProgram<T>(
-  deps: OwnSubscriptionDeps,
+  deps: OwnSubscriptionDeps & ProgramMeters,
   patterns: string | readonly string[],
   receive: (message: OwnMessage<T>) => unknown,
   joining?: Joining,
 ): () => void {
   const list = typeof patterns === 'string' ? [patterns] : patterns
-  return subscribeInProcess(deps, list, (message) => receive(new ReadMessage<T>(message)), joining)
+  const meters = deps.publications?.meters
+  const deliver = (message: Message): unknown => {
+    meters?.delivered(message, deps.ownOrigin)
+    return receive(new ReadMessage<T>(message))
+  }
+  return subscribeInProcess(deps, list, deliver, joining, (message, error) =>
+    meters?.handlerFailed(message, deps.ownOrigin, error),
+  )
 }
 
 /**
@@ -105,10 +120,14 @@ export function subscribeInProcess(
   patterns: readonly string[],
   receive: (message: Message) => unknown,
   joining?: Joining,
+  onFailure?: (message: Message, error: unknown) => void,
 ): () => void {
   const { clock, log, random } = env
-  const failed = ({ messageId }: Message, error: unknown) =>
+  const failed = (message: Message, error: unknown): void => {
+    const { messageId } = message
     log.scope('pubsub').error(`subscriber of ${patterns.join(',')} failed on ${messageId}`, error)
+    onFailure?.(message, error)
+  }
   const owner = new InProcessSubscriber((message) => {
     try {
       const outcome = receive(message)

@@ -12,9 +12,9 @@ import {
   publicationSpan,
   topicProblem,
 } from '../../pubsub/index.ts'
-import type { Caller } from '../../rpc/index.ts'
+import type { Caller, RequestSource } from '../../rpc/index.ts'
 import type { Settings } from '../../settings/index.ts'
-import type { RefusalLedger } from '../../telemetry/index.ts'
+import type { RefusalLedger, WorkOrigin, WorkTable } from '../../telemetry/index.ts'
 import {
   encodeMessage,
   encodeValidated,
@@ -27,7 +27,12 @@ import {
   tracedMessage,
 } from '../../wire/index.ts'
 import type { Meters } from '../monitoring/meters.ts'
+import { TopicMeters } from '../work/topic-meters.ts'
 import { type PublishMiddleware, runAfter, runBefore } from './publish-middleware.ts'
+
+type Forwarding = Pick<PubsubForwarding, 'published' | 'batched' | 'reachesUnlisted'>
+
+type Publisher = Pick<RequestSource, 'caller' | 'origin'>
 
 export interface PublicationsDeps {
   readonly env: Env
@@ -37,6 +42,10 @@ export interface PublicationsDeps {
   readonly middleware: readonly PublishMiddleware[]
   /** Undefined if monitoring is disabled. */
   readonly meters: Pick<Meters, 'published' | 'publishedByRequest'> | undefined
+  /** Undefined if monitoring is disabled. */
+  readonly work?: WorkTable | undefined
+  /** Returns the origin of what the node's own application publishes. */
+  ownOrigin?(): WorkOrigin
   readonly refusals: Pick<RefusalLedger, 'record'>
   /** Undefined if tokens have no restrictions. */
   readonly rights: Pick<TokenRights, 'demandPublish'> | undefined
@@ -49,16 +58,19 @@ class TopicRefusedError extends MpregError {
 }
 
 export class Publications {
+  /** Undefined if monitoring is disabled. */
+  readonly meters: TopicMeters | undefined
   readonly #deps: PublicationsDeps
   /** Undefined until the node has joined the fabric. */
-  #forwarding: Pick<PubsubForwarding, 'published' | 'batched'> | undefined
+  #forwarding: Forwarding | undefined
 
   constructor(deps: PublicationsDeps) {
     this.#deps = deps
+    this.meters = deps.work && new TopicMeters(deps.work)
   }
 
   /** From now on, messages are also forwarded to subscribers on other nodes. */
-  join(forwarding: Pick<PubsubForwarding, 'published' | 'batched'>): void {
+  join(forwarding: Forwarding): void {
     this.#forwarding = forwarding
   }
 
@@ -68,11 +80,20 @@ export class Publications {
    * @throws {TopicRefusedError} If the topic is invalid or reserved.
    * @throws {RpcError} With code 403 if the caller may not publish on the topic.
    */
-  publish(message: Message, caller: Caller, accepted?: (deliveries: number) => void): void {
+  publish(
+    message: Message,
+    { caller, origin }: Publisher,
+    accepted?: (deliveries: number) => void,
+  ): void {
     const { middleware } = this.#deps
-    this.#demandTopic(message.topic, caller)
-    runBefore(middleware, message, { caller })
-    const deliveries = this.#deliver(message)
+    try {
+      this.#demandTopic(message.topic, caller)
+      runBefore(middleware, message, { caller })
+    } catch (error) {
+      this.meters?.refused(message, origin, error)
+      throw error
+    }
+    const deliveries = this.#deliver(message, origin)
     accepted?.(deliveries)
     runAfter(middleware, message, { caller, deliveries })
   }
@@ -83,14 +104,14 @@ export class Publications {
    */
   publishBatch(
     messages: PublishBatch['messages'],
-    caller: Caller,
+    publisher: Publisher,
     refused: (index: number, error: unknown) => void,
   ): void {
     const publishAll = (): void =>
       messages.forEach((message, index) => {
         try {
           if (message instanceof FrameError) throw message
-          this.publish(message, caller)
+          this.publish(message, publisher)
         } catch (error) {
           refused(index, error)
         }
@@ -105,7 +126,7 @@ export class Publications {
    */
   own(topic: string, payload: unknown, headers?: Readonly<Record<string, unknown>>): number {
     const message = this.#encoded(topic, payload, this.#deps.env.random.ulid(), headers)
-    return this.#deliver(tracedMessage(message, headers))
+    return this.#deliver(tracedMessage(message, headers), this.meters && this.#deps.ownOrigin?.())
   }
 
   /**
@@ -135,7 +156,7 @@ export class Publications {
     const headers = { event: 'rpc.intermediate_result' }
     try {
       const message = this.#encoded(topic, new RawJson(payloadText), messageId, headers)
-      this.publish(message, caller, (deliveries) =>
+      this.publish(message, { caller }, (deliveries) =>
         meters?.publishedByRequest(requestId, topic, deliveries, clock.monotonic() - startedMs),
       )
     } catch (error) {
@@ -190,7 +211,7 @@ export class Publications {
    * Delivers a message to local subscribers, then forwards it to those on other nodes. Returns the
    * number of local deliveries.
    */
-  #deliver(message: Message): number {
+  #deliver(message: Message, origin: WorkOrigin | undefined): number {
     const { env, exchange, meters, tracer } = this.#deps
     const startedMs = meters === undefined ? 0 : env.clock.monotonic()
     const span = publicationSpan(tracer, message)
@@ -202,7 +223,12 @@ export class Publications {
             () => exchange.publish(message),
             message,
           )
-    this.#forwarding?.published(message, span)
+    const plan = this.#forwarding?.published(message, span) ?? 'no_subscribers'
+    const isUnheard =
+      deliveries === 0 &&
+      plan === 'no_subscribers' &&
+      !this.#forwarding?.reachesUnlisted(message.topic)
+    this.meters?.published(message, origin, isUnheard)
     span?.end()
     if (meters !== undefined) {
       const nowMs = env.clock.monotonic()

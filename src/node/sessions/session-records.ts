@@ -9,7 +9,6 @@ import {
   type OncePer,
   type RefusalLedger,
   type WorkOrigin,
-  type WorkTable,
 } from '../../telemetry/index.ts'
 import { type Connection, dialingProgram, SlowConsumerError } from '../../transport/index.ts'
 import type { Meters } from '../monitoring/meters.ts'
@@ -17,6 +16,8 @@ import type { Meters } from '../monitoring/meters.ts'
 /** A connection that was accepted and is open. */
 export interface OpenSession extends Subscriber {
   readonly connection: Connection
+  /** Labels the work that arrives on the connection, if the node measures its work. */
+  readonly origin?: WorkOrigin | undefined
   /** Whether the other side has identified itself as a node. */
   readonly isPeer: boolean
   /** The other node's id, or the client's address. */
@@ -41,9 +42,7 @@ export interface SessionRecordsDeps {
   readonly open: Set<OpenSession>
   readonly refusals: Pick<RefusalLedger, 'record'>
   /** Undefined if monitoring is disabled. */
-  readonly meters: Pick<Meters, 'subscribed'> | undefined
-  /** Undefined if monitoring is disabled. */
-  readonly work: WorkTable | undefined
+  readonly meters: Pick<Meters, 'connections' | 'subscribed'> | undefined
 }
 
 export interface FrameCounters {
@@ -89,9 +88,9 @@ export class SessionRecords {
     this.#once = logOncePer({ clock, intervalMs: LOG_INTERVAL_MS })
   }
 
-  /** Returns the origin of a connection's work, or undefined if work is not measured. */
-  originOf(connection: Connection): WorkOrigin | undefined {
-    return this.#deps.work?.origins.of({ program: programOf(connection) })
+  /** Undefined if monitoring is disabled. */
+  get connections(): Meters['connections'] | undefined {
+    return this.#deps.meters?.connections
   }
 
   warnOnce(kind: string, label: string, line: string): void {
@@ -108,15 +107,8 @@ export class SessionRecords {
     const { open, refusals } = this.#deps
     open.delete(session)
     if (!(error instanceof SlowConsumerError)) return
-    const { identity, remote } = session.connection
-    refusals.record('slow_consumer', nodeId ?? identity.name ?? remote, 'dropped', error.message)
+    const { headers, identity, remote } = session.connection
+    const reader = nodeId ?? identity.name ?? dialingProgram(headers)?.program ?? remote
+    refusals.record('slow_consumer', reader, 'dropped', error.message)
   }
-}
-
-/**
- * Names the application behind a connection: as it calls itself, else by its credential, else by
- * its host. The port is left out, because it changes with each connection.
- */
-export function programOf({ headers, identity, remote }: Connection): string {
-  return dialingProgram(headers)?.program ?? identity.name ?? remote.replace(/:\d+$/, '')
 }

@@ -17,6 +17,7 @@ import {
   type CloseInfo,
   type Connection,
   type ConnectionHandlers,
+  dialingProgram,
   MessageTooLargeError,
 } from '../../transport/index.ts'
 import {
@@ -72,9 +73,10 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     this.connection = connection
     this.connectedAt = deps.env.clock.wall()
     this.#deps = deps
-    this.origin = deps.records.originOf(connection)
+    this.origin = deps.records.connections?.originOf(connection)
     const { isAdmin, tenantId } = deps.visibility.viewers.identify(connection.headers)
     const name = connection.identity.name ?? null
+    const { program } = dialingProgram(connection.headers) ?? {}
     this.#caller = {
       connectionId: connection.id,
       remote: connection.remote,
@@ -83,6 +85,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
       credential: name,
       identity: name,
       isAdmin,
+      ...(program !== undefined && { program }),
     }
   }
 
@@ -247,7 +250,9 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     fabric.requests.abandon(this)
     this.machineCalls?.close()
     this.#peer?.closed(info)
-    records.closed(this, this.#topics?.closeError ?? info.error, nodeId)
+    const error = this.#topics?.closeError ?? info.error
+    records.closed(this, error, nodeId)
+    if (nodeId === undefined) records.connections?.closed(this.connection, { ...info, error })
     if (records.log.debugOn) {
       const why = info.error === undefined ? info.reason || 'orderly' : info.error.message
       records.log.debug(
@@ -257,6 +262,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   }
 
   deliver(message: Message, subscription: Subscription): void {
+    this.#deps.topics.publications.meters?.delivered(message, this.origin)
     this.#topicSession().deliver(message, subscription)
   }
 

@@ -4,6 +4,7 @@
  */
 import type { Subscriber } from '../../pubsub/index.ts'
 import { type Caller, knownIdentity } from '../../rpc/index.ts'
+import type { WorkOrigin } from '../../telemetry/index.ts'
 import {
   CLOSE_POLICY_VIOLATION,
   type Connection,
@@ -36,6 +37,7 @@ import type { SessionDeps } from './session-deps.ts'
 interface Owner extends Subscriber {
   readonly connection: Connection
   readonly caller: Caller
+  readonly origin: WorkOrigin | undefined
   readonly bufferedBytes: number
 }
 
@@ -92,7 +94,7 @@ export class TopicSession {
       const { message, u } = decodePublish(frame, text)
       const ack = encodeAck(u, true, null)
       const answer = this.#agreesToBatches(frame) ? offeringBatches(ack) : ack
-      publications.publish(message, this.#owner.caller, () => this.#answers.send(answer))
+      publications.publish(message, this.#owner, () => this.#answers.send(answer))
     } catch (error) {
       this.#answers.refuse(frame, error)
     }
@@ -105,7 +107,7 @@ export class TopicSession {
       const { messages, u } = decodePublishBatch(frame, text)
       const refused: RefusedRow[] = []
       records.counters.publish += messages.length
-      publications.publishBatch(messages, this.#owner.caller, (index, error) =>
+      publications.publishBatch(messages, this.#owner, (index, error) =>
         refused.push([index, this.#answers.reasonOf(error)]),
       )
       this.#answers.send(encodeBatchAck(u, refused))

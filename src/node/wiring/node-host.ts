@@ -6,7 +6,7 @@
 import { Visibility } from '../../authorization/index.ts'
 import type { Env, Tracer } from '../../base/index.ts'
 import { ENTRIES_PER_OWNER_MAX } from '../../fabric/index.ts'
-import { type Exchange, type PubsubForwarding, TopicExchange } from '../../pubsub/index.ts'
+import { type PubsubForwarding, TopicExchange } from '../../pubsub/index.ts'
 import type { FunctionNames } from '../../rpc/index.ts'
 import {
   type Absence,
@@ -56,6 +56,8 @@ export interface HostDeps {
   readonly machine: Machine | undefined
   /** The name of the application that embeds the node. A simulated node has none. */
   readonly program: string | undefined
+  /** The release of that application, from the settings or the environment. */
+  readonly release: string | undefined
   /** Undefined if monitoring is disabled. */
   readonly createMeters: ((deps: MetersDeps) => Meters) | undefined
 }
@@ -76,8 +78,6 @@ const OFFERED_MAX = ENTRIES_PER_OWNER_MAX - 20_000
  * of the largest message.
  */
 const RESULT_CHARACTERS_MAX = 128 * 1024 * 1024
-/** Other built-in functions are the node's own traffic, or are measured as another kind of work. */
-const MEASURED_BUILTINS: ReadonlySet<string> = new Set(['echo', 'echos'])
 
 export class NodeHost {
   readonly env: Env
@@ -94,7 +94,7 @@ export class NodeHost {
   readonly visibility: Visibility
   /** The accepted connections that are open. */
   readonly sessions = new Set<OpenSession>()
-  readonly exchange: Exchange
+  readonly exchange: TopicExchange
   /** Undefined if monitoring is disabled. */
   readonly meters: Meters | undefined
   /** The table of measurements. Work is recorded in it only if monitoring is enabled. */
@@ -113,6 +113,7 @@ export class NodeHost {
   readonly executor: Executor
   readonly systems: Systems
   readonly drain: Drain
+  readonly release: string | undefined
   readonly #program: string | undefined
   #ownOrigin: WorkOrigin | undefined
 
@@ -127,9 +128,14 @@ export class NodeHost {
     this.nodeId = deps.nodeId
     this.machine = deps.machine
     this.#program = deps.program
+    this.release = deps.release
     this.work = new WorkTable(env, () => nodeName(settings.name, deps.nodeId()))
-    this.storage = createNodeStorage(settings, deps.machine, () =>
-      machineViews.get(settings)?.takeStorage(),
+    const work = deps.createMeters && this.work
+    this.storage = createNodeStorage(
+      settings,
+      deps.machine,
+      () => machineViews.get(settings)?.takeStorage(),
+      (storage) => this.meters?.measuredStorage(storage) ?? storage,
     )
     this.refusals = createRefusalLedger(env.clock, { max: REFUSALS_KEPT })
     this.foreign = createForeignOffers(env.clock, settings)
@@ -150,6 +156,7 @@ export class NodeHost {
     this.meters = deps.createMeters?.({
       env,
       settings,
+      work: this.work,
       waitingFunctions: declarations.waitingFunctions,
       connections: () => this.sessions.size,
       subscribers: () => this.exchange.snapshot().active_subscribers,
@@ -159,7 +166,6 @@ export class NodeHost {
       open: this.sessions,
       refusals,
       meters: this.meters,
-      work: this.meters && this.work,
     })
     const { policy } = this.visibility
     this.placement = new FabricPlacement({ refusals, foreign, policy }, env.log)
@@ -183,6 +189,8 @@ export class NodeHost {
       tracer: deps.tracer,
       middleware: this.publishMiddleware,
       meters: this.meters,
+      work,
+      ownOrigin: () => this.ownOrigin,
       refusals,
       rights: visibility.rights,
     })
@@ -200,10 +208,15 @@ export class NodeHost {
   /** The origin of the work that the node's own application starts. */
   get ownOrigin(): WorkOrigin {
     if (this.#ownOrigin !== undefined) return this.#ownOrigin
-    const origin = this.work.origins.of({ program: this.#program })
+    const origin = this.work.origins.of({ program: this.#program, release: this.release })
     // A node without a name goes by its address, which is final only once it has started.
     if (this.placement.fabric !== undefined) this.#ownOrigin = origin
     return origin
+  }
+
+  /** How many functions and subscriptions the node offers, and how many it may offer. */
+  get offered(): { readonly used: number; readonly limit: number } {
+    return { used: this.registry.size + this.exchange.subscriptionCount, limit: OFFERED_MAX }
   }
 
   get presence(): NodePresence {
@@ -229,7 +242,10 @@ export class NodeHost {
   }
 
   /** From now on, calls and publications reach other nodes. */
-  join(functions: FabricFunctions, pubsub: Pick<PubsubForwarding, 'published' | 'batched'>): void {
+  join(
+    functions: FabricFunctions,
+    pubsub: Pick<PubsubForwarding, 'published' | 'batched' | 'reachesUnlisted'>,
+  ): void {
     this.placement.join(functions)
     this.publications.join(pubsub)
   }
@@ -278,9 +294,9 @@ export class NodeHost {
         meters:
           meters &&
           new CallMeters(this.work, {
-            release: undefined,
-            defaultOrigin: () => this.ownOrigin,
-            isMeasured: (fun) => !isBuiltin(fun) || MEASURED_BUILTINS.has(fun),
+            release: this.release,
+            ownOrigin: () => this.ownOrigin,
+            isMeasured: (fun) => !isBuiltin(fun),
           }),
         remoteCommands: meters && {
           tookLong: (fun, durationMs) => meters.tookLong(fun, durationMs),
@@ -317,6 +333,8 @@ export class NodeHost {
       foreign: this.foreign,
       diagnostics: this.diagnostics,
       events: this.meters?.events,
+      work: this.meters && this.work,
+      ownOrigin: () => this.ownOrigin,
       publishEverywhere: (message) => publications.notice(message),
       subscribe: (patterns, receive) => subscribeInProcess(this, patterns, receive),
       viewerOf: (subscriber) =>

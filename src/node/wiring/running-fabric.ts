@@ -17,6 +17,7 @@ import {
 import {
   CLOSE_GOING_AWAY,
   type Connection,
+  dialingProgram,
   type Network,
   TOO_LATE_REASON,
 } from '../../transport/index.ts'
@@ -151,6 +152,7 @@ export class RunningFabric {
     const session = new Session(connection, settings.clusterId, this.#sessionDeps)
     session.machineCalls = this.machineCalls?.accept(session, port)
     sessions.add(session)
+    sessionRecords.connections?.accepted(connection)
     if (connection.identity.role === 'node') connection.receiveUpTo?.(settings.peerMessageBytesMax)
     connection.attach(session)
     if (executor.isStopping) connection.close(CLOSE_GOING_AWAY, TOO_LATE_REASON)
@@ -270,7 +272,8 @@ export class RunningFabric {
     const { exchange, sessions } = this.host
     for (const session of sessions) {
       const kind = session.isPeer ? ('peer' as const) : ('client' as const)
-      yield { outlet: session, kind, topics: () => exchange.patternsOf(session) }
+      const program = () => dialingProgram(session.connection.headers)?.program
+      yield { outlet: session, kind, program, topics: () => exchange.patternsOf(session) }
     }
   }
 }

@@ -7,15 +7,16 @@ import {
   RpcError,
   type WorkLabels,
 } from '../../wire/index.ts'
-import type { RunningCall } from '../call.ts'
+import type { Caller, RunningCall } from '../call.ts'
+import { knownIdentity } from '../forwarding/remote-caller.ts'
 import type { RegisteredFunction } from '../functions/registry.ts'
 import { NotAuthorized } from './middleware.ts'
 
 export interface CallMetersOptions {
   /** The release of the application that registered the functions. */
   readonly release: string | undefined
-  /** Returns the origin of requests whose source names none. */
-  defaultOrigin(): WorkOrigin
+  /** Returns the origin of the calls that the node's own application makes. */
+  ownOrigin(): WorkOrigin
   /** Returns false for the node's internal functions, such as long polls. */
   isMeasured(fun: string): boolean
 }
@@ -38,8 +39,18 @@ export class CallMeters {
     this.#requests = table.series('call', { operation: 'request', release: undefined })
   }
 
-  get defaultOrigin(): WorkOrigin {
-    return this.#options.defaultOrigin()
+  /** Returns the origin of a request, also if it came without a connection of this node. */
+  originOf({
+    caller,
+    origin,
+  }: {
+    readonly caller: Caller
+    readonly origin?: WorkOrigin | undefined
+  }): WorkOrigin {
+    if (origin !== undefined) return origin
+    if (caller.connectionId === '') return this.#options.ownOrigin()
+    const program = caller.program ?? knownIdentity(caller) ?? caller.remote.replace(/:\d+$/, '')
+    return this.#table.origins.of({ program })
   }
 
   /** Returns the meter for calls of a function from one origin, unless it is not measured. */
@@ -60,7 +71,7 @@ export class CallMeters {
    */
   ended(call: RunningCall, nowMs: number, error: unknown): void {
     const { firstPartMs = nowMs, meter, origin, startedMs } = call
-    if (meter === undefined) return
+    if (meter === undefined || origin === undefined) return
     call.meter = undefined
     const totalMs = firstPartMs - startedMs
     if (error === undefined) meter.done(totalMs)
@@ -69,9 +80,9 @@ export class CallMeters {
   }
 
   /** Records a call that never ran, or whose caller did not get the answer. */
-  lost(fun: string, origin: WorkOrigin | undefined, reason: LossReason, error: unknown): void {
+  lost(fun: string, origin: WorkOrigin, reason: LossReason, error: unknown): void {
     if (!this.#options.isMeasured(fun)) return
-    this.#requests.meter(fun, origin ?? this.defaultOrigin).lost(reason, 1, failureText(error))
+    this.#requests.meter(fun, origin).lost(reason, 1, failureText(error))
   }
 
   #seriesOf(version: string): WorkSeries {

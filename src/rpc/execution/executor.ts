@@ -144,7 +144,8 @@ export class Executor {
     const refused = this.#refusal(source)
     if (refused !== undefined) {
       const error = new RpcError(refused)
-      this.#deps.meters?.lost(cmd.fun, source.origin, 'refused', error)
+      const { meters } = this.#deps
+      meters?.lost(cmd.fun, meters.originOf(source), 'refused', error)
       outcome.failed(error, refused)
       return () => {}
     }
@@ -223,7 +224,7 @@ export class Executor {
     const { env, meters, observer } = this.#deps
     respond(encodeRpcError(request.u, refused))
     for (const { fun } of request.cmds.slice(0, 1))
-      meters?.lost(fun, source.origin, 'refused', new RpcError(refused))
+      meters?.lost(fun, meters.originOf(source), 'refused', new RpcError(refused))
     observer?.ended(request, 0, env.clock.monotonic(), refused, source.caller)
     return false
   }

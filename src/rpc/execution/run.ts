@@ -326,7 +326,7 @@ export abstract class Run {
       this.cancellation,
       host.deps.env.clock.monotonic,
     )
-    call.origin = source.origin ?? host.deps.meters?.defaultOrigin
+    call.origin = host.deps.meters?.originOf(source)
     call.startedMs = this.startedMs
     this.#call = call
     if (this.reporters !== undefined) call.reportTo(this.reporters.reporterOf(cmd))
@@ -491,7 +491,7 @@ export abstract class Run {
   /** Records the calls that were still open when the request failed or was dropped. */
   #recordFailure(meters: CallMeters, nowMs: number, error: unknown): void {
     const last = this.#call
-    const { origin } = this.source
+    const origin = last?.origin ?? meters.originOf(this.source)
     if (last === undefined) {
       const fun = this.host.targets.missing(error)?.selector.fun ?? this.request.cmds[0]?.fun
       if (fun !== undefined)

@@ -104,6 +104,7 @@ export class CallerNames {
     headers: FabricHeaders,
     viewerTenant: string | null,
     isForNodes = false,
+    program?: string,
   ): Caller {
     const viewerCluster = headers.source_cluster ?? this.#clusterId
     const trust = this.#trust
@@ -126,6 +127,7 @@ export class CallerNames {
       credential: name,
       identity: name,
       isAdmin: false,
+      program,
     }
   }
 }

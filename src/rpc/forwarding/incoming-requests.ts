@@ -216,8 +216,9 @@ export class IncomingRequests {
     }
     const { tenants } = this.#parts.admission
     const tenant = provenTenant(tenants, headers.metadata, request_id, command)
-    const caller = this.#callers.callerOf(from, headers, tenant, isBetweenNodes)
-    return { caller, inFlight, origin: this.#originOf(from, headers) }
+    const origin = this.#originOf(from, headers)
+    const caller = this.#callers.callerOf(from, headers, tenant, isBetweenNodes, origin?.program)
+    return { caller, inFlight, origin }
   }
 
   /** Of a call from an older node, only the address of the entry node is known. */

@@ -6,6 +6,7 @@
  * The highest version that satisfies id, constraint and resources runs.
  */
 import {
+  type Cancel,
   compareVersions,
   formatVersion,
   type LogScope,
@@ -96,6 +97,7 @@ export class Registry {
   /** Versions of each name, highest first. */
   readonly #byName = new Map<string, RegisteredFunction[]>()
   readonly #nameOfId = new Map<string, string>()
+  readonly #observers = new Set<(fn: RegisteredFunction, isAdded: boolean) => void>()
   #size = 0
   /** The result of {@link list}, until the next change. */
   #listed: readonly RegisteredFunction[] | undefined
@@ -118,6 +120,7 @@ export class Registry {
     const sorted = [...versions, fn].sort((a, b) => compareVersions(b.version, a.version))
     this.#byName.set(fn.name, sorted)
     this.#nameOfId.set(fn.functionId, fn.name)
+    for (const observer of this.#observers) observer(fn, true)
     if (log.debugOn)
       log.debug(
         `registered ${fn.name} ${fn.versionText} id=${fn.functionId} resources=${[...fn.resources].join(',') || '-'}`,
@@ -138,9 +141,16 @@ export class Registry {
     }
     this.#size -= removed.length
     this.#listed = undefined
+    for (const fn of removed) for (const observer of this.#observers) observer(fn, false)
     if (removed.length > 0 && log.debugOn)
       log.debug(`unregistered ${name} versions=${removed.length}`)
     return removed
+  }
+
+  /** Calls the observer for each function that is added or removed from now on. */
+  observe(observer: (fn: RegisteredFunction, isAdded: boolean) => void): Cancel {
+    this.#observers.add(observer)
+    return () => void this.#observers.delete(observer)
   }
 
   has(name: string): boolean {

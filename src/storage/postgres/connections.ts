@@ -4,7 +4,7 @@
  */
 import type { Pool, PoolClient } from 'pg'
 
-const CONNECTIONS_MAX = 10
+export const CONNECTIONS_MAX = 10
 const CONNECT_MS = 5_000
 /** A server that hangs is as good as away. */
 const ANSWER_MS = 30_000

@@ -36,6 +36,9 @@ declare module 'pg' {
   }
   export class Pool implements Queries {
     constructor(config: PoolConfig)
+    readonly totalCount: number
+    readonly idleCount: number
+    readonly waitingCount: number
     query<Row>(sql: string, values?: unknown[]): Promise<{ readonly rows: Row[] }>
     query<Row>(statement: Statement): Promise<{ readonly rows: Row[] }>
     connect(): Promise<PoolClient>

@@ -6,7 +6,8 @@ import { randomUUID } from 'node:crypto'
 import type { Pool } from 'pg'
 import { storageClosed } from '../errors.ts'
 import type { SharedStorage, StorageRemark } from '../storage.ts'
-import { createPool, encryptionRemark } from './connections.ts'
+import { Blockers } from './blockers.ts'
+import { CONNECTIONS_MAX, createPool, encryptionRemark } from './connections.ts'
 import { Heartbeats } from './heartbeats.ts'
 import { createLogTables } from './logs.ts'
 import { createPairTables } from './pairs.ts'
@@ -36,13 +37,14 @@ export function openPostgresStorage({ cluster, node, url }: PostgresOptions): Sh
   let nodeId = node
   const remarks: StorageRemark[] = []
   const nameOf = statementNames()
+  const blockers = new Blockers(url, node, place)
 
   const ask: Query = async <Row>(sql: string, values: readonly unknown[] = []) => {
     if (isClosed || pool === undefined) throw storageClosed()
     try {
       return (await pool.query<Row>({ name: nameOf(sql), text: sql, values: [...values] })).rows
     } catch (error) {
-      throw sharedError(error, place)
+      throw (await blockers.explain(error)) ?? sharedError(error, place)
     }
   }
   const query: Query = async <Row>(sql: string, values?: readonly unknown[]) => {
@@ -93,6 +95,11 @@ export function openPostgresStorage({ cluster, node, url }: PostgresOptions): Sh
     get outage() {
       return heartbeats.outage
     },
+    pool: () => ({
+      resource: 'database_pool',
+      used: pool === undefined ? 0 : pool.totalCount - pool.idleCount + pool.waitingCount,
+      limit: CONNECTIONS_MAX,
+    }),
     place,
     remarks,
     isDurable: true,

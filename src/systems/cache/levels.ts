@@ -28,6 +28,7 @@ import type { FormerAddresses } from './copies/former-addresses.ts'
 import type { JoinedText } from './copies/joined-text.ts'
 import { CacheValueTooLargeError } from './errors.ts'
 import { cacheKeyOf, keyText } from './keys.ts'
+import type { CacheMeters } from './monitoring/cache-meters.ts'
 import type { OtherCopies } from './others.ts'
 
 export interface Reading {
@@ -60,6 +61,8 @@ export interface LevelsDeps {
   readonly copies: Copies
   /** Undefined: the node has not joined a fabric yet, or shares nothing. */
   readonly others: () => OtherCopies | undefined
+  /** Undefined if the node takes no measurements. */
+  readonly meters?: CacheMeters | undefined
   /** Receives one read in 64, and all of the first ones. */
   readonly measured?: (text: string, result: CacheLevel | 'miss', ms: number) => void
 }
@@ -114,7 +117,9 @@ export class CacheLevels {
       return before.then(ignore, ignore).then(() => this.#measuredRead(key, options))
     if (isToMeasure) return this.#measuredRead(key, options)
     const reading = this.find(key, options)
-    return isThenable(reading) ? reading.then(this.#counted) : this.#counted(reading)
+    return isThenable(reading)
+      ? reading.then((late) => this.#counted(late, key, options))
+      : this.#counted(reading, key, options)
   }
 
   /**
@@ -132,6 +137,7 @@ export class CacheLevels {
       return false
     this.#reads++
     this.counts.l1_hits++
+    this.#deps.meters?.read(key)
     return true
   }
 
@@ -263,13 +269,21 @@ export class CacheLevels {
     const ended = (reading: Reading | undefined): Reading | undefined => {
       const ms = this.#clock.monotonic() - startedMs
       this.#deps.measured?.(textOf(key), reading?.level ?? 'miss', ms)
-      return this.#counted(reading)
+      return this.#counted(reading, key, options)
     }
     const reading = this.find(key, options)
     return isThenable(reading) ? reading.then(ended) : ended(reading)
   }
 
-  readonly #counted = (reading: Reading | undefined): Reading | undefined => {
+  #counted(
+    reading: Reading | undefined,
+    key: CacheKey | string,
+    options: CacheOptions,
+  ): Reading | undefined {
+    const { meters } = this.#deps
+    meters?.read(key)
+    // A fetch records the load itself, with its duration.
+    if (reading === undefined && options !== OWN_COPIES) meters?.loads(key).count()
     this.counts[reading === undefined ? 'misses' : HIT_COUNTS[reading.level]]++
     return reading
   }
@@ -445,4 +459,14 @@ export const NO_METADATA: CacheMetadata = {
   quality_score: 1,
   created_by: '',
   size_estimate_bytes: 0,
+}
+
+/**
+ * Options that use only this node's copies, however long ago they arrived. Their time to live
+ * decides how long they may be used.
+ */
+export const OWN_COPIES: CacheOptions = {
+  ...ORDINARY,
+  consistency_level: 'weak',
+  max_staleness_seconds: Number.MAX_SAFE_INTEGER,
 }

@@ -9,6 +9,7 @@ import { CacheTopics } from './events/topics.ts'
 import { cacheOffers, type JoinedCache, joinCaches } from './fabric/joined.ts'
 import { CacheLevels, type Levels, matchesEntry } from './levels.ts'
 import { Fetching } from './loading/fetch.ts'
+import { CacheMeters } from './monitoring/cache-meters.ts'
 import type { CacheSnapshot } from './monitoring/metrics.ts'
 import { observeCache } from './monitoring/reports.ts'
 import { createNodeCache, type NodeCache } from './node-cache.ts'
@@ -89,8 +90,14 @@ function createParts(host: SystemHost, joined: () => Joined | undefined, former:
   const fabric = () => joined()?.fabric
   const notifications = new Notifications({ env, clusterId, publish: host.publishEverywhere })
   const { copies, decided } = createHomeCopies(host, notifications)
+  const meters = host.work && new CacheMeters(host.work)
+  host.work?.addResources(() => {
+    const { bytes: used, bytesMax: limit } = copies.statistics()
+    return [{ resource: 'cache_bytes', used, limit, evicts: true, setting: 'cache_capacity_mb' }]
+  })
   const levels = new CacheLevels({
     env,
+    meters,
     nodeId,
     former,
     copies,
@@ -111,6 +118,7 @@ function createParts(host: SystemHost, joined: () => Joined | undefined, former:
   const levelsOfPrograms = eventfulLevels(levels, eventful)
   const fetching = new Fetching({
     env,
+    meters,
     clusterId,
     nodeId,
     copies,

@@ -30,6 +30,8 @@ import type {
   ExplainedReason,
   Explanation,
   RefusalLedger,
+  WorkOrigin,
+  WorkTable,
 } from '../../telemetry/index.ts'
 import type { Message } from '../../wire/index.ts'
 
@@ -75,6 +77,10 @@ export interface SystemHost {
   readonly diagnostics: Diagnostics
   /** The history of requests, or undefined if the node takes no measurements. */
   readonly events: Pick<EventLog, 'report' | 'answered'> | undefined
+  /** The table of measurements, or undefined if the node takes no measurements. */
+  readonly work?: WorkTable | undefined
+  /** Returns the labels of work that the node's own application starts now. */
+  ownOrigin?(): WorkOrigin
   /**
    * Publishes a message to the subscribers on this node and on other nodes. Returns the number of
    * local deliveries.

@@ -9,6 +9,7 @@ import { CoordinationInputError } from '../../wire/index.ts'
 import type { FabricHost, SystemHost } from '../contract/index.ts'
 import { CoordinationSetupError, DamagedMemberError, NotLeaderError } from './errors.ts'
 import type { ExplainedLeader } from './explain.ts'
+import { LockMeters } from './locks/lock-meters.ts'
 import { Bootstrap, memberId, nodeOf } from './raft/bootstrap.ts'
 import { ElectionLines } from './raft/election-lines.ts'
 import { Group } from './raft/group.ts'
@@ -42,6 +43,8 @@ export class CoordinationMember {
   readonly machine = new CoordinationMachine()
   /** The leader changes that this node has seen, oldest first. */
   readonly leaders: ExplainedLeader[] = []
+  /** Undefined if the node takes no measurements. */
+  readonly lockMeters: LockMeters | undefined
   readonly #host: SystemHost
   readonly #others: OtherMembers
   readonly #log: LogScope
@@ -73,6 +76,7 @@ export class CoordinationMember {
   constructor(host: SystemHost, others: OtherMembers) {
     const { env, settings } = host
     this.#host = host
+    this.lockMeters = host.work && new LockMeters(env.clock, host.work)
     this.#others = others
     this.#log = env.log.scope('raft.impl')
     this.nodes = settings.coordinationMembers.map(comparableNodeUrl)
@@ -354,7 +358,7 @@ export class CoordinationMember {
       this.#stored,
     )
     this.#group = group
-    this.#leaderService = new LeaderService(env, group, this.machine)
+    this.#leaderService = new LeaderService(env, group, this.machine, this.lockMeters)
     group.start(isFirst)
     lines.started(group.member)
   }

@@ -4,7 +4,7 @@
  */
 import { type Coordination, comparableNodeUrl, createCoordination } from '../../base/index.ts'
 import { type Call, forNodes } from '../../rpc/index.ts'
-import { OutcomeUnknownError } from '../../wire/index.ts'
+import { errorLine, OutcomeUnknownError } from '../../wire/index.ts'
 import type { FabricHost, FabricPart, System, SystemHost } from '../contract/index.ts'
 import { CoordinationMember, pythonProblem } from './coordination-member.ts'
 import { NotLeaderError } from './errors.ts'
@@ -18,7 +18,7 @@ import { coordinationService } from './functions/service.ts'
 import { MemberReport } from './member-report.ts'
 import type { RaftSnapshot } from './metrics.ts'
 import { COORDINATION_TOPICS } from './raft/transport.ts'
-import { createLeaderClient } from './requests/leader-client.ts'
+import { type Ask, createLeaderClient } from './requests/leader-client.ts'
 import { AT_LEADER, type LeaderAnswer, OtherMembers } from './requests/other-members.ts'
 import type { CoordinationRequest } from './requests/requests.ts'
 
@@ -29,7 +29,7 @@ export function createRunningCoordination(host: SystemHost): System<Coordination
   const others = new OtherMembers(env, settings.clusterId)
   const member = new CoordinationMember(host, others)
   const report = new MemberReport(host, member, others)
-  const ask = createLeaderClient(env, member, others)
+  const ask = withLocksMeasured(createLeaderClient(env, member, others), host, member)
   // If no rules are configured, every caller may do everything.
   const { coordinationRights: rules } = settings
   const rights = rules.length === 0 ? undefined : new Rights(rules)
@@ -88,6 +88,18 @@ export function createRunningCoordination(host: SystemHost): System<Coordination
     rows: (type) => report.rows(type),
     snapshot: () => report.snapshot(),
     facts: () => ({ coordination: report.facts(isLeaving) }),
+  }
+}
+
+/** Labels the node's own requests for locks, and records the requests that no leader answers. */
+function withLocksMeasured(ask: Ask, host: SystemHost, { lockMeters }: CoordinationMember): Ask {
+  if (lockMeters === undefined) return ask
+  return (request, timeoutMs) => {
+    if (request.ask !== 'acquire') return ask(request, timeoutMs)
+    const origin = request.origin ?? host.ownOrigin?.().text
+    const answer = ask({ ...request, origin }, timeoutMs)
+    answer.catch((error: unknown) => lockMeters.failed(request.name, origin, errorLine(error)))
+    return answer
   }
 }
 

@@ -35,4 +35,9 @@ export interface ProcessProbe {
   stop(): void
   /** What happened since the last call: a probe has one reader. */
   read(): ProcessReading
+  /** Returns the use of memory without affecting `read`. Needed only if `read` has effects. */
+  memory?(): Pick<
+    ProcessReading,
+    'heap_kept_bytes' | 'heap_limit_bytes' | 'memory_limit_bytes' | 'rss_bytes'
+  >
 }

@@ -61,7 +61,8 @@ export class Tally {
   /** Returns the cell and starts a new one. Returns undefined if nothing was recorded. */
   take(): WorkCell | undefined {
     const wait = this.#wait?.take()
-    if (this.#count === 0 && this.#losses === undefined && wait === undefined) return undefined
+    const isEmpty = this.#count + this.#failures === 0 && this.#losses === undefined
+    if (isEmpty && wait === undefined) return undefined
     const total = this.#total.take()
     const own = this.#own?.take()
     const cell = {

@@ -48,6 +48,11 @@ export class WorkMeter {
     if (totalMs !== undefined) tally.took(totalMs, nestedMs, 1)
   }
 
+  /** Records the failure of an operation that was counted when it began. */
+  failedLater(error: string): void {
+    this.#current(true).failed(error)
+  }
+
   /** Records how long an operation waited before it began. This does not count the operation. */
   waited(ms: number): void {
     this.#current(false).waited(ms)
@@ -76,6 +81,8 @@ export class WorkSeries {
   readonly #foldsIds: boolean
   #meters = new WeakMap<WorkLabels, Map<string, WorkMeter>>()
   #size = 0
+  #lastUnfolded = ''
+  #lastFolded = ''
   #lastName = ''
   #lastLabels: WorkLabels | undefined
   #last: WorkMeter | undefined
@@ -99,9 +106,16 @@ export class WorkSeries {
     return meter
   }
 
+  /** Remembers the latest result, because all the deliveries of a publication need it. */
+  #folded(name: string): string {
+    if (name !== this.#lastUnfolded) this.#lastFolded = foldIds(name)
+    this.#lastUnfolded = name
+    return this.#lastFolded
+  }
+
   #uncached(given: string, labels: WorkLabels): WorkMeter {
     // Only the folded name is cached, because a name with an id in it rarely comes again.
-    const name = this.#foldsIds ? foldIds(given) : given
+    const name = this.#foldsIds ? this.#folded(given) : given
     const known = this.#meters.get(labels)?.get(name)
     if (known !== undefined) return known
     if (++this.#size > METERS_MAX) {

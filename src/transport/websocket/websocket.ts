@@ -592,7 +592,7 @@ export async function dialWebSocket(
     headers: {
       ...showSecrets(options, target),
       ...nodeHeader(options.node),
-      ...programHeader(options.program),
+      ...programHeader(options.program, process.uptime()),
     },
     finishRequest(request) {
       request.once('socket', (opened) =>

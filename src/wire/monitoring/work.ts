@@ -102,6 +102,8 @@ export interface ResourceReading {
   readonly name?: string
   readonly used: number
   readonly limit: number
+  /** Set if the resource makes room by itself, as a cache does. It is then normal to be full. */
+  readonly evicts?: true
   /** The setting or option that raises the limit. */
   readonly setting?: string
   /** The programs that use most of it, the largest first. */

@@ -165,9 +165,9 @@ export class Callers {
   }
 }
 
-/** Its credential, where it has one. */
+/** Names a caller by its credential, else as it calls itself, else by its address. */
 export function callerName(caller: Caller): string {
   return caller.connectionId === ''
     ? 'this node'
-    : copiedText(knownIdentity(caller) ?? caller.remote, TEXT_MAX)
+    : copiedText(knownIdentity(caller) ?? caller.program ?? caller.remote, TEXT_MAX)
 }

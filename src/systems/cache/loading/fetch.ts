@@ -29,7 +29,8 @@ import { type Copy, isNewer, timeAfter } from '../copies/copy.ts'
 import { CacheBusyError, CacheInputError, CacheTimeoutError } from '../errors.ts'
 import type { Replication } from '../fabric/replication.ts'
 import { type CacheKeyInit, cacheKeyOf, keyText } from '../keys.ts'
-import { ALL_LEVELS, type Levels, NO_METADATA, ORDINARY } from '../levels.ts'
+import { ALL_LEVELS, type Levels, NO_METADATA, OWN_COPIES } from '../levels.ts'
+import type { CacheMeters } from '../monitoring/cache-meters.ts'
 import { type Coordinators, createCoordinators, leaseFunctions } from './coordinators.ts'
 import { type Freshness, loadedValue, NONE_TEXT, stateOf } from './freshness.ts'
 import { LEASE_MS, type LeaseQuestion, Leases } from './leases.ts'
@@ -85,19 +86,10 @@ const COORDINATORS_MAX = 5
 const FAILURE_LOG_MS = 60_000
 
 /**
- * Options that use only this node's copies, however long ago they arrived. Their time to live
- * decides how long they may be used.
- */
-const HERE: CacheOptions = {
-  ...ORDINARY,
-  consistency_level: 'weak',
-  max_staleness_seconds: Number.MAX_SAFE_INTEGER,
-}
-/**
  * Options for asking other nodes before a load. The timeout is short, because a node that has the
  * value replies at once.
  */
-const ANYWHERE: CacheOptions = { ...HERE, consistency_level: 'eventual', timeout_ms: 1_000 }
+const ANYWHERE: CacheOptions = { ...OWN_COPIES, consistency_level: 'eventual', timeout_ms: 1_000 }
 
 export interface FetchSnapshot {
   /** The number of loads run on this node, by outcome. */
@@ -118,6 +110,8 @@ export interface FetchingDeps {
   readonly clusterId: string
   readonly nodeId: () => string
   readonly copies: Pick<Copies, 'keep' | 'peek' | 'stamp'>
+  /** Undefined if the node takes no measurements. */
+  readonly meters?: CacheMeters | undefined
   readonly levels: Pick<Levels, 'find' | 'read' | 'write'>
   /**
    * Returns access to other nodes' copies, or undefined if the node has not joined a fabric yet.
@@ -204,7 +198,7 @@ export class Fetching {
     options: FetchOptions,
   ): Promise<RawJson | undefined> {
     const order: Order = { load, options, freshness: freshnessOf(options) }
-    const present = (await this.#deps.levels.read(key, HERE))?.copy
+    const present = (await this.#deps.levels.read(key, OWN_COPIES))?.copy
     const state = present && stateOf(present, order.freshness, this.#clock)
     if (present !== undefined && state === 'fresh') return loadedValue(present)
     const text = keyText(key)
@@ -365,12 +359,14 @@ export class Fetching {
   async #run(flight: Flight, text: string, order: Order): Promise<Outcome> {
     const startedMs = this.#clock.monotonic()
     const before = this.#deps.copies.peek(text)
+    const meter = this.#deps.meters?.loads(flight.key)
     let value: RawJson
     try {
       const { load } = order
       value = new RawJson(encodeJson(await load()))
     } catch (error) {
       this.#loads.failed++
+      meter?.failed(errorLine(error), this.#clock.monotonic() - startedMs)
       // Log the failure if there was a previous copy, because callers that receive the stale value
       // never see the error.
       if (this.#log.debugOn || before !== undefined)
@@ -380,6 +376,7 @@ export class Fetching {
       return { error }
     }
     this.#loads[value.text === NONE_TEXT ? 'none' : 'found']++
+    meter?.done(this.#clock.monotonic() - startedMs, 0, value.text.length)
     if (this.#log.debugOn)
       this.#log.debug(
         `loaded ${text} characters=${value.text.length} ms=${(this.#clock.monotonic() - startedMs).toFixed(1)}`,
@@ -430,7 +427,7 @@ export class Fetching {
         key,
         value,
         metadata,
-        isNone ? HERE : { ...ANYWHERE, replication_factor: replicas },
+        isNone ? OWN_COPIES : { ...ANYWHERE, replication_factor: replicas },
         timeAfter(this.#clock.wall() - Math.min(costMs / 1000, UNHEARD_SECONDS), flight.changedAt),
       )
     } catch (error) {

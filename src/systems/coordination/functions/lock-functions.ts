@@ -1,5 +1,5 @@
 /** Exposes locks as RPC functions, so that clients in any language can use them. */
-import type { Call } from '../../../rpc/index.ts'
+import { type Call, originOf } from '../../../rpc/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import {
   declare,
@@ -87,10 +87,11 @@ function acquireFunction(context: FunctionContext): SystemFunction {
       // Wait for at most half the lease, so that a waiting application asks again before it loses
       // its place in the queue.
       const waitMs = Math.min(waitMsOf(call, wait), leaseMs / 2)
-      const { connectionId, remote } = call.caller
-      const who = info || (connectionId === '' ? '' : `a program at ${remote}`)
+      const { connectionId, program = 'a program', remote } = call.caller
+      const who = info || (connectionId === '' ? '' : `${program} at ${remote}`)
+      const origin = originOf(call)?.text
       return context.ask(
-        { ask: 'acquire', name, holder, holders, info: who, leaseMs, waitMs },
+        { ask: 'acquire', name, holder, holders, info: who, leaseMs, waitMs, origin },
         timeoutOf(call),
       )
     },

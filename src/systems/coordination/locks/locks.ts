@@ -67,6 +67,11 @@ export class Locks {
     return lock && { name, holders: lock.holders, places: [...lock.places.values()] }
   }
 
+  /** Returns the holder that has had a lock longest. */
+  holderOf(name: string): LockPlace | undefined {
+    return this.#locks.get(name)?.places.values().next().value
+  }
+
   placeOf(name: string, holder: string): LockPlace | undefined {
     return this.#locks.get(name)?.places.get(holder)
   }

@@ -8,6 +8,7 @@ import { CoordinationInputError, HistoryGoneError } from '../../../wire/index.ts
 import type { KeyChange, KeyValue, Page } from '../key-values/key-value-table.ts'
 import { replacingWrite, valuesId } from '../key-values/replacing-write.ts'
 import { Leases, placeKey } from '../locks/leases.ts'
+import type { LockMeters } from '../locks/lock-meters.ts'
 import { nodeOf } from '../raft/bootstrap.ts'
 import type { Group } from '../raft/group.ts'
 import { type CoordinationMachine, commandsOf, type Result } from '../state-machine.ts'
@@ -44,9 +45,16 @@ export class LeaderService {
   readonly #commands: CommandBatches
   readonly #waiters: Waiters
   readonly #leases: Leases
+  readonly #meters: LockMeters | undefined
   #isLeading = false
 
-  constructor(env: Env, group: Group<readonly Result[]>, machine: CoordinationMachine) {
+  constructor(
+    env: Env,
+    group: Group<readonly Result[]>,
+    machine: CoordinationMachine,
+    meters?: LockMeters,
+  ) {
+    this.#meters = meters
     this.#env = env
     this.#group = group
     this.#machine = machine
@@ -92,11 +100,13 @@ export class LeaderService {
     const touched = this.#machine.takeTouched()
     if (this.#isLeading !== wasLeading) {
       this.#leases.restart(this.#isLeading ? locks.all() : [])
+      this.#meters?.clear()
       this.#waiters.endAll()
     }
     if (!this.#isLeading) return
     for (const { holder, name } of touched) {
       this.#leases.update(name, holder, locks.placeOf(name, holder))
+      this.#meters?.changed(name, holder, locks)
       this.#waiters.notify(placeKey(name, holder))
       if (this.#log.debugOn) this.#log.debug(`lease counted lock=${name} holder=${holder}`)
     }
@@ -230,10 +240,12 @@ export class LeaderService {
     const { locks } = this.#machine
     const deadlineMs = this.#deadline(timeoutMs)
     if (locks.placeOf(name, holder) === undefined) {
-      const result = await this.#commands.submit(
-        { op: 'acquire', name, holder, holders, info, leaseMs },
-        timeoutMs,
-      )
+      this.#meters?.requested(name, holder, request.origin)
+      const result = await this.#commands
+        .submit({ op: 'acquire', name, holder, holders, info, leaseMs }, timeoutMs)
+        .finally(() => {
+          if (locks.placeOf(name, holder) === undefined) this.#meters?.forget(name, holder)
+        })
       if ('full' in result)
         throw new CoordinationInputError(
           `lock ${name} is refused: too many locks, or too many who wait for it`,
@@ -261,6 +273,7 @@ export class LeaderService {
    */
   #releaseExpired(name: string, holder: string): void {
     this.#log.info(`lease ended lock=${name} holder=${holder}`)
+    this.#meters?.expired(name, holder)
     // If this fails, the lease expires again and the release is retried.
     this.#commands.submit({ op: 'release', name, holder }, RELEASE_MS).catch(() => {})
   }

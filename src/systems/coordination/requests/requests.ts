@@ -18,7 +18,12 @@ export type CoordinationRequest =
       readonly after: number
       readonly waitMs: number
     }
-  | ({ readonly ask: 'acquire'; readonly waitMs: number } & Omit<CommandTo<'acquire'>, 'op'>)
+  /** `origin` labels the request in the table of measurements. Older leaders ignore it. */
+  | ({
+      readonly ask: 'acquire'
+      readonly waitMs: number
+      readonly origin?: string | undefined
+    } & Omit<CommandTo<'acquire'>, 'op'>)
   | { readonly ask: 'renew'; readonly name: string; readonly holder: string }
   | { readonly ask: 'release'; readonly name: string; readonly holder: string }
   | { readonly ask: 'lock'; readonly name: string }

@@ -250,6 +250,8 @@ const refusal = record<Refusal>({
 /** A connection that has had much waiting for a while and does not catch up. */
 const slowConsumer = record({
   remote: text,
+  /** The name that the client gave itself. */
+  program: optional(text),
   kind: word<'client' | 'peer'>(),
   /** What it subscribes to. Absent: from a node of an older version. */
   topics: optional(listOf(text)),

@@ -49,8 +49,8 @@ export const slowReaders = rule({
       })),
     ),
   since: ({ slow }) => slow.since,
-  summary: ({ by, isNode, reader, slow: { buffered_bytes: bytes, topics = [] } }) =>
-    `${isNode ? 'Node' : 'Client'} ${reader} reads ${topics.length === 0 ? '' : `${topics.join(' and ')} `}too slowly from node ${by.node_id}: ${megabytes(bytes)} are waiting for it.`,
+  summary: ({ by, isNode, reader, slow: { buffered_bytes: bytes, program, topics = [] } }) =>
+    `${isNode ? 'Node' : 'Client'} ${program === undefined ? '' : `${program} at `}${reader} reads ${topics.length === 0 ? '' : `${topics.join(' and ')} `}too slowly from node ${by.node_id}: ${megabytes(bytes)} are waiting for it.`,
   subjects: (one) => [
     ...nodesOf(one),
     ...(one.slow.topics ?? []).map((topic) => subjects.topic(topic)),

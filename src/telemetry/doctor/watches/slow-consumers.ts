@@ -17,6 +17,8 @@ export interface Outlet {
 export interface WatchedOutlet<O> {
   readonly outlet: O
   readonly kind: 'client' | 'peer'
+  /** Returns the name that the client gave itself. */
+  program?(): string | undefined
   /** What is sent to it. */
   topics(): readonly string[]
 }
@@ -49,16 +51,20 @@ export function createSlowConsumerWatch<O extends Outlet>(
   const bytes = Math.min(WAITING_BYTES, bufferBytesMax / 2)
   let slow = new Map<
     O,
-    Pick<WatchedOutlet<O>, 'kind' | 'topics'> & { readonly looks: number; readonly since: number }
+    Pick<WatchedOutlet<O>, 'kind' | 'program' | 'topics'> & {
+      readonly looks: number
+      readonly since: number
+    }
   >()
 
   const stop = timers.every(LOOK_MS, () => {
     const found: typeof slow = new Map()
-    for (const { kind, outlet, topics } of outlets()) {
+    for (const { kind, outlet, program, topics } of outlets()) {
       if (outlet.bufferedBytes < bytes) continue
       const known = slow.get(outlet)
       found.set(outlet, {
         kind,
+        program,
         topics,
         looks: (known?.looks ?? 0) + 1,
         since: known?.since ?? clock.wall(),
@@ -71,8 +77,9 @@ export function createSlowConsumerWatch<O extends Outlet>(
     list: () =>
       [...slow]
         .filter(([{ bufferedBytes }, { looks }]) => looks >= LOOKS && bufferedBytes >= bytes)
-        .map(([{ bufferedBytes, remote }, { kind, since, topics }]) => ({
+        .map(([{ bufferedBytes, remote }, { kind, program, since, topics }]) => ({
           remote,
+          program: program?.(),
           kind,
           buffered_bytes: bufferedBytes,
           since,

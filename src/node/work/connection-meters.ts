@@ -1,0 +1,103 @@
+/** Records the connections of applications, and reports when an application starts. */
+import type { Clock } from '../../base/index.ts'
+import type { WorkOrigin, WorkSeries, WorkTable } from '../../telemetry/index.ts'
+import { type CloseInfo, type Connection, dialingProgram, nodeIn } from '../../transport/index.ts'
+import { errorLine } from '../../wire/index.ts'
+
+/** A process that connects within this time of its start counts as having just started. */
+const STARTING_SECONDS = 60
+/** An application with many processes, or one that is run often, is reported once in this time. */
+const REPORTED_EVERY_MS = 60_000
+const PROGRAMS_MAX = 1_000
+/** The command line starts for each command, which changes nothing. */
+const COMMAND_LINE = 'mpreg'
+/** The close codes for an orderly close, for going away, and for a close that gave no code. */
+const ORDERLY_CODES: ReadonlySet<number> = new Set([1000, 1001, 1005])
+const NO_LABELS = {}
+
+interface KnownProgram {
+  /** The releases that have connected. During a rolling deploy, two of them take turns. */
+  readonly releases: Set<string | undefined>
+  pid: number
+  reportedMs: number
+}
+
+export class ConnectionMeters {
+  readonly #clock: Clock
+  readonly #work: WorkTable
+  readonly #series: WorkSeries
+  readonly #programs = new Map<string, KnownProgram>()
+
+  constructor(clock: Clock, work: WorkTable) {
+    this.#clock = clock
+    this.#work = work
+    this.#series = work.series('connection')
+  }
+
+  /** Returns the origin of the work that arrives on a connection. */
+  originOf(connection: Connection): WorkOrigin {
+    const { release } = dialingProgram(connection.headers) ?? {}
+    return this.#work.origins.of({ program: programOf(connection), release })
+  }
+
+  accepted(connection: Connection): void {
+    if (isOfNode(connection)) return
+    this.#series.meter(programOf(connection), NO_LABELS).count()
+    const dialing = dialingProgram(connection.headers)
+    if (dialing !== undefined && dialing.program !== COMMAND_LINE) this.#noteStart(dialing)
+  }
+
+  closed(connection: Connection, { code, error, reason }: CloseInfo): void {
+    if (isOfNode(connection) || (error === undefined && ORDERLY_CODES.has(code))) return
+    const text =
+      error === undefined ? `closed with code ${code} ${reason}`.trim() : errorLine(error)
+    this.#series.meter(programOf(connection), NO_LABELS).failedLater(text)
+  }
+
+  refused(headers: Connection['headers'], address: string, reason: string): void {
+    if (nodeIn(headers) !== undefined) return
+    const program = dialingProgram(headers)?.program ?? address
+    this.#series.meter(program, NO_LABELS).lost('refused', 1, reason)
+  }
+
+  #noteStart(dialing: NonNullable<ReturnType<typeof dialingProgram>>): void {
+    const { host, pid, program, release, uptimeSeconds = Number.POSITIVE_INFINITY } = dialing
+    const nowMs = this.#clock.monotonic()
+    const known = this.#programs.get(program) ?? this.#addProgram(program)
+    const hasStarted = uptimeSeconds < STARTING_SECONDS && pid !== known.pid
+    // After a restart of this node, every release is unknown here, but only few are new.
+    const isNewRelease =
+      release !== undefined &&
+      !known.releases.has(release) &&
+      (hasStarted || known.releases.size > 0)
+    if (known.releases.size > 2) known.releases.clear()
+    known.releases.add(release)
+    known.pid = pid
+    if (!isNewRelease && !(hasStarted && nowMs - known.reportedMs >= REPORTED_EVERY_MS)) return
+    known.reportedMs = nowMs
+    this.#work.changed({
+      kind: isNewRelease ? 'release' : 'start',
+      summary: `${program}${release === undefined ? '' : ` ${release}`} started on ${host}`,
+      labels: { program, ...(release !== undefined && { release }) },
+    })
+  }
+
+  #addProgram(program: string): KnownProgram {
+    if (this.#programs.size >= PROGRAMS_MAX) this.#programs.clear()
+    const known = { releases: new Set<string>(), pid: -1, reportedMs: Number.NEGATIVE_INFINITY }
+    this.#programs.set(program, known)
+    return known
+  }
+}
+
+/**
+ * Names the application behind a connection: as it calls itself, else by its credential, else by
+ * its host. The port is left out, because it changes with each connection.
+ */
+export function programOf({ headers, identity, remote }: Connection): string {
+  return dialingProgram(headers)?.program ?? identity.name ?? remote.replace(/:\d+$/, '')
+}
+
+function isOfNode({ headers, identity }: Connection): boolean {
+  return identity.role === 'node' || nodeIn(headers) !== undefined
+}

@@ -1,0 +1,102 @@
+/** Feeds a running node's resources and changes into its table of measurements. */
+import type { Cancel } from '../../base/index.ts'
+import type { KeyValueStore, Promised } from '../../storage/index.ts'
+import type { ProcessProbe } from '../../telemetry/index.ts'
+import { type Asking, createAsking } from '../management/node-queries.ts'
+import { AnnouncedReports } from '../management/nodes/announced-reports.ts'
+import { nodeName } from '../management/nodes/node-name.ts'
+import type { MonitoredNode } from '../monitoring/monitored-node.ts'
+import type { RunningFabric } from '../wiring/running-fabric.ts'
+import { ChangeSources } from './change-sources.ts'
+import { type ChosenSettings, settingDifferences } from './chosen-settings.ts'
+import { nodeResources } from './node-resources.ts'
+
+/** The questions that nodes ask each other here. */
+type WorkAnswers = {
+  /** Returns undefined to a node of another cluster, because settings name people and machines. */
+  chosenSettings(question: null, askingCluster?: string): ChosenSettings | undefined
+}
+
+/** The first comparison waits for links to form. Each further attempt waits twice as long. */
+const COMPARE_AFTER_MS = 5_000
+const COMPARED_NODES_MAX = 3
+const DIFFERENCES_MAX = 5
+
+export class NodeWork {
+  readonly answers: WorkAnswers
+  readonly #running: RunningFabric
+  readonly #node: MonitoredNode
+  readonly #probe: ProcessProbe
+  readonly #changes: ChangeSources
+  readonly #reports: AnnouncedReports
+  readonly #asking: Asking<WorkAnswers>
+  #stopResources: Cancel | undefined
+  #cancelComparison: Cancel | undefined
+
+  constructor(running: RunningFabric, node: MonitoredNode, probe: ProcessProbe) {
+    const { fabric, host, remote } = running
+    const { clusterId } = host.settings
+    const { catalog } = fabric
+    this.#running = running
+    this.#node = node
+    this.#probe = probe
+    this.#reports = new AnnouncedReports(catalog)
+    this.#changes = new ChangeSources(host, node.settings, (id) => this.#nameOf(id))
+    this.#asking = createAsking({ ...host.env, clusterId, catalog, callNode: remote.callNode })
+    this.answers = {
+      chosenSettings: (_question, cluster) =>
+        cluster === clusterId ? this.#changes.chosen : undefined,
+    }
+  }
+
+  async start(keys: Promised<KeyValueStore> | undefined): Promise<void> {
+    const { host } = this.#running
+    const read = () => nodeResources(host, this.#probe, this.#node.workers)
+    // The limit of file descriptors must be read before they can run out.
+    read()
+    this.#stopResources = host.work.addResources(read)
+    await this.#changes.start(keys)
+    this.#compareLater(COMPARE_AFTER_MS)
+  }
+
+  stop(): void {
+    this.#stopResources?.()
+    this.#stopResources = undefined
+    this.#cancelComparison?.()
+    this.#changes.stop()
+  }
+
+  #nameOf(nodeId: string): string {
+    const { host } = this.#running
+    const isOwn = nodeId === this.#running.nodeId
+    return nodeName(isOwn ? host.settings.name : this.#reports.of(nodeId)?.name, nodeId)
+  }
+
+  #compareLater(delayMs: number): void {
+    this.#cancelComparison = this.#running.host.env.timers.after(delayMs, async () => {
+      const compared = await this.#compareSettings()
+      if (!compared && this.#stopResources !== undefined && delayMs < 100 * COMPARE_AFTER_MS)
+        this.#compareLater(2 * delayMs)
+    })
+  }
+
+  /**
+   * Reports the settings in which a few linked nodes agree with each other but not with this one.
+   * @returns False if no node answered.
+   */
+  async #compareSettings(): Promise<boolean> {
+    const { host, nodeId, remote } = this.#running
+    const asked = remote.hops.siblings().slice(0, COMPARED_NODES_MAX)
+    const [first, ...rest] = await this.#asking.askAll(asked, 'chosenSettings', null)
+    if (first === undefined) return false
+    const others = rest.length === 0 ? `${this.#nameOf(first.nodeId)} has` : 'other nodes have'
+    const differences = settingDifferences(this.#changes.chosen, first.answer).filter(({ name }) =>
+      rest.every(({ answer }) => answer[name] === first.answer[name]),
+    )
+    for (const { name, other, own } of differences.slice(0, DIFFERENCES_MAX)) {
+      const summary = `${this.#nameOf(nodeId)} has ${name} = ${own}, while ${others} ${other}`
+      host.work.changed({ kind: 'setting', summary, labels: {} })
+    }
+    return true
+  }
+}

@@ -1,0 +1,78 @@
+/** Finds out which session's lock made a statement time out. */
+import { StorageError } from '../errors.ts'
+import { createPool } from './connections.ts'
+
+/** One answer serves all the statements that fail within this time. */
+const ANSWER_STANDS_MS = 5_000
+const PATIENCE_MS = 1_000
+
+/**
+ * Finds the oldest transaction of another application that either blocks a session of a node, or
+ * holds a lock that keeps writers out of one of the tables.
+ */
+const BLOCKER = `SELECT a.pid, a.application_name AS program, a.usename::text AS user, c.relname::text AS table
+  FROM pg_locks l
+  JOIN pg_class c ON c.oid = l.relation AND c.relkind = 'r' AND c.relnamespace = 'mpreg'::regnamespace
+  JOIN pg_stat_activity a ON a.pid = l.pid AND a.datname = current_database()
+  WHERE l.granted AND a.application_name NOT LIKE 'mpreg %' AND (
+    l.mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')
+    OR l.pid IN (SELECT unnest(pg_blocking_pids(pid)) FROM pg_stat_activity WHERE application_name LIKE 'mpreg %'))
+  ORDER BY a.xact_start, c.relname <> 'message', c.relname LIMIT 1`
+
+interface Blocker {
+  readonly pid: number
+  readonly program: string
+  readonly user: string
+  readonly table: string
+}
+
+export class Blockers {
+  readonly #url: string
+  readonly #node: string
+  readonly #place: string
+  #latest: { readonly atMs: number; readonly blocker: Promise<Blocker | undefined> } | undefined
+
+  constructor(url: string, node: string, place: string) {
+    this.#url = url
+    this.#node = node
+    this.#place = place
+  }
+
+  /** Returns an error that names the lock, or undefined if the failure has another cause. */
+  async explain(error: unknown): Promise<StorageError | undefined> {
+    if (!isTimeout(error)) return undefined
+    const nowMs = performance.now()
+    if (this.#latest === undefined || nowMs - this.#latest.atMs > ANSWER_STANDS_MS)
+      this.#latest = { atMs: nowMs, blocker: this.#find().catch(() => undefined) }
+    const late = Promise.withResolvers<undefined>()
+    const timer = setTimeout(() => late.resolve(undefined), PATIENCE_MS)
+    const blocker = await Promise.race([this.#latest.blocker, late.promise])
+    clearTimeout(timer)
+    if (blocker === undefined) return undefined
+    const { pid, program, table, user } = blocker
+    return new StorageError(
+      'storage_unavailable',
+      `${this.#place} can not be used now: ${program || 'a session'} (user ${user}, pid ${pid}) has locked the table ${table}. Let it finish, or run SELECT pg_terminate_backend(${pid})`,
+      { cause: error },
+    )
+  }
+
+  /** Uses a connection of its own, because the blocked statements occupy those of the pool. */
+  async #find(): Promise<Blocker | undefined> {
+    const pool = await createPool(this.#url, this.#node)
+    try {
+      return (await pool.query<Blocker>(BLOCKER)).rows[0]
+    } finally {
+      await pool.end()
+    }
+  }
+}
+
+/** Whether a statement, a lock or the wait for a connection of the pool timed out. */
+function isTimeout(error: unknown): boolean {
+  const { code, message } = error as { readonly code?: unknown; readonly message?: unknown }
+  // The driver gives its own timeouts no code.
+  return (
+    code === '57014' || code === '55P03' || message === 'timeout exceeded when trying to connect'
+  )
+}
