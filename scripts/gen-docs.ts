@@ -1,7 +1,8 @@
 /**
- * Writes the generated parts of the documentation: all of docs/settings.md and docs/metrics.md, the
- * log tables in docs/monitoring.md, the actions in docs/cli.md, the module table in
- * docs/architecture.md, and the tools in docs/testing.md.
+ * Writes the generated parts of the documentation: all of docs/reference/settings.md and
+ * docs/reference/metrics.md, the log tables in docs/operate/monitoring.md, the actions in
+ * docs/reference/cli.md, the module table in docs/architecture.md, and the tools in
+ * docs/build/testing.md.
  *
  *     node scripts/gen-docs.ts           writes the files
  *     node scripts/gen-docs.ts --check
@@ -23,18 +24,18 @@ import { layers } from './modules.ts'
 const docs = join(import.meta.dirname, '..', 'docs')
 
 const pages = [
-  { file: join(docs, 'settings.md'), render: () => renderSettingsGuide() },
+  { file: join(docs, 'reference/settings.md'), render: () => renderSettingsGuide() },
   {
-    file: join(docs, 'metrics.md'),
+    file: join(docs, 'reference/metrics.md'),
     render: () => renderMetricsGuide(definitions.flatMap(({ metrics = [] }) => metrics)),
   },
   {
-    file: join(docs, 'monitoring.md'),
+    file: join(docs, 'operate/monitoring.md'),
     render: (old: string) =>
       fill(fill(old, 'components', componentTable()), 'channels', channelList()),
   },
   {
-    file: join(docs, 'cli.md'),
+    file: join(docs, 'reference/cli.md'),
     render: (old: string) => fill(old, 'actions', actionTable()),
   },
   {
@@ -42,7 +43,7 @@ const pages = [
     render: (old: string) => fill(old, 'modules', moduleTable()),
   },
   {
-    file: join(docs, 'testing.md'),
+    file: join(docs, 'build/testing.md'),
     render: (old: string) => fill(old, 'tools', toolTable()),
   },
 ]

@@ -5,7 +5,7 @@
 
 It takes ws://, wss:// and tcp:// URLs. tcp:// carries no token, so it suits a node without
 credentials on the same machine. For wss://, SSL_CERT_FILE names your certificate authority.
-Each message is one JSON object: see docs/protocol.md.
+Each message is one JSON object: see docs/reference/protocol.md.
 """
 
 import base64

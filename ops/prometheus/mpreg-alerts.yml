@@ -1,4 +1,4 @@
-# Alerting rules for a fabric of MPREG nodes. docs/metrics.md says what each metric means.
+# Alerting rules for a fabric of MPREG nodes. docs/reference/metrics.md says what each metric means.
 # `instance` is one node. Thresholds are starting points: raise or lower them to what your fabric does on a good day.
 # Each rule has its tests in mpreg-alerts.test.yml: promtool test rules mpreg-alerts.test.yml
 

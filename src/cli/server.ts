@@ -35,7 +35,7 @@ export function declareServerCommands(server: Command, program: Command): void {
     .argument('[file]', 'settings file (.toml or .json); options win over it')
     .addHelpText(
       'after',
-      '\nSettings without an option come from the file, or from MPREG_… variables: docs/settings.md lists them.',
+      '\nSettings without an option come from the file, or from MPREG_… variables: docs/reference/settings.md lists them.',
     )
   for (const option of serverStartOptions()) start.addOption(commandLineOption(option))
   start.addOption(processesOption())

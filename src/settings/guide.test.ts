@@ -5,7 +5,7 @@ import { renderSettingsGuide } from './guide.ts'
 
 describe('the settings guide', () => {
   it('in docs/ is the one rendered from the schema (else: node scripts/gen-docs.ts)', () => {
-    const file = join(import.meta.dirname, '../../docs/settings.md')
+    const file = join(import.meta.dirname, '../../docs/reference/settings.md')
     expect(readFileSync(file, 'utf8')).toBe(renderSettingsGuide())
   })
 })

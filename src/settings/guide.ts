@@ -1,4 +1,4 @@
-/** Generates the settings guide, docs/settings.md, from the schema. */
+/** Generates the settings guide, docs/reference/settings.md, from the schema. */
 import { type AnySetting, type Fields, isObject } from './kinds.ts'
 import { snakeCase } from './report.ts'
 import { sections } from './schema.ts'
@@ -58,7 +58,7 @@ mpreg node differences                   # settings that differ between the node
 mpreg act node reload-settings elm       # reads its settings file again
 \`\`\`
 
-\`reload-settings\` takes up log level, debug scopes and [routing settings](federation.md#routes), and names the other changed settings: these need a restart. If
+\`reload-settings\` takes up log level, debug scopes and [routing settings](../deploy/federation.md#routes), and names the other changed settings: these need a restart. If
 anything in the file is wrong, nothing changes. SIGHUP takes up routing settings only.
 
 - **The node checks the whole file before it starts**, and reports all mistakes together, each with its line. For an unknown key it suggests the nearest valid one.

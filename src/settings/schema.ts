@@ -224,7 +224,7 @@ const transport = {
 const peers = {
   peers: optional(
     list(peerUrl),
-    'Nodes to connect to at start, and to stay connected to. `dns+srv://` and `dns+ws://` stand for all nodes that the DNS lists (see docs/discovery.md).',
+    'Nodes to connect to at start, and to stay connected to. `dns+srv://` and `dns+ws://` stand for all nodes that the DNS lists (see docs/deploy/discovery.md).',
     { flag: '--peer <url>' },
   ),
   connect: optional(
@@ -745,7 +745,7 @@ const monitoring = {
   alerting: setting(
     notifierConfig(),
     null,
-    'Who gets alerts: channels, routing rules, escalation policies, templates (see docs/monitoring.md); null: nobody, alerts are only shown and logged.',
+    'Who gets alerts: channels, routing rules, escalation policies, templates (see docs/operate/monitoring.md); null: nobody, alerts are only shown and logged.',
   ),
   onMonitoringPortAssigned: optional(
     nullable(callback<PortCallback>()),

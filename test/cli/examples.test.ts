@@ -112,7 +112,7 @@ describe('the examples of the command line', { shuffle: false }, () => {
   })
 
   it('belong to commands that the reference has, too', () => {
-    const reference = readFileSync(path.join(root, 'docs', 'cli.md'), 'utf8')
+    const reference = readFileSync(path.join(root, 'docs', 'reference/cli.md'), 'utf8')
     const groups = new Set([...examples.keys()].map((name) => name.split(' ', 1)[0] ?? ''))
     expect(
       [...groups].filter((name) => !new RegExp(`\`(?:mpreg )?${name}[ \`]`).test(reference)),

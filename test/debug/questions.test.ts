@@ -1,6 +1,6 @@
 /**
- * Checks that each question in docs/operations.md is answered by its command, exactly as written
- * there, in a fabric of three nodes and two clusters.
+ * Checks that each question in docs/operate/operations.md is answered by its command, exactly as
+ * written there, in a fabric of three nodes and two clusters.
  */
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
@@ -69,7 +69,7 @@ const answers: Readonly<Record<string, () => readonly (string | RegExp)[]>> = {
   'Can I take a node out safely?': () => ['shop is drained', 'shop takes work.'],
 }
 
-const page = readFileSync(path.join(root, 'docs/operations.md'), 'utf8')
+const page = readFileSync(path.join(root, 'docs/operate/operations.md'), 'utf8')
 const rows = [...page.matchAll(/^\| ([^|]+\?) \| (.+) \|$/gm)].map(
   ([, question = '', cell = '']) => ({
     question,

@@ -16,13 +16,13 @@ const page = (name: string) => readFileSync(path.join(root, 'docs', name), 'utf8
 const commands = [
   ...new Set(
     [
-      'operations.md',
-      'monitoring.md',
-      'production.md',
-      'fabric.md',
-      'cli.md',
-      'queues.md',
-      'discovery.md',
+      'operate/operations.md',
+      'operate/monitoring.md',
+      'deploy/production.md',
+      'deploy/fabric.md',
+      'reference/cli.md',
+      'build/queues.md',
+      'deploy/discovery.md',
     ].flatMap((name) => [...page(name).matchAll(/^(?:\$ )?(mpreg .+)$/gm)].map(([, line]) => line)),
   ),
 ] as string[]
@@ -69,7 +69,7 @@ describe('the pages for operators', () => {
 
   it('show settings that a node accepts', async () => {
     const directory = mkdtempSync(path.join(tmpdir(), 'mpreg-pages-'))
-    const blocks = ['monitoring.md', 'production.md'].flatMap((name) =>
+    const blocks = ['operate/monitoring.md', 'deploy/production.md'].flatMap((name) =>
       [...page(name).matchAll(/```toml\n(.*?)```/gs)].map(([, text = '']) => text),
     )
     expect(blocks).not.toEqual([])

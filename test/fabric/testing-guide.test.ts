@@ -1,4 +1,4 @@
-/** Checks that the samples in docs/testing.md run and print what the guide says. */
+/** Checks that the samples in docs/build/testing.md run and print what the guide says. */
 import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 import { samplesOf } from '../support/guide-samples.ts'
 
-const samples = samplesOf('docs/testing.md').filter(({ output }) => output !== '')
+const samples = samplesOf('docs/build/testing.md').filter(({ output }) => output !== '')
 
 describe('the guide to tests', () => {
   let folder: string

@@ -1,4 +1,4 @@
-/** The steps of docs/troubleshooting.md give true answers. */
+/** The steps of docs/operate/troubleshooting.md give true answers. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../src/client-node.ts'
 import { createNode, type SettingsInput } from '../../src/node/index.ts'

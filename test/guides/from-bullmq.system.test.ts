@@ -10,7 +10,7 @@ import {
 } from './migration.ts'
 import { PageProject } from './page-project.ts'
 
-const project = await PageProject.open('docs/from-bullmq.md', [NODE_PORT, REDIS_PORT])
+const project = await PageProject.open('docs/build/from-bullmq.md', [NODE_PORT, REDIS_PORT])
 await startRedis(project)
 const old = new Queue('mails', {
   connection: { host: '127.0.0.1', port: project.port(REDIS_PORT) },

@@ -11,7 +11,7 @@ import {
 } from './migration.ts'
 import { PageProject } from './page-project.ts'
 
-const project = await PageProject.open('docs/from-moleculer.md', [NODE_PORT, REDIS_PORT])
+const project = await PageProject.open('docs/build/from-moleculer.md', [NODE_PORT, REDIS_PORT])
 await startRedis(project)
 const options = { host: '127.0.0.1', port: project.port(REDIS_PORT) }
 const broker = new ServiceBroker({ transporter: { type: 'Redis', options }, logger: false })

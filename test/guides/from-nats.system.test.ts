@@ -10,7 +10,7 @@ import {
 } from './migration.ts'
 import { PageProject } from './page-project.ts'
 
-const project = await PageProject.open('docs/from-nats.md', [NODE_PORT, NATS_PORT])
+const project = await PageProject.open('docs/build/from-nats.md', [NODE_PORT, NATS_PORT])
 const nats = await connect({ servers: await startNats(project) })
 const node = await startNode(project)
 

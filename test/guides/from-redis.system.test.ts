@@ -11,7 +11,7 @@ import {
 } from './migration.ts'
 import { PageProject } from './page-project.ts'
 
-const project = await PageProject.open('docs/from-redis.md', [NODE_PORT, REDIS_PORT])
+const project = await PageProject.open('docs/build/from-redis.md', [NODE_PORT, REDIS_PORT])
 const redis = await createClient({ url: await startRedis(project) }).connect()
 const node = await startNode(project)
 const client = await connect(node.url)

@@ -4,7 +4,7 @@ import { connect } from '../../src/client-node.ts'
 import { expectSameOutput, startBridge } from './migration.ts'
 import { PageProject } from './page-project.ts'
 
-const project = await PageProject.open('docs/from-socket-io.md', [3000])
+const project = await PageProject.open('docs/build/from-socket-io.md', [3000])
 const address = `127.0.0.1:${project.port(3000)}`
 
 afterAll(() => project.close())

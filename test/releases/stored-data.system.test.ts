@@ -1,6 +1,6 @@
 /**
- * docs/storage.md promises that this release can open what the last release stored, and that the
- * last release can then open it again. The test therefore replaces one node twice on the same
+ * docs/deploy/storage.md promises that this release can open what the last release stored, and that
+ * the last release can then open it again. The test therefore replaces one node twice on the same
  * storage, killing it each time.
  */
 import { mkdtempSync, rmSync } from 'node:fs'

@@ -1,7 +1,7 @@
 /**
- * docs/production.md promises that a cluster is upgraded node by node while it is in use. Here one
- * node of each earlier release is replaced; upgrade-with-queues.system.test.ts replaces all, with
- * queues too.
+ * docs/deploy/production.md promises that a cluster is upgraded node by node while it is in use.
+ * Here one node of each earlier release is replaced; upgrade-with-queues.system.test.ts replaces
+ * all, with queues too.
  */
 import { expect, it, vi } from 'vitest'
 import { buildRelease, RELEASES } from './releases.ts'

@@ -1,16 +1,20 @@
 /** Extracts the code samples of the guides, together with the expected output of each. */
-import { readdirSync, readFileSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import path from 'node:path'
 import { root } from '../../scripts/bootstrap.mjs'
 
 /** The guides whose samples must run and print the output that the guide shows. */
-export const GUIDES = ['docs/client.md', 'docs/queues.md', 'docs/jobs.md', 'docs/cache.md'] as const
+export const GUIDES = [
+  'docs/build/client.md',
+  'docs/build/queues.md',
+  'docs/build/jobs.md',
+  'docs/build/cache.md',
+] as const
 
 /** The pages whose samples must compile. */
-export const PAGES = [
-  'README.md',
-  ...readdirSync(path.join(root, 'docs')).map((name) => `docs/${name}`),
-].filter((name) => name.endsWith('.md'))
+export const PAGES = ['README.md', ...globSync('docs/**/*.md', { cwd: root })].filter((name) =>
+  name.endsWith('.md'),
+)
 
 export interface Sample {
   readonly title: string

@@ -10,7 +10,7 @@ const codes = [...FINDING_CODES, ...systemDoctors.flatMap((doctor) => doctor.cod
 
 describe('the rules of the doctor', () => {
   it('are in the guide, each once and in the order of the code', () => {
-    const [, section = ''] = read('docs/operations.md').split('\n## Rules of the doctor\n')
+    const [, section = ''] = read('docs/operate/operations.md').split('\n## Rules of the doctor\n')
     const rows = section.split('\n## ', 1)[0]?.matchAll(/^\| `(\w+)` \|/gm) ?? []
     expect([...rows].map(([, code]) => code)).toEqual(codes)
   })

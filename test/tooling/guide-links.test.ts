@@ -3,7 +3,7 @@ import path from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 
-const guides = globSync(['*.md', 'docs/*.md', 'bench/*.md', 'examples/*.md'], { cwd: root })
+const guides = globSync(['*.md', 'docs/**/*.md', 'bench/*.md', 'examples/*.md'], { cwd: root })
 
 const textOf = (file: string) => readFileSync(path.join(root, file), 'utf8')
 const withoutCode = (page: string) => page.replace(/^```.*?^```$/gms, '')
@@ -46,8 +46,23 @@ describe('links of the guides', () => {
     expect(files.filter((file) => !existsSync(path.join(root, file)))).toEqual([])
   })
 
+  it('and the pages that messages and comments name exist, with their headings', () => {
+    const sources = globSync(['{src,ui,examples}/**/*.{ts,tsx}', 'ops/**/*.*'], { cwd: root })
+    const named = sources.flatMap(
+      (file) => textOf(file).match(/\bdocs\/[\w/-]+\.md(?:#[\w-]+)?/g) ?? [],
+    )
+    const page = [...new Set(named)].map((link) => `[page](${link})`).join('\n')
+    expect(named.length).toBeGreaterThan(10)
+    expect(brokenLinks('README.md', page)).toEqual([])
+  })
+
   it('are reported if they lead nowhere', () => {
-    const page = '[a](docs/none.md) [b](#none) [c](docs/cli.md#exit-codes) [d](docs/cli.md#none)'
-    expect(brokenLinks('README.md', page)).toEqual(['docs/none.md', '#none', 'docs/cli.md#none'])
+    const page =
+      '[a](docs/none.md) [b](#none) [c](docs/reference/cli.md#exit-codes) [d](docs/reference/cli.md#none)'
+    expect(brokenLinks('README.md', page)).toEqual([
+      'docs/none.md',
+      '#none',
+      'docs/reference/cli.md#none',
+    ])
   })
 })

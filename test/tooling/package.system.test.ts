@@ -7,6 +7,15 @@ import { root } from '../../scripts/bootstrap.mjs'
 
 const manifest = JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8'))
 
+function packedFiles(): string[] {
+  const { stdout } = spawnSync('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'], {
+    cwd: root,
+    encoding: 'utf8',
+  })
+  const [packed] = Object.values<{ files: { path: string }[] }>(JSON.parse(stdout))
+  return packed?.files.map((file) => file.path) ?? []
+}
+
 describe('the package', () => {
   it('has a source behind every export', () => {
     const targets = [
@@ -17,18 +26,29 @@ describe('the package', () => {
   })
 
   it('holds what its users need and no more', () => {
-    const { stdout } = spawnSync('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'], {
-      cwd: root,
-      encoding: 'utf8',
-    })
-    const [packed] = Object.values<{ files: { path: string }[] }>(JSON.parse(stdout))
-    const files = packed?.files.map((file) => file.path) ?? []
+    const files = packedFiles()
     expect(files).toEqual(
       expect.arrayContaining(['package.json', 'bin/mpreg', 'LICENSE', 'CHANGELOG.md']),
     )
     const allowed =
-      /^(?:dist\/.*(?<!\.test)\.(?:js|d\.ts)|dist\/.*\/(?:public|static)\/.*|dist\/vendor\/.*\.LICENSE|dist\/ui\/.*|bin\/.*|docs\/[a-z-]+\.(?:md|png)|package\.json|README\.md|LICENSE|CHANGELOG\.md)$/
+      /^(?:dist\/.*(?<!\.test)\.(?:js|d\.ts)|dist\/.*\/(?:public|static)\/.*|dist\/vendor\/.*\.LICENSE|dist\/ui\/.*|bin\/.*|docs\/[\w/-]+\.(?:md|png)|(?:examples|ops)\/.*|package\.json|(?:bench\/)?[A-Z]+\.md|LICENSE)$/
     expect(files.filter((file) => !allowed.test(file))).toEqual([])
+  })
+
+  it('contains the target of every link in its pages', () => {
+    const files = packedFiles()
+    const targets = files
+      .filter((file) => file.endsWith('.md'))
+      .flatMap((page) => {
+        const text = readFileSync(path.join(root, page), 'utf8').replace(/^```.*?^```$/gms, '')
+        const links = text.matchAll(/\]\((?!https?:)([^)#\s]+)/g)
+        return Array.from(links, ([, link = '']) =>
+          path.posix.join(page, '..', link).replace(/\/$/, ''),
+        )
+      })
+    const isPacked = (target: string) => files.some((file) => `${file}/`.startsWith(`${target}/`))
+    expect(targets.length).toBeGreaterThan(100)
+    expect(targets.filter((target) => !isPacked(target))).toEqual([])
   })
 
   it('shares with applications what both use, the API of OpenTelemetry above all: a second copy of that sees no SDK', () => {

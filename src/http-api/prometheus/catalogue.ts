@@ -1,6 +1,6 @@
 /**
  * All metrics of the node itself, in exposition order. Systems declare their own metrics, and
- * docs/metrics.md is generated from both.
+ * docs/reference/metrics.md is generated from both.
  *
  * Names include the unit, and counters end in `_total`, which is added on output. A metric is
  * omitted on a node that has no source for it. The values match those of the JSON endpoints,

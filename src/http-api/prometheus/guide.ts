@@ -1,4 +1,4 @@
-/** Generates docs/metrics.md from the metric catalogue. */
+/** Generates docs/reference/metrics.md from the metric catalogue. */
 import type { Metric, MetricSection } from '../../telemetry/index.ts'
 import { metricSections } from './catalogue.ts'
 import { BUCKET_BOUNDS_SECONDS, OVERFLOW_LABEL, SERIES_MAX } from './render.ts'
@@ -22,9 +22,9 @@ Read the metrics of a node in the format of Prometheus:
 curl http://127.0.0.1:50000/metrics/prometheus
 \`\`\`
 
-To collect them, use the scrape configuration and the alerting rules in [ops/prometheus](../ops/prometheus). [ops/grafana](../ops/grafana) has a dashboard.
+To collect them, use the scrape configuration and the alerting rules in [ops/prometheus](../../ops/prometheus). [ops/grafana](../../ops/grafana) has a dashboard.
 
-- From other machines, the monitoring service answers only with [its token](monitoring.md#the-monitoring-token).
+- From other machines, the monitoring service answers only with [its token](../operate/monitoring.md#the-monitoring-token).
 - \`GET /metrics\` returns the same if the \`Accept\` header asks for \`text/plain;version=0.0.4\` or \`application/openmetrics-text\`, as Prometheus does.
 - The numbers are those of the JSON endpoints.
 - A metric without a source in this node, such as queues on a node without any, is absent, not zero.

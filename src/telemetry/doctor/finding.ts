@@ -40,7 +40,10 @@ export interface Finding {
   readonly silenced?: Silence
 }
 
-/** Those of the node itself. docs/operations.md lists them, and those of the systems after them. */
+/**
+ * Those of the node itself. docs/operate/operations.md lists them, and those of the systems after
+ * them.
+ */
 export const FINDING_CODES = [
   // peers
   'peer_vanished',

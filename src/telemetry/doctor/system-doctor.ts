@@ -7,7 +7,7 @@ import type { FactsCheck } from './facts/facts-shape.ts'
 import type { Suspicion } from './finding.ts'
 
 export interface SystemDoctor<Facts extends object = object> {
-  /** Codes of its findings, as docs/operations.md lists them. */
+  /** Codes of its findings, as docs/operate/operations.md lists them. */
   readonly codes: readonly string[]
   /** Facts come from other nodes, maybe of another version: only those that pass are judged. */
   readonly facts: FactsCheck

@@ -1,7 +1,7 @@
 /**
  * A metric as it is declared: what it is called, what it means, and how it is read from the part of
  * the node that counts. The same declaration gives the exposition for Prometheus and a line of
- * docs/metrics.md.
+ * docs/reference/metrics.md.
  */
 import type { Histogram } from '../../base/index.ts'
 
