@@ -9,6 +9,8 @@
  */
 
 export { isAnswered, markAnswered } from './answered-errors.ts'
+export type { CallEnding, Replica } from './balancing/replica.ts'
+export * from './balancing/replica-balancer.ts'
 export * from './collections/articulation-points.ts'
 export * from './collections/binary-heap.ts'
 export * from './collections/bounded-queue.ts'
