@@ -4,6 +4,7 @@
  * the numbers.
  */
 import { parseArgs } from 'node:util'
+import { benchBalancing } from './balancing.ts'
 import { benchCache } from './cache.ts'
 import { benchCacheCalls } from './cache-calls.ts'
 import { benchCacheMemory } from './cache-memory.ts'
@@ -32,6 +33,10 @@ const benches: Readonly<
   rpc: {
     about: 'calls over WebSocket and TCP beside raw sockets, Moleculer and NATS',
     run: benchRpc,
+  },
+  balancing: {
+    about: 'the share of calls that a slow or failing replica gets, beside Moleculer and NATS',
+    run: benchBalancing,
   },
   idle: { about: 'memory of 5,000 idle connections', run: benchIdle },
   startup: {
@@ -113,7 +118,7 @@ ${Object.entries(benches)
   --runs N      runs of each contender, interleaved (${RUNS})
   --seconds S   length of a run (${SECONDS})
   --beside DIR  the other checkout, for versions, queue, fabric and coordination
-  --only NAME   only what has this in its name, for rpc, pubsub, queue, cache, fabric, coordination and versions`
+  --only NAME   only what has this in its name, for rpc, balancing, pubsub, queue, cache, fabric, coordination and versions`
 
 async function main(args: string[]): Promise<void> {
   const { positionals, values } = parseArgs({

@@ -93,6 +93,7 @@ const RULES = {
     seeds: is.textOrTexts,
     refreshIntervalMs: is.milliseconds,
     failureCooldownMs: is.milliseconds,
+    balancing: is.wordOf('adaptive', 'least_connections'),
     latencyWeight: is.amount,
     errorWeight: is.amount,
     healthStaleMs: is.milliseconds,

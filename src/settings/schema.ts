@@ -400,6 +400,11 @@ const rpc = {
     30,
     'Longest duration of a request, including everything it waits for.',
   ),
+  rpcBalancing: setting(
+    oneOf(['adaptive', 'least_connections']),
+    'adaptive',
+    'How calls are spread over the replicas of a function on other nodes. `adaptive` avoids replicas that are slow or fail. `least_connections` sends each call to the node with the fewest clients.',
+  ),
   rpcRequestsPerConnectionMax: setting(
     integer({ min: 1 }),
     1000,

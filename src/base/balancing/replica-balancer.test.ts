@@ -47,15 +47,18 @@ describe.each<[string, Behaviour]>([
   ['fails at once', { ms: 0.1, ending: 'failed' }],
   ['hangs until its callers give up', { ms: 3000, ending: 'abandoned' }],
 ])('a replica that %s', (_, behaviour) => {
-  it.each([0, 1, 2])('gets only probes in position %i, and its share back when it recovers', (at) => {
-    const traffic = new Traffic()
-    traffic.run(5, withOne(at, HEALTHY))
-    const share = traffic.run(20, withOne(at, behaviour))[at]
-    expect(share).toBeGreaterThan(0.005)
-    expect(share).toBeLessThan(0.025)
-    traffic.run(20, withOne(at, HEALTHY))
-    expect(traffic.run(5, withOne(at, HEALTHY))[at]).toBeGreaterThan(0.3)
-  })
+  it.each([0, 1, 2])(
+    'gets only probes in position %i, and its share back when it recovers',
+    (at) => {
+      const traffic = new Traffic()
+      traffic.run(5, withOne(at, HEALTHY))
+      const share = traffic.run(20, withOne(at, behaviour))[at]
+      expect(share).toBeGreaterThan(0.005)
+      expect(share).toBeLessThan(0.025)
+      traffic.run(20, withOne(at, HEALTHY))
+      expect(traffic.run(5, withOne(at, HEALTHY))[at]).toBeGreaterThan(0.3)
+    },
+  )
 })
 
 it('spreads calls evenly when every replica fails', () => {
@@ -73,7 +76,8 @@ it('prefers a slow replica that works to fast ones that have begun to fail', () 
 it('forgets what it saw of a replica after an idle minute', () => {
   const traffic = new Traffic()
   traffic.run(5, withOne(0, { ms: 0.1, ending: 'failed' }), 100)
-  const shareAfter = (ms: number) => traffic.balancer.explain('f', IDS, traffic.nowMs + ms).ratings[0]?.share
+  const shareAfter = (ms: number) =>
+    traffic.balancer.explain('f', IDS, traffic.nowMs + ms).ratings[0]?.share
   expect(shareAfter(50_000)).toBeLessThan(0.1)
   expect(shareAfter(61_000)).toBeGreaterThan(0.3)
 })

@@ -10,8 +10,7 @@
 import { Replica } from './replica.ts'
 
 /** How calls are spread. `least_connections` is the behaviour of releases up to 0.3.0. */
-export const BALANCING_MODES = ['adaptive', 'least_connections'] as const
-export type BalancingMode = (typeof BALANCING_MODES)[number]
+export type BalancingMode = 'adaptive' | 'least_connections'
 
 /** The numbers behind a choice, for one replica. */
 export interface ReplicaRating {
@@ -57,7 +56,9 @@ export class ReplicaBalancer {
     return chosen
   }
 
-  /** Returns the index that `choose` would return, and each candidate's numbers. It uses no turn. */
+  /**
+   * Returns the index that `choose` would return, and each candidate's numbers. It uses no turn.
+   */
   explain(
     fun: string,
     ids: readonly string[],

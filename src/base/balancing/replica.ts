@@ -27,7 +27,9 @@ export class Replica {
     return this.#outstanding
   }
 
-  /** The typical latency of recent answers, with the floor added. Undefined before the first one. */
+  /**
+   * The typical latency of recent answers, with the floor added. Undefined before the first one.
+   */
   get costMs(): number | undefined {
     return this.#logLatency === undefined ? undefined : Math.exp(this.#logLatency)
   }
@@ -46,7 +48,9 @@ export class Replica {
     this.#outstanding++
   }
 
-  /** The latency of a failure is ignored. Otherwise a replica that fails fast would attract calls. */
+  /**
+   * The latency of a failure is ignored. Otherwise a replica that fails fast would attract calls.
+   */
   ended(ending: CallEnding, elapsedMs: number, nowMs: number): void {
     this.#outstanding--
     const aged = (nowMs - this.#heardMs) / DECAY_MS

@@ -54,6 +54,13 @@ export interface ClusterClientOptions extends NodeOptions {
   readonly refreshIntervalMs?: number | undefined
   /** How long an endpoint is avoided after its connection failed. Default 2 000. */
   readonly failureCooldownMs?: number | undefined
+  /**
+   * How calls are spread over the nodes. `adaptive` spreads them evenly, and avoids nodes at which
+   * the function is slow or fails. `least_connections` uses the node with the lowest score, which
+   * is mostly its number of clients. The default is `adaptive`, unless `latencyWeight` or
+   * `errorWeight` is given.
+   */
+  readonly balancing?: 'adaptive' | 'least_connections' | undefined
   /** Points of score for each millisecond of mean latency. Default 0.01. */
   readonly latencyWeight?: number | undefined
   /** Points of score for an endpoint that always fails. Default 50. */

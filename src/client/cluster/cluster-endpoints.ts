@@ -2,7 +2,7 @@
  * The endpoints a cluster client can use: those of the cluster map and the seeds, their outcomes,
  * and the order in which they are tried.
  */
-import { type Clock, comparableNodeUrl } from '../../base/index.ts'
+import { type Clock, comparableNodeUrl, type Replica, ReplicaBalancer } from '../../base/index.ts'
 import type { EndpointExplanation } from './cluster-api.ts'
 import type { ClusterEndpoint } from './cluster-map.ts'
 import {
@@ -43,6 +43,7 @@ interface Known {
 interface Ranked extends Candidate {
   readonly preference: Preference
   readonly score: EndpointScore
+  readonly penalty: number
 }
 
 /** All endpoints, in the order in which they are tried. */
@@ -58,6 +59,7 @@ const RANKING_KEPT_MS = 100
 export class ClusterEndpoints {
   readonly #clock: Pick<Clock, 'monotonic'>
   readonly #options: ClusterEndpointsOptions
+  readonly #balancer = new ReplicaBalancer()
   readonly #known: Map<string, Known>
   readonly #seedsByForm: ReadonlyMap<string, string>
   readonly #preferredForms: ReadonlySet<string>
@@ -145,14 +147,37 @@ export class ClusterEndpoints {
    * place.
    */
   candidates(): readonly Candidate[] {
+    const { best, rest } = this.#rankingAt(this.#clock.monotonic())
+    const first = rotated(best, this.#turn++)
+    return rest.length === 0 ? first : [...first, ...rest]
+  }
+
+  /**
+   * Returns the endpoints to try for a call. The balancer chooses the first among the preferred
+   * endpoints in good standing, by how this function has fared at each.
+   */
+  candidatesFor(fun: string): readonly Candidate[] {
     const nowMs = this.#clock.monotonic()
+    const { best, rest } = this.#rankingAt(nowMs)
+    if (best.length <= 1) return rest.length === 0 ? best : [...best, ...rest]
+    const lowestPenalty = Math.min(...best.map(({ penalty }) => penalty))
+    const equals = best.filter(({ penalty }) => penalty === lowestPenalty)
+    const urls = equals.map(({ url }) => url)
+    const first = equals[this.#balancer.choose(fun, urls, nowMs)] as Ranked
+    return [first, ...best.filter((other) => other !== first), ...rest]
+  }
+
+  /** Reports a call to the balancer. The caller must call `ended` on the result exactly once. */
+  sent(fun: string | undefined, url: string): Replica | undefined {
+    return fun === undefined ? undefined : this.#balancer.sent(fun, url)
+  }
+
+  #rankingAt(nowMs: number): Ranking {
     if (this.#ranking === undefined || this.#rankedUntilMs <= nowMs) {
       this.#ranking = this.#rank(nowMs)
       this.#rankedUntilMs = nowMs + RANKING_KEPT_MS
     }
-    const { best, rest } = this.#ranking
-    const first = rotated(best, this.#turn++)
-    return rest.length === 0 ? first : [...first, ...rest]
+    return this.#ranking
   }
 
   explain(
@@ -224,6 +249,7 @@ export class ClusterEndpoints {
         url: entry.url,
         nodeId: entry.endpoint?.nodeId,
         preference: preferenceOf(entry),
+        penalty: entry.endpoint?.penalty ?? 0,
         score: entry.health.score(entry.endpoint?.loadScore ?? 0, nowMs),
       }))
       .sort(byScore)

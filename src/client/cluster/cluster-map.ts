@@ -10,6 +10,10 @@ export interface ClusterEndpoint {
   readonly region: string
   /** The load that the node reports; 0 when it is unknown. */
   readonly loadScore: number
+  /**
+   * The part of the load that is a penalty for a bad or stale status, and not a count of clients.
+   */
+  readonly penalty: number
   /** It is being taken out of service: whoever can, uses another one. */
   readonly isDrained: boolean
 }
@@ -36,7 +40,7 @@ export function isSeedsOnly(map: unknown): boolean {
 function endpointsOf(node: Readonly<Record<string, unknown>>): ClusterEndpoint[] {
   const { node_id: nodeId, cluster_id: clusterId, region } = node
   if (typeof nodeId !== 'string' || nodeId === '') return []
-  const { load_score: loadScore, status } = asObject(node.load)
+  const { active_clients: clients, load_score: loadScore, status } = asObject(node.load)
   const urls = textsIn(node.advertised_urls).filter((url) => url !== '')
   return (urls.length > 0 ? urls : [nodeId]).map((url) => ({
     url,
@@ -44,6 +48,7 @@ function endpointsOf(node: Readonly<Record<string, unknown>>): ClusterEndpoint[]
     clusterId: typeof clusterId === 'string' ? clusterId : '',
     region: typeof region === 'string' ? region : '',
     loadScore: typeof loadScore === 'number' ? loadScore : 0,
+    penalty: typeof loadScore === 'number' && typeof clients === 'number' ? loadScore - clients : 0,
     isDrained: status === 'draining',
   }))
 }

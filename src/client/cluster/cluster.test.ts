@@ -336,12 +336,12 @@ describe('connecting', () => {
 })
 
 describe('the choice of an endpoint', () => {
-  it('is the one with the least load, and follows the map', async () => {
+  it('is the one with the least load if connections count, and follows the map', async () => {
     const cluster = clusterOf('abc')
     cluster.at('a').listed = { load: { load_score: 9 } }
     cluster.at('b').listed = { load: { load_score: 4 } }
     cluster.at('c').listed = { load: { load_score: 6 } }
-    const client = await cluster.connect()
+    const client = await cluster.connect({ balancing: 'least_connections' })
     const call = () => cluster.settled(client.call('f'))
     expect([await call(), await call(), await call()]).toEqual(['b', 'b', 'b'])
     cluster.at('b').listed = { load: { load_score: 20 } }
@@ -349,15 +349,25 @@ describe('the choice of an endpoint', () => {
     expect(await call()).toBe('c')
   })
 
-  it('takes turns only among those with equal scores', async () => {
+  it('takes turns only among those with equal scores if a weight is given', async () => {
     const cluster = clusterOf('abcd')
     cluster.at('d').listed = { load: { load_score: 1 } }
-    const client = await cluster.connect()
+    const client = await cluster.connect({ latencyWeight: 0.01 })
     const answers: unknown[] = []
     for (let i = 0; i < 12; i++) answers.push(await cluster.settled(client.call('f')))
     expect(answers.filter((name) => name === 'a')).toHaveLength(4)
     expect(answers.filter((name) => name === 'b')).toHaveLength(4)
     expect(answers.filter((name) => name === 'c')).toHaveLength(4)
+  })
+
+  it('ignores the number of clients by default, but not a penalty for a bad status', async () => {
+    const cluster = clusterOf('abc')
+    cluster.at('a').listed = { load: { active_clients: 900, load_score: 900 } }
+    cluster.at('b').listed = { load: { active_clients: 0, load_score: 500 } }
+    const client = await cluster.connect()
+    const answers: unknown[] = []
+    for (let i = 0; i < 4; i++) answers.push(await cluster.settled(client.call('f')))
+    expect(answers.sort()).toEqual(['a', 'a', 'c', 'c'])
   })
 
   it('avoids the slow one, until that experience is stale', async () => {
@@ -490,7 +500,7 @@ describe('failover', () => {
   it('does not happen when an older node reports that a nested call found no function', async () => {
     const cluster = clusterOf('ab')
     cluster.at('b').listed = { load: { load_score: 5 } }
-    const client = await cluster.connect()
+    const client = await cluster.connect({ balancing: 'least_connections' })
     const details = 'Command not found: mail'
     cluster.at('a').answer = () => ({
       error: { code: RPC_CODES.commandNotFound, message: 'Command not found', details },

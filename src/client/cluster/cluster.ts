@@ -3,6 +3,7 @@
  * fails there. Its interface is in cluster-api.ts.
  */
 import {
+  type CallEnding,
   consoleLogWith,
   createRealEnv,
   describeThrown,
@@ -122,6 +123,7 @@ class ClusterNodesClient extends ClientBase {
   readonly #links: ClusterLinks
   readonly #topics: ClusterTopics
   readonly #refreshIntervalMs: number
+  readonly #isAdaptive: boolean
   readonly #redirect: SummaryRedirect | undefined
   #stopRefreshing: (() => void) | undefined
   #refreshing: Promise<void> | undefined
@@ -145,6 +147,9 @@ class ClusterNodesClient extends ClientBase {
     this.#log = env.log.scope('cluster')
     this.#timeoutMs = options.timeoutMs ?? REQUEST_TIMEOUT_MS
     this.#refreshIntervalMs = options.refreshIntervalMs ?? REFRESH_INTERVAL_MS
+    const hasWeights = options.latencyWeight !== undefined || options.errorWeight !== undefined
+    this.#isAdaptive =
+      options.balancing === undefined ? !hasWeights : options.balancing === 'adaptive'
     this.#redirect = options.summaryRedirect === true ? {} : options.summaryRedirect || undefined
     this.#publisher = `pubsub_client_${env.random.ulid()}`
     const seeds = typeof options.seeds === 'string' ? [options.seeds] : options.seeds
@@ -238,7 +243,7 @@ class ClusterNodesClient extends ClientBase {
     const { clock } = this.#env
     const deadlineMs = clock.monotonic() + request.timeoutMs
     const attempts: Attempts = {
-      candidates: this.#order(request.first),
+      candidates: this.#order(request),
       withoutFunction: undefined,
       sent: 0,
       last: undefined,
@@ -256,11 +261,16 @@ class ClusterNodesClient extends ClientBase {
       if (startedMs >= deadlineMs) break
       if (client === undefined) continue
       this.#countAttempt(attempts)
+      const replica = this.#endpoints.sent(request.funs?.[0], url)
       try {
         const result = await send(client, deadlineMs - startedMs)
-        this.#endpoints.answered(url, clock.monotonic() - startedMs)
+        const nowMs = clock.monotonic()
+        this.#endpoints.answered(url, nowMs - startedMs)
+        replica?.ended('answered', nowMs - startedMs, nowMs)
         return result
       } catch (thrown) {
+        const nowMs = clock.monotonic()
+        replica?.ended(endingOf(request), nowMs - startedMs, nowMs)
         const error = withoutNestedRefusal(thrown, request.funs)
         const repeated = await this.#repeatAtMachine<T>(error, url, deadlineMs, request.signal)
         if (repeated !== undefined) return repeated.result
@@ -385,7 +395,9 @@ class ClusterNodesClient extends ClientBase {
     return attempts.withoutFunction.size < NOT_FOUND_ANSWERS_MAX
   }
 
-  #order(first: readonly string[] = []): readonly Candidate[] {
+  #order({ first = [], funs }: ClusterRequest): readonly Candidate[] {
+    if (this.#isAdaptive && first.length === 0 && funs?.[0] !== undefined)
+      return this.#endpoints.candidatesFor(funs[0])
     const candidates = this.#endpoints.candidates()
     if (first.length === 0) return candidates
     const known = new Map(candidates.map((candidate) => [candidate.url, candidate]))
@@ -677,6 +689,10 @@ class ClusterNodesClient extends ClientBase {
     this.#topics.close(closedError())
     await this.#links.close()
   }
+}
+
+function endingOf({ signal }: ClusterRequest): CallEnding {
+  return signal?.aborted ? 'abandoned' : 'failed'
 }
 
 function isStopping(error: unknown): error is OverloadedError {

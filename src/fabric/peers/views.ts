@@ -190,6 +190,14 @@ export class PeerViews {
   }
 
   /**
+   * Returns another node's load score without its clients, or undefined if its status is unknown.
+   */
+  penaltyOf(nodeId: string): number | undefined {
+    const status = this.#statusOf(nodeId)
+    return status && loadScore(0, status.status, this.#isStale(status))
+  }
+
+  /**
    * Writes a `peer_snapshot` line for each peer that has come or gone since the last call. The
    * first call after the channel was switched on names all peers.
    */

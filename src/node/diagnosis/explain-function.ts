@@ -5,6 +5,7 @@
  * that node recently refused such calls.
  */
 
+import type { ReplicaRating } from '../../base/index.ts'
 import { parseConstraint } from '../../base/index.ts'
 import type { Selector, WeighedEndpoint } from '../../rpc/index.ts'
 import {
@@ -170,7 +171,7 @@ function candidateOf(
   why: string | undefined,
 ): ExplainedCandidate {
   const { host, nodeId } = running
-  const { entry, faults, load } = one
+  const { entry, faults, load, rating } = one
   const noWay = wayProblem(running, entry.cluster_id)
   const reasons = [...faultsOf(running, selector, one), ...(noWay === undefined ? [] : [noWay])]
   if (reasons.length === 0) {
@@ -180,6 +181,8 @@ function candidateOf(
         : { code: 'chosen', text: why },
     )
   }
+  if (rating !== undefined && hasCalls(rating))
+    reasons.push({ code: 'share', text: shareText(rating) })
   const refused = lastRefusal(running, entry)
   if (refused !== undefined) {
     const { code, text } = refusalReason(running, refused)
@@ -199,8 +202,25 @@ function candidateOf(
       resources: entry.resources,
       load: load ?? null,
       this_node: entry.node_id === nodeId,
+      ...(rating && {
+        share: rating.share,
+        latency_ms: rating.latencyMs ?? null,
+        open_calls: rating.outstanding,
+        failure_rate: rating.failureRate,
+      }),
     },
   }
+}
+
+function hasCalls({ failureRate, latencyMs, outstanding }: ReplicaRating): boolean {
+  return latencyMs !== undefined || outstanding > 0 || failureRate > 0
+}
+
+function shareText({ failureRate, latencyMs, outstanding, share }: ReplicaRating): string {
+  const percent = (part: number): string => `${Math.round(100 * part)} %`
+  const latency =
+    latencyMs === undefined ? 'no recent answer' : `${Number(latencyMs.toPrecision(2))} ms a call`
+  return `gets ${percent(share)} of this node's calls: ${latency}, ${outstanding} open, ${percent(failureRate)} failing`
 }
 
 const KEPT_OUT_BY: Readonly<Record<string, string>> = {

@@ -123,8 +123,8 @@ export class RemoteCalls {
   }
 
   #createPlacements(): Placements {
-    const { absence, declarations, drain, registry, sessions } = this.#host
-    const { catalog } = this.#fabric
+    const { absence, declarations, drain, env, registry, sessions, settings } = this.#host
+    const { catalog, peers } = this.#fabric
     const { builtins } = declarations
     return new Placements({
       place: this.#place,
@@ -132,7 +132,8 @@ export class RemoteCalls {
       catalog,
       nodes: {
         problemOf: (id) => nodeProblem(this.#fabric, id),
-        loadOf: (id) => this.#loadScoreOf(id),
+        loadOf: (id) => this.#withAvoidance(id, peers.views.loadScoreOf(id)),
+        penaltyOf: (id) => this.#withAvoidance(id, peers.views.penaltyOf(id)),
         ownLoad: () => sessions.size,
         allowsCluster: (cluster) => this.allowsCluster(cluster),
       },
@@ -141,12 +142,13 @@ export class RemoteCalls {
         isLeft: (name) => drain.isOn && !builtins.isBuiltin(name),
       },
       absence,
+      clock: env.clock,
+      balancing: settings.rpcBalancing,
     })
   }
 
-  #loadScoreOf(id: string): number | undefined {
-    const { catalog, peers } = this.#fabric
-    const score = peers.views.loadScoreOf(id)
+  #withAvoidance(id: string, score: number | undefined): number | undefined {
+    const { catalog } = this.#fabric
     if (this.#avoidedClusters.size === 0 || score === undefined) return score
     const isAvoided = this.#avoidedClusters.has(catalog.node(id)?.cluster_id ?? '')
     return isAvoided ? score + AVOIDED_LOAD : score

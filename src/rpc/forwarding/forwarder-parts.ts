@@ -14,7 +14,7 @@ export interface ForwarderParts {
   readonly place: HeaderPlace
   readonly links: ForwarderLinks
   readonly routes: CallRoutes
-  readonly placements: Pick<Placements, 'next'>
+  readonly placements: Pick<Placements, 'next' | 'sent'>
   readonly executor: Pick<Executor, 'executeCommand' | 'isStopping'>
   readonly registry: Pick<Registry, 'find'>
   readonly admission: CallAdmission

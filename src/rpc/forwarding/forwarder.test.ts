@@ -114,6 +114,7 @@ function forwarder(nodeId: string, fabric: ReadonlyMap<string, Forwarder>): Forw
       },
     },
     placements: {
+      sent: () => undefined,
       next: (_selector, tried) =>
         at === 0 ? others.find(({ node_id }) => !tried.has(node_id)) : undefined,
     },

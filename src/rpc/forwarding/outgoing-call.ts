@@ -1,7 +1,7 @@
 /**
  * One command that is sent to the nodes that may run it, one after another, until one has answered.
  */
-import type { DeadlineHandle, MapHandle, TraceSpan } from '../../base/index.ts'
+import type { DeadlineHandle, MapHandle, Replica, TraceSpan } from '../../base/index.ts'
 import type { Plan } from '../../fabric/index.ts'
 import {
   type BundledRequest,
@@ -33,6 +33,8 @@ export class OutgoingCall {
   deadline: DeadlineHandle<OutgoingCall> | undefined
   /** The way to another cluster; undefined: its node is in this one. */
   plan: Plan | undefined
+  /** The balancer's record of the target, if the function has several replicas. */
+  replica: Replica | undefined
   cluster = ''
   sentMs = 0
   /**

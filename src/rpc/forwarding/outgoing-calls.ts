@@ -7,6 +7,7 @@
  * turn are sent together, if the way there supports bundles.
  */
 import {
+  type CallEnding,
   type DeadlineHandle,
   DeadlineQueue,
   type Env,
@@ -161,7 +162,7 @@ export class OutgoingCalls {
       return this.#fail(call, new RpcError({ code: RPC_CODES.internal, message, details }))
     }
     this.#counts.calls_answered++
-    if (response.success) this.#succeed(call, response.result)
+    if (response.success) this.#resolve(call, response.result, 'answered')
     else this.#refused(call, response.error)
   }
 
@@ -343,18 +344,23 @@ export class OutgoingCalls {
     call.deadline = this.#deadlines.add(call, call.running.deadlineMs + PENDING_SLACK_MS)
     call.pending = this.#pending.add(call.requestId, call)
     call.running.onAbort(call.onAbort)
+    call.replica = this.#parts.placements.sent(call.command.fun, call.target)
   }
 
   /** False when it is not waiting for an answer. */
-  #unregister(call: OutgoingCall): boolean {
+  #unregister(call: OutgoingCall, ending: CallEnding): boolean {
     if (!this.#pending.remove(call.pending)) return false
     this.#deadlines.remove(call.deadline as DeadlineHandle<OutgoingCall>)
     call.running.offAbort(call.onAbort)
+    if (call.replica !== undefined) {
+      const nowMs = this.#env.clock.monotonic()
+      call.replica.ended(ending, nowMs - call.sentMs, nowMs)
+    }
     return true
   }
 
-  #succeed(call: OutgoingCall, value: RawJson): void {
-    if (!this.#unregister(call)) return
+  #resolve(call: OutgoingCall, value: RawJson, ending: CallEnding): void {
+    if (!this.#unregister(call, ending)) return
     this.#reportOutcome(call, undefined)
     call.endSpan()
     if (call.reception === undefined) call.outcome.resolve(value)
@@ -366,18 +372,18 @@ export class OutgoingCalls {
   }
 
   #fail(call: OutgoingCall, error: Error): void {
-    if (!this.#unregister(call)) return
+    if (!this.#unregister(call, 'failed')) return
     this.#reportOutcome(call, error)
     this.#giveUp(call, error)
   }
 
   /** The caller has given up, which says nothing about the other node. */
   #cancelled(call: OutgoingCall, reason: Error): void {
-    if (this.#unregister(call)) this.#giveUp(call, reason)
+    if (this.#unregister(call, 'abandoned')) this.#giveUp(call, reason)
   }
 
   #notExecuted(call: OutgoingCall, why: 'unsent' | 'not_found', value: RawJson): void {
-    if (!this.#unregister(call)) return
+    if (!this.#unregister(call, 'failed')) return
     this.#reportOutcome(call, why === 'unsent' ? UNSENT : undefined)
     this.#retryElsewhere(call, why, value)
   }
@@ -401,14 +407,14 @@ export class OutgoingCalls {
     } = (value.parse() ?? {}) as Readonly<Record<string, unknown>>
     // An error with a type comes from a function that ran and threw it: the call must not run
     // again.
-    if (type !== undefined) return this.#succeed(call, value)
+    if (type !== undefined) return this.#resolve(call, value, 'failed')
     if (typeof by === 'string' && typeof reason === 'string') {
       const { command, target } = call
       this.#parts.observer.onRefused?.({ fun: command.fun, target, reason, by })
     }
     if (call.isIndirect && isMisrouted(error)) this.#retryDirectly(call, value)
     else if (error === 'fabric_route_not_found') this.#notExecuted(call, 'not_found', value)
-    else this.#succeed(call, value)
+    else this.#resolve(call, value, 'failed')
   }
 
   /**
@@ -416,7 +422,7 @@ export class OutgoingCalls {
    * @param otherwise the answer if there is no link
    */
   #retryDirectly(call: OutgoingCall, otherwise: RawJson): void {
-    this.#unregister(call)
+    this.#unregister(call, 'failed')
     call.endSpan('lost')
     this.#parts.routes.dial(call.target).then(
       (isConnected) => {

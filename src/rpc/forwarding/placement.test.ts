@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { parseConstraint } from '../../base/index.ts'
+import { type BalancingMode, parseConstraint } from '../../base/index.ts'
 import type { FunctionEntry } from '../../wire/index.ts'
 import type { Caller } from '../call.ts'
 import type { Absence } from '../functions/not-found.ts'
@@ -14,6 +14,7 @@ import {
 /** What a test sets by itself. */
 interface Given extends NodeStates, FunctionRules, Absence {
   readonly catalog: PlacementCatalog
+  readonly balancing: BalancingMode
 }
 
 const selector = (fun: string): Selector => ({
@@ -35,14 +36,17 @@ const caller: Caller = {
   isAdmin: false,
 }
 
-function placements({ catalog, ...given }: Partial<Given>) {
+function placements({ balancing = 'least_connections', catalog, ...given }: Partial<Given>) {
   const placed = new Placements({
+    balancing,
+    clock: { monotonic: () => 0 },
     place: { nodeId: 'ws://self', clusterId: 'alpha' },
     registry: { explain: ({ fun }) => ({ fun, summary: '', candidates: [], similar: [] }) },
     catalog: catalog ?? { functionsNamed: () => [], functionNames: () => [] },
     nodes: {
       problemOf: () => undefined,
       loadOf: () => undefined,
+      penaltyOf: () => undefined,
       ownLoad: () => 0,
       allowsCluster: () => true,
       ...given,
@@ -224,5 +228,47 @@ describe('another node for a command', () => {
       kind: 'remote',
       fn: { clusterId: 'beta' },
     })
+  })
+})
+
+describe('adaptive balancing', () => {
+  const calls = (nodes: Placements, count: number) =>
+    Array.from({ length: count }, () => nodes.next(selector('f'), new Set())?.node_id).sort()
+
+  it('spreads calls over replicas, however many clients they have and whether they are linked', () => {
+    const nodes = among([['a'], ['b'], ['c']], {
+      balancing: 'adaptive',
+      loadOf: (node) => ({ 'ws://a': 0, 'ws://b': 40 })[node],
+      penaltyOf: (node) => (node === 'ws://c' ? undefined : 0),
+    })
+    expect(calls(nodes, 3)).toEqual(['ws://a', 'ws://b', 'ws://c'])
+  })
+
+  it('comes after the own cluster, a good status and the highest version', () => {
+    const nodes = among(
+      [
+        ['far', 'beta', '3.0.0'],
+        ['degraded', 'alpha', '3.0.0'],
+        ['old'],
+        ['new', 'alpha', '2.0.0'],
+      ],
+      { balancing: 'adaptive', penaltyOf: (node) => (node === 'ws://degraded' ? 1000 : 0) },
+    )
+    expect(calls(nodes, 2)).toEqual(['ws://new', 'ws://new'])
+    expect(nodes.explain(selector('f')).why).toBe('it has the highest version')
+  })
+
+  it('prefers a linked node among those of other clusters', () => {
+    const nodes = among(
+      [
+        ['distant', 'gamma'],
+        ['linked', 'beta'],
+      ],
+      {
+        balancing: 'adaptive',
+        penaltyOf: (node) => (node === 'ws://linked' ? 0 : undefined),
+      },
+    )
+    expect(calls(nodes, 2)).toEqual(['ws://linked', 'ws://linked'])
   })
 })

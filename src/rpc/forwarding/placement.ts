@@ -1,12 +1,20 @@
 /**
- * Where a command runs: on this node, on another, or nowhere, and why.
+ * Decides where a command runs: on this node, on another, or nowhere, and why.
  *
- * Preference: the own cluster before others; this node before others of its cluster, unless it is
- * far busier; then the lowest load; then the highest version. Nodes that are equal in all of that
- * take turns. `explain` shows the decision for the next command, and the reasons against each
- * candidate.
+ * This node runs its own functions, unless it is far busier than the others. Among other nodes, the
+ * own cluster comes first, then nodes in good standing, then the highest version. The balancer
+ * spreads calls over the nodes that are equal in all of that. `explain` shows the decision for the
+ * next command, and the reasons against each candidate.
  */
-import { compareVersions, parseVersion } from '../../base/index.ts'
+import {
+  type BalancingMode,
+  type Clock,
+  compareVersions,
+  parseVersion,
+  type Replica,
+  ReplicaBalancer,
+  type ReplicaRating,
+} from '../../base/index.ts'
 import type { HeaderPlace } from '../../fabric/index.ts'
 import type { ExplainedReason } from '../../telemetry/index.ts'
 import type { FunctionEntry } from '../../wire/index.ts'
@@ -36,6 +44,8 @@ export interface PlacementParts {
   readonly nodes: NodeStates
   readonly rules: FunctionRules
   readonly absence: Absence
+  readonly clock: Pick<Clock, 'monotonic'>
+  readonly balancing: BalancingMode
 }
 
 /** The state of the nodes that commands may go to. */
@@ -47,6 +57,11 @@ export interface NodeStates {
    * undefined: unknown.
    */
   loadOf(nodeId: string): number | undefined
+  /**
+   * The penalties alone, which are 0 for a node in good standing. Undefined if the node's status is
+   * unknown.
+   */
+  penaltyOf(nodeId: string): number | undefined
   ownLoad(): number
   /** Whether commands may go to a cluster. */
   allowsCluster(clusterId: string): boolean
@@ -84,6 +99,8 @@ export interface WeighedEndpoint {
   readonly load: number | undefined
   /** Why the endpoint does not qualify; empty if it does. */
   readonly faults: readonly ExplainedReason[]
+  /** Set only for the endpoints over which the balancer spreads calls. */
+  readonly rating?: ReplicaRating | undefined
 }
 
 /** The assumed load where it is unknown. */
@@ -92,12 +109,12 @@ const LOAD_UNKNOWN = 1000
 const LOAD_MARGIN = 100
 
 const LOCAL = { kind: 'local' } as const
+const NO_CHOICE = { next: 0, ratings: [] } as const
 const NONE: ReadonlySet<string> = new Set()
 
 export class Placements implements RemoteFunctions {
   readonly #parts: PlacementParts
-  /** Counts placements, so that equal nodes take turns. */
-  #turn = 0
+  readonly #balancer = new ReplicaBalancer()
   #calls: RemoteCallers | undefined
 
   constructor(parts: PlacementParts) {
@@ -139,12 +156,21 @@ export class Placements implements RemoteFunctions {
           this.#faultsOf(entry, selector).length === 0,
       )
     if (endpoints.length <= 1) return endpoints[0]
-    return endpoints[this.#turn++ % this.#rank(endpoints)]
+    const equals = nodeIdsOf(endpoints, this.#rank(endpoints))
+    return endpoints[this.#balancer.choose(selector.fun, equals, this.#parts.clock.monotonic())]
+  }
+
+  /**
+   * Reports a call to the balancer. The caller must call `ended` on the result exactly once.
+   * @returns Undefined if the outcome does not matter for later choices.
+   */
+  sent(fun: string, nodeId: string): Replica | undefined {
+    return this.#parts.balancing === 'adaptive' ? this.#balancer.sent(fun, nodeId) : undefined
   }
 
   /** Where the next command like this would run, and why. Changes nothing. */
   explain(selector: Selector): PlacementDecision {
-    const { catalog, place } = this.#parts
+    const { balancing, catalog, clock, place } = this.#parts
     const candidates = catalog
       .functionsNamed(selector.fun)
       .map((entry) => this.#weigh(entry, selector))
@@ -152,7 +178,11 @@ export class Placements implements RemoteFunctions {
     const own = fitting.filter((entry) => entry.node_id === place.nodeId).sort(byVersion)[0]
     const others = fitting.filter((entry) => entry.node_id !== place.nodeId)
     const equals = this.#rank(others)
-    const best = others[this.#turn % Math.max(1, equals)]
+    const { next, ratings } =
+      equals > 1
+        ? this.#balancer.explain(selector.fun, nodeIdsOf(others, equals), clock.monotonic())
+        : NO_CHOICE
+    const best = others[next]
     if (own !== undefined && this.#isKept(best)) {
       const why =
         best === undefined
@@ -161,7 +191,9 @@ export class Placements implements RemoteFunctions {
       return { chosen: own, why, candidates }
     }
     const why = best === undefined ? '' : this.#whyOther(others, equals, own)
-    return { chosen: best, why, candidates }
+    if (balancing !== 'adaptive') return { chosen: best, why, candidates }
+    const rated = candidates.map((one) => ({ ...one, rating: ratings[others.indexOf(one.entry)] }))
+    return { chosen: best, why, candidates: rated }
   }
 
   #faultsOf(
@@ -190,13 +222,24 @@ export class Placements implements RemoteFunctions {
     return nodeId === place.nodeId ? nodes.ownLoad() : (nodes.loadOf(nodeId) ?? LOAD_UNKNOWN)
   }
 
+  /**
+   * The part of a node's load that ranks it. With adaptive balancing, connections do not count. A
+   * node of the own cluster has no known status while there is no link to it, which is no fault. A
+   * node of another cluster is then farther away than a linked one.
+   */
+  #standingOf(entry: FunctionEntry): number {
+    const { balancing, nodes } = this.#parts
+    if (balancing !== 'adaptive') return this.#loadOf(entry.node_id)
+    return nodes.penaltyOf(entry.node_id) ?? LOAD_UNKNOWN * this.#isForeign(entry)
+  }
+
   #isForeign({ cluster_id }: FunctionEntry): number {
     return Number(cluster_id !== this.#parts.place.clusterId)
   }
 
   readonly #compare = (a: FunctionEntry, b: FunctionEntry): number =>
     this.#isForeign(a) - this.#isForeign(b) ||
-    this.#loadOf(a.node_id) - this.#loadOf(b.node_id) ||
+    this.#standingOf(a) - this.#standingOf(b) ||
     byVersion(a, b)
 
   /** Sorts endpoints, the best first; returns how many are as good as the first. */
@@ -278,12 +321,23 @@ export class Placements implements RemoteFunctions {
     if (second === undefined) return 'the only one that qualifies'
     if (this.#isForeign(best) !== this.#isForeign(second))
       return 'it is in the own cluster, which comes before others'
-    const [load, nextLoad] = [this.#loadOf(best.node_id), this.#loadOf(second.node_id)]
+    const [load, nextLoad] = [this.#standingOf(best), this.#standingOf(second)]
+    if (this.#parts.balancing === 'adaptive') {
+      if (load !== nextLoad)
+        return 'the others are degraded, silent, or in a slow or distant cluster'
+      return equals === 1
+        ? 'it has the highest version'
+        : `${equals} replicas share the calls by latency, open calls and failures; it is next`
+    }
     if (load !== nextLoad) return `it has the least load (${load}; the next ${nextLoad})`
     return equals === 1
       ? 'equal load, and the highest version'
       : `${equals} are equal and take turns; it is next`
   }
+}
+
+function nodeIdsOf(endpoints: readonly FunctionEntry[], count: number): string[] {
+  return endpoints.slice(0, count).map(({ node_id }) => node_id)
 }
 
 function byVersion(a: FunctionEntry, b: FunctionEntry): number {
