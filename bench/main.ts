@@ -1,7 +1,7 @@
 /**
- * `npm run bench -- NAME [--runs N] [--seconds S]`: measures one thing beside its peers, prints a
- * table and, as the last line, JSON. bench/README.md says what each contender does and how to read
- * the numbers.
+ * `npm run bench -- NAME [--runs N] [--seconds S]` runs one benchmark against comparable systems.
+ * It prints a table, followed by JSON on the last line. bench/README.md explains what each
+ * contender does and how to read the numbers.
  */
 import { parseArgs } from 'node:util'
 import { benchBalancing } from './balancing.ts'

@@ -1,5 +1,6 @@
 /**
- * The client for Node.js: the same as in a browser, with TCP, TLS options and upgrade headers.
+ * The client for Node.js. It is the same as the browser client, and adds TCP, TLS options and
+ * headers on the WebSocket upgrade request.
  */
 import './platform/node-version.ts'
 import { createRealEnv, isOpenTelemetryRegistered, silentLog } from './base/index.ts'
@@ -26,22 +27,23 @@ export * from './client/index.ts'
 let network: SocketNetwork | undefined
 
 /**
- * Connects with the types of a contract, and checks events and queue messages against it.
- * @throws TransportError
+ * Connects to a node. The client takes its types from the contract, and validates events and queue
+ * messages against it.
+ * @throws {TransportError} If the connection cannot be established.
  */
 export function connect<C extends Contract>(
   options: ClientOptions & { readonly contract: C },
 ): Promise<TypedClient<C>>
 /**
- * Connects with the types of an {@link Api}: `connect<Shop>(url)`.
- * @throws TransportError
+ * Connects to a node. The client takes its types from an {@link Api}: `connect<Shop>(url)`.
+ * @throws {TransportError} If the connection cannot be established.
  */
 export function connect<A extends Api = never>(
   target: WhereNamed<NoInfer<A>, string | ClientOptions>,
 ): Promise<TypedClient<NoInfer<A>>>
 /**
- * Connects to a node by `ws:`, `wss:`, `tcp:` or `tcps:` URL.
- * @throws TransportError
+ * Connects to the node at a `ws:`, `wss:`, `tcp:` or `tcps:` URL.
+ * @throws {TransportError} If the connection cannot be established.
  */
 export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>>
 export async function connect(target: string | ClientOptions, second?: unknown): Promise<unknown> {
@@ -49,22 +51,24 @@ export async function connect(target: string | ClientOptions, second?: unknown):
 }
 
 /**
- * Connects with the types of a contract, and checks events and queue messages against it.
- * @throws NotConnectedError
+ * Connects to a cluster. The client takes its types from the contract, and validates events and
+ * queue messages against it.
+ * @throws {NotConnectedError} If no seed node can be reached.
  */
 export function connectCluster<C extends Contract>(
   options: ClusterClientOptions & { readonly contract: C },
 ): Promise<TypedClusterClient<C>>
 /**
- * Connects with the types of an {@link Api}: `connectCluster<Shop>({ seeds })`.
- * @throws NotConnectedError
+ * Connects to a cluster. The client takes its types from an {@link Api}: `connectCluster<Shop>({
+ * seeds })`.
+ * @throws {NotConnectedError} If no seed node can be reached.
  */
 export function connectCluster<A extends Api = never>(
   options: WhereNamed<NoInfer<A>, ClusterClientOptions>,
 ): Promise<TypedClusterClient<NoInfer<A>>>
 /**
- * Connects to a cluster by URLs of some of its nodes.
- * @throws NotConnectedError
+ * Connects to a cluster, given the URLs of some of its nodes.
+ * @throws {NotConnectedError} If no seed node can be reached.
  */
 export function connectCluster<F = Functions>(
   options: ClusterClientOptions,
@@ -89,8 +93,8 @@ function withDefaults<O extends Pick<ClientOptions, 'logDebugScopes' | 'program'
 }
 
 /**
- * Where an OpenTelemetry SDK is registered, its tracer is taken; where none is, nothing of that is
- * even loaded.
+ * Adds a tracer to the options if an OpenTelemetry SDK is registered. Otherwise the tracing code is
+ * not even loaded.
  */
 async function traced<O extends Pick<ClientOptions, 'env' | 'tracer'>>(options: O): Promise<O> {
   if (options?.tracer !== undefined || !isOpenTelemetryRegistered()) return options

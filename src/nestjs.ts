@@ -1,6 +1,6 @@
 /**
- * The module for NestJS: a node that starts and stops with the application, serves clients on its
- * port, and runs decorated methods.
+ * The NestJS module. It runs a node that starts and stops with the application, serves clients on
+ * the application's port, and calls decorated methods.
  *
  * ```ts
  * @Injectable()
@@ -11,8 +11,10 @@
  *   quote(item: string) {}
  * }
  *
- * @Module({ imports: [MpregModule.forRoot({ settings: { clusterId: 'shop' } })],
- *   providers: [Prices] })
+ * @Module({
+ *   imports: [MpregModule.forRoot({ settings: { clusterId: 'shop' } })],
+ *   providers: [Prices],
+ * })
  * class AppModule {}
  * ```
  */

@@ -1,4 +1,4 @@
-/** How a response settles the request that waits for it. */
+/** Turns a response frame into the result or error of the request that waits for it. */
 import {
   type MpregError,
   RawJson,
@@ -25,28 +25,31 @@ export interface ResponseFrame {
   readonly u?: unknown
   readonly operation_id?: unknown
   readonly success?: unknown
-  /** In an acknowledgement: the node takes batches of publications. */
+  /** Set in an acknowledgement if the node accepts batches of publications. */
   readonly batches?: unknown
-  /** In the acknowledgement of a batch. */
+  /** The messages that the node refused, in the acknowledgement of a batch. */
   readonly refused?: readonly RefusedRow[]
   readonly intermediate_results?: readonly Readonly<Record<string, unknown>>[]
   readonly execution_summary?: Readonly<Record<string, unknown>> | null
   readonly trace?: unknown
-  /** In the first answer of a process of a machine. */
+  /**
+   * Describes a machine that runs several node processes. Set in the first answer from one of those
+   * processes.
+   */
   readonly machine?: unknown
-  /** Of a cache. */
+  /** The entry in a cache response. */
   readonly entry?: { readonly value: unknown }
   readonly error_message?: unknown
   readonly values?: readonly unknown[]
-  /** Which of the values follow in answers of their own. */
+  /** The indexes of the values that follow in separate responses. */
   readonly later?: readonly number[]
 }
 
 /**
- * The value a request resolves with.
- * @param text the frame as it arrived, for results that stay text
- * @param raisesFailures whether a command that failed on another node fails the request
- * @throws the error it rejects with
+ * Returns the value that a request resolves with.
+ * @param text The frame as it arrived, used for results that are returned as raw JSON.
+ * @param raisesFailures Whether a command that failed on another node fails the request.
+ * @throws The error that the request rejects with.
  */
 export function outcomeOf(
   kind: Kind,
@@ -75,20 +78,20 @@ export function outcomeOf(
   }
 }
 
-/** @throws OperationRefusedError with the reason of the node */
+/** @throws {OperationRefusedError} If the node refused the operation and gave a reason. */
 function isAccepted({ error, success }: ResponseFrame): boolean {
   if (success === true) return true
   if (error === undefined || error === null) return false
   throw new OperationRefusedError(typeof error === 'string' ? error : error.message)
 }
 
-/** @throws OperationRefusedError when the node refused the whole batch */
+/** @throws {OperationRefusedError} If the node refused the whole batch. */
 function refusedRows(frame: ResponseFrame): readonly RefusedRow[] {
   if (!isAccepted(frame)) throw new OperationRefusedError('the node did not accept the messages')
   return frame.refused ?? []
 }
 
-/** The text of the only result, or of all of them. */
+/** Returns the JSON text of the result if there is exactly one, or else of all results together. */
 function rawResult(results: object, text: string): RawJson {
   const [only, ...others] = Array.isArray(results) ? [] : Object.keys(results)
   return only === undefined || others.length > 0 ? rawAt(text, 'r') : rawAt(text, 'r', only)
@@ -106,7 +109,10 @@ function rawAt(text: string, ...path: readonly string[]): RawJson {
   return new RawJson(sliceAt(text, path) ?? 'null')
 }
 
-/** A node without a cache does not know its frames. */
+/**
+ * Converts the error of a response. A node without a cache does not recognize cache frames and
+ * answers with the timeout code, which is reported here as a missing cache.
+ */
 function errorOf(kind: Kind, error: NonNullable<ResponseFrame['error']>): MpregError {
   const isUnserved = error.code === RPC_CODES.timedOut && kind.startsWith('cache')
   return rpcErrorOf(isUnserved ? { code: RPC_CODES.commandNotFound, message: NO_CACHE } : error)
@@ -115,7 +121,10 @@ function errorOf(kind: Kind, error: NonNullable<ResponseFrame['error']>): MpregE
 const NO_CACHE =
   'this node has no cache: start it with --enable-cache, or set enable_default_cache (in a program: enableDefaultCache)'
 
-/** The same as for any other call, with the reports of the nodes on its way. */
+/**
+ * Returns the result or error of a traced call, together with the reports of the nodes that it
+ * passed through.
+ */
 function tracedOutcome(frame: ResponseFrame, text: string, raisesFailures: boolean): TracedOutcome {
   const hops = Array.isArray(frame.trace) ? (frame.trace as TraceHop[]) : []
   try {
@@ -126,7 +135,9 @@ function tracedOutcome(frame: ResponseFrame, text: string, raisesFailures: boole
   }
 }
 
-/** The value of a result object with one member; else the whole object. */
+/**
+ * Unwraps a result object that has exactly one member. Any other result object is returned whole.
+ */
 function onlyValue(results: Record<string, unknown>): unknown {
   if (Array.isArray(results)) return results
   let only: unknown
@@ -138,7 +149,7 @@ function onlyValue(results: Record<string, unknown>): unknown {
   return count === 1 ? only : results
 }
 
-/** @throws RpcError for the first command that failed on another node */
+/** @throws {RpcError} For the first command that failed on another node. */
 function raiseFailures(results: object): void {
   for (const name in results) {
     const failure = remoteFailure((results as Record<string, unknown>)[name])

@@ -14,7 +14,7 @@ interface Command {
 const commandOf = (text: string) => (JSON.parse(text) as { cmds: [Command] }).cmds[0]
 const nameOf = (...args: unknown[]) => commandOf(encodeCall(U, 'f', args, {})).name
 
-/** Strings a node may take for a reference. */
+/** Returns the strings in a value that a node could interpret as references. */
 function stringsIn(value: unknown): string[] {
   if (typeof value === 'string') return [value]
   return typeof value === 'object' && value !== null ? Object.values(value).flatMap(stringsIn) : []

@@ -1,6 +1,6 @@
 /**
- * A call whose partial results are read in a loop. The function is ahead of the loop by a bounded
- * number of parts, and ends with it.
+ * Streams the partial results of a call to a loop. The function can run ahead of the loop by a
+ * bounded number of parts, and is cancelled if the loop ends early.
  */
 import { ResultInbox, type ResultStream } from '../base/index.ts'
 import type { StreamOptions } from './api.ts'
@@ -14,8 +14,8 @@ export type Follow = (
 
 const PARTS_AHEAD = 100
 /**
- * The node pauses a function after a few times as many characters that it does not know to be
- * taken.
+ * The client reports what it has consumed after this many characters. The node pauses a function
+ * once a few times this amount is unacknowledged.
  */
 const UNREPORTED_CHARACTERS_MAX = 256 * 1024
 

@@ -25,10 +25,12 @@ interface Frame {
   readonly u: string
 }
 
-/** What a scripted server does with a frame: `reply` sends a frame back a millisecond later. */
+/**
+ * Defines how a scripted server handles a frame. `reply` sends a frame back one millisecond later.
+ */
 type Script = (frame: Frame, reply: (frame: object) => void, link: Link) => void
 
-/** A connection to a script. */
+/** A connection to a scripted server. */
 class Link implements Connection {
   readonly id = 'link'
   readonly kind = 'client'
@@ -39,7 +41,10 @@ class Link implements Connection {
   readonly identity = { method: 'none' } as const
   readonly bufferedBytes = 0
   isOpen = true
-  /** Takes no frames any more, though its end has not been reported yet. */
+  /**
+   * When true, the connection accepts no more frames, although its closing has not been reported
+   * yet.
+   */
   isDeaf = false
   readonly frames: (Frame & { readonly atMs: number })[] = []
   readonly #env: VirtualEnv
@@ -107,9 +112,9 @@ function serverOf(script: Script, seed = 1) {
     links,
     dialedAtMs,
     script,
-    /** Refuse connections. */
+    /** When true, the server refuses connections. */
     down: false,
-    /** New connections take no frames. */
+    /** When true, new connections accept no frames. */
     deaf: false,
     get link(): Link {
       return links.at(-1) as Link
@@ -125,7 +130,7 @@ function serverOf(script: Script, seed = 1) {
         },
         { url: 'ws://script', env, ...options },
       ),
-    /** Loses the connection and lets the client come back. */
+    /** Drops the connection and waits for the client to reconnect. */
     reconnect: async () => {
       server.link.lose()
       const before = links.length
@@ -179,7 +184,7 @@ const notification = (
   u: 'n',
 })
 
-/** What a promise has come to, without waiting for it. */
+/** Records the outcome of a promise, so that a test can inspect it without awaiting it. */
 function watch<T>(promise: Promise<T>): { value?: T; error?: unknown } {
   const outcome: { value?: T; error?: unknown } = {}
   promise.then(
@@ -252,7 +257,7 @@ describe('the heartbeat', () => {
     await subscribing
     await server.env.advance(3_600_000)
     expect(server.links).toHaveLength(1)
-    // It closes all the same, as on a restart.
+    // The server closes the connection anyway, as it would on a restart.
     server.link.close(1001, 'going away')
     await server.env.advance(5_000)
     expect(server.links).toHaveLength(2)
@@ -784,8 +789,8 @@ describe('reconnecting', () => {
     server.deaf = true
     await server.reconnect()
     const call = watch(client.call('x'))
-    // Closing may take long where nobody answers: an attempt that found the connection shut is no
-    // refusal.
+    // Closing can take a long time when the peer does not answer. An attempt that found the
+    // connection closed must not count as a refusal.
     await server.env.advance(10_001)
     server.deaf = false
     await server.reconnect()
@@ -807,8 +812,8 @@ describe('reconnecting', () => {
     const subscription = await subscribing
     server.script = silence
     await server.reconnect()
-    // Asked for again and not acknowledged yet: now its owner loses interest, and then the
-    // connection goes too.
+    // The subscription has been sent again but is not yet acknowledged. Now its owner unsubscribes,
+    // and then the connection is lost too.
     const unsubscribed = watch(subscription.unsubscribe().then(() => 'done'))
     server.script = acknowledge
     await server.reconnect()

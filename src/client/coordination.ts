@@ -1,5 +1,6 @@
 /**
- * Locks, leaders and shared values as a client has them: each method calls a function of the node.
+ * The client side of locks, leader election and shared values. Each method calls a function on the
+ * node.
  */
 import {
   type Coordination,
@@ -14,10 +15,16 @@ import type { CallOptions } from './api.ts'
 import type { Repeatable } from './cluster/cluster-api.ts'
 
 const WATCH_SECONDS = 20
-/** What a node of an earlier release answers to `after`: it gives all settings at once. */
+/**
+ * The error with which a node of an older release rejects the `after` argument. Such a node has no
+ * pagination and returns all settings at once.
+ */
 const KNOWS_NO_PAGES = /unexpected keyword argument 'after'/
 
-/** All others may be asked again: they read, or name who asks. */
+/**
+ * The functions that are not idempotent. All others can be retried safely, because they only read
+ * or because they name the lock's holder.
+ */
 const WRITES: ReadonlySet<string> = new Set(['kv_set', 'kv_delete', 'kv_write'])
 
 type Call = (
@@ -26,8 +33,8 @@ type Call = (
 ) => Promise<unknown>
 
 /**
- * @param call of a client. One that reads results in another way gives other values, such as texts
- *   with every digit.
+ * @param call The call method of a client. If it decodes results differently, the returned values
+ *   change accordingly, for example to raw JSON text that keeps every digit.
  */
 export function createClientCoordination(env: Env, call: Call): Coordination {
   async function ask<T>(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<T> {

@@ -1,12 +1,12 @@
 import type { Clock } from '../base/index.ts'
 
 /**
- * A moment by both clocks. The monotonic clock stands still while a machine sleeps, and people set
- * the wall clock back: the longer time counts, since a client that asks for too few missed messages
- * loses some.
+ * A point in time on both the wall clock and the monotonic clock. The monotonic clock stops while a
+ * computer is suspended, and the wall clock can be set back. The longer elapsed time is therefore
+ * used, because a client that asks for too short a backlog loses messages.
  */
 export interface Moment {
-  /** Unix seconds. */
+  /** The wall clock time in Unix seconds. */
   readonly wall: number
   readonly monotonicMs: number
 }

@@ -1,4 +1,4 @@
-/** Errors on the caller's side. Every class has a stable `code`. */
+/** The errors that a client reports to its caller. Every class has a stable `code`. */
 import { markAnswered } from '../base/index.ts'
 import {
   answeredError,
@@ -13,13 +13,16 @@ import {
 } from '../wire/browser.ts'
 
 /**
- * The connection ended while the call was under way. Whether the function ran is unknown, unless
- * `mayHaveRun` is false: repeating the call is up to the caller.
+ * The connection ended while the call was in flight. Unless `mayHaveRun` is false, it is unknown
+ * whether the function ran, so the caller must decide whether to retry.
  */
 export class ConnectionLostError extends MpregError {
   override readonly name = 'ConnectionLostError'
   readonly code = 'connection_lost'
-  /** False: the node stopped, and had not begun the call. */
+  /**
+   * Whether the function may have run. It is false if the node shut down before it started the
+   * call.
+   */
   readonly mayHaveRun: boolean
 
   constructor(
@@ -32,14 +35,14 @@ export class ConnectionLostError extends MpregError {
 }
 
 /**
- * The connection to a node ended after the request was sent and before its answer came; the
- * function may have run. A cluster client repeats the request elsewhere only if the caller has
+ * The connection to a node ended after the request was sent and before its answer arrived, so the
+ * function may have run. A cluster client retries the request on another node only if the caller
  * marked it as idempotent.
  */
 export class ResultUnknownError extends MpregError {
   override readonly name = 'ResultUnknownError'
   readonly code = 'result_unknown'
-  /** URL of the node that received the request. */
+  /** The URL of the node that received the request. */
   readonly endpoint: string
 
   constructor(message: string, endpoint: string, options: ErrorOptions) {
@@ -48,39 +51,42 @@ export class ResultUnknownError extends MpregError {
   }
 }
 
-/** There was no connection, so nothing was sent: repeating the call is safe. */
+/** There was no connection, so nothing was sent. It is safe to retry the call. */
 export class NotConnectedError extends MpregError {
   override readonly name = 'NotConnectedError'
   readonly code = 'not_connected'
 }
 
-/** No answer within the caller's time limit. The node may still be running the function. */
+/** No answer arrived within the caller's timeout. The node may still be running the function. */
 export class RequestTimeoutError extends MpregError {
   override readonly name = 'RequestTimeoutError'
   readonly code = 'request_timeout'
 }
 
-/** The client was closed by its owner. */
+/** The application has closed the client. */
 export class ClientClosedError extends MpregError {
   override readonly name = 'ClientClosedError'
   readonly code = 'client_closed'
 }
 
-/** Too many requests wait for their answers already; await some of them first. */
+/** Too many requests are already waiting for answers. Await some of them before sending more. */
 export class TooManyPendingError extends MpregError {
   override readonly name = 'TooManyPendingError'
   readonly code = 'too_many_pending'
 }
 
-/** The node refused to publish or to subscribe; the text says why. */
+/**
+ * The node refused an operation, such as publishing or subscribing. The error message gives the
+ * reason.
+ */
 export class OperationRefusedError extends MpregError {
   override readonly name = 'OperationRefusedError'
   readonly code = 'operation_refused'
 }
 
 /**
- * A message was to be sent within a transaction, and its queue is not in the database of that
- * transaction. Nothing was written.
+ * A message could not be sent within a transaction, because its queue is not stored in that
+ * transaction's database. Nothing was written.
  */
 export class QueueNotInDatabaseError extends MpregError {
   override readonly name = 'QueueNotInDatabaseError'
@@ -93,7 +99,7 @@ export class QueueNotInDatabaseError extends MpregError {
   }
 }
 
-/** The call was ended before the function returned. */
+/** The call was cancelled before the function returned. */
 export class CallCancelledError extends MpregError {
   override readonly name = 'CallCancelledError'
   readonly code = 'call_cancelled'
@@ -108,7 +114,7 @@ export class DeliveryEndedError extends MpregError {
   readonly code = 'delivery_ended'
 }
 
-/** The node can not make a call wait. Nothing has run. */
+/** The node does not support the `waitFor` option. The function has not run. */
 export class WaitUnsupportedError extends MpregError {
   override readonly name = 'WaitUnsupportedError'
   readonly code = 'wait_unsupported'
@@ -121,18 +127,21 @@ export class InvalidAnswerError extends MpregError {
 }
 
 /**
- * No function fits the call. `explanation` lists the candidates and what was wrong with each, when
- * the node explained itself.
+ * No function matches the call. If the node sent an explanation, `explanation` lists the candidates
+ * and why each one did not match.
  */
 export class CommandNotFoundError extends RpcError {
   override readonly name = 'CommandNotFoundError'
 }
 
-/** The node is too busy; try again after `retryAfterMs`. */
+/** The node is too busy to accept the request. Retry after `retryAfterMs`. */
 export class OverloadedError extends RpcError {
   override readonly name = 'OverloadedError'
   readonly retryAfterMs: number
-  /** Whether the node is about to end: another one would take the request. */
+  /**
+   * Whether the node refused because it is shutting down. In that case another node would accept
+   * the request.
+   */
   readonly isStopping: boolean
 
   constructor(error: { code: number; message: string; details?: unknown }, message?: string) {
@@ -143,7 +152,7 @@ export class OverloadedError extends RpcError {
   }
 }
 
-/** Something that a command waited for did not come in time. The command has not run. */
+/** An event that a command was waiting for did not arrive in time. The command has not run. */
 export class WaitForTimeoutError extends RpcError {
   override readonly name = 'WaitForTimeoutError'
   readonly waits: readonly UnmetWait[]
@@ -163,12 +172,12 @@ export class WaitForTimeoutError extends RpcError {
 }
 
 export interface UnmetWait {
-  /** The name that the caller gave it. */
+  /** The name that the caller gave this wait in `waitFor`. */
   readonly name: string
   readonly command: string
-  /** `a message on payments.17` */
+  /** Describes the awaited event, for example `a message on payments.17`. */
   readonly waitedFor: string
-  /** What there was instead: `one with order 16`. */
+  /** Describes what arrived instead, for example `one with order 16`. */
   readonly saw: string
 }
 
@@ -176,7 +185,7 @@ interface WireWait extends Omit<UnmetWait, 'waitedFor'> {
   readonly waited_for: string
 }
 
-/** Turns the error object of a response into the class that fits it. */
+/** Converts the error object of a response into an instance of the matching error class. */
 export function rpcErrorOf(error: {
   code: number
   message: string
@@ -208,7 +217,7 @@ function classified(object: RpcErrorObject): RpcError {
   return answeredError(object)
 }
 
-/** An error of the connection, which another attempt may not meet. */
+/** Returns whether an error is a transient connection problem, so that a retry may succeed. */
 export function isPassing(error: unknown): boolean {
   return (
     error instanceof RequestTimeoutError ||

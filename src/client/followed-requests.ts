@@ -1,8 +1,8 @@
 /**
- * Calls that a node follows up: they wait for something before they run, or report while they do.
+ * Sends followed calls, which wait for events before they run or send reports while they run.
  *
- * They have a frame of their own. A node that does not know it refuses it, and nothing has run: a
- * call that must wait is never run at once by mistake.
+ * These calls use their own frame type. A node that does not know the frame refuses it without
+ * running anything, so a call that must wait is never run immediately by mistake.
  */
 import { describeThrown, type LogScope } from '../base/index.ts'
 import { followCancel, followTaken, RpcError } from '../wire/browser.ts'
@@ -13,12 +13,13 @@ import type { OwnerCallbacks } from './owner-callbacks.ts'
 import type { Kind } from './pending-request.ts'
 
 export interface PartReceiver {
-  /** Partial results that it takes ahead. */
+  /** How many partial results the receiver accepts ahead of those that it has consumed. */
   readonly partsAhead: number
   readonly onProgress?: StreamOptions['onProgress']
   /**
-   * @param characters of the frame.
-   * @param taken reports how many were taken since the beginning
+   * Called for each report from the node.
+   * @param characters The length of the frame.
+   * @param taken Tells the node the total number of parts consumed so far.
    */
   received(parts: readonly unknown[], characters: number, taken: (count: number) => void): void
 }
@@ -34,7 +35,7 @@ export interface FollowedDeps {
   readonly log: LogScope
   ask<T>(u: string, text: string, kind: Kind, timeoutMs: number, signal?: AbortSignal): Promise<T>
   readonly callbacks: OwnerCallbacks
-  /** Sends a frame that has no answer. */
+  /** Sends a frame that gets no answer. */
   send(text: string): void
 }
 
@@ -45,11 +46,17 @@ export interface FollowedRequest {
   readonly timeoutMs: number
   readonly signal?: AbortSignal | undefined
   readonly receiver?: PartReceiver | undefined
-  /** The same without a follow-up, for nodes that can not do it. Undefined: it must wait. */
+  /**
+   * The same request as a plain frame, for nodes that do not support followed calls. It is
+   * undefined if the call must wait for an event, because then there is no fallback.
+   */
   readonly plainText: string | undefined
 }
 
-/** The node ends the request in time, and its answer says what was missing. */
+/**
+ * Extra time allowed for the answer. The node enforces the timeout itself, and its answer says
+ * which event was missing.
+ */
 const ANSWER_MS = 1_000
 const REFUSED = 'Invalid RPC request role: rpc-follow'
 
@@ -95,7 +102,10 @@ export function createFollowed({ ask, callbacks, log, send, url }: FollowedDeps)
       return ask<T>(u, plainText, kind, timeoutMs, signal)
     },
 
-    /** False: the frame is no report, or comes too late. */
+    /**
+     * Passes a report to its receiver. Returns false if the frame is not a report or arrives too
+     * late.
+     */
     reported(frame: ResponseFrame, characters: number): boolean {
       const { parts, progress, request_id: u } = frame as ResponseFrame & Partial<Report>
       const receiver = typeof u === 'string' ? receivers.get(u) : undefined

@@ -1,4 +1,7 @@
-/** The part of the client that a node uses for its own program. It loads nothing that dials. */
+/**
+ * The part of the client that a node uses for the application that embeds it. It imports no code
+ * that opens connections.
+ */
 
 export type { Callable, Client } from './api.ts'
 export { connectOptions, contractRule } from './check-options.ts'

@@ -1,15 +1,15 @@
-/** Message headers by their wire names: the common ones, and any others you add. */
+/** Message headers under their wire names. Besides these common ones, you can add your own. */
 export interface MessageHeaders {
   readonly content_type?: string | null | undefined
   readonly correlation_id?: string | null | undefined
-  /** Topic on which the publisher waits for an answer. */
+  /** The topic on which the publisher is waiting for a reply. */
   readonly reply_to?: string | null | undefined
   readonly priority?: number | null | undefined
   readonly ttl_seconds?: number | null | undefined
   readonly [custom: string]: unknown
 }
 
-/** Headers as they are sent, without those that have no value. */
+/** Returns the headers to send, omitting those that are null or undefined. */
 export function presentHeaders(headers: MessageHeaders): Readonly<Record<string, unknown>> {
   for (const name in headers) {
     if (headers[name] !== null && headers[name] !== undefined) continue

@@ -1,7 +1,7 @@
 /**
- * client: what applications use. This entry runs in browsers: it dials with the platform's own
- * WebSocket and imports nothing of Node.js. Start at api.ts, then client.ts; cluster-api.ts for a
- * client of many nodes.
+ * The client module, which applications use. This entry point runs in browsers: it connects with
+ * the platform's own WebSocket and imports nothing from Node.js. Start reading at api.ts, then
+ * client.ts. For the cluster client, see cluster-api.ts.
  */
 import { dialNativeWebSocket } from '../transport/browser.ts'
 import type { Client, ClientOptions, Functions } from './api.ts'
@@ -140,22 +140,23 @@ export {
 export type { TracedCall } from './traced-call.ts'
 
 /**
- * Connects with the types of a contract, and checks events and queue messages against it.
- * @throws TransportError
+ * Connects to a node. The client takes its types from the contract, and validates events and queue
+ * messages against it.
+ * @throws {TransportError} If the connection cannot be established.
  */
 export function connect<C extends Contract>(
   options: ClientOptions & { readonly contract: C },
 ): Promise<TypedClient<C>>
 /**
- * Connects with the types of an {@link Api}: `connect<Shop>(url)`.
- * @throws TransportError
+ * Connects to a node. The client takes its types from an {@link Api}: `connect<Shop>(url)`.
+ * @throws {TransportError} If the connection cannot be established.
  */
 export function connect<A extends Api = never>(
   target: WhereNamed<NoInfer<A>, string | ClientOptions>,
 ): Promise<TypedClient<NoInfer<A>>>
 /**
- * Connects to a node by `ws:` or `wss:` URL.
- * @throws TransportError
+ * Connects to the node at a `ws:` or `wss:` URL.
+ * @throws {TransportError} If the connection cannot be established.
  */
 export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>>
 export async function connect(target: string | ClientOptions, second?: unknown): Promise<unknown> {
@@ -163,22 +164,24 @@ export async function connect(target: string | ClientOptions, second?: unknown):
 }
 
 /**
- * Connects with the types of a contract, and checks events and queue messages against it.
- * @throws NotConnectedError
+ * Connects to a cluster. The client takes its types from the contract, and validates events and
+ * queue messages against it.
+ * @throws {NotConnectedError} If no seed node can be reached.
  */
 export function connectCluster<C extends Contract>(
   options: ClusterClientOptions & { readonly contract: C },
 ): Promise<TypedClusterClient<C>>
 /**
- * Connects with the types of an {@link Api}: `connectCluster<Shop>({ seeds })`.
- * @throws NotConnectedError
+ * Connects to a cluster. The client takes its types from an {@link Api}: `connectCluster<Shop>({
+ * seeds })`.
+ * @throws {NotConnectedError} If no seed node can be reached.
  */
 export function connectCluster<A extends Api = never>(
   options: WhereNamed<NoInfer<A>, ClusterClientOptions>,
 ): Promise<TypedClusterClient<NoInfer<A>>>
 /**
- * Connects to a cluster by `ws:` or `wss:` URLs of some of its nodes.
- * @throws NotConnectedError
+ * Connects to a cluster, given the `ws:` or `wss:` URLs of some of its nodes.
+ * @throws {NotConnectedError} If no seed node can be reached.
  */
 export function connectCluster<F = Functions>(
   options: ClusterClientOptions,

@@ -1,14 +1,18 @@
 /**
- * What a client does once it knows that its node is one of several processes of a machine: it
- * numbers its calls, so that another process can finish them, and holds them back while its process
- * leaves. wire/rpc/machine-frames.ts describes the frames.
+ * The client's behaviour once it knows that its node is one of several processes on a machine
+ * (`--processes`). The client numbers its calls so that another process can finish them, and holds
+ * new calls back while its process shuts down. The frames are described in
+ * wire/rpc/machine-frames.ts.
  */
 import { CLOSE_POLICY_VIOLATION, CLOSE_TOO_BIG, type CloseInfo } from '../transport/browser.ts'
 import { MACHINE_HELLO, MACHINE_HOLDING, machineRepeat, numberedCall } from '../wire/browser.ts'
 import { ConnectionLostError } from './errors.ts'
 import { type CallStream, type Kind, mayHaveRun, type Pending } from './pending-request.ts'
 
-/** A call whose connection broke, as any process of its machine takes it. It runs at most once. */
+/**
+ * A call whose connection broke, in a form that any process on the same machine accepts. The call
+ * still runs at most once.
+ */
 export interface Repetition {
   readonly u: string
   readonly kind: Kind
@@ -16,45 +20,57 @@ export interface Repetition {
   readonly urls: readonly string[]
 }
 
-/** By the error of a call, for a client that connects elsewhere by itself. */
+/**
+ * Maps the error of an interrupted call to its repetition, for the cluster client, which connects
+ * to another process itself.
+ */
 export const repetitions = new WeakMap<object, Repetition>()
 
-/** What a session needs of its client. */
+/** The operations that a session needs from its client. */
 interface MachineLink {
   send(text: string): void
-  /** False: the request has timed out, or was aborted. */
+  /** Returns false if the request has timed out or was aborted. */
   isPending(pending: Pending): boolean
   /** Rejects a call that may have run. */
   fail(pending: Pending, cause: Error): void
 }
 
 /**
- * Before the next dial to a machine. Its supervisor needs a moment to notice a dead process, and
- * passes connections to it until then.
+ * The delay before reconnecting to a machine. Its supervisor needs a moment to notice a dead
+ * process, and until then keeps passing connections to that process.
  */
 export const MACHINE_REDIAL_MS = 50
-/** Failed dials after which calls that wait to be repeated fail. */
+/**
+ * After this many failed connection attempts, the calls that are waiting to be repeated are
+ * rejected.
+ */
 const REPEAT_DIALS_MAX = 2
 
 export class MachineSession {
   readonly #link: MachineLink
   #stream: CallStream = newStream()
   #isHolding = false
-  /** Calls that wait for the next connection to be repeated. */
+  /** The calls that will be repeated on the next connection. */
   readonly #interrupted: Pending[] = []
-  /** Attempts to connect that have failed since the last connection. */
+  /** The number of failed connection attempts since the last successful one. */
   #failedDials = 0
 
   constructor(link: MachineLink) {
     this.#link = link
   }
 
-  /** The process is about to close the connection, and requests wait for the next one. */
+  /**
+   * Whether requests are held for the next connection, because the process is about to close this
+   * one.
+   */
   get isHolding(): boolean {
     return this.#isHolding
   }
 
-  /** Called for each connection, before its further calls. */
+  /**
+   * Starts a new call sequence and sends the hello frame. Called once for each connection, before
+   * any further calls on it.
+   */
   greet(): void {
     this.#stream = newStream()
     this.#isHolding = false
@@ -62,7 +78,7 @@ export class MachineSession {
     this.#link.send(MACHINE_HELLO)
   }
 
-  /** The frame to send for a request. */
+  /** Returns the frame to send for a request, with a sequence number if it is a call. */
   numbered(pending: Pending): string {
     const stream = this.#stream
     const { text } = pending
@@ -72,7 +88,7 @@ export class MachineSession {
     return frame
   }
 
-  /** False: the frame is none of a machine. */
+  /** Handles a frame of the machine protocol. Returns false for any other frame. */
   receive(frame: {
     readonly role?: unknown
     readonly ticket?: unknown
@@ -90,15 +106,18 @@ export class MachineSession {
   }
 
   /**
-   * Whether another process can go on after this end of the connection. It would refuse a client
-   * that this one has refused.
+   * Returns whether another process can take over after the connection closed in this way. If this
+   * process refused the client, the others would refuse it too.
    */
   outlives({ code }: CloseInfo): boolean {
     const isWelcomed = this.#stream.ticket !== undefined
     return isWelcomed && code !== CLOSE_POLICY_VIOLATION && code !== CLOSE_TOO_BIG
   }
 
-  /** Keeps a call of a lost connection for the next process. False: it can not be sent again. */
+  /**
+   * Keeps a call from a lost connection for the next process. Returns false if the call cannot be
+   * sent again.
+   */
   keep(pending: Pending, closed: CloseInfo): boolean {
     if (pending.receipt === undefined) return false
     if (!mayHaveRun(pending, closed)) {
@@ -112,7 +131,7 @@ export class MachineSession {
     return true
   }
 
-  /** Called for each further connection, after {@link greet}. */
+  /** Resends the interrupted calls. Called after {@link greet} on each reconnect. */
   repeatInterrupted(): void {
     for (const pending of this.#takeInterrupted()) {
       const { frame } = repetitionOf(pending) as Repetition
@@ -135,7 +154,10 @@ export class MachineSession {
   }
 }
 
-/** An error of its own for a call that another process of its machine can finish. */
+/**
+ * If another process on the machine can finish the call, returns a new error that is registered in
+ * `repetitions`. Otherwise returns the given error.
+ */
 export function withRepetition(error: Error, pending: Pending): Error {
   const repetition = repetitionOf(pending)
   if (repetition === undefined) return error
@@ -144,7 +166,10 @@ export function withRepetition(error: Error, pending: Pending): Error {
   return own
 }
 
-/** Undefined: no process could tell whether the call has run. */
+/**
+ * Returns the repetition of a call, or undefined if no process could tell whether the call has
+ * already run.
+ */
 function repetitionOf({ kind, receipt, u }: Pending): Repetition | undefined {
   if (receipt?.stream.ticket === undefined || receipt.isRepeated) return undefined
   const { seq, stream, text } = receipt

@@ -1,6 +1,6 @@
 /**
- * Runs the callbacks of the program that owns a client. What one throws is logged, and the client
- * goes on.
+ * Runs the application's callbacks for a client. If a callback throws, the error is logged and the
+ * client continues.
  */
 import { isThenable, type LogScope } from '../base/index.ts'
 
@@ -11,11 +11,11 @@ export class OwnerCallbacks {
     this.#log = log
   }
 
-  /** @param what names the callback in the log */
+  /** @param what The name of the callback in the log. */
   run(what: string, callback: () => unknown): void {
     try {
       const outcome = callback()
-      // It is not awaited, so its rejection must end here and not the process.
+      // The promise is not awaited, so catch its rejection here or it would crash the process.
       if (isThenable(outcome)) outcome.then(undefined, (error: unknown) => this.failed(what, error))
     } catch (error) {
       this.failed(what, error)

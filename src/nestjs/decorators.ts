@@ -1,6 +1,6 @@
 /**
- * Decorators for the methods of providers and controllers. They only mark a method: handlers.ts
- * connects it when the application starts.
+ * Decorators for the methods of providers and controllers. They only mark a method. handlers.ts
+ * connects it to the node when the application starts.
  */
 import { SetMetadata } from '@nestjs/common'
 import type { Node } from '../node/index.ts'
@@ -10,7 +10,8 @@ export type Method = (...args: unknown[]) => unknown
 
 /**
  * Connects a method to the node.
- * @returns what ends that before the node stops, if anything does
+ * @returns A function that disconnects the method before the node stops, or undefined if none is
+ *   needed.
  */
 export type Connect = (node: Node, handler: Handler) => (() => unknown) | undefined
 
@@ -22,7 +23,10 @@ interface Handler {
   authorizer(): FunctionOptions['authorize']
 }
 
-/** Each decorator has a key of its own below this prefix, so that a method can have several. */
+/**
+ * Each decorator has its own metadata key under this prefix, so that a method can have several
+ * decorators.
+ */
 const KEY_PREFIX = 'mpreg:'
 
 /**
@@ -66,7 +70,7 @@ function mark(key: string, connect: Connect): MethodDecorator {
   return SetMetadata(KEY_PREFIX + key, connect)
 }
 
-/** One for each of the decorators above that a method has. */
+/** Returns one `Connect` function for each MPREG decorator on a method. */
 export function marksOf(method: Method): Connect[] {
   return Reflect.getMetadataKeys(method)
     .filter((key) => typeof key === 'string' && key.startsWith(KEY_PREFIX))

@@ -10,7 +10,7 @@ export class Handlers {
   readonly #discovery: DiscoveryService
   readonly #guards: Guards
   readonly #scanner = new MetadataScanner()
-  /** Of subscriptions and consumers. */
+  /** The functions that stop the subscriptions and consumers. */
   readonly #stops: (() => unknown)[] = []
 
   constructor(node: Node, discovery: DiscoveryService, guards: Guards) {
@@ -19,7 +19,11 @@ export class Handlers {
     this.#discovery = discovery
   }
 
-  /** @throws InvalidOptionError, RegistrationError */
+  /**
+   * Connects all decorated methods.
+   * @throws {InvalidOptionError} If an option is invalid, or a decorated class is not a singleton.
+   * @throws {RegistrationError} If a function cannot be registered.
+   */
   connectAll(): void {
     const all = [...this.#discovery.getProviders(), ...this.#discovery.getControllers()]
     // An instance can be provided under several tokens.
@@ -29,7 +33,10 @@ export class Handlers {
     for (const provider of byInstance.values()) this.#connect(provider)
   }
 
-  /** Resolves when the running handlers of consumers have ended. */
+  /**
+   * Stops the subscriptions and consumers. Resolves when the consumers' running handlers have
+   * finished.
+   */
   async stop(): Promise<void> {
     await Promise.all(this.#stops.splice(0).map((stop) => stop()))
   }

@@ -1,6 +1,6 @@
 /**
- * nestjs: the module and the decorators for NestJS. Start at module.ts. Only the entry
- * `mpreg/nestjs` loads it.
+ * The nestjs module holds the NestJS integration: its Nest module and its decorators. Only the
+ * entry point `mpreg/nestjs` loads it. Start reading at module.ts.
  */
 export { MpregConsumer, MpregFunction, MpregSubscribe } from './decorators.ts'
 export {

@@ -26,7 +26,10 @@ import {
 import { Guards } from './guards.ts'
 import { Handlers } from './handlers.ts'
 
-/** `path`, `dashboard` and `gateway` apply if the application has a web server. */
+/**
+ * The options of the module. `path`, `dashboard` and `gateway` apply only if the application has a
+ * web server.
+ */
 export interface MpregModuleOptions extends HostedNodeOptions {
   /**
    * Whether the application's global guards run before functions too. If it has any and this is not
@@ -37,7 +40,7 @@ export interface MpregModuleOptions extends HostedNodeOptions {
 
 export interface MpregModuleAsyncOptions {
   readonly imports?: DynamicModule['imports']
-  /** The providers that `useFactory` gets. */
+  /** The providers to inject as the arguments of `useFactory`. */
   readonly inject?: FactoryProvider['inject']
   useFactory(...providers: never[]): MpregModuleOptions | Promise<MpregModuleOptions>
 }
@@ -46,14 +49,14 @@ export interface MpregModuleAsyncOptions {
 export const MPREG_NODE = Symbol('MPREG_NODE')
 const OPTIONS = Symbol('MPREG_OPTIONS')
 
-/** Injects the node, in every module. */
+/** Injects the node. This works in every module of the application. */
 export function InjectMpreg(): PropertyDecorator & ParameterDecorator {
   return Inject(MPREG_NODE)
 }
 
 /**
- * Import it once, in the root module. For signals, call `app.enableShutdownHooks()` in place of
- * `stopOnSignals`.
+ * The NestJS module that runs the node. Import it once, in the root module. To stop on signals,
+ * call `app.enableShutdownHooks()` instead of `stopOnSignals`.
  */
 export class MpregModule implements OnApplicationBootstrap, OnModuleDestroy, OnApplicationShutdown {
   readonly #node: Node
@@ -118,7 +121,7 @@ class MpregCoreModule implements OnModuleInit {
   }
 
   async onModuleInit(): Promise<void> {
-    // An application context has no web server.
+    // A standalone application context has no HTTP adapter.
     const { httpAdapter } = this.#http
     if (httpAdapter) {
       const { globalGuards: _, ...hosted } = this.#options
@@ -132,7 +135,10 @@ class MpregCoreModule implements OnModuleInit {
 injectInto(MpregModule, [MPREG_NODE, DiscoveryService, ApplicationConfig, OPTIONS])
 injectInto(MpregCoreModule, [MPREG_NODE, OPTIONS, HttpAdapterHost])
 
-/** Decorators are no erasable syntax, so they are applied as functions. */
+/**
+ * Applies `Inject` by calling it as a function, because decorators are not erasable TypeScript
+ * syntax.
+ */
 function injectInto(type: object, parameters: readonly InjectionToken[]): void {
   for (const [index, token] of parameters.entries()) Inject(token)(type, undefined, index)
 }

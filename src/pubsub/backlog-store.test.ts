@@ -7,7 +7,7 @@ import { BacklogStore } from './backlog-store.ts'
 const ALL = [{ pattern: '#', exact: false }]
 
 describe('a backlog that is kept', () => {
-  /** Runs of one node, which share time and storage. */
+  /** Creates a node that can be started several times with the same clock and storage. */
   function createNode() {
     const env = createVirtualEnv({ seed: 1 })
     const data = createMemoryData()

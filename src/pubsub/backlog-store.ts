@@ -1,10 +1,11 @@
 /**
- * Keeps the backlog of topics over restarts, in a log of the node's storage.
+ * Persists the topic backlog across restarts, in a log in the node's storage.
  *
- * What is published within a moment is written together, so a publication costs one comparison. The
- * log still has what the backlog has dropped. When that is more than half of it, the backlog is
- * written again at its end, a part at a time, and what was before is given up. If the node ends
- * meanwhile, some messages are in the log twice; they are recognised by their order.
+ * Messages published within a short interval are written together, so a publication itself costs
+ * only one comparison. The log still holds messages that the backlog has dropped. When those make
+ * up more than half of the log, it is compacted: the backlog is appended again, one part at a time,
+ * and the older entries are trimmed. If the node stops during compaction, some messages are in the
+ * log twice. Such duplicates are recognized by their `order` number.
  */
 import {
   type Cancel,
@@ -21,15 +22,21 @@ import type { Exchange } from './exchange.ts'
 
 const LOG = 'pubsub.backlog'
 const WRITE_MS = 100
-/** After a failure. */
+/** The delay before writing again after a failure. */
 const RETRY_MS = 5_000
-/** Of an entry: small enough that nobody else waits long for the storage. */
+/**
+ * The size limit of a log entry. It is small enough that other users of the storage do not wait
+ * long.
+ */
 const CHARACTERS_MAX = 256 * 1024
 const READ_AT_ONCE = 16
 /** Below this length the log is never compacted. */
 const COMPACTED_CHARACTERS_MIN = 4 * 1024 * 1024
 
-/** A message without its text, which stands behind all heads of an entry. */
+/**
+ * The metadata of a message. A log entry holds the heads of all its messages first, followed by
+ * their texts.
+ */
 type Head = [
   order: number,
   arrivedUnixMs: number,
@@ -43,7 +50,7 @@ type Head = [
 
 interface Batch {
   readonly text: string
-  /** Order of the message after it. */
+  /** The `order` of the first message after this batch. */
   readonly next: number
   readonly isFull: boolean
 }
@@ -54,9 +61,9 @@ export class BacklogStore {
   readonly #backlog: Exchange['backlog']
   readonly #logs: StateStorage['logs']
   readonly #log: LogScope
-  /** Order of the first message that is not in the log. */
+  /** The `order` of the first message that has not been written to the log. */
   #next = 0
-  /** Characters in the log. */
+  /** The size of the log, in characters. */
   #length = 0
   #isFailing = false
   #isClosed = false
@@ -75,7 +82,7 @@ export class BacklogStore {
     this.#log = log.scope('pubsub')
   }
 
-  /** Fills the backlog with what earlier runs kept. From then on, keeps what is added. */
+  /** Fills the backlog with the messages stored by earlier runs, and starts storing new ones. */
   async restore(): Promise<void> {
     try {
       await this.#read()
@@ -88,7 +95,7 @@ export class BacklogStore {
     this.#backlog.whenAdded(() => this.#schedule())
   }
 
-  /** Writes what is missing, and nothing after that. */
+  /** Writes the remaining messages, and stops writing after that. */
   async close(): Promise<void> {
     this.#isClosed = true
     this.#cancel()
@@ -96,12 +103,15 @@ export class BacklogStore {
     await this.#flush()
   }
 
-  /** What to add to monotonic time for Unix ms. */
+  /** Returns the offset that converts monotonic time to Unix milliseconds. */
   #unixOffsetMs(): number {
     return this.#clock.wall() * 1000 - this.#clock.monotonic()
   }
 
-  /** Messages from one position to another, as many as an entry may have. */
+  /**
+   * Builds a log entry from the messages whose `order` is at least `start` and less than `end`, up
+   * to the size limit of an entry.
+   */
   #batchFrom(start: number, end = Number.POSITIVE_INFINITY): Batch | undefined {
     const offsetMs = this.#unixOffsetMs()
     const heads: Head[] = []
@@ -163,7 +173,7 @@ export class BacklogStore {
   }
 
   async #flush(): Promise<void> {
-    // What is added from now on is for the next time.
+    // Messages added from now on schedule the next flush.
     if (!this.#isClosed) this.#backlog.whenAdded(() => this.#schedule())
     try {
       await this.#appendNew()
@@ -180,7 +190,7 @@ export class BacklogStore {
         )
       this.#isFailing = true
       if (this.#isClosed) return
-      // Also when nothing more is published.
+      // Schedule the retry now, so that it happens even if nothing more is published.
       this.#cancel()
       this.#backlog.whenAdded(() => {})
       this.#schedule()
@@ -214,12 +224,12 @@ export class BacklogStore {
   }
 }
 
-/** Their times of arrival are Unix ms. */
+/** Decodes the messages of a log entry. Their arrival times are in Unix milliseconds. */
 function* messagesIn(entry: string): Iterable<KeptMessage> {
   let at = entry.indexOf('\n') + 1
   for (const head of JSON.parse(entry.slice(0, at)) as Head[]) {
     const [order, arrivedMs, characters, topic, timestamp, messageId, publisher, trace] = head
-    // A copy, or it would keep the whole entry in memory.
+    // Copy the text, because a slice would keep the whole entry in memory.
     const text = copiedText(entry.slice(at, at + characters))
     yield {
       order,

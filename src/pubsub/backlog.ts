@@ -1,13 +1,12 @@
 /**
- * Recent messages, kept for subscribers that come later.
+ * Keeps recent messages for subscribers that arrive later.
  *
- * It has three limits: messages per topic, age, and bytes over all topics. At each limit the oldest
- * message is dropped first; messages dropped for their number or bytes are counted. Age is measured
- * from arrival, since the clocks of publishers may be wrong.
+ * The backlog has three limits: messages per topic, age, and total bytes across all topics. At each
+ * limit the oldest message is dropped first. Messages dropped because of the count or byte limit
+ * are counted. Age is measured from arrival, because the clocks of publishers may be wrong.
  *
- * Every entry is in two doubly linked lists, one of all entries and one of its topic, both in order
- * of arrival. So an entry is removed in O(1) wherever it stands, and nothing refers to it
- * afterwards.
+ * Every entry is in two doubly linked lists, one of all entries and one for its topic, both in
+ * order of arrival. So any entry can be removed in O(1), and nothing refers to it afterwards.
  */
 import { type Clock, TopicTrie } from '../base/index.ts'
 import type { Message, TopicPattern } from '../wire/index.ts'
@@ -15,7 +14,7 @@ import type { Message, TopicPattern } from '../wire/index.ts'
 export interface BacklogOptions {
   readonly messagesPerTopicMax: number
   readonly retentionSeconds: number
-  /** Bytes of message text over all topics; 0 keeps nothing. */
+  /** The maximum bytes of message text across all topics. With 0, nothing is kept. */
   readonly bytesMax: number
 }
 
@@ -24,15 +23,18 @@ export interface BacklogSnapshot {
   readonly total_size_bytes: number
   readonly total_size_mb: number
   readonly active_topics: number
-  /** Messages dropped because of a limit, not because of age. */
+  /**
+   * The number of messages dropped because of the count or byte limit. Expired messages are not
+   * included.
+   */
   readonly dropped_total: number
 }
 
 export interface KeptMessage {
   readonly message: Message
-  /** Monotonic ms. */
+  /** When the message arrived, in monotonic milliseconds. */
   readonly arrivedMs: number
-  /** Position in the order of arrival. */
+  /** The message's sequence number, in order of arrival. */
   readonly order: number
 }
 
@@ -51,21 +53,21 @@ interface Topic {
   count: number
 }
 
-/** What a kept message costs besides its text. */
+/** The memory overhead of a kept message, in addition to its text. */
 const ENTRY_BYTES = 160
-/** Expired messages are removed once in this many additions. */
+/** Expired messages are removed once every this many additions. */
 const PURGE_EVERY = 64
 /**
- * Length of the sample that shows whether the engine stores a long text with one byte for each
- * character or two.
+ * The number of characters sampled to estimate whether the JavaScript engine stores a long text
+ * with one or two bytes per character.
  */
 const SAMPLES = 1024
 
 /**
- * The memory that a message occupies. The weight of a long one includes the texts that were read
- * from it. Its width is judged by a sample, since a look at all of its text would cost as much as
- * publishing it. The sample is cheap only because the text of a message is one piece (see
- * `encodeMessage`).
+ * Estimates the memory that a message occupies. For a long message this includes the strings that
+ * were read from it. The bytes per character are estimated from a sample, because scanning the
+ * whole text would cost as much as publishing it. Sampling is cheap only because the text of a
+ * message is one flat string (see `encodeMessage`).
  */
 function heldBytes({ messageId, publisher, text }: Message): number {
   const units = text.length
@@ -105,8 +107,8 @@ export class Backlog {
   }
 
   /**
-   * Messages not older than `windowSeconds` on topics that any pattern matches: each once, in order
-   * of arrival.
+   * Returns the messages from the last `windowSeconds` whose topics match any of the patterns. Each
+   * is returned once, in order of arrival.
    */
   replay(patterns: readonly TopicPattern[], windowSeconds: number): Message[] {
     if (windowSeconds <= 0) return []
@@ -132,8 +134,8 @@ export class Backlog {
   }
 
   /**
-   * Kept messages from a position on, in order of arrival, including expired ones that were not
-   * removed yet.
+   * Yields the kept messages from sequence number `order` onwards, in order of arrival. Expired
+   * messages that have not been removed yet are included.
    */
   *from(order: number): Iterable<KeptMessage> {
     let first = this.#newest
@@ -142,13 +144,16 @@ export class Backlog {
       if (entry.order >= order) yield entry
   }
 
-  /** Adds what an earlier run of the node kept, before anything else is added. */
+  /**
+   * Adds a message that an earlier run of the node kept. This must be called before any new message
+   * is added.
+   */
   restore({ arrivedMs, message, order }: KeptMessage): void {
     this.#additions = order
     this.#add(message, arrivedMs)
   }
 
-  /** Calls `call` when the next message is added, and not again. */
+  /** Registers a callback that runs once, when the next message is added. */
   whenAdded(call: () => void): void {
     this.#onAdded = call
   }
@@ -186,8 +191,8 @@ export class Backlog {
     else olderInTopic.newerInTopic = newerInTopic
     if (newerInTopic === undefined) topic.newest = olderInTopic
     else newerInTopic.olderInTopic = olderInTopic
-    // Until garbage collection reaches a removed entry, its references would keep its younger
-    // neighbours alive.
+    // Clear the links, or the removed entry would keep its newer neighbours alive until it is
+    // garbage collected.
     entry.newer = undefined
     entry.newerInTopic = undefined
     topic.count--

@@ -1,4 +1,4 @@
-/** The copies of one message that a node sends, and for which nodes. */
+/** Collects the copies of one message that a node sends, and the nodes that each copy is for. */
 import type { FabricHeaders, Message } from '../wire/index.ts'
 import { servedText } from './served-nodes.ts'
 import type { TopicPlan, TopicTarget } from './topic-plan.ts'
@@ -7,22 +7,27 @@ export class Copies {
   readonly message: Message
   readonly plan: TopicPlan
   readonly headers: FabricHeaders
-  /** Tokens of the nodes that had the message before; undefined: it does not name them. */
+  /**
+   * The tokens of the nodes that already had the message, or undefined if the message does not list
+   * them.
+   */
   readonly servedBefore: ReadonlySet<string> | undefined
 
-  /** Peers that only deliver the message. */
+  /** The peers that only deliver the message to their own subscribers. */
   readonly direct: string[] = []
-  /** Peers that also pass it on, with the tokens of the nodes they lead to. */
+  /** The peers that also relay the message, each with the tokens of the nodes that it relays to. */
   readonly hops = new Map<string, string[]>()
-  /** Nodes that need a link first. */
+  /** The nodes to which a link must be opened first. */
   readonly unlinked: TopicTarget[] = []
-  /** Tokens of nodes that can not be reached from here. */
+  /** The tokens of the nodes that cannot be reached from this node. */
   readonly unserved: string[] = []
 
   readonly #from: string | undefined
   #served: string | undefined
 
-  /** @param from the peer that the message came from; undefined: it was published here */
+  /**
+   * @param from The peer that the message came from, or undefined if it was published on this node.
+   */
   constructor(
     message: Message,
     plan: TopicPlan,
@@ -41,7 +46,10 @@ export class Copies {
     return this.direct.length + this.hops.size + this.unlinked.length
   }
 
-  /** Whether there is one receiver in all: it has no other node to forward to. */
+  /**
+   * Whether the message has exactly one receiver, which therefore has no other node to forward it
+   * to.
+   */
   get hasOneReceiver(): boolean {
     const { targets } = this.plan
     const isOnly =
@@ -56,12 +64,18 @@ export class Copies {
     else tokens.push(token)
   }
 
-  /** A node that has had the message does not get it again. */
+  /**
+   * Returns whether the message has already passed through a node. Such a node does not get it
+   * again.
+   */
   hasPassed(nodeId: string): boolean {
     return nodeId === this.#from || this.headers.routing_path.includes(nodeId)
   }
 
-  /** The nodes that have the message once these copies have arrived, as {@link servedText}. */
+  /**
+   * Returns the nodes that will have the message once these copies have arrived, encoded by
+   * {@link servedText}.
+   */
   served(): string {
     this.#served ??= this.#servedText()
     return this.#served

@@ -19,14 +19,14 @@ const HEADERS: FabricHeaders = {
   metadata: new RawJson('{}'),
 }
 
-/** Of a message that came in a batch. */
+/** Creates the copy of a message that arrived in a batch. */
 function copyOf(id: string, payload = '', metadata = '{}'): Copy {
   const text = `{"rows":[["${id}","${payload}",1,"t","p"]],"u":""}`
   const [message] = decodePublishBatch(parseFrame(text), text).messages
   return new Copy(message as Message, { ...HEADERS, metadata: new RawJson(metadata) })
 }
 
-/** The ids in each frame that a node gets for the copies. */
+/** Returns the message ids in each frame that a node receives for the copies. */
 function framesOf(copies: readonly Copy[], takesBatches = true, bytesMax = 2 ** 20): string[] {
   const frames: string[] = []
   const batches = new CopyBatches({

@@ -1,7 +1,8 @@
 /**
- * Sends copies of messages to linked nodes. What came as a batch leaves as one for each node that
- * announces `batches/1`: an ordinary `fabric-message` whose payload is a `pubsub-publish-batch`,
- * with the id, topic and headers of its first message. Copies for a node keep their order.
+ * Sends copies of messages to linked nodes. Messages that arrived as a batch are forwarded as a
+ * batch to each node that announces `batches/1`. Such a batch is an ordinary `fabric-message` whose
+ * payload is a `pubsub-publish-batch`, and it has the id, topic and headers of its first message.
+ * The copies for one node stay in order.
  */
 import {
   BATCH_CHARACTERS_MAX,
@@ -15,19 +16,19 @@ import {
   RowMessage,
 } from '../wire/index.ts'
 
-/** The links to other nodes, as messages use them. */
+/** The operations on links to other nodes that forwarding needs. */
 export interface ForwardingLinks {
   isConnected(nodeId: string): boolean
-  /** False when the frame was not sent; never throws. */
+  /** Returns false if the frame was not sent. Never throws. */
   send(nodeId: string, frame: OutboundFrame): boolean
-  /** Whether the node announced an extension of this implementation. */
+  /** Returns whether a node has announced one of this implementation's protocol extensions. */
   has(nodeId: string, extension: 'sync/1' | 'batches/1'): boolean
   frameBytesMax(nodeId: string): number
 }
 
 /**
- * A message with the headers of its next hop. Its frame is made once, for all nodes that get it
- * alone.
+ * A message with the headers for its next hop. Its frame is built once, and shared by all nodes
+ * that get the message outside a batch.
  */
 export class Copy {
   readonly message: Message
@@ -52,10 +53,10 @@ interface Batch {
 }
 
 export class CopyBatches {
-  /** Copies that links have taken, and that they have not. */
+  /** The number of copies that links accepted, and the number that they refused. */
   readonly counts = { copies_sent: 0, copies_failed: 0 }
   readonly #links: ForwardingLinks
-  /** By node. */
+  /** The batch that is being collected for each node. */
   readonly #open = new Map<string, Batch>()
   #isCollecting = false
 
@@ -64,8 +65,8 @@ export class CopyBatches {
   }
 
   /**
-   * Collects the copies that `run` sends. It forwards the messages of one batch, so their headers
-   * differ only in id and metadata.
+   * Batches the copies that `run` sends. `run` must forward the messages of one batch, so that
+   * their headers differ only in id and metadata.
    */
   batched(run: () => void): void {
     this.#isCollecting = true
@@ -77,7 +78,7 @@ export class CopyBatches {
     }
   }
 
-  /** False: the link did not take it. */
+  /** Sends a copy or adds it to a batch. Returns false if the link refused it. */
   send(peer: string, copy: Copy): boolean {
     const { headers, message } = copy
     const isRow = this.#isCollecting && message instanceof RowMessage

@@ -36,7 +36,7 @@ function setUp(backlog: Partial<BacklogOptions> = {}, ruled?: RuledTopics) {
   return { env, exchange, message, owner }
 }
 
-/** Who asks what a subscription missed. */
+/** The subscriber on whose behalf the tests request a backlog. */
 const nobody: Subscriber = { label: 'nobody', deliver() {} }
 
 function subscription(

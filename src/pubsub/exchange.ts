@@ -1,20 +1,23 @@
 /**
- * The topic exchange of one node: holds the subscriptions, and delivers a message once to each that
- * matches.
+ * The topic exchange of one node. It holds the subscriptions, and delivers a message once to each
+ * subscription that matches.
  *
- * Matching costs one walk of the trie for wildcard patterns and one map look-up for exact ones.
- * Delivery is synchronous and never waits: each subscriber has its own bounded buffer for the case
- * that it is slow.
+ * Matching costs one walk of the trie for wildcard patterns and one map lookup for exact ones.
+ * Delivery is synchronous and never waits, because each subscriber has its own bounded buffer in
+ * case it is slow.
  */
 import { type Env, type LogScope, TopicTrie, type TopicTrieStats } from '../base/index.ts'
 import type { Message, Subscription } from '../wire/index.ts'
 import { Backlog, type BacklogOptions, type BacklogSnapshot } from './backlog.ts'
 
-/** A holder of subscriptions: a session, or in-process code. Its subscriptions end with it. */
+/**
+ * The owner of subscriptions, which is either a client session or in-process code. Its
+ * subscriptions end when it does.
+ */
 export interface Subscriber {
-  /** For logs and errors. */
+  /** The subscriber's name in logs and errors. */
   readonly label: string
-  /** Delivers one message; must not throw and must not wait. */
+  /** Delivers one message. It must not throw or block. */
   deliver(message: Message, subscription: Subscription): void
 }
 
@@ -33,47 +36,52 @@ export interface ExchangeSnapshot {
 }
 
 /**
- * Topics of one of the node's systems, with its own rules on what a subscriber sees and what a late
- * subscriber gets.
+ * Topics that belong to one of the node's systems. The system has its own rules for what each
+ * subscriber sees and what a late subscriber gets.
  */
 export interface RuledTopics {
-  /** Common beginning of these topics. */
+  /** The prefix that these topics share. */
   readonly prefix: string
-  /** Whether the backlog keeps messages of a topic. */
+  /** Returns whether the backlog should keep the messages of a topic. */
   isKept(topic: string): boolean
-  /** The messages that a new subscription missed and the backlog does not keep, oldest first. */
+  /**
+   * Returns the messages that a new subscription missed and that the backlog does not keep, oldest
+   * first.
+   */
   replay(subscription: Subscription): readonly Message[]
-  /** What a subscriber gets of a message; undefined: nothing. */
+  /**
+   * Returns the version of a message that a subscriber may see, or undefined if it may not see the
+   * message at all.
+   */
   shownTo(message: Message, subscriber: Subscriber): Message | undefined
 }
 
 export interface ExchangeOptions {
   readonly backlog: BacklogOptions
-  /** Subscriptions one owner may hold. */
+  /** The maximum number of subscriptions that one owner may hold. */
   readonly subscriptionsPerOwnerMax: number
-  /** Why there is no room for one more on the whole node; undefined: there is. */
+  /** Returns why the node as a whole cannot take another subscription, or undefined if it can. */
   full?(): string | undefined
 }
 
 /**
- * A subscribe frame is processed in one go; this limit keeps it short, and bounds what one
- * subscription id can hold.
+ * A subscribe frame is processed without a break. This limit keeps that work short, and bounds the
+ * memory that one subscription id can hold.
  */
 const PATTERNS_PER_SUBSCRIPTION_MAX = 100
 /**
- * Each segment of a pattern is a node of the trie, and each segment of a topic is a step of every
- * match; real topics have fewer than ten.
+ * Each segment of a pattern is a node in the trie, and each segment of a topic is a step in every
+ * match. Real topics have fewer than ten segments.
  */
 const SEGMENTS_MAX = 64
 /**
- * The texts of segments stay in memory as long as their pattern, and topics as long as their
- * messages; real names are far shorter.
+ * Segments stay in memory as long as their pattern does, and topics as long as their messages do.
+ * Real names are far shorter than this limit.
  */
 const TOPIC_CHARACTERS_MAX = 1024
 
 /**
- * What is wrong with the topic of a publication, as a sentence for its publisher; undefined =
- * nothing.
+ * Returns an error message for the publisher if a topic is invalid, or undefined if it is valid.
  */
 export function topicProblem(topic: string): string | undefined {
   return sizeProblem('topic', topic)
@@ -92,7 +100,7 @@ function sizeProblem(noun: 'topic' | 'pattern', text: string): string | undefine
 }
 
 export interface SubscriptionObserver {
-  /** The subscription is new, or has replaced an older one with its id. */
+  /** Called when a subscription is added, or replaces an older one with the same id. */
   added(subscription: Subscription): void
   removed(subscription: Subscription): void
 }
@@ -104,48 +112,51 @@ interface Held {
 }
 
 /**
- * Part of the contract with systems. An interface, so that the tests of a program's own system can
- * bring a stand-in.
+ * The exchange as systems see it, which is part of their contract with the node. It is an interface
+ * so that the tests of a custom system can substitute a fake.
  */
 export interface Exchange {
-  /** Recent messages, for subscribers that come later. */
+  /** The recent messages that are kept for late subscribers. */
   readonly backlog: Pick<Backlog, 'from' | 'restore' | 'whenAdded' | 'snapshot'>
   /**
-   * A subscription with an id of the same owner replaces the old one. An id that another live owner
-   * holds is refused, and so is what exceeds a limit.
-   * @param admit throws where the owner may not have it. It is called within the limits only, since
-   *   patterns take time to judge
+   * Adds a subscription. It replaces any subscription with the same id and the same owner. It is
+   * refused if another live owner holds the id, or if it exceeds a limit.
+   * @param admit Throws if the owner may not have the subscription. It is called only after the
+   *   limits have been checked, because checking patterns takes time.
    */
   subscribe(owner: Subscriber, subscription: Subscription, admit?: () => void): SubscribeOutcome
-  /** False for an id the owner does not hold. */
+  /** Removes a subscription. Returns false if the owner holds none with this id. */
   unsubscribe(owner: Subscriber, subscriptionId: string): boolean
-  /** Ends all subscriptions of an owner; the number ended. */
+  /** Ends all subscriptions of an owner, and returns how many there were. */
   removeOwner(owner: Subscriber): number
   /**
-   * Delivers to every matching subscription and keeps the message for late ones. Returns the number
-   * of deliveries.
+   * Delivers a message to every matching subscription, and keeps it for late subscribers. Returns
+   * the number of deliveries.
    */
   publish(message: Message): number
   /**
-   * Messages a new subscription missed: each once, in order of arrival; those of ruled topics that
-   * the backlog does not keep go first.
+   * Returns the messages that a new subscription missed, each once and in order of arrival.
+   * Messages of {@link RuledTopics} that the backlog does not keep come first.
    */
   backlogFor(owner: Subscriber, subscription: Subscription): Message[]
-  /** The same for another node: without ruled topics, which each node shows by its own rules. */
+  /**
+   * Returns backlog messages for another node. It omits {@link RuledTopics}, because each node
+   * applies its own rules to them.
+   */
   keptFor(patterns: Subscription['patterns'], seconds: number): Message[]
-  /** From now on these topics follow rules of their own, which replace any earlier ones. */
+  /** Applies a system's rules to its topics from now on. They replace any rules set earlier. */
   rule(topics: RuledTopics): void
-  /** Whether a message on a topic would have any receiver. */
+  /** Returns whether any subscription matches a topic. */
   isWanted(topic: string): boolean
-  /** All subscriptions, oldest first. */
+  /** Returns all subscriptions, oldest first. */
   subscriptions(): Iterable<Subscription>
-  /** The same, with the messages that each has got. */
+  /** Returns all subscriptions, each with the number of messages delivered to it. */
   deliveries(): Iterable<readonly [Subscription, number]>
-  /** What an owner subscribes to. */
+  /** Returns the patterns that an owner subscribes to. */
   patternsOf(owner: Subscriber): readonly string[]
   /**
-   * Calls the observer at once for each subscription that comes or goes; the returned function
-   * stops that. An observer must not throw.
+   * Calls the observer synchronously whenever a subscription is added or removed. The observer must
+   * not throw. Returns a function that removes the observer.
    */
   observe(observer: SubscriptionObserver): () => void
   readonly subscriptionCount: number
@@ -158,19 +169,19 @@ export class TopicExchange implements Exchange {
 
   readonly #options: ExchangeOptions
   readonly #log: LogScope
-  /** By subscription id. */
+  /** The subscriptions, keyed by subscription id. */
   readonly #held = new Map<string, Held>()
   readonly #byOwner = new Map<Subscriber, Set<string>>()
-  /** Patterns with wildcards. */
+  /** The subscriptions to patterns that have wildcards. */
   readonly #trie = new TopicTrie<Held>()
-  /** By pattern without wildcards. */
+  /** The subscriptions to patterns without wildcards, keyed by pattern. */
   readonly #exact = new Map<string, Set<Held>>()
   readonly #observers = new Set<SubscriptionObserver>()
-  /** Topics of a system, with rules of their own. */
+  /** The topics for which a system has its own rules. */
   #ruled: RuledTopics | undefined
   /**
-   * The topic that was matched last, and its subscriptions: publications come in runs. Undefined
-   * after a change of the subscriptions.
+   * Caches the last matched topic and its subscriptions, because publications tend to come in runs
+   * on one topic. It is cleared whenever the subscriptions change.
    */
   #matchedTopic: string | undefined
   #matched: readonly Held[] = []
@@ -315,8 +326,9 @@ export class TopicExchange implements Exchange {
   }
 
   /**
-   * Each subscription once. The list never changes, though a delivery may end a subscription (a
-   * slow consumer is dropped) while it is walked.
+   * Returns the subscriptions that match a topic, each once. The list is never modified, so it is
+   * safe to iterate even if a delivery ends a subscription, as when a slow subscriber is
+   * disconnected.
    */
   #matching(topic: string): readonly Held[] {
     if (topic !== this.#matchedTopic) {
@@ -334,7 +346,7 @@ export class TopicExchange implements Exchange {
     this.#matched = []
   }
 
-  /** False for a subscription that may not see the message. */
+  /** Delivers a message to one subscription. Returns false if the subscription may not see it. */
   #deliver(entry: Held, message: Message, rules: RuledTopics | undefined): boolean {
     const shown = rules === undefined ? message : rules.shownTo(message, entry.owner)
     if (shown === undefined) return false

@@ -19,12 +19,12 @@ const url = (name: string) => `ws://${name}:1`
 interface NodeInit {
   readonly cluster?: string
   /**
-   * How nodes of the Python implementation behave: no suppression, and all links when a target has
-   * none.
+   * Makes the node behave like the Python implementation, which does not suppress copies and sends
+   * to all links when it has no link to a target.
    */
   readonly reference?: boolean
   readonly allows?: (clusterId: string) => boolean
-  /** Makes links on demand, in the way of {@link ForwardingRoutes.connect}. */
+  /** Creates links on demand, like {@link ForwardingRoutes.connect}. */
   readonly connect?: (nodeId: string) => Promise<boolean>
 }
 
@@ -32,14 +32,14 @@ interface TestNode {
   readonly id: string
   readonly cluster: string
   readonly isReference: boolean
-  /** Notifications, as `subscription:payload`. */
+  /** The notifications received, as `subscription:payload`. */
   readonly notified: string[]
   readonly inbox: FabricMessage[]
   readonly forwarding: PubsubForwarding
   readonly links: Set<string>
-  /** The connection of its client ends. */
+  /** Closes the connection of the node's client. */
   loseClient(): void
-  /** Towards a node or, failing that, a cluster. */
+  /** The next hop, keyed by target node or, as a fallback, by target cluster. */
   readonly routes: Map<string, string>
   receive(from: string, message: FabricMessage): void
   subscribe(id: string, ...patterns: string[]): void
@@ -47,13 +47,17 @@ interface TestNode {
   publish(topic: string, payload: unknown, headers?: Record<string, unknown>): Message
 }
 
-/** Nodes on a bus: frames cross it as text, one after the other, in the order they were sent. */
+/**
+ * Creates nodes on a bus that carries frames as text, one at a time, in the order they were sent.
+ */
 function fabric(seed = 1) {
   const warnings: string[] = []
   const log: LogScope = { ...silentLog, warn: (line) => void warnings.push(line), scope: () => log }
   const env = createVirtualEnv({ seed, log })
   const nodes = new Map<string, TestNode>()
-  /** What every node knows, unless `blind` to the entries of another. */
+  /**
+   * The subscriptions that every node knows, unless it is `blind` to the entries of another node.
+   */
   const trie = new TopicTrie<TopicEntry>()
   const entries = new Map<string, TopicEntry>()
   const blind = new Set<string>()
@@ -300,13 +304,13 @@ function fabric(seed = 1) {
     mesh(list: readonly TestNode[]) {
       for (const a of list) for (const b of list) if (a !== b) a.links.add(b.id)
     },
-    /** `node` does not hear of the subscriptions of `other`. */
+    /** Hides the subscriptions of `other` from `node`. */
     hide: (node: TestNode, other: TestNode) => void blind.add(`${node.id} ${other.id}`),
     reveal(node: TestNode, other: TestNode) {
       blind.delete(`${node.id} ${other.id}`)
       generation++
     },
-    /** Lets all frames arrive; how many there were. */
+    /** Delivers all pending frames and returns their number. */
     settle(): number {
       let arrived = 0
       for (let frame = wire.shift(); frame !== undefined; frame = wire.shift()) {
@@ -314,7 +318,7 @@ function fabric(seed = 1) {
         const read = scanFabricFrame(frame.text, env.clock.wall())
         if ('rejected' in read) throw new Error(read.rejected)
         const { message } = read.scan
-        // Nobody may send a message back along its way.
+        // No node may send a message back along its path.
         expect(message.headers.routing_path).not.toContain(frame.to)
         nodes.get(frame.to)?.receive(frame.from, message)
       }
@@ -403,7 +407,8 @@ describe('fabric publish/subscribe', () => {
       bus.settle()
       expect(first.notified).toEqual(['s1:{"n":1}'])
       if (reference) {
-        // What a node of the Python implementation gets there is the yardstick: five copies.
+        // The baseline is five copies, which is what a node of the Python implementation receives
+        // here.
         expect(first.inbox).toHaveLength(5)
         expect(first.forwarding.snapshot().received).toEqual({
           delivered: 1,
@@ -522,7 +527,7 @@ describe('copies', () => {
       bus.node(`n${index}`, { cluster: `c${index % 3}` }),
     )
     const at = (index: number) => nodes[(index + 12) % 12] as TestNode
-    // A ring with chords; everybody else is reached by the neighbour that is nearer.
+    // The topology is a ring with chords. Every other node is reached through the nearer neighbour.
     for (let i = 0; i < 12; i++) for (const step of [1, 3]) bus.link(at(i), at(i + step))
     for (let i = 0; i < 12; i++) {
       for (let distance = 1; distance < 12; distance++) {
@@ -542,7 +547,7 @@ describe('copies', () => {
         new Set(Array.from({ length: 12 }, (_, i) => `s${index}:${i}`)),
       )
     }
-    // A tree for each message, and hardly a copy more.
+    // Each message follows a spanning tree, with hardly any extra copies.
     expect(bus.copies).toBeLessThanOrEqual(12 * 11 * 1.3)
   })
 
@@ -796,7 +801,7 @@ describe('replies', () => {
     })
     answer(bus, c.inbox[0], c)
     expect(a.notified).toEqual(['reply:"pong"'])
-    // With the news there is no second copy.
+    // Once the subscription is known, there is still no second copy.
     bus.reveal(c, a)
     c.routes.set('a', b.id)
     answer(bus, c.inbox[0], c)
@@ -940,8 +945,8 @@ describe('explainTopic', () => {
 
 describe('a subscriber without a link', () => {
   /**
-   * `a` publishes; `b` has a link to it, `c` only to `b`. The dials of `a` end when the test says
-   * so.
+   * Sets up a publisher `a`, a node `b` that is linked to it, and a node `c` that is linked only to
+   * `b`. The test decides when the dials of `a` complete.
    */
   function withoutLink() {
     const bus = fabric()
@@ -969,7 +974,7 @@ describe('a subscriber without a link', () => {
       copies_sent: 0,
     })
     bus.link(a, c)
-    // The link is there, but the two have not left yet: they must not be overtaken.
+    // The link exists now, but the first two messages are still queued and must not be overtaken.
     a.publish('orders.eu', 3)
     dials[0]?.(true)
     await Promise.resolve()
@@ -991,7 +996,8 @@ describe('a subscriber without a link', () => {
     dials[0]?.(false)
     await Promise.resolve()
     bus.settle()
-    // The neighbour has had a copy of its own: the second one says what is left to do.
+    // The neighbour has already had its own copy. The second copy tells it which subscriber is
+    // still to be reached.
     expect(c.notified).toEqual(['s:1'])
     expect(b.notified).toEqual(['t:1'])
     expect(b.inbox).toHaveLength(2)

@@ -1,15 +1,16 @@
 /**
- * Publish/subscribe across nodes: a message goes to every node with a matching subscription, once.
+ * Publish/subscribe across nodes. A message is delivered once on every node that has a matching
+ * subscription.
  *
- * The publishing node sends a copy to each of these nodes that it has a link with. For the others
- * it makes a link (waiting-copies.ts). If that fails, it leaves them to a neighbour that may lead
- * there; each receiver delivers the message, and passes it on to the nodes left to it. Nothing is
- * flooded. Duplicate copies are dropped on receipt, before delivery, and a node in the path of a
- * message never gets it again. A receiver plans by its own catalog, so the first node that knows of
- * a new subscriber serves it, even if the sender did not know.
+ * The publishing node sends a copy to each such node that it has a link to. For the others it opens
+ * a link (waiting-copies.ts). If that fails, it delegates them to a neighbour that may have a route
+ * to them. Each receiver delivers the message, and relays it to the nodes delegated to it. Nothing
+ * is flooded. Duplicate copies are dropped on receipt, before delivery, and a node in a message's
+ * path never gets that message again. Each receiver plans from its own catalog, so the first node
+ * that knows about a new subscriber serves it, even if the sender did not know about it.
  *
- * With a link, a message waits for nothing and needs no promise: the links collect what one turn
- * writes.
+ * If a link exists, a message is sent without waiting and without a promise, because links buffer
+ * everything written in one turn of the event loop.
  */
 import {
   copiedText,
@@ -61,29 +62,29 @@ import {
 } from './topic-plan.ts'
 import { WaitingCopies } from './waiting-copies.ts'
 
-/** The ways to nodes without a link. */
+/** Routing to nodes that this node has no link to. */
 export interface ForwardingRoutes {
   /**
-   * Headers for the next hop, of a message published here or of one that came in; undefined: it
-   * must not be passed on.
+   * Returns the headers for the next hop of a message, whether it was published here or received.
+   * Returns undefined if the message must not be forwarded.
    */
   nextHeaders(inbound: FabricHeaders | undefined, correlationId: string): FabricHeaders | undefined
   /**
-   * The neighbour that leads to a node without a link, given the message's headers; undefined: no
-   * route.
+   * Returns the neighbour through which a message with these headers reaches an unlinked node, or
+   * undefined if there is no route.
    */
   nextHop(
     target: { readonly nodeId: string; readonly clusterId: string },
     headers: FabricHeaders,
   ): string | undefined
   /**
-   * Makes a link to a node; false: not possible now. Never rejects. Without this, nodes without a
-   * link are reached by {@link nextHop} alone.
+   * Opens a link to a node. Resolves with false if that is not possible now, and never rejects.
+   * Without this function, unlinked nodes are reached only through {@link nextHop}.
    */
   readonly connect?: (nodeId: string) => Promise<boolean>
-  /** Whether links are made to nodes of a cluster. */
+  /** Returns whether this node opens links to the nodes of a cluster. */
   connectsTo(clusterId: string): boolean
-  /** Clusters whose subscribers may get messages. */
+  /** Returns whether the subscribers in a cluster may receive messages. */
   allowsCluster(clusterId: string): boolean
 }
 
@@ -94,51 +95,55 @@ export interface PubsubForwardingDeps {
   readonly links: ForwardingLinks
   readonly routes: ForwardingRoutes
   /**
-   * Delivers to subscribers of this node, and keeps the message for late ones; returns the number
-   * of deliveries. Must not throw.
+   * Delivers a message to this node's subscribers, and keeps it for late ones. Returns the number
+   * of deliveries. It must not throw.
    */
   readonly deliver: (message: Message) => number
   readonly hubs?: {
     /**
-     * Hubs, which send what is published here on a topic to the subscribers that the catalog does
-     * not list; empty: none is linked, or nobody else wants it. Absent: the catalog lists all.
+     * Returns the hubs that relay a topic published here to subscribers that the catalog does not
+     * list. The list is empty if no hub is linked or no such subscriber wants the topic. This
+     * function is omitted if the catalog lists all subscribers.
      */
     readonly hubsFor?: (topic: string) => readonly string[]
-    /** Called when a message of a neighbour has no subscriber here or beyond. */
+    /** Called when a message from a neighbour has no subscriber on this node or beyond it. */
     readonly unwanted?: (from: string, topic: string) => void
   }
   readonly tracer?: Tracer
 }
 
-/** What was done with an inbound message. */
+/** The outcome of receiving a message from another node. */
 export type Reception = 'delivered' | 'loop' | 'duplicate' | 'malformed'
 
 export interface PubsubForwardingSnapshot {
-  /** Local publications, by the outcome of their topic's plan. */
+  /** The number of local publications, by the outcome of their topic's plan. */
   readonly published: Readonly<Record<PlanReason, number>>
-  /** Inbound messages, by what was done with them. */
+  /** The number of messages received from other nodes, by outcome. */
   readonly received: Readonly<Record<Reception, number>>
   readonly deliveries: number
   /**
-   * Inbound messages that were passed on to other nodes, and those of them without a subscriber
-   * here.
+   * The number of received messages that were relayed to other nodes. `transits` counts those among
+   * them that had no subscriber on this node.
    */
   readonly relayed: number
   readonly transits: number
   readonly copies_sent: number
   readonly copies_failed: number
-  /** Copies that waited for a link to be made, and those waiting now. */
+  /**
+   * The total number of copies that had to wait for a link to be opened. `copies_waiting` is the
+   * number waiting now.
+   */
   readonly copies_delayed: number
   readonly copies_waiting: number
   /**
-   * Copies that were not made: the node that leads on has had the message, or others serve a
-   * subscriber that the sender did not know.
+   * The number of copies that were not needed, either because the next hop already had the message,
+   * or because other nodes serve a subscriber that the sender did not know about.
    */
   readonly copies_spared: number
   readonly hop_budget_exhausted: number
-  /** Nodes with a subscriber that could not be reached, counted for each message. */
+  /** The number of subscribed nodes that could not be reached, counted once for each message. */
   readonly unreachable: number
-  /** Messages without an id or topic, which can not be sent. */
+  /** The number of messages that could not be forwarded because they have no id or no topic. */
   readonly unaddressable: number
   readonly messages_remembered: number
   readonly reply_routes: number
@@ -146,19 +151,25 @@ export interface PubsubForwardingSnapshot {
   readonly plans_made: number
 }
 
-/** The protocol's minimum. A longer time would do no harm; a shorter one would. */
+/**
+ * How long received messages are remembered for deduplication. This is the protocol's minimum: a
+ * longer window would be harmless, but a shorter one would not.
+ */
 const SEEN_WINDOW_MS = 5 * 60_000
 const SEEN_MAX = 100_000
 const NO_HUBS: readonly string[] = []
 const BAD_MESSAGE_LOG_INTERVAL_MS = 10_000
 
-/** An inbound message. */
+/** The details of how a message arrived from another node. */
 interface Inbound {
   readonly from: string
   readonly headers: FabricHeaders
-  /** The nodes left to this one, as {@link servedText}. */
+  /** The nodes that the sender delegated to this node, encoded by {@link servedText}. */
   readonly left: string | undefined
-  /** False: another copy came before, and only the nodes left to this one still need it. */
+  /**
+   * Whether this is the first copy received. If not, only the delegated nodes still need the
+   * message.
+   */
   readonly isNew: boolean
 }
 
@@ -167,7 +178,9 @@ interface WaitingCopy {
   readonly message: Message
   readonly headers: FabricHeaders
   readonly target: TopicTarget
-  /** As {@link servedText}, the node itself included. */
+  /**
+   * The nodes that have the message, including the target itself, encoded by {@link servedText}.
+   */
   readonly served: string
 }
 
@@ -187,9 +200,9 @@ export class PubsubForwarding {
   readonly #oncePerPeer: ReturnType<typeof logOncePer>
   readonly #plans: TopicPlans
   readonly #replies: ReplyRoutes
-  /** Keys of messages that have already come in from other nodes. */
+  /** The keys of the messages that were already received from other nodes. */
   readonly #seen: RecentSet
-  /** Undefined: no links are made on demand. */
+  /** The copies that are waiting for a link. It is undefined if links are not opened on demand. */
   readonly #waiting: WaitingCopies<WaitingCopy> | undefined
   readonly #published: Record<PlanReason, number> = {
     no_subscribers: 0,
@@ -245,9 +258,9 @@ export class PubsubForwarding {
   }
 
   /**
-   * Sends a message that was published here, by a client or in-process, to the other nodes with
-   * subscribers.
-   * @param span if it is traced
+   * Forwards a message that was published on this node, by a client or in-process, to the other
+   * nodes that have subscribers.
+   * @param span The span of the publication, if it is traced.
    */
   published(message: Message, span?: TraceSpan): PlanReason {
     const plan = this.#plans.for(message.topic)
@@ -258,17 +271,20 @@ export class PubsubForwarding {
     return plan.reason
   }
 
-  /** The messages of one batch that `run` publishes reach each other node together. */
+  /**
+   * Runs `run`, which publishes the messages of one batch, and forwards them to each node as a
+   * batch.
+   */
   batched(run: () => void): void {
     this.#batches.batched(run)
   }
 
-  /** Receives a `pubsub` message from a link, delivers it and passes it on. */
+  /** Receives a `pubsub` message from a link, delivers it locally and relays it. */
   receive(from: string, { headers, payload }: FabricMessage): Reception {
     return this.#receive(from, headers, this.#read(from, payload, readMessage))
   }
 
-  /** The same for each message of a batch (copy-batches.ts). */
+  /** Like `receive`, for each message of a batch (see copy-batches.ts). */
   receiveBatch(from: string, { headers, payload }: FabricMessage): void {
     const batch = this.#read(from, payload, readBatch) ?? [undefined]
     this.batched(() => {
@@ -282,7 +298,10 @@ export class PubsubForwarding {
     return (this.#hubs?.hubsFor?.(topic).length ?? 0) > 0 || this.#replies.find(topic) !== undefined
   }
 
-  /** Who would get a message published here on this topic now, and why others would not. */
+  /**
+   * Explains which nodes would get a message published here on this topic now, and why the others
+   * would not.
+   */
   explainTopic(topic: string): TopicExplanation {
     const headers = this.#routes.nextHeaders(undefined, 'explanation')
     const reply = this.#replies.find(topic)
@@ -308,7 +327,7 @@ export class PubsubForwarding {
     }
   }
 
-  /** @param read undefined: the message is malformed */
+  /** @param read The decoded message, or undefined if it is malformed. */
   #receive(from: string, headers: FabricHeaders, read: ReadMessage | undefined): Reception {
     const reception = this.#deliverAndPassOn(from, headers, read)
     this.#received[reception]++
@@ -357,7 +376,7 @@ export class PubsubForwarding {
     )
   }
 
-  /** False: no other node needs it from here. */
+  /** Relays a received message. Returns false if no other node needs a copy from this one. */
   #passOn(message: Message, inbound: Inbound, trace: TraceContext | undefined): boolean {
     const span = trace && relaySpan(this.#tracer as Tracer, trace, message, inbound.from)
     const plan = this.#plans.for(message.topic)
@@ -367,7 +386,7 @@ export class PubsubForwarding {
   }
 
   /**
-   * Sends the copies of a message that this node is responsible for; returns how many were sent.
+   * Sends the copies of a message that this node is responsible for, and returns how many it sent.
    */
   #forward(
     message: Message,
@@ -395,7 +414,10 @@ export class PubsubForwarding {
     return this.#send(copies)
   }
 
-  /** Undefined, which is counted: the message must not be passed on. */
+  /**
+   * Returns the headers for the next hop. If the message must not be forwarded, it counts that and
+   * returns undefined.
+   */
   #nextHeaders(
     message: Message,
     inbound: Inbound | undefined,
@@ -408,8 +430,8 @@ export class PubsubForwarding {
   }
 
   /**
-   * Whether this node sends a target its copy: no other node has, and others that know of it do
-   * not.
+   * Returns whether this node should send a copy to a target. That is the case if no other node has
+   * served the target, and this node is among those chosen to serve it.
    */
   #serves({ token }: TopicTarget, servedBefore: ReadonlySet<string> | undefined): boolean {
     if (servedBefore === undefined) return true
@@ -421,7 +443,7 @@ export class PubsubForwarding {
 
   /**
    * Decides how a target gets its copy.
-   * @param replyVia the peer that the message came from which asked for this reply
+   * @param replyVia For a reply, the peer from which the original request arrived.
    */
   #assign(target: TopicTarget, replyVia: string | undefined, copies: Copies): void {
     const { nodeId, token } = target
@@ -429,7 +451,7 @@ export class PubsubForwarding {
     const detour = this.#waiting?.detourTo(nodeId)
     if (detour !== undefined && this.#links.isConnected(detour) && !copies.hasPassed(detour))
       return copies.addHop(detour, token)
-    // Copies that wait for the link go first.
+    // If earlier copies are still waiting for the link, this one must queue behind them.
     const isWaitedFor = this.#waiting?.has(nodeId) === true
     if (!isWaitedFor && this.#links.isConnected(nodeId)) {
       copies.direct.push(nodeId)
@@ -449,7 +471,7 @@ export class PubsubForwarding {
           `no route topic subscriber=${nodeId} cluster=${target.clusterId} hop=${hop ?? '-'}`,
         )
     } else if (copies.hasPassed(hop)) {
-      // That node plans by its own catalog, and has done so already.
+      // That hop has already had the message, and has forwarded it according to its own catalog.
       this.#counts.copies_spared++
     } else copies.addHop(hop, token)
   }
@@ -499,14 +521,14 @@ export class PubsubForwarding {
     )
   }
 
-  /** Headers of a copy for a neighbour that must also serve nodes without a link. */
+  /** Returns the headers of a copy for a neighbour that must also relay it to unlinked nodes. */
   #headersForHop(
     peer: string,
     headers: FabricHeaders,
     served: string,
     left: readonly string[],
   ): FabricHeaders {
-    // If no node is served yet, the neighbour has not had the message, and finds the receivers by
+    // If no node has been served yet, the neighbour has not had the message and finds the receivers
     // itself.
     if (!this.#links.has(peer, 'sync/1') || left.length * TOKEN_LENGTH === served.length)
       return headers
@@ -532,12 +554,17 @@ export class PubsubForwarding {
     }
   }
 
-  /** A message need not name the cluster it comes from; then no rule can forbid it. */
+  /**
+   * A message does not have to name its source cluster. If it names none, no rule can forbid it.
+   */
   #allowsCluster(clusterId: string): boolean {
     return clusterId === '' || this.#routes.allowsCluster(clusterId)
   }
 
-  /** A node that waits for this reply, even if the catalog does not know its subscription yet. */
+  /**
+   * Returns the node that is waiting for this reply, even if its subscription is not in the catalog
+   * yet.
+   */
   #replyTarget(topic: string, plan: TopicPlan): ReplyTarget | undefined {
     const route = this.#replies.find(topic)
     if (route === undefined || !this.#allowsCluster(route.clusterId)) return undefined
@@ -594,8 +621,9 @@ interface ReadMessage {
 }
 
 /**
- * Its sender has checked each message, so one that is unfit makes the whole batch malformed.
- * @throws FrameError
+ * Decodes a batch. The sender has already validated each message, so one invalid message makes the
+ * whole batch malformed.
+ * @throws {FrameError} If the batch is malformed.
  */
 function readBatch({ text }: RawJson): ReadMessage[] {
   return decodePublishBatch(parseFrame(text), text).messages.map((message) => {
@@ -613,8 +641,9 @@ function demandTopic(topic: string): void {
 }
 
 /**
- * The message in a payload, complete with all eight fields.
- * @throws FrameError, SyntaxError
+ * Decodes the message in a payload, and completes it so that it has all eight fields.
+ * @throws {SyntaxError} If the payload is not JSON.
+ * @throws {FrameError} If the message is invalid.
  */
 export function readMessage({ text }: RawJson): ReadMessage {
   const fields = messageObject.parse(JSON.parse(text))

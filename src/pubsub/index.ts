@@ -1,9 +1,9 @@
 /**
- * pubsub: topics. The exchange matches a published message to the subscriptions of its node and
- * delivers it to their owners. The backlog keeps recent messages for late subscribers. Forwarding
- * sends messages to the other nodes with subscribers. Handles messages as text and knows no
- * connections. Start at exchange.ts, then forwarding.ts; presence/presence-links.ts for who listens
- * to a topic.
+ * The pubsub module implements topics. The exchange matches a published message against the
+ * subscriptions on its node and delivers it to their owners. The backlog keeps recent messages for
+ * late subscribers. Forwarding sends messages to the other nodes that have subscribers. The module
+ * handles messages as text and knows nothing about connections. Start reading at exchange.ts, then
+ * forwarding.ts. For presence (who is subscribed to a topic), see presence/presence-links.ts.
  */
 
 export type { BacklogOptions, BacklogSnapshot } from './backlog.ts'

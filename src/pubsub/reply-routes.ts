@@ -2,28 +2,28 @@
  * Routes for replies.
  *
  * A client that publishes with a `reply_to` header has just subscribed to that topic, on the node
- * where it publishes. The reply is often faster than the news of that subscription, and would find
- * no subscriber. So each node remembers for a while where a message with a reply topic came from,
- * and the reply returns along the same path.
+ * where it publishes. The reply often travels faster than the gossip about that subscription, and
+ * would then find no subscriber. So each node remembers for a while where a message with a reply
+ * topic came from, and the reply returns along the same path.
  */
 import { type Clock, copiedText } from '../base/index.ts'
 
 export interface ReplyRoute {
-  /** The node that waits for the reply. */
+  /** The node that is waiting for the reply. */
   readonly nodeId: string
   readonly clusterId: string
-  /** The peer the message came from. */
+  /** The peer from which the original message arrived. */
   readonly via: string
 }
 
-/** Twice the time a client waits for a reply by default. */
+/** How long a route is kept: twice a client's default reply timeout. */
 const KEPT_MS = 60_000
 const ROUTES_MAX = 10_000
 const ID_CHARACTERS_MAX = 1024
 
 export class ReplyRoutes {
   readonly #clock: Pick<Clock, 'monotonic'>
-  /** By topic, in order of age. */
+  /** The routes, keyed by reply topic, oldest first. */
   readonly #routes = new Map<string, ReplyRoute & { readonly untilMs: number }>()
 
   constructor(clock: Pick<Clock, 'monotonic'>) {

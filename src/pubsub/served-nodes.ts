@@ -1,17 +1,18 @@
 /**
- * The nodes that have a message already: a list in its `metadata`. Receivers need not forward to
- * them.
+ * Lists, in a message's `metadata`, the nodes that already have the message, so that receivers do
+ * not forward it to them.
  *
  * Without the list, every receiver forwards to all subscribers that are not in the path of its own
- * copy: among N nodes N² copies, of which all but N are dropped as duplicates. The protocol also
- * allows listing these nodes in `routing_path`, but each entry there costs a hop of the budget, and
- * none is left for nodes that the sender can not reach. The value is the sorted tokens of the nodes
- * in one string. Usually sender and receiver know the same subscribers; then it equals what the
- * receiver would write itself, and one comparison of two strings is enough. Nodes of the Python
- * implementation pass `metadata` on unread.
+ * copy. Among N nodes that makes N² copies, of which all but N are dropped as duplicates. The
+ * protocol also allows listing these nodes in `routing_path`, but each entry there uses up one hop
+ * of the budget, which would leave none for nodes that the sender cannot reach. The value is the
+ * sorted node tokens joined into one string. Sender and receiver usually know the same subscribers.
+ * The value then equals what the receiver would write itself, so one string comparison is enough.
+ * Nodes of the Python implementation pass `metadata` on without reading it.
  *
- * A second member names those of them that are left to the receiver, because the sender has no link
- * to them. So a receiver that has had the message already still learns what this copy asks of it.
+ * A second member lists the nodes that the sender delegates to the receiver because it has no link
+ * to them. That way, a receiver that already has the message still learns which nodes it must relay
+ * this copy to.
  */
 import { type RawJson, withMembers } from '../wire/index.ts'
 import { TOKEN_LENGTH } from './node-token.ts'
@@ -21,17 +22,17 @@ const LEFT = 'pubsub_left'
 const TOKENS_MAX = 10_000
 const EMPTY = '{}'
 
-/** The tokens as they are sent. */
+/** Encodes tokens in their wire format: sorted and joined into one string. */
 export function servedText(tokens: Iterable<string>): string {
   return [...tokens].sort().join('')
 }
 
-/** The served nodes, if the metadata name them. */
+/** Returns the served nodes, if the metadata lists them. */
 export function readServed(metadata: RawJson): string | undefined {
   return read(metadata, SERVED)
 }
 
-/** Those of them that are left to the receiver. */
+/** Returns the nodes that the sender delegated to the receiver, if the metadata lists any. */
 export function readLeft(metadata: RawJson): string | undefined {
   return read(metadata, LEFT)
 }
@@ -53,7 +54,10 @@ export function tokensIn(served: string): Set<string> {
   return tokens
 }
 
-/** The metadata with the members set or removed; everything else stays as it came. */
+/**
+ * Returns the metadata with the served and delegated lists set, or removed if undefined. Everything
+ * else is unchanged.
+ */
 export function withServed(metadata: RawJson, served?: string, left?: string): RawJson {
   return withMembers(metadata, { [SERVED]: quotedTokens(served), [LEFT]: quotedTokens(left) })
 }
@@ -62,13 +66,13 @@ function quotedTokens(tokens: string | undefined): string | undefined {
   return tokens === undefined ? undefined : `"${tokens}"`
 }
 
-/** How many nodes serve a subscriber that the sender does not know. */
+/** The number of nodes that serve a subscriber that the sender does not know about. */
 const NEWCOMER_SERVERS = 3
 
 /**
- * Whether a node is one of the few served nodes that also serve a subscriber unknown to the sender:
- * those that follow it in the circle of tokens. If every node that knows it did so, a new
- * subscriber would get as many copies as there are subscribers.
+ * Returns whether this node should serve a new subscriber that the sender does not know about. Only
+ * the few served nodes that follow the subscriber on the ring of tokens do so. If every node that
+ * knows the subscriber served it, it would get as many copies as there are subscribers.
  */
 export function servesNewcomer(
   own: string,

@@ -18,7 +18,10 @@ function message(messageId: string, payload = ''): Message {
   return { ...known, messageId, text }
 }
 
-/** A node with two others of its cluster, `near` and `close`, and one of another cluster, `far`. */
+/**
+ * Creates a node that knows two nodes of its own cluster, `near` and `close`, and one node of
+ * another cluster, `far`.
+ */
 function createNode(kept: readonly Message[] = []) {
   const env = createVirtualEnv({ seed: 1 })
   const sent: { readonly to: string; readonly payload: BacklogRequest & BacklogAnswer }[] = []
@@ -64,7 +67,7 @@ describe('the backlog of other nodes', () => {
     for (const id of ids) backlog.receive('close', { id, messages: [] })
     const counts = (await Promise.all(answers)).map((messages) => messages?.length)
     expect(counts).toEqual([1, 1, 1, 0])
-    // There is room again.
+    // Capacity is available again.
     const next = backlog.ask(subscription)
     const id = sent.at(-1)?.payload.id
     backlog.receive('near', { id, messages: [large] })

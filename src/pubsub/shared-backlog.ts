@@ -1,7 +1,8 @@
 /**
- * What a new subscription has missed is on other nodes, too: a message is kept where it was
- * published, and where it had a subscriber. So a node asks the others of its cluster for theirs. A
- * client that moves here from a node that has ended misses nothing.
+ * Fetches the backlog for a new subscription from other nodes. A message is kept on the node where
+ * it was published and on the nodes where it had a subscriber, so a node asks the other nodes of
+ * its cluster for their backlogs. A client that moves here from a node that has stopped therefore
+ * misses nothing.
  */
 import type { Cancel, Env, LogScope } from '../base/index.ts'
 import {
@@ -22,35 +23,45 @@ import { readMessage } from './forwarding.ts'
 export interface SharedBacklogDeps {
   readonly env: Pick<Env, 'log' | 'random' | 'timers'>
   readonly exchange: Pick<Exchange, 'keptFor'>
-  /** Linked nodes of this cluster that can be asked. */
+  /** Returns the linked nodes of this cluster that can be asked for their backlog. */
   nodes(): readonly string[]
-  /** Whether a linked node belongs to this cluster: others get only what they subscribe to. */
+  /**
+   * Returns whether a linked node belongs to this cluster. Nodes of other clusters get no backlog,
+   * only the messages that they subscribe to.
+   */
   isOfCluster(nodeId: string): boolean
-  /** False: it was not sent. */
+  /** Returns false if the frame was not sent. */
   send(nodeId: string, frame: OutboundFrame): boolean
-  /** Of the messages that are collected at once; default {@link FOUND_CHARACTERS_MAX}. */
+  /**
+   * The size limit of all messages being collected at the same time. Defaults to
+   * {@link FOUND_CHARACTERS_MAX}.
+   */
   readonly foundCharactersMax?: number
 }
 
-/** What was asked for one subscription. */
+/** A pending backlog request for one subscription. */
 interface Question {
-  /** Nodes that have not answered yet. */
+  /** The nodes that have not answered yet. */
   readonly waiting: Set<string>
   readonly found: Map<string, Message>
   characters: number
   finish(): void
 }
 
-/** Linked nodes answer within milliseconds. Live messages wait meanwhile. */
+/**
+ * How long to wait for answers. Linked nodes answer within milliseconds, and live messages are held
+ * back in the meantime.
+ */
 const ANSWER_MS = 1_000
 /**
- * Subscriptions that wait for answers at once. Beyond it, a subscription gets what this node has.
+ * The maximum number of subscriptions waiting for answers at once. Beyond that, a subscription gets
+ * only this node's backlog.
  */
 const QUESTIONS_MAX = 1_000
-/** Of an answer; the newest messages count. */
+/** The limits of one answer. If they are reached, the newest messages are kept. */
 const ANSWER_MESSAGES_MAX = 10_000
 const ANSWER_CHARACTERS_MAX = 2 * 1024 * 1024
-/** Many clients may subscribe again at the same moment. */
+/** The total is limited because many clients may resubscribe at the same moment. */
 const FOUND_CHARACTERS_MAX = 64 * 1024 * 1024
 
 export class SharedBacklog {
@@ -65,9 +76,9 @@ export class SharedBacklog {
   }
 
   /**
-   * Messages that other nodes have for a subscription: each once, but perhaps also here. To be
-   * called when they know of the subscription, or what is published in between is missed.
-   * Undefined: there is nobody to ask.
+   * Fetches the messages that other nodes have for a subscription. Each appears once, but may also
+   * be in this node's backlog. Call this only once the other nodes know about the subscription, or
+   * messages published in between are missed. Returns undefined if no node is asked.
    */
   ask({
     backlogSeconds,
@@ -148,8 +159,8 @@ export class SharedBacklog {
 }
 
 /**
- * Adds messages of other nodes to what is known here, each once. Those of one publisher stay in
- * their order.
+ * Merges the messages from other nodes into those known here, without duplicates. The messages of
+ * one publisher stay in order.
  */
 export function withMissed(
   known: readonly Message[],

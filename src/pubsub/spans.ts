@@ -1,13 +1,16 @@
 /**
- * The spans of publications: one where a message is published, one on each node that delivers it,
- * and one where it is passed on.
+ * The trace spans of publications: one where a message is published, one on each node that delivers
+ * it, and one on each node that relays it.
  */
 import type { SpanInit, TraceContext, Tracer, TraceSpan } from '../base/index.ts'
 import type { Message } from '../wire/index.ts'
 
 const SYSTEM = { 'messaging.system': 'mpreg' } as const
 
-/** Of a message published here; undefined: it is not traced. */
+/**
+ * Starts the span for a message published on this node. Returns undefined if the message is not
+ * traced.
+ */
 export function publicationSpan(tracer: Tracer, message: Message): TraceSpan | undefined {
   const { trace } = message
   if (trace === undefined && !tracer.begins()) return undefined
@@ -18,7 +21,7 @@ export function publicationSpan(tracer: Tracer, message: Message): TraceSpan | u
   })
 }
 
-/** Of a message that came from another node and goes on to others. */
+/** Starts the span for a message that came from another node and is relayed to others. */
 export function relaySpan(
   tracer: Tracer,
   context: TraceContext,
@@ -33,8 +36,8 @@ export function relaySpan(
 }
 
 /**
- * Delivers a traced message to the subscribers of this node.
- * @param start makes the span, a child of what brought the message here
+ * Delivers a traced message to the subscribers on this node.
+ * @param start Creates the span, as a child of the span that brought the message here.
  */
 export function deliverTraced(
   start: (init: SpanInit) => TraceSpan | undefined,
@@ -47,7 +50,8 @@ export function deliverTraced(
     attributes: { ...attributesOf(message), 'messaging.operation.type': 'process' },
   })
   const deliveries = span === undefined ? deliver() : span.within(deliver)
-  // A span that never ends is never recorded: without a subscriber, nothing was delivered.
+  // If there was no subscriber, leave the span open on purpose. A span that never ends is never
+  // recorded.
   if (span === undefined || deliveries === 0) return deliveries
   span.set({ 'mpreg.deliveries': deliveries })
   span.end()

@@ -1,16 +1,16 @@
-/** Who would get a message on a topic, and why others would not. */
+/** Explains which nodes would get a message on a topic, and why the others would not. */
 import type { ReplyRoute } from './reply-routes.ts'
 import { type PlanReason, reasonOf, type TopicCatalog } from './topic-plan.ts'
 
-/** Why a node gets messages of a topic from here, or does not. */
+/** Why a node does or does not get a topic's messages from this node. */
 export type TopicNodeReason =
   | 'local'
   | 'direct'
-  /** There is no link yet: the first message waits for it to be made. */
+  /** There is no link yet. The first message waits for one to be opened. */
   | 'dial_on_demand'
   | 'next_hop'
   | 'reply_route'
-  /** A hub, which sends it to the subscribers of other clusters. */
+  /** The node is a hub, which relays the message to subscribers in other clusters. */
   | 'hub'
   | 'no_route'
   | 'next_hop_not_connected'
@@ -22,10 +22,10 @@ export interface TopicNode {
   readonly cluster_id: string
   readonly served: boolean
   readonly reason: TopicNodeReason
-  /** The peer the copy is sent to; null when none is. */
+  /** The peer that the copy is sent to, or null if no copy is sent. */
   readonly via: string | null
   readonly subscriptions_total: number
-  /** Ids of the first few nodes. */
+  /** The ids of the node's first few matching subscriptions. */
   readonly subscriptions: readonly string[]
 }
 
@@ -33,7 +33,7 @@ export interface TopicExplanation {
   readonly topic: string
   readonly reason: PlanReason
   readonly nodes_total: number
-  /** Served nodes first, then by id; the first thousand. */
+  /** Up to 1,000 nodes, with the served ones first and otherwise sorted by id. */
   readonly nodes: readonly TopicNode[]
 }
 
@@ -43,7 +43,7 @@ export interface TopicReceivers {
   readonly catalog: TopicCatalog
   readonly nodeId: string
   readonly hubs: readonly string[]
-  /** The node that waits for a reply on this topic. */
+  /** The node that is waiting for a reply on this topic, if there is one. */
   readonly reply: (ReplyRoute & { readonly route: TopicNodeRoute }) | undefined
   readonly routeTo: (nodeId: string, clusterId: string) => TopicNodeRoute
 }

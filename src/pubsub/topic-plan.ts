@@ -1,16 +1,16 @@
 /**
- * Which nodes have subscribers for a topic, according to the catalog.
+ * Works out from the catalog which nodes have subscribers for a topic.
  *
- * A plan is kept until the catalog changes in any way, and for a second at most, since entries also
- * expire. It says who should get a message, not how: links change without the catalog, so the way
- * is chosen for each message.
+ * A plan is cached until the catalog changes in any way, and for at most one second, because
+ * entries also expire. A plan says which nodes should get a message, but not by which route. Links
+ * change independently of the catalog, so the route is chosen for each message.
  */
 import type { Clock } from '../base/index.ts'
 import type { TopicEntry } from '../wire/index.ts'
 import { nodeToken } from './node-token.ts'
 import { servedText } from './served-nodes.ts'
 
-/** The outcome of a plan, in the words of the protocol. */
+/** The outcome of a plan, under the names that the protocol uses. */
 export type PlanReason = 'no_subscribers' | 'local_only' | 'remote_only' | 'local_and_remote'
 
 export interface TopicTarget {
@@ -21,21 +21,21 @@ export interface TopicTarget {
 
 export interface TopicPlan {
   readonly reason: PlanReason
-  /** Other nodes with a subscriber, by id. */
+  /** The other nodes that have a subscriber, sorted by id. */
   readonly targets: readonly TopicTarget[]
-  /** Token of the own node when it has a subscriber. */
+  /** This node's token, if it has a subscriber itself. */
   readonly ownToken: string | undefined
-  /** Every node with a subscriber, the own one included, as {@link servedText}. */
+  /** All nodes that have a subscriber, including this one, encoded by {@link servedText}. */
   readonly everyone: string
 }
 
 /** The parts of the catalog that forwarding uses. */
 export interface TopicCatalog {
-  /** Live subscriptions of all nodes that match. */
+  /** Returns the live subscriptions that match a topic, from all nodes. */
   matchTopics(topic: string): readonly TopicEntry[]
-  /** Rises with every change. */
+  /** A counter that increases with every change to the catalog. */
   readonly generation: number
-  /** Nodes that are known at all. */
+  /** Returns all known nodes. */
   nodes(): Iterable<{ readonly node_id: string; readonly cluster_id: string }>
 }
 
@@ -48,7 +48,7 @@ export class TopicPlans {
   readonly #catalog: TopicCatalog
   readonly #allowsCluster: (clusterId: string) => boolean
   readonly #plans = new Map<string, TopicPlan>()
-  /** Of the catalog when the plans were made. */
+  /** The catalog's generation at the time when the cached plans were made. */
   #generation: number
   #sinceMs: number
   #plansMade = 0

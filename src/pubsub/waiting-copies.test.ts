@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../base/index.ts'
 import { WaitingCopies } from './waiting-copies.ts'
 
-/** Dials end when the test says so. */
+/** The test decides when each dial completes. */
 function waitingCopies(detour?: string) {
   const env = createVirtualEnv({ seed: 1 })
   const dials: { readonly nodeId: string; end(isLinked: boolean): void }[] = []

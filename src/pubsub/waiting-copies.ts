@@ -8,7 +8,7 @@
  */
 import type { Cancel, Env } from '../base/index.ts'
 
-/** How many copies may wait, for one node and for all. */
+/** How many copies may wait for one node, and how many in total. */
 const PER_NODE_MAX = 4_096
 const TOTAL_MAX = 16_384
 /** A dial that takes longer probably meets a firewall that drops its packets. */
@@ -17,7 +17,7 @@ const PATIENCE_MS = 2_000
 const PAUSE_MS = 1_000
 
 export interface WaitingCopiesDeps<C> {
-  /** Makes a link to a node; false: not possible now. Never rejects. */
+  /** Opens a link to a node. Resolves with false if that is not possible now, and never rejects. */
   connect(nodeId: string): Promise<boolean>
   /** The linked neighbour through which a copy could go now, if there is one. */
   detourFor(nodeId: string, copy: C): string | undefined
@@ -50,7 +50,10 @@ export class WaitingCopies<C> {
     return this.#size
   }
 
-  /** Whether copies for the node wait: then later ones must wait too, to keep the order. */
+  /**
+   * Returns whether copies are waiting for the node. If so, later copies must wait too, to preserve
+   * the order.
+   */
   has(nodeId: string): boolean {
     return this.#waiting.has(nodeId)
   }
@@ -76,7 +79,7 @@ export class WaitingCopies<C> {
     return detour.peer
   }
 
-  /** Only if {@link hasRoom}. */
+  /** Queues a copy. Call this only if {@link hasRoom} returns true. */
   add(nodeId: string, copy: C): void {
     this.#size++
     const started = this.#waiting.get(nodeId)

@@ -1,4 +1,4 @@
-/** One place where state is kept, whatever keeps it. */
+/** The storage interfaces, which are independent of the back end. */
 import type { DiskSpace } from './disk-space.ts'
 import type { KeyValueStore } from './key-value-store.ts'
 import type { LogStore } from './log-store.ts'
@@ -7,8 +7,8 @@ import type { SharedQueueState } from './postgres/shared-queue-store.ts'
 import type { Added, NewMessage, QueueStore } from './queue-store.ts'
 
 /**
- * The contracts. A call that returns, or whose promise resolves, is as durable as the storage is;
- * one that fails has done nothing.
+ * The three stores. Once a call returns or resolves, its effect is as durable as the storage
+ * itself. A call that fails changes nothing.
  */
 export interface Stores {
   readonly keys: KeyValueStore
@@ -26,69 +26,82 @@ export type Outcome<T> = { readonly value: T } | { readonly error: unknown }
 
 export interface PromisedQueues extends Promised<QueueStore> {
   /**
-   * Adds messages together, which costs a fraction. Each is stored or refused by itself, so the
-   * promise never rejects.
+   * Adds several messages in one batch, which is much cheaper than adding them separately. Each
+   * message is stored or refused independently, so the promise never rejects.
    */
   addAll(queue: string, messages: readonly NewMessage[]): Promise<readonly Outcome<Added>[]>
 }
 
-/** Logs in a file of their own. */
+/** A log store that has a dedicated file. */
 export interface Journal {
   readonly path: string
   readonly logs: Promised<LogStore>
-  /** Why writes wait, which is a full disk; undefined: they do not. */
+  /**
+   * Returns the reason why writes are stalled, which is a full disk, or undefined if they are not
+   * stalled.
+   */
   trouble(): string | undefined
 }
 
-/** What an operator should know of a storage that works: the log says it when the node starts. */
+/**
+ * A notice for the operator about a storage that is otherwise working. The node logs it at startup.
+ */
 export interface StorageRemark {
   readonly level: 'warn' | 'error'
   readonly text: string
 }
 
-/** What a node keeps besides its queues. */
+/** Storage for all of a node's state except its queues. */
 export interface StateStorage {
   readonly keys: Promised<KeyValueStore>
   readonly logs: Promised<LogStore>
   /**
-   * For logs of which each change is waited for by itself. Absent: `logs` are as fast. Rejects with
-   * why it could not be opened.
+   * Opens a journal, which is faster for logs whose callers wait for each individual write. It is
+   * absent if `logs` is just as fast. Rejects if the journal cannot be opened.
    */
   readonly journal?: (name: string) => Promise<Journal>
-  /** False: it ends with its process. */
+  /** Whether the data survives the end of the process. */
   readonly isDurable: boolean
-  /** Rejects with why it could not be opened. Calls made before wait for it. */
+  /**
+   * Resolves once the storage is open, or rejects with the reason why it could not be opened. Calls
+   * made earlier wait for it.
+   */
   readonly opened: Promise<void>
-  /** Finishes the calls made before; whoever calls later is refused. */
+  /** Finishes the calls already made and rejects later ones. */
   close(): Promise<void>
 }
 
-/** Of one node. */
+/** Storage that belongs to a single node. */
 export interface Storage extends StateStorage {
   readonly queues: PromisedQueues
-  /** Of the file; undefined for memory. */
+  /** The path of the database file, or undefined for in-memory storage. */
   readonly path: string | undefined
-  /** Complete once it is open. */
+  /** Notices for the operator. The list is complete once the storage is open. */
   readonly remarks: readonly StorageRemark[]
-  /** The same, holding up this thread until it is done. */
+  /**
+   * Synchronous versions of the same stores. Each call blocks the current thread until it finishes.
+   */
   readonly now: Stores
   status(): Promise<StorageStatus>
 }
 
-/** On a server, where nodes have queues in common. */
+/** Storage on a database server, where several nodes share queues. */
 export interface SharedStorage extends StateStorage {
   readonly shared: SharedQueueStore
-  /** The queues that were there when the storage was opened. */
+  /** The queues that existed when the storage was opened. */
   readonly found: readonly SharedQueueState[]
-  /** How others know this node. */
+  /** Sets the id by which other nodes know this node. */
   identify(nodeId: string): void
   /** Returns how many connections are in use or waited for. */
   pool(): { readonly resource: string; readonly used: number; readonly limit: number }
-  /** For people: never with a password. */
+  /** The location of the database, for display. It never includes a password. */
   readonly place: string
-  /** Why the node's latest heartbeats have failed; undefined: the database takes them. */
+  /**
+   * The reason why the node's latest heartbeats failed, or undefined while the database accepts
+   * them.
+   */
   readonly outage: string | undefined
-  /** Complete once it is open. */
+  /** Notices for the operator. The list is complete once the storage is open. */
   readonly remarks: readonly StorageRemark[]
 }
 
@@ -97,14 +110,17 @@ export type NodeStorage = Storage | SharedStorage
 export type Synchronous = 'OFF' | 'NORMAL' | 'FULL' | 'EXTRA'
 
 export interface StorageStatus {
-  /** In use. */
+  /** The number of bytes in use. */
   readonly bytes: number
-  /** As many as there may be now, the free space of the disk considered. */
+  /** The current size limit, which takes the free disk space into account. */
   readonly bytesMax: number
-  /** Undefined for memory. */
+  /** The disk's size and free space. It is undefined for in-memory storage. */
   readonly disk?: DiskSpace
-  /** What SQLite waits for; undefined for memory. */
+  /** SQLite's durability level. It is undefined for in-memory storage. */
   readonly synchronous?: Synchronous | undefined
-  /** Damage was met, and the next start repairs the file. Undefined for memory. */
+  /**
+   * Whether damage was found, in which case the file is repaired at the next start. It is undefined
+   * for in-memory storage.
+   */
   readonly isDamaged?: boolean
 }

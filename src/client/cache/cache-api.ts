@@ -1,55 +1,66 @@
 /**
- * The cache of the fabric, beside the code that uses it:
+ * The client API of the fabric's cache, which keeps values close to the code that uses them:
  *
  *     await client.cache.put('session:42', { user: 'Ada' }, { ttlSeconds: 3600 })
  *     const session = await client.cache.get<Session>('session:42')
  */
 import type { CacheKeyParts, RawJson } from '../../wire/browser.ts'
 
-/** `namespace:identifier`, with a version `namespace:identifier:v2`, or its parts. */
+/**
+ * The key of a cache entry: `namespace:identifier`, `namespace:identifier:v2` with a version, or an
+ * object with those parts.
+ */
 export type CacheKey = string | (Omit<CacheKeyParts, 'version'> & { readonly version?: string })
 
 export interface CacheOptions {
   /**
-   * `eventual` (default): the node that is asked, then others. `weak`: that node only. `strong`:
-   * the node that decides about the key, which has the latest value or none.
+   * Which nodes take part in the operation:
    *
-   * `putIfAbsent`, `replace`, `extend` and structures such as counters are done by one node for
-   * each key, unless this is `weak`.
+   * - `eventual` (default) uses the connected node first, then other nodes.
+   * - `weak` uses only the connected node.
+   * - `strong` uses the node that owns the key, which returns the latest value or none.
+   *
+   * `putIfAbsent`, `replace`, `extend` and structures such as counters always run on one node for
+   * each key, unless this option is `weak`.
    */
   readonly consistency?: 'eventual' | 'weak' | 'strong' | undefined
-  /** How old a copy from another node may be. Default 300. */
+  /** The maximum age of a copy from another node. Defaults to 300 seconds. */
   readonly maxStalenessSeconds?: number | undefined
-  /** Longest wait for the answer. */
+  /** How long to wait for the answer. */
   readonly timeoutMs?: number | undefined
   readonly signal?: AbortSignal | undefined
 }
 
 export interface CachePutOptions extends CacheOptions {
-  /** Default: the entry does not expire. */
+  /** How long the entry lives. By default it does not expire. */
   readonly ttlSeconds?: number | undefined
   readonly tags?: readonly string[] | undefined
-  /** Entries it was computed from: it goes when they are invalidated. */
+  /**
+   * The keys of the entries that this value was computed from. The entry is removed when one of
+   * them is invalidated.
+   */
   readonly dependsOn?: readonly CacheKey[] | undefined
-  /** What it took to compute the value: what costs more stays longer. */
+  /** How long the value took to compute. Entries that cost more are evicted later. */
   readonly costMs?: number | undefined
-  /** Further nodes that get a copy. Default 2. */
+  /** The number of additional nodes that store a copy. Defaults to 2. */
   readonly replicas?: number | undefined
 }
 
 /**
- * Methods reject with `OperationRefusedError` when the cache refuses, with `CommandNotFoundError`
- * when the node has none, and as `call` does.
+ * The cache methods of a client. They reject with `OperationRefusedError` if the cache refuses the
+ * operation, with `CommandNotFoundError` if the node has no cache, and otherwise with the same
+ * errors as `call`.
  */
 export interface ClientCache {
-  /** Undefined: there is no such entry. */
+  /** Resolves with the cached value, or with undefined if there is no such entry. */
   get<T = unknown>(key: CacheKey, options?: CacheOptions): Promise<T | undefined>
   put(key: CacheKey, value: unknown, options?: CachePutOptions): Promise<void>
-  /** Stores the value if there is none. True: it was stored. */
+  /** Stores the value only if the key has none yet. Resolves with true if it was stored. */
   putIfAbsent(key: CacheKey, value: unknown, options?: CachePutOptions): Promise<boolean>
   /**
-   * Stores the value if the present one equals `expected`. A missing one equals null, and null as
-   * new value deletes. True: it was stored.
+   * Stores the value only if the current value equals `expected` (compare and swap). A missing
+   * entry equals null, and null as the new value deletes the entry. Resolves with true if the value
+   * was stored.
    */
   replace(
     key: CacheKey,
@@ -57,18 +68,20 @@ export interface ClientCache {
     value: unknown,
     options?: CachePutOptions,
   ): Promise<boolean>
-  /** Lets an entry live for so long from now on. False: there is none. */
+  /**
+   * Sets an entry to expire `ttlSeconds` from now. Resolves with false if there is no such entry.
+   */
   extend(key: CacheKey, ttlSeconds: number, options?: CacheOptions): Promise<boolean>
-  /** True: there was one. */
+  /** Deletes an entry. Resolves with true if it existed. */
   delete(key: CacheKey, options?: CacheOptions): Promise<boolean>
   /**
-   * Removes entries by `prefix*`, `*suffix`, `tag=NAME`, their key or their namespace. Returns how
-   * many the node had that was asked.
+   * Removes the entries that match a pattern: `prefix*`, `*suffix`, `tag=NAME`, a key or a
+   * namespace. Resolves with the number of matching entries that the connected node had.
    */
   invalidate(pattern: string, options?: CacheOptions): Promise<number>
   /**
-   * Keys that the node has in memory.
-   * @param pattern of identifiers; `*` is a wildcard
+   * Lists the keys of a namespace that the connected node has in memory.
+   * @param pattern Filters the keys by identifier, with `*` as a wildcard.
    */
   keys(namespace: string, pattern?: string): Promise<string[]>
   counter(key: CacheKey, options?: CacheOptions): CachedCounter
@@ -78,8 +91,8 @@ export interface ClientCache {
   sortedSetOf<T = string>(key: CacheKey, options?: CacheOptions): CachedSortedSet<T>
   queueOf<T = unknown>(key: CacheKey, options?: CacheOptions): CachedQueue<T>
   /**
-   * Any operation of the protocol, with further members of its frame. Undefined: there is no such
-   * entry.
+   * Sends any operation of the cache protocol. Resolves with undefined if there is no such entry.
+   * @param members Additional members of the request frame.
    */
   request(
     operation: string,
@@ -87,16 +100,16 @@ export interface ClientCache {
   ): Promise<CacheAnswer | undefined>
 }
 
-/** Parts of an answer as the text they arrived in. */
+/** The parts of a cache response, as unparsed JSON text. */
 export interface CacheAnswer {
   readonly value: RawJson
-  /** The value with what is known of it. */
+  /** The whole entry: the value and its metadata. */
   readonly entry: RawJson
 }
 
-/** Reading a missing counter gives 0. */
+/** A counter in the cache. A counter that does not exist reads as 0. */
 export interface CachedCounter {
-  /** Returns the new value. */
+  /** Adds `by` (default 1) to the counter, and resolves with the new value. */
   add(by?: number): Promise<number>
   get(): Promise<number>
   set(value: number): Promise<number>
@@ -109,15 +122,15 @@ export interface Sized {
 
 export interface CachedSet<T> extends Sized {
   add(...members: readonly T[]): Promise<unknown>
-  /** True: one of them was there. */
+  /** Removes members. Resolves with true if at least one of them was in the set. */
   delete(...members: readonly T[]): Promise<boolean>
-  /** Whether all of them are there. */
+  /** Resolves with true if all the given members are in the set. */
   has(...members: readonly T[]): Promise<boolean>
   values(): Promise<T[]>
 }
 
 export interface CachedList<T> extends Sized {
-  /** Returns the index of the last one. */
+  /** Appends elements, and resolves with the index of the last one. */
   push(...elements: readonly T[]): Promise<number>
   unshift(...elements: readonly T[]): Promise<unknown>
   pop(): Promise<T | undefined>
@@ -129,31 +142,31 @@ export interface CachedList<T> extends Sized {
 export interface CachedMap<T> extends Sized {
   get(field: string): Promise<T | undefined>
   set(field: string, value: T): Promise<unknown>
-  /** Returns what was there. */
+  /** Removes a field, and resolves with the value that it had. */
   delete(field: string): Promise<T | undefined>
-  /** Counts a field up, and returns its new value. */
+  /** Adds `by` (default 1) to a numeric field, and resolves with the new value. */
   add(field: string, by?: number): Promise<number>
   entries(): Promise<[field: string, value: T][]>
 }
 
 export interface CachedSortedSet<T> extends Sized {
-  /** Replaces the score of a member that is there. */
+  /** Adds a member, or replaces its score if it is already in the set. */
   add(member: T, score: number): Promise<unknown>
   delete(member: T): Promise<boolean>
   score(member: T): Promise<number | undefined>
-  /** From 0, for the lowest score. */
+  /** Resolves with the position of a member. The member with the lowest score has rank 0. */
   rank(member: T): Promise<number | undefined>
-  /** Those with the highest scores. */
+  /** Resolves with the `count` members that have the highest scores, highest first. */
   top(count: number): Promise<{ readonly value: T; readonly score: number }[]>
 }
 
 /**
- * First in, first out. A queue that must not lose messages is one of `client.send` and
- * `client.consume`.
+ * A first-in, first-out queue in the cache. If messages must not be lost, use `client.send` and
+ * `client.consume` instead.
  */
 export interface CachedQueue<T> extends Sized {
   push(...elements: readonly T[]): Promise<number>
-  /** Takes out the oldest. */
+  /** Removes the oldest element and resolves with it. */
   shift(): Promise<T | undefined>
   peek(): Promise<T | undefined>
 }

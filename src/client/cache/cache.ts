@@ -1,6 +1,6 @@
 /**
- * The cache as a client has it: each method is one `cache-request`. Its interface is described in
- * cache-api.ts.
+ * Implements the client's cache methods, each as one `cache-request`. The interface is documented
+ * in cache-api.ts.
  */
 import {
   CACHE_KEY_VERSION_DEFAULT,
@@ -18,7 +18,8 @@ import { cachedStructures, type StructureAt } from './cached-structures.ts'
 
 /**
  * Sends a `cache-request`.
- * @param members its text besides role and id; what it throws rejects
+ * @param members Returns the JSON text of the frame's members, except for role and id. If it
+ *   throws, the request rejects with that error.
  */
 export type AskCache = <T>(
   kind: CacheKind,
@@ -26,32 +27,35 @@ export type AskCache = <T>(
   options?: CacheOptions,
 ) => Promise<T>
 
-/** Of many requests in one frame. */
+/** The response to a frame that holds a batch of requests. */
 interface ManyAnswer {
-  /** Null: there is no such entry, or it was written. */
+  /** One value for each request. It is null for a write, and for a read that found no entry. */
   readonly values: readonly unknown[]
   readonly later?: readonly number[]
   readonly late?: readonly Promise<unknown>[]
 }
 
 /**
- * Of the requests in a frame: 0.1 to 0.2 ms of work. A node answers a frame at once, and its other
- * callers wait for that.
+ * The size limit of the requests in one frame, which amounts to 0.1 to 0.2 ms of work. A node
+ * processes a frame without a break, so its other callers have to wait that long.
  */
 const CHARACTERS_MAX = 12_000
 const REQUESTS_MAX = 200
 
-/** Callers of the requests in a frame, by their place in it. */
+/** The promise callbacks of the requests in a frame, indexed by position in the frame. */
 interface Callers {
   readonly resolve: ((value: unknown) => void)[]
   readonly reject: ((error: unknown) => void)[]
 }
 
-/** Sends requests of one turn in one frame, which takes a fraction of the time. */
+/**
+ * Batches the requests of one event loop turn into one frame, which takes a fraction of the time of
+ * separate frames.
+ */
 function createJoiner(ask: AskCache) {
   let callers: Callers = { resolve: [], reject: [] }
   let requests = ''
-  // One function for all promises, instead of one for each.
+  // All promises share one executor function, which avoids creating a closure for each.
   let resolveLatest: Callers['resolve'][0]
   let rejectLatest: Callers['reject'][0]
   function take(resolve: typeof resolveLatest, reject: typeof rejectLatest): void {
@@ -72,7 +76,8 @@ function createJoiner(ask: AskCache) {
           return
         }
         const lateAt = new Map(later.map((index, number) => [index, late[number]]))
-        // A promise settles as the one that it is resolved with.
+        // Resolving with the promise of a late value makes the caller's promise settle along with
+        // it.
         for (let i = 0; i < resolve.length; i++)
           resolve[i]?.(lateAt.get(i) ?? values[i] ?? undefined)
       },
@@ -82,7 +87,7 @@ function createJoiner(ask: AskCache) {
     )
   }
 
-  /** @param request its text */
+  /** @param request The JSON text of the request. */
   function join<T>(request: string): Promise<T> {
     if (
       callers.resolve.length === REQUESTS_MAX ||
@@ -107,7 +112,7 @@ interface Result {
 export function createClientCache(send: AskCache): ClientCache {
   const { flush, join } = createJoiner(send)
   const ask: AskCache = (...request) => {
-    // What was asked before arrives before.
+    // Send the pending batch first, so that requests arrive in the order in which they were made.
     flush()
     return send(...request)
   }
@@ -123,7 +128,7 @@ export function createClientCache(send: AskCache): ClientCache {
     return ask<Result>('cache', members, options).then(({ entry }) => entry.value.success)
   }
 
-  /** What an operation finds missing, it answers with undefined. */
+  /** An operation resolves with undefined if the item that it looks for is missing. */
   const structure: StructureAt =
     (type, key, options) =>
     <T>(operation: string, operands?: object): Promise<T> => {
@@ -194,7 +199,8 @@ export function createClientCache(send: AskCache): ClientCache {
 }
 
 /**
- * Requests without options can be joined. A key that is none is left to the check of the others.
+ * Returns whether a request can be batched, which requires that it has no options. An invalid key
+ * takes the unbatched path, where it is validated.
  */
 function isShort(key: CacheKey, options: object | undefined): key is string {
   return options === undefined && typeof key === 'string' && key.indexOf(':') > 0
@@ -208,7 +214,7 @@ function partsOf(key: CacheKey): Exclude<CacheKey, string> {
   return typeof key === 'string' ? cacheKeyParts(key) : key
 }
 
-/** @throws InvalidOptionError */
+/** @throws {InvalidOptionError} If the key has no namespace or no identifier. */
 function keyText(key: CacheKey, tags?: readonly string[]): string {
   const { identifier, namespace, version = CACHE_KEY_VERSION_DEFAULT } = partsOf(key)
   if (!namespace || !identifier)
@@ -218,7 +224,10 @@ function keyText(key: CacheKey, tags?: readonly string[]): string {
   return tags === undefined ? `${text}}` : `${text},"tags":${encodeJson(tags)}}`
 }
 
-/** Without metadata an answer is little more than the value. */
+/**
+ * Encodes the options of a request. Metadata is turned off, so that the response holds little more
+ * than the value.
+ */
 function optionsText(options?: CachePutOptions): string {
   if (options === undefined) return '"options":{"include_metadata":false}'
   checkOptions('cache', options)
@@ -232,7 +241,7 @@ function optionsText(options?: CachePutOptions): string {
   })}`
 }
 
-/** @throws InvalidOptionError */
+/** @throws {InvalidOptionError} If the value encodes as null. */
 function valueText(value: unknown): string {
   const text = encodeJson(value)
   if (text === 'null')

@@ -4,7 +4,10 @@
  */
 import type { CacheKey, CacheOptions, ClientCache, Sized } from './cache-api.ts'
 
-/** Runs an operation on a structure. What it finds missing, it answers with undefined. */
+/**
+ * Runs an operation on a structure. Resolves with undefined if the item that it looks for is
+ * missing.
+ */
 type RunOperation = <T>(operation: string, operands?: object) => Promise<T>
 
 export type StructureAt = (

@@ -1,6 +1,6 @@
 /**
- * The endpoints a cluster client can use: those of the cluster map and the seeds, their outcomes,
- * and the order in which they are tried.
+ * Tracks the endpoints that a cluster client can use (those in the cluster map, and the seeds),
+ * records the outcomes of requests to them, and decides the order in which they are tried.
  */
 import { type Clock, comparableNodeUrl, type Replica, ReplicaBalancer } from '../../base/index.ts'
 import type { EndpointExplanation } from './cluster-api.ts'
@@ -22,7 +22,7 @@ export interface ClusterEndpointsOptions extends ScoreWeights {
 
 export interface Candidate {
   readonly url: string
-  /** Undefined for a seed that no node advertises. */
+  /** The id of the endpoint's node, or undefined for a seed that no node advertises. */
   readonly nodeId: string | undefined
 }
 
@@ -30,7 +30,7 @@ type Preference = EndpointExplanation['preference']
 
 interface Known {
   readonly url: string
-  /** The form of a URL for comparisons. */
+  /** The normalized URL, used for comparisons. */
   readonly form: string
   readonly isSeed: boolean
   endpoint: ClusterEndpoint | undefined
@@ -48,12 +48,15 @@ interface Ranked extends Candidate {
 
 /** All endpoints, in the order in which they are tried. */
 interface Ranking {
-  /** Equally good ones take turns at the first place. */
+  /**
+   * The highest-ranked group of endpoints. Those that tie for the best score take turns in first
+   * place.
+   */
   readonly best: readonly Ranked[]
   readonly rest: readonly Candidate[]
 }
 
-/** How long the order of many endpoints is kept, unless the state of one changes. */
+/** How long a ranking is cached, unless the state of an endpoint changes first. */
 const RANKING_KEPT_MS = 100
 
 export class ClusterEndpoints {
@@ -63,12 +66,12 @@ export class ClusterEndpoints {
   readonly #known: Map<string, Known>
   readonly #seedsByForm: ReadonlyMap<string, string>
   readonly #preferredForms: ReadonlySet<string>
-  /** Undefined after a change. */
+  /** The cached ranking, which is cleared whenever an endpoint changes. */
   #ranking: Ranking | undefined
   #rankedUntilMs = 0
-  /** How many endpoints the map has. */
+  /** The number of endpoints in the cluster map. */
   #mapped = 0
-  /** Counts requests, so that equal endpoints take turns. */
+  /** Counts requests, so that equally good endpoints take turns. */
   #turn = 0
 
   constructor(clock: Pick<Clock, 'monotonic'>, options: ClusterEndpointsOptions) {
@@ -80,13 +83,13 @@ export class ClusterEndpoints {
     this.#preferredForms = new Set(preferredUrls.map(comparableNodeUrl))
   }
 
-  /** Takes over a new map. */
+  /** Updates the endpoints from a new cluster map. */
   learn(endpoints: readonly ClusterEndpoint[]): void {
     const known = this.#known
     this.#mapped = endpoints.length
     for (const entry of known.values()) entry.endpoint = undefined
     for (const endpoint of endpoints) {
-      // A seed may be spelt differently from the URL that its node advertises. Both are one
+      // A seed may be spelled differently from the URL that its node advertises. Treat both as one
       // endpoint.
       const url = known.has(endpoint.url)
         ? endpoint.url
@@ -100,7 +103,7 @@ export class ClusterEndpoints {
     this.#ranking = undefined
   }
 
-  /** How many the map has. */
+  /** The number of endpoints in the cluster map. */
   get size(): number {
     return this.#mapped
   }
@@ -109,7 +112,7 @@ export class ClusterEndpoints {
     return this.#known.has(url)
   }
 
-  /** Whether the endpoint is being taken out of service, and there is a better one. */
+  /** Returns whether the endpoint is draining and a better one is available. */
   isLeft(url: string): boolean {
     const isDrained = this.#known.get(url)?.endpoint?.isDrained === true
     return isDrained && this.#rank(this.#clock.monotonic()).best[0]?.url !== url
@@ -119,12 +122,15 @@ export class ClusterEndpoints {
     this.#change(url)?.health.answered(latencyMs, this.#clock.monotonic())
   }
 
-  /** No answer in time: the endpoint loses points and stays in use. */
+  /** Records a timeout. The endpoint's score gets worse, but it stays in use. */
   timedOut(url: string): void {
     this.#change(url)?.health.failed(this.#clock.monotonic())
   }
 
-  /** The connection failed, or could not be made: the endpoint is avoided for a while. */
+  /**
+   * Records that a connection failed or could not be opened. The endpoint is avoided for the
+   * cooldown period.
+   */
   failed(url: string, error: Error): void {
     const entry = this.#change(url)
     if (entry === undefined) return
@@ -134,7 +140,7 @@ export class ClusterEndpoints {
     entry.lastError = error
   }
 
-  /** This process has no way to dial it. */
+  /** Records that this process cannot dial the endpoint's URL at all. */
   undialable(url: string, error: Error): void {
     const entry = this.#change(url)
     if (entry === undefined) return
@@ -143,8 +149,8 @@ export class ClusterEndpoints {
   }
 
   /**
-   * The endpoints to try, in this order. Endpoints that are equally good take turns at the first
-   * place.
+   * Returns the endpoints in the order in which to try them. Equally good endpoints take turns in
+   * first place.
    */
   candidates(): readonly Candidate[] {
     const { best, rest } = this.#rankingAt(this.#clock.monotonic())
@@ -215,21 +221,24 @@ export class ClusterEndpoints {
       )
   }
 
-  /** The record of an endpoint that is about to change. */
+  /** Returns the record of an endpoint that is about to change, and clears the cached ranking. */
   #change(url: string): Known | undefined {
     const entry = this.#known.get(url)
     if (entry !== undefined) this.#ranking = undefined
     return entry
   }
 
-  /** What the map has, and can be used now. */
+  /** Returns the endpoints in the cluster map that can be used now. */
   #usable(nowMs: number): Known[] {
     return [...this.#known.values()].filter(
       (entry) => entry.endpoint !== undefined && isUsable(entry, nowMs),
     )
   }
 
-  /** Preferred URLs if any is known, else the preferred region. */
+  /**
+   * Returns a function that classifies endpoints by preference. The preferred URLs apply if any of
+   * them is among the entries. Otherwise the preferred region applies.
+   */
   #preferences(entries: readonly Known[]): (entry: Known) => Preference {
     const { preferredRegion } = this.#options
     const byUrl = entries.some(({ form }) => this.#preferredForms.has(form))
@@ -253,7 +262,7 @@ export class ClusterEndpoints {
         score: entry.health.score(entry.endpoint?.loadScore ?? 0, nowMs),
       }))
       .sort(byScore)
-    // What is taken out of service gets requests only if nobody else can have them.
+    // A draining endpoint gets requests only if no other endpoint can take them.
     const staying = ranked.filter(({ url }) => this.#known.get(url)?.endpoint?.isDrained !== true)
     const served = staying.length === 0 ? ranked : staying
     const leaving = ranked.filter((endpoint) => !served.includes(endpoint))
@@ -265,8 +274,9 @@ export class ClusterEndpoints {
   }
 
   /**
-   * Seeds that are not advertised come last; with no other left, all seeds are worth another try,
-   * the rested ones first.
+   * Returns the seeds to try last. Normally these are the seeds that no node advertises. If no
+   * other endpoint is left, all seeds are worth another try, starting with those that are not
+   * cooling down.
    */
   #spareSeeds(hasOthers: boolean, nowMs: number): Candidate[] {
     const spare = [...this.#known.values()].filter(

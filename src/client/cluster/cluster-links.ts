@@ -1,6 +1,6 @@
 /**
- * The connections of a cluster client: one for each endpoint in use, opened on demand and not
- * restored when it breaks.
+ * The connections of a cluster client, one for each endpoint in use. They are opened on demand and
+ * do not reconnect automatically.
  */
 import type { Clock } from '../../base/index.ts'
 import { InvalidUrlError } from '../../transport/browser.ts'
@@ -10,9 +10,9 @@ import { type NodeClient, openNodeClient } from '../client.ts'
 export interface ClusterLinksDeps {
   readonly clock: Pick<Clock, 'monotonic'>
   readonly dial: Dial
-  /** Options of every connection, except its URL. */
+  /** The options for every connection, except for the URL. */
   readonly options: Omit<ClientOptions, 'url'>
-  /** An attempt failed, or a connection was lost. */
+  /** Called when a connection attempt fails or a connection is lost. */
   readonly onFailed: (url: string, error: Error, lost: NodeClient | undefined) => void
   readonly onUndialable: (url: string, error: Error) => void
 }
@@ -25,8 +25,8 @@ interface Link {
 }
 
 /**
- * An endpoint in use gets its next request far sooner; one that is idle for this long is not
- * needed.
+ * A connection that has been idle for this long is closed. An endpoint that is in use gets its next
+ * request much sooner.
  */
 const UNUSED_MS = 60_000
 
@@ -77,7 +77,7 @@ export function createClusterLinks({
       return links.size
     },
     isOpen: (url: string): boolean => links.has(url),
-    /** The connection, if there is one, for use. */
+    /** Returns the open connection to an endpoint, if there is one, and marks it as used. */
     ready(url: string): NodeClient | undefined {
       const link = links.get(url)
       if (link === undefined) return undefined
@@ -85,8 +85,8 @@ export function createClusterLinks({
       return link.client
     },
     /**
-     * The connection, opened if necessary; callers at the same time share the attempt.
-     * @throws TransportError
+     * Returns the connection to an endpoint, opening it if necessary. Concurrent callers share one
+     * attempt. Rejects with `TransportError` if the attempt fails.
      */
     open(url: string): Promise<NodeClient> {
       const client = this.ready(url)
@@ -99,8 +99,8 @@ export function createClusterLinks({
       return attempt
     },
     /**
-     * Closes connections that were idle for a while or are not `wanted` any more, unless they have
-     * requests under way.
+     * Closes connections that have been idle for a while or for which `isWanted` is false, unless
+     * they have requests in flight.
      */
     tidy(isWanted: (url: string) => boolean, isKept: (url: string) => boolean): void {
       const nowMs = clock.monotonic()

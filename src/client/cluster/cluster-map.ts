@@ -1,6 +1,6 @@
 /**
- * What `cluster_map` and `summary_query` say about where to connect. Whatever is not as expected is
- * left out: a map of another version must not end a client.
+ * Reads connection targets from the results of `cluster_map` and `summary_query`. Anything
+ * unexpected is skipped, because a map from another version must not crash the client.
  */
 
 export interface ClusterEndpoint {
@@ -8,17 +8,20 @@ export interface ClusterEndpoint {
   readonly nodeId: string
   readonly clusterId: string
   readonly region: string
-  /** The load that the node reports; 0 when it is unknown. */
+  /** The load that the node reports, or 0 if it is unknown. */
   readonly loadScore: number
   /**
    * The part of the load that is a penalty for a bad or stale status, and not a count of clients.
    */
   readonly penalty: number
-  /** It is being taken out of service: whoever can, uses another one. */
+  /** Whether the node is being taken out of service. Clients use another node if they can. */
   readonly isDrained: boolean
 }
 
-/** All URLs that nodes advertise, each once; the node id where a node advertises none. */
+/**
+ * Returns one endpoint for each distinct URL that the nodes advertise. If a node advertises none,
+ * its id is used as the URL.
+ */
 export function endpointsIn(map: unknown): ClusterEndpoint[] {
   const { nodes } = asObject(map)
   if (!Array.isArray(nodes)) return []
@@ -30,8 +33,8 @@ export function endpointsIn(map: unknown): ClusterEndpoint[] {
 }
 
 /**
- * A node answers so through a web server: the client can not reach the nodes by their own
- * addresses.
+ * Returns whether the client must use only its seeds. A node says so when it answers through a web
+ * server, because the client then cannot reach the nodes at their own addresses.
  */
 export function isSeedsOnly(map: unknown): boolean {
   return asObject(map).seeds_only === true
@@ -54,8 +57,8 @@ function endpointsOf(node: Readonly<Record<string, unknown>>): ClusterEndpoint[]
 }
 
 /**
- * The clusters whose summary names exactly this function, with the URLs by which requests enter
- * them.
+ * Returns the clusters that have a summary for exactly this function, each with the URLs of its
+ * entry points.
  */
 export function clustersIn(
   summaries: unknown,

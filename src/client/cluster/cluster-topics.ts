@@ -1,7 +1,7 @@
 /**
- * Subscriptions of a cluster client. One endpoint, their home, holds them all: the best one at the
- * time of the first subscription. They stay there as long as its connection lives, since moving
- * loses messages, and move together when it is lost.
+ * The subscriptions of a cluster client. They all use one endpoint, called their home, which is the
+ * best endpoint at the time of the first subscription. They stay there as long as its connection
+ * lasts, because moving loses messages. When the connection is lost, they move together.
  */
 import type { Env, LogScope } from '../../base/index.ts'
 import type { NodeClient } from '../client.ts'
@@ -20,18 +20,24 @@ interface Home {
 
 interface Held {
   readonly record: SubscriptionRecord
-  /** The subscription at the home; undefined while the home does not have it. */
+  /** The subscription on the home endpoint, or undefined until it has been established there. */
   subscription: Subscription | undefined
-  /** End the subscriptions at earlier homes, which still deliver for a while. */
+  /**
+   * Callbacks that end the subscriptions on previous home endpoints, which keep delivering for a
+   * while.
+   */
   readonly former: Set<() => void>
 }
 
-/** Pauses between attempts while no node can be reached, each between half and all of it. */
+/**
+ * The delay between attempts while no node is reachable. Jitter makes each delay 50% to 100% of its
+ * nominal value.
+ */
 const RETRY_INITIAL_MS = 1_000
 const RETRY_MAX_MS = 30_000
 /**
- * How long a home that is left still delivers. By then every node sends to the new one, and what
- * was under way has arrived.
+ * How long the previous home endpoint keeps delivering after a move. By then every node sends to
+ * the new one, and the messages that were in flight have arrived.
  */
 const OVERLAP_MS = 5_000
 
@@ -39,8 +45,7 @@ export class ClusterTopics {
   readonly #env: Env
   readonly #log: LogScope
   /**
-   * Connects to the best endpoint there is.
-   * @throws NotConnectedError
+   * Connects to the best available endpoint. Rejects with `NotConnectedError` if none is reachable.
    */
   readonly #connect: () => Promise<Home>
   readonly #subscriptions = new Set<Held>()
@@ -49,7 +54,7 @@ export class ClusterTopics {
   #cancelRetry: (() => void) | undefined
   #retryMs = RETRY_INITIAL_MS
   #closed: ClientClosedError | undefined
-  /** How many homes there were. */
+  /** The number of times that a home endpoint has been chosen. */
   #homes = 0
 
   constructor(env: Env, connect: () => Promise<Home>) {
@@ -70,7 +75,7 @@ export class ClusterTopics {
     return Math.max(0, this.#homes - 1)
   }
 
-  /** URL of the home, which is chosen first if there is none. */
+  /** Returns the URL of the home endpoint, choosing one first if necessary. */
   async home(): Promise<string> {
     const { url } = await this.#findHome()
     return url
@@ -108,7 +113,10 @@ export class ClusterTopics {
     }
   }
 
-  /** The connection of this client is gone. If it was the home's, the subscriptions move. */
+  /**
+   * Handles the loss of a connection. If it was the connection to the home endpoint, the
+   * subscriptions move.
+   */
   lost(client: NodeClient): void {
     if (this.#home?.client !== client) return
     this.#home = undefined
@@ -117,7 +125,7 @@ export class ClusterTopics {
       this.#findHome().catch(() => this.#retryLater())
   }
 
-  /** Moves all subscriptions to a better endpoint, while the old one still delivers. */
+  /** Moves all subscriptions to a better endpoint while the old one is still delivering. */
   leave(): void {
     if (this.#home !== undefined) this.lost(this.#home.client)
   }
@@ -139,7 +147,8 @@ export class ClusterTopics {
   async #chooseHome(): Promise<Home> {
     try {
       let found = await this.#connect()
-      // If the connection was closing when it was chosen, its end was reported before this.
+      // A connection that was closing when it was chosen has already reported its loss, so `lost`
+      // will not be called for it again. Choose another.
       while (found.client.state === 'closed' && this.#closed === undefined)
         found = await this.#connect()
       if (this.#closed !== undefined) throw this.#closed
@@ -156,7 +165,10 @@ export class ClusterTopics {
     }
   }
 
-  /** If the home is lost meanwhile, the next one will do: no message has come through this one. */
+  /**
+   * Subscribes on the home endpoint. If that is lost in the meantime, retrying on the next one is
+   * safe, because no message has been delivered yet.
+   */
   async #subscribeAtHome(held: Held, backlogSeconds: number): Promise<void> {
     for (;;) {
       const { client } = await this.#findHome()
@@ -169,7 +181,8 @@ export class ClusterTopics {
   }
 
   /**
-   * Subscribes at a new home. Repeats until the node accepts or refuses, or that home is lost too.
+   * Restores a subscription on a new home endpoint. Retries until the node accepts or refuses it,
+   * or until that endpoint is lost too.
    */
   async #resubscribe(held: Held, { client }: Home): Promise<void> {
     const { record } = held
@@ -199,7 +212,10 @@ export class ClusterTopics {
     record.missedSince = undefined
   }
 
-  /** Its connection may still live. What comes over both is given once. */
+  /**
+   * Ends the subscription on the previous home endpoint after the overlap period, since its
+   * connection may still be open. A message that arrives over both connections is delivered once.
+   */
   #endLater({ former }: Held, subscription: Subscription): void {
     function end(): void {
       cancel()
@@ -210,7 +226,7 @@ export class ClusterTopics {
     former.add(end)
   }
 
-  /** Ends a subscription that its owner wanted to keep. */
+  /** Ends a subscription that the application did not unsubscribe from. */
   async #end(held: Held, cause: Error): Promise<void> {
     this.#subscriptions.delete(held)
     for (const end of held.former) end()

@@ -26,8 +26,8 @@ interface Frame {
 }
 
 /**
- * What a node does with a call: a value to answer, or an error, or `silent`, or `lose` the
- * connection, or `stop` as a node does that ends, with the reason it gives.
+ * How a fake node handles a call. It returns a value or an error, does not answer (`silent`), drops
+ * the connection (`lose`), or shuts down with the given reason (`stop`).
  */
 type Answer =
   | { readonly value: unknown }
@@ -39,7 +39,7 @@ type Answer =
 interface FakeNode {
   readonly url: string
   isUp: boolean
-  /** What others say about it in the map. */
+  /** The entry for this node in the cluster map. */
   listed:
     | {
         node_id?: string
@@ -48,7 +48,7 @@ interface FakeNode {
         load?: { load_score: number; status?: string }
       }
     | undefined
-  /** Time a call takes. */
+  /** How long a call takes. */
   delayMs: number
   answer: (fun: string) => Answer
   refusesSubscriptions: boolean
@@ -61,7 +61,7 @@ interface FakeNode {
     readonly link: Link
   }[]
   readonly published: Record<string, unknown>[]
-  /** How it takes publications. */
+  /** How the node handles publications. */
   onPublish: 'acknowledge' | 'lose'
   notify(message: Partial<Message> & { messageId: string }): void
 }
@@ -274,7 +274,7 @@ function clusterOf(names: string, seed = 1) {
       await env.runUntil(() => outcome.isSettled, 60_000)
       return connecting
     },
-    /** Lets time pass until the promise settles. */
+    /** Advances virtual time until the promise settles. */
     async settled<T>(promise: Promise<T>): Promise<T> {
       const outcome = watch(promise)
       await env.runUntil(() => outcome.isSettled, 120_000)
@@ -455,7 +455,8 @@ describe('failover', () => {
     expect(cooling?.retryInMs).toBeGreaterThan(1_900)
     cluster.at('a').isUp = true
     await cluster.env.advance(2_001)
-    // Rested, but fifty points worse than the other until the failure is stale.
+    // The cooldown is over, but the endpoint scores fifty points worse than the other until its
+    // failure is stale.
     expect(await call()).toBe('b')
     await cluster.env.advance(30_000)
     expect(await call()).toBe('a')
@@ -675,7 +676,7 @@ describe('an answer lost with its connection', () => {
     expect(error.message).toContain("after 'pay' was sent")
     expect(cluster.at('b').calls).toEqual([])
     expect(client.stats()).toMatchObject({ resultsUnknown: 1, failovers: 0, repeated: 0 })
-    // The next one goes elsewhere.
+    // The next call goes to another node.
     expect(await cluster.settled(client.call('pay', 100))).toBe('b')
   })
 
@@ -788,7 +789,8 @@ describe('topics', () => {
         .at('b')
         .subscriptions.map(({ backlogSeconds, patterns }) => [patterns, backlogSeconds]),
     ).toEqual([
-      // Since the last word of the lost node, and five seconds more for clocks that differ.
+      // The backlog covers the time since the last frame from the lost node, plus five seconds for
+      // clock skew.
       [['t'], 25],
       [['u', 'v'], 0],
     ])
@@ -914,7 +916,7 @@ describe('connections', () => {
     expect(client.stats().connections).toBe(2)
     cluster.at('b').listed = undefined
     await cluster.env.advance(5_100)
-    // A seed stays known.
+    // The client never forgets a seed.
     expect(client.stats().connections).toBe(2)
     await cluster.env.advance(65_000)
     expect(client.stats().connections).toBe(1)

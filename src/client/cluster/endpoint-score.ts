@@ -1,43 +1,48 @@
 /**
- * Which endpoint gets a request: the load that its node reports, plus this client's own experience
- * with it.
+ * Scores endpoints to decide which one gets a request. The score is the load that the node reports,
+ * plus this client's own measurements.
  *
- * The lower the score, the better. Experience is the share of failures and the mean latency of the
- * last fifty requests, each multiplied by a weight; it counts only while it is fresh. Only
- * endpoints that are about equally good take turns: a rotation over unequal ones would send as much
- * to the busiest as to the idlest.
+ * A lower score is better. The measurements are the error rate and the mean latency of the last
+ * fifty requests, each multiplied by a weight, and they count only while they are fresh. Only
+ * endpoints that are about equally good take turns, because rotating over unequal ones would send
+ * as much to the busiest as to the idlest.
  */
 
 export interface ScoreWeights {
-  /** Points for each millisecond of mean latency. */
+  /** The points added for each millisecond of mean latency. */
   readonly latencyWeight: number
-  /** Points for an endpoint that fails always. */
+  /** The points added at an error rate of 100%. */
   readonly errorWeight: number
-  /** Experience older than this does not count. */
+  /** An endpoint's measurements are ignored once the latest one is older than this. */
   readonly healthStaleMs: number
 }
 
-/** A score and its parts. */
+/** The score of an endpoint and its components. A lower score is better. */
 export interface EndpointScore {
   readonly total: number
   readonly load: number
   readonly errors: number
   readonly latency: number
-  /** Between 0 and 1; null without fresh experience. */
+  /**
+   * The share of recent requests that failed, from 0 to 1. It is null if there are no fresh
+   * measurements.
+   */
   readonly errorRate: number | null
   readonly latencyMs: number | null
 }
 
 const SAMPLES_MAX = 50
 /**
- * Scores in the same tenth count as equal: by the default weight, ten milliseconds of latency do
- * not matter.
+ * Scores that round to the same tenth count as equal. With the default weight, that ignores latency
+ * differences of up to ten milliseconds.
  */
 const SCORE_RESOLUTION = 0.1
 
-/** A client's experience with one endpoint. */
+/** The recent latencies and failures that a client has observed on one endpoint. */
 export class EndpointHealth {
-  /** Outcomes in order, oldest first: latency in milliseconds, or a failure. */
+  /**
+   * The outcomes of recent requests, oldest first. Each is a latency in milliseconds or a failure.
+   */
   readonly #samples: (number | 'failed')[] = []
   readonly #weights: ScoreWeights
   #latencySum = 0
@@ -57,7 +62,7 @@ export class EndpointHealth {
   }
 
   #add(sample: number | 'failed', nowMs: number): void {
-    // Stale outcomes stay stale: today's answer must not bring back yesterday's failures.
+    // Discard stale outcomes first, so that a new answer does not make old failures count again.
     if (this.#isStale(nowMs)) for (const old of this.#samples.splice(0)) this.#count(old, -1)
     this.#heardMs = nowMs
     this.#count(sample, 1)
@@ -87,7 +92,7 @@ export class EndpointHealth {
   }
 }
 
-/** By score, then URL. */
+/** Compares endpoints by score, then by URL. */
 export function byScore(
   a: { readonly url: string; readonly score: EndpointScore },
   b: typeof a,
@@ -95,7 +100,10 @@ export function byScore(
   return rounded(a) - rounded(b) || (a.url < b.url ? -1 : 1)
 }
 
-/** The same list; at each `turn` it begins with another of those that are as good as the first. */
+/**
+ * Returns the list with the endpoints that tie for first place rotated by `turn`, so that they take
+ * turns in being first.
+ */
 export function rotated<T extends { readonly score: EndpointScore }>(
   ranked: readonly T[],
   turn: number,

@@ -1,6 +1,6 @@
 /**
- * One type for all that the programs of a fabric offer one another, and what follows from it for
- * each name.
+ * Types that describe everything the applications of a fabric offer one another in a single type,
+ * and derive from it the types for each function, topic and queue.
  *
  * @example
  * interface Shop {
@@ -12,19 +12,20 @@
 import type { StandardSchema } from '../../base/index.ts'
 
 /**
- * An object that is no function: an interface of functions may have one that is called `queues`.
+ * An object that is not a function. This keeps a plain interface of functions from being taken for
+ * an `Api` just because it has a function named `queues`.
  */
 type Table = object & { readonly [Symbol.hasInstance]?: never }
 
 /**
- * Functions, topics and queues by name. A section that is left out stays untyped.
- * - `functions`: the signature of each.
- * - `topics`: the payload of each. In a key, `*` stands for one word of a topic and `#` for any
- *   number.
- * - `queues`: the payload of each; or a signature, whose parameter is the payload and whose result
- *   is that of the job.
+ * Describes functions, topics and queues by name. A section that is omitted stays untyped.
+ * - `functions` maps each name to a signature.
+ * - `topics` maps each topic to a payload type. In a key, `*` matches one word of a topic and `#`
+ *   matches any number of words.
+ * - `queues` maps each name to a payload type, or to a signature whose parameter is the payload and
+ *   whose return type is the job's result.
  *
- * The type of a contract is such a type too: `typeof defineContract({ … })`.
+ * The type of a contract is also an `Api`: `typeof defineContract({ … })`.
  */
 export type Api =
   | { readonly functions: Table }
@@ -32,8 +33,8 @@ export type Api =
   | { readonly queues: Table }
 
 /**
- * `T` only if the caller has named an API: calls without a type argument go on to the untyped
- * overload.
+ * Resolves to `T` only if the caller gave an API as the type argument. Calls without a type
+ * argument fall through to the untyped overload.
  */
 export type WhereNamed<A, T> = [A] extends [never] ? never : 0 extends 1 & A ? never : T
 
@@ -41,14 +42,17 @@ type Section<A, Name extends string, Untyped> = A extends { readonly [N in Name]
   ? Entries
   : Untyped
 
-/** Senders give what a schema accepts, and receivers get what it makes of that. */
+/** Selects a side of a schema. Senders pass its input type, and receivers get its output type. */
 type Side = 'input' | 'output'
 
 type ValueOf<Entry, S extends Side> = [Entry] extends [StandardSchema<infer In, infer Out>]
   ? { input: In; output: Out }[S]
   : Entry
 
-/** Trailing parameters that may be `undefined` may be left out. */
+/**
+ * The argument list for a list of schemas. Trailing parameters that accept `undefined` are
+ * optional.
+ */
 type ArgumentsOf<Schemas, S extends Side> = Schemas extends readonly [infer First, ...infer Rest]
   ? [[undefined, []]] extends [[ValueOf<First, S>, ArgumentsOf<Rest, S>]]
     ? [ValueOf<First, S>?, ...ArgumentsOf<Rest, S>]
@@ -59,12 +63,14 @@ type SignatureOf<Entry, S extends Side> = Entry extends { readonly params: infer
   ? (...args: ArgumentsOf<Schemas, S>) => DeclaredResult<Entry, 'returns'>
   : Entry
 
-/** Results are not checked, so they arrive as they were returned. */
+/**
+ * Results are not validated, so they arrive as they were returned and have the schema's input type.
+ */
 type DeclaredResult<Entry, Key extends string> = Entry extends { readonly [K in Key]: infer Schema }
   ? ValueOf<Schema, 'input'>
   : unknown
 
-/** The functions as their callers see them. */
+/** The signatures of an API's functions, as their callers see them. */
 export type FunctionsOf<A> = A extends { readonly functions: infer F }
   ? { [Name in keyof F]: SignatureOf<F[Name], 'input'> }
   : { [name: string]: (...args: unknown[]) => unknown }
@@ -72,8 +78,8 @@ export type FunctionsOf<A> = A extends { readonly functions: infer F }
 export type FunctionName<A> = keyof FunctionsOf<A> & string
 
 /**
- * What `register` takes for a name.
- * @template Before parameters in front of those of the caller
+ * The type of the handler that `register` accepts for a function name.
+ * @template Before The parameters that precede the caller's arguments.
  */
 export type Implementation<A, Name, Before extends unknown[] = []> = A extends {
   readonly functions: infer F
@@ -100,7 +106,7 @@ type JobOf<A, Q, S extends Side> = Q extends QueueName<A> ? Job<Queues<A>[Q], S>
 export type SentPayload<A, Q> = JobOf<A, Q, 'input'>['payload']
 export type ConsumedPayload<A, Q> = JobOf<A, Q, 'output'>['payload']
 export type JobResult<A, Q> = JobOf<A, Q, 'input'>['result']
-/** What the handler of a queue returns. */
+/** The return type of a queue's handler. */
 export type HandlerResult<A, Q> = JobResult<A, Q> | PromiseLike<JobResult<A, Q>>
 export type SentPayloads<A> = { [Q in QueueName<A>]: SentPayload<A, Q> }
 
@@ -109,14 +115,14 @@ type TopicKey<A> = keyof Topics<A> & string
 
 type Words<Topic> = Topic extends `${infer First}.${infer Rest}` ? [First, ...Words<Rest>] : [Topic]
 
-/** The topics of a key, as far as a template can express them. */
+/** The topics that match a key, as precisely as a template literal type can express them. */
 type Expanded<Key> = Key extends `${infer First}.${infer Rest}`
   ? `${Expanded<First>}.${Expanded<Rest>}` | (Rest extends '#' ? Expanded<First> : never)
   : Key extends '*' | '#'
     ? string
     : Key & string
 
-/** Includes `true` if some topic matches both lists of words. */
+/** This union includes `true` if some topic matches both lists of words. */
 type Overlap<A, B> = A extends ['#', ...infer RestOfA]
   ? Overlap<RestOfA, B> | (B extends [unknown, ...infer RestOfB] ? Overlap<A, RestOfB> : false)
   : B extends ['#', ...unknown[]]
@@ -136,8 +142,8 @@ type Overlapping<Key, Pattern> = Key extends unknown
   : never
 
 /**
- * The keys that describe what a topic or a pattern matches. A topic that is a key itself has only
- * that one.
+ * The keys of `topics` that apply to a topic or pattern. If a topic is itself a key, only that key
+ * applies.
  */
 type KeysFor<A, Pattern> = Pattern extends `${string}${'*' | '#'}${string}`
   ? Overlapping<TopicKey<A>, Pattern>
@@ -151,7 +157,10 @@ export type PublishedPayload<A, Topic> = {
   [Key in TopicKey<A>]: ValueOf<Topics<A>[Key], 'input'>
 }[KeysFor<A, Topic> & TopicKey<A>]
 
-/** A pattern that matches some topic. For any other, the compiler lists the keys. */
+/**
+ * Accepts a pattern that matches at least one declared topic. For any other pattern, the compiler's
+ * error lists the declared keys.
+ */
 export type KnownPattern<A, Pattern> = Pattern extends unknown
   ? [KeysFor<A, Pattern>] extends [never]
     ? TopicKey<A>
@@ -159,8 +168,8 @@ export type KnownPattern<A, Pattern> = Pattern extends unknown
   : never
 
 /**
- * The messages of a pattern: a union that `topic` tells apart.
- * @template Base the other members of a message
+ * The messages that match a pattern, as a union discriminated by `topic`.
+ * @template Base The other members of a message.
  */
 export type MessageFor<A, Pattern, Base> = {
   [Key in TopicKey<A>]: Base & {

@@ -1,6 +1,6 @@
 /**
- * Checks the events and queue messages of one client or node against a contract, as they leave and
- * as they arrive.
+ * Validates the outgoing and incoming events and queue messages of one client or node against a
+ * contract.
  */
 import {
   type Clock,
@@ -31,7 +31,10 @@ export interface ResultStripping {
   reporting(report: Report): Report
 }
 
-/** Between two log lines about skipped events: a faulty publisher sends many. */
+/**
+ * The minimum time between two log lines about skipped events. A faulty publisher sends many
+ * invalid events.
+ */
 const LOG_INTERVAL_MS = 10_000
 
 export class ContractChecks {
@@ -41,7 +44,7 @@ export class ContractChecks {
   readonly #jobResults = new Map<string, StandardSchema | undefined>()
   readonly #functions: NonNullable<ContractSchemas['functions']>
   readonly #topics: ReadonlyMap<string, StandardSchema>
-  /** The keys of topics with wildcards, in the order of the contract. */
+  /** The topic keys that contain wildcards, with their schemas, in contract order. */
   readonly #patterns: readonly (readonly [string, StandardSchema])[]
   readonly #outgoing = new InOrder()
   #eventsSkipped = 0
@@ -113,14 +116,14 @@ export class ContractChecks {
   }
 
   /**
-   * The handler and options of a consumer that checks each message first, and gives up those that
-   * do not fit.
+   * Wraps the handler and options of a consumer, so that it validates each message first and does
+   * not retry invalid ones.
    */
   consuming(queue: string, handle: Handler, options: ConsumeOptions): [Handler, ConsumeOptions] {
     const schema = this.#queues.get(queue)
     if (schema === undefined) return [handle, options]
-    // A SchemaError of the handler is about something else, and a schema that throws may work next
-    // time: both are retried.
+    // Only messages that fail validation skip their retries. A SchemaError thrown by the handler is
+    // about other data, and a schema that throws may work next time, so both cases are retried.
     const invalid = new WeakSet<QueuedMessage>()
     const check: Handler = async (message) => {
       try {
@@ -137,7 +140,10 @@ export class ContractChecks {
     return [check, { ...options, backoff }]
   }
 
-  /** A receiver that passes valid events to `receive`, in their order, and skips the others. */
+  /**
+   * Returns a callback that passes valid events to `receive` in their original order, and skips
+   * invalid ones.
+   */
   receiving<M extends Message>(receive: (message: M) => unknown): (message: M) => unknown {
     const order = new InOrder()
     return (message) => {
@@ -147,7 +153,7 @@ export class ContractChecks {
         schema ? conform(schema, payload, 'payload', `event on ${topic}`) : { value: payload }
       let isPassedOn = false
       const skip = (error: unknown): void => {
-        // The subscription reports what its receiver throws.
+        // An error thrown by `receive` is rethrown, so that the subscription reports it.
         if (isPassedOn) throw error
         this.skipped(message.publisher, error)
       }
@@ -164,8 +170,8 @@ export class ContractChecks {
   }
 
   /**
-   * Counts an event that failed its check where no caller can get the error, and logs it unless
-   * another was logged just now.
+   * Counts an event that failed validation where there is no caller to receive the error. The event
+   * is logged unless another one was logged recently.
    */
   skipped(publisher: string, error: unknown): void {
     this.#eventsSkipped++
@@ -183,7 +189,8 @@ export class ContractChecks {
     what: string,
     pass: (payload: unknown) => T,
   ): T | Promise<T> {
-    // What the receiver will check is the JSON form: a Date, for example, arrives as a text.
+    // Validate the JSON form, because that is what the receiver will validate. A Date, for example,
+    // arrives as a string.
     const check = (): Conforming | Promise<Conforming> => {
       if (schema === undefined) return { value: payload }
       const json = parseJson(encodeJson(payload))

@@ -1,6 +1,6 @@
 /**
- * A contract: the schemas of functions, topics and queues, as one value that all programs of a
- * fabric import.
+ * A contract holds the schemas of functions, topics and queues in one value that all applications
+ * of a fabric import.
  */
 import {
   type Env,
@@ -13,11 +13,11 @@ import { InvalidOptionError } from '../../wire/browser.ts'
 import { ContractChecks } from './checks.ts'
 import type { ContractSchemas } from './schemas.ts'
 
-/** What {@link defineContract} returns. */
+/** The type that {@link defineContract} returns. */
 export interface Contract extends ContractSchemas {
   /**
-   * The checks of one client or node. They come with the contract, so that a bundle without one has
-   * none of their code.
+   * Creates the validators for one client or node. They are attached to the contract so that a
+   * bundle without a contract includes none of their code.
    */
   readonly createChecks: (env: Pick<Env, 'clock' | 'log'>) => ContractChecks
 }
@@ -69,7 +69,10 @@ export function defineContract<const S extends ContractSchemas>(
   return { ...given, createChecks: (env) => new ContractChecks(env, given) }
 }
 
-/** @throws InvalidOptionError */
+/**
+ * @throws {InvalidOptionError} If the member `needed` is missing, or a member is unknown or
+ *   invalid.
+ */
 function demand(
   what: string,
   given: object,
@@ -82,7 +85,10 @@ function demand(
   if (problem !== undefined) throw new InvalidOptionError(problem)
 }
 
-/** @throws InvalidOptionError */
+/**
+ * @throws {InvalidOptionError} If the entry is not a schema, or a wildcard in the key is not a
+ *   whole word.
+ */
 function checkTopic(key: string, entry: StandardSchema): void {
   if (!isStandardSchema(entry))
     throw new InvalidOptionError(`topic '${key}' needs ${schema.wanted}`)

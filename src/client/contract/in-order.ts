@@ -1,6 +1,6 @@
 /**
- * Keeps messages in their order while an asynchronous schema checks some of them. With synchronous
- * schemas, nothing waits.
+ * Keeps messages in order while an asynchronous schema validates some of them. With synchronous
+ * schemas, no message has to wait.
  */
 import { isThenable } from '../../base/index.ts'
 import type { Conforming } from '../../wire/browser.ts'
@@ -9,7 +9,7 @@ import { TooManyPendingError } from '../errors.ts'
 const WAITING_MAX = 10_000
 
 export class InOrder {
-  /** Resolves when the latest message has been passed on, or has failed. */
+  /** Resolves when the most recent message has been passed on or has failed. */
   #last: Promise<unknown> = Promise.resolve()
   #waiting = 0
 
@@ -19,10 +19,11 @@ export class InOrder {
   }
 
   /**
-   * Starts `check` at once, and calls `pass` after those of all earlier messages. Later ones do not
-   * wait for what `pass` returns.
-   * @returns what `pass` returns; as a promise if it had to wait
-   * @throws what `check` and `pass` throw, and TooManyPendingError
+   * Starts `check` immediately, and calls `pass` once it has been called for all earlier messages.
+   * Later messages do not wait for the value that `pass` returns.
+   * @returns The result of `pass`, wrapped in a promise if the message had to wait.
+   * @throws Any error of `check` or `pass`, or TooManyPendingError if too many messages are
+   *   waiting.
    */
   run<T>(
     check: () => Conforming | Promise<Conforming>,

@@ -1,21 +1,23 @@
-/** What a contract declares. */
+/** The schemas that a contract declares. */
 import type { StandardSchema } from '../../base/index.ts'
 
 export interface ContractSchemas {
   /**
-   * A schema for each parameter, in order. `returns` gives the type and the documentation of the
-   * result.
+   * The schemas of each function. `params` has one schema for each parameter, in order. `returns`
+   * provides the type and the documentation of the result.
    */
   readonly functions?: ByName<{
     readonly params: readonly StandardSchema[]
     readonly returns?: StandardSchema | undefined
   }>
   /**
-   * The payload of each topic. A topic that is no key itself has the first key whose `*` and `#`
-   * match it.
+   * The payload schema of each topic. A topic that is not itself a key uses the first key whose `*`
+   * and `#` wildcards match it.
    */
   readonly topics?: ByName<StandardSchema>
-  /** The payload of each queue. `result` gives the type of what its handler returns. */
+  /**
+   * The payload schema of each queue. `result` provides the type that the queue's handler returns.
+   */
   readonly queues?: ByName<
     | StandardSchema
     | { readonly payload: StandardSchema; readonly result?: StandardSchema | undefined }

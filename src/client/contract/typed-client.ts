@@ -1,6 +1,6 @@
 /**
- * Clients whose names and payloads follow from an {@link Api}. They are the same objects as other
- * clients: only the compiler sees a difference.
+ * Client types whose names and payloads are derived from an {@link Api}. At run time they are
+ * ordinary clients. Only the compiler sees a difference.
  */
 import type {
   Member,
@@ -33,7 +33,7 @@ import type {
   TopicName,
 } from './api-types.ts'
 
-/** Of clients and nodes alike. {@link Client} describes the methods. */
+/** The typed queue methods that clients and nodes share. They are documented on {@link Client}. */
 export interface TypedQueueMethods<A> {
   /** See {@link Client.send}. */
   send<Q extends QueueName<A>>(
@@ -63,7 +63,10 @@ export interface TypedQueueMethods<A> {
   ): Consumer
 }
 
-/** Of clients and nodes alike. The type argument is what members pass as `presence`. */
+/**
+ * The typed presence methods that clients and nodes share. Their type argument is the data that
+ * members pass as `presence`.
+ */
 export interface TypedPresence<A> {
   /** See {@link Presence.presence}. */
   presence<T = unknown>(topic: TopicName<A>): Promise<readonly Member<T>[]>
@@ -98,7 +101,10 @@ interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A> {
 
 type Retyped = keyof TypedMethods<unknown> | 'publish'
 
-/** What `connect<Shop>()` returns. `untyped` takes any name. */
+/**
+ * The client that `connect<Shop>()` returns. Use its `untyped` property for names that the API does
+ * not declare.
+ */
 export interface TypedClient<A> extends Omit<Client<FunctionsOf<A>>, Retyped>, TypedMethods<A> {
   /** See {@link Client.publish}. */
   publish<T extends TopicName<A>>(
@@ -108,7 +114,10 @@ export interface TypedClient<A> extends Omit<Client<FunctionsOf<A>>, Retyped>, T
   ): Promise<void>
 }
 
-/** What `connectCluster<Shop>()` returns. `untyped` takes any name. */
+/**
+ * The client that `connectCluster<Shop>()` returns. Use its `untyped` property for names that the
+ * API does not declare.
+ */
 export interface TypedClusterClient<A>
   extends Omit<ClusterClient<FunctionsOf<A>>, Retyped>,
     TypedMethods<A> {

@@ -1,13 +1,16 @@
-/** What a consumer asks of its queue after a failure: another attempt, and when, or none. */
+/**
+ * Decides what a consumer asks its queue to do after a failure: retry the message, and when, or
+ * give up on it.
+ */
 import { InvalidOptionError } from '../../wire/browser.ts'
 import type { QueuedMessage } from './queued-message.ts'
 
 /**
- * Decides how long a message waits after a failed attempt. The queue still gives the message up
+ * Decides how long a message waits after a failed attempt. The queue still dead-letters the message
  * after its `max_retries`.
- * @param attempt the one that failed, from 1
- * @returns seconds; `false` to make the message a dead letter at once; `undefined` for
- *   `retryDelaySeconds` or the setting of the queue
+ * @param attempt The number of the attempt that failed, starting at 1.
+ * @returns The delay in seconds, `false` to dead-letter the message immediately, or `undefined` to
+ *   use `retryDelaySeconds` or else the queue's setting.
  */
 export type Backoff = (
   attempt: number,
@@ -15,15 +18,16 @@ export type Backoff = (
   message: QueuedMessage,
 ) => number | false | undefined
 
-/** Arguments of `queue_nack` that differ from those of a consumer without a backoff function. */
+/** The `queue_nack` arguments that a backoff function overrides. */
 export interface Retry {
   readonly requeue?: false
   readonly delay_seconds?: number
 }
 
 /**
- * @param onMistake gets what `backoff` throws, or an error about its answer. The message is then
- *   retried as without the function
+ * Calls a backoff function and converts its answer into `queue_nack` arguments.
+ * @param onMistake Receives the error if `backoff` throws or returns an invalid value. The message
+ *   is then retried as if there were no backoff function.
  */
 export function retryOf(
   backoff: Backoff,

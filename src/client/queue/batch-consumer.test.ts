@@ -4,7 +4,7 @@ import { HandlerTimeoutError, JOB_HEADER } from '../../wire/browser.ts'
 import { BatchConsumer, type BatchHandler, type ConsumeBatchOptions } from './batch-consumer.ts'
 import { QueueConsumer } from './consumer.ts'
 
-/** A consumer of batches at a queue that delivers each message once. */
+/** Starts a batch consumer on a queue that delivers each message once. */
 function start(handle: BatchHandler<number>, options: ConsumeBatchOptions, headers = {}) {
   const env = createVirtualEnv({ seed: 1 })
   const waiting: number[] = []

@@ -1,7 +1,7 @@
 /**
- * A consumer that passes several messages to its function at a time. It stands on a consumer of
- * single messages, which takes, extends and acknowledges them: to that one, a message is being
- * handled until its batch has ended.
+ * A consumer that passes several messages to its handler at a time. It is built on a single-message
+ * consumer, which receives, extends and acknowledges the messages. That consumer treats a message
+ * as being handled until its batch has finished.
  */
 import type { Env, LogScope } from '../../base/index.ts'
 import { InvalidOptionError } from '../../wire/browser.ts'
@@ -11,37 +11,37 @@ import { HandledMessage, type QueuedMessage } from './queued-message.ts'
 import { type HandlerEnv, runHandler } from './run-handler.ts'
 
 export interface ConsumeBatchOptions extends Omit<ConsumeOptions, 'concurrency' | 'timeoutMs'> {
-  /** Most messages in a batch. Default 10. */
+  /** The maximum number of messages in a batch. Defaults to 10. */
   readonly size?: number | undefined
   /**
-   * How long a batch that could begin waits for more messages. Default 50. A full one begins at
-   * once.
+   * How long an incomplete batch that is ready to start waits for more messages. A full batch
+   * starts immediately. Defaults to 50 ms.
    */
   readonly waitMs?: number | undefined
-  /** Batches handled at the same time. Default 1. */
+  /** How many batches are handled at the same time. Defaults to 1. */
   readonly concurrency?: number | undefined
   /**
-   * Longest time for the function to handle a batch; default: as long as it takes. Then all its
-   * messages have failed.
+   * How long the handler may take for one batch. If it takes longer, all messages in the batch
+   * fail. By default there is no limit.
    */
   readonly timeoutMs?: number | undefined
 }
 
-/** The batch that a function handles. */
+/** The batch that is being handled. It is passed to the handler as its second argument. */
 export interface Batch {
   /**
-   * Fails one message, as if a function that had it alone had thrown `error`. The others are
-   * acknowledged when the function returns.
-   * @throws InvalidOptionError if the message is not in this batch
+   * Fails one message, as if a single-message handler had thrown `error`. The other messages are
+   * acknowledged when the handler returns.
+   * @throws {InvalidOptionError} If the message is not in this batch.
    */
   fail(message: QueuedMessage, error: unknown): void
-  /** Aborts when the `timeoutMs` of the consumer is over. */
+  /** Aborts when the batch exceeds the consumer's `timeoutMs`. */
   readonly signal: AbortSignal
 }
 
 export type BatchHandler<T> = (messages: QueuedMessage<T>[], batch: Batch) => unknown
 
-/** Starts the consumer of single messages. */
+/** Starts the underlying single-message consumer. */
 type Consume<T> = (
   handle: (message: QueuedMessage<T>) => unknown,
   options: ConsumeOptions,
@@ -63,14 +63,23 @@ export class BatchConsumer<T> implements Consumer {
   readonly #options: ConsumeBatchOptions
   readonly #size: number
   readonly #consumer: Consumer
-  /** Taken from the queue, and in no batch yet: at most `size` times `concurrency`. */
+  /**
+   * The messages that have been received but are not in a batch yet. There are at most `size` times
+   * `concurrency`.
+   */
   readonly #collected: Member<T>[] = []
-  /** Batches that may begin before one has ended. */
+  /** How many more batches may start before a running one has to finish. */
   #freePlaces: number
-  /** Set while a batch waits for more messages. */
+  /**
+   * Cancels the timer of a batch that is waiting for more messages. It is set only during that
+   * wait.
+   */
   #cancelWait: (() => void) | undefined
   #isStopping = false
-  /** All messages of a batch fail with the same error, which is logged once. */
+  /**
+   * The last error that was logged. All messages of a batch fail with the same error, which is
+   * logged only once.
+   */
   #loggedError: unknown
 
   constructor(
@@ -103,7 +112,9 @@ export class BatchConsumer<T> implements Consumer {
     return this.#consumer.running - this.#collected.length
   }
 
-  /** Messages that were collected are still handled, without waiting for more. */
+  /**
+   * Stops the consumer. The messages already collected are still handled, without waiting for more.
+   */
   readonly stop = (): Promise<void> => {
     this.#isStopping = true
     this.#options.signal?.removeEventListener('abort', this.stop)
@@ -126,7 +137,7 @@ export class BatchConsumer<T> implements Consumer {
     })
   }
 
-  /** A job was cancelled. It does not run, unless its batch has begun. */
+  /** Removes a cancelled job so that it does not run, unless its batch has already started. */
   #withdraw(member: Member<T>): void {
     const place = this.#collected.indexOf(member)
     if (place === -1) return
@@ -141,8 +152,8 @@ export class BatchConsumer<T> implements Consumer {
   }
 
   /**
-   * The wait counts from when a place is free: else a backlog would be handled in the small batches
-   * that a slow start has left.
+   * Starts as many batches as possible. The wait for more messages begins only when a slot is free.
+   * Otherwise, the small batches of a slow start would persist while a backlog is processed.
    */
   #beginBatches(): void {
     while (this.#freePlaces > 0 && this.#collected.length > 0) {
@@ -155,7 +166,7 @@ export class BatchConsumer<T> implements Consumer {
     }
   }
 
-  /** Never rejects. */
+  /** Runs one batch and settles its messages. Never rejects. */
   async #runBatch(): Promise<void> {
     this.#endWait()
     this.#freePlaces--
@@ -175,7 +186,9 @@ export class BatchConsumer<T> implements Consumer {
     this.#beginBatches()
   }
 
-  /** @param failures gets the messages that the function fails one by one */
+  /**
+   * @param failures Collects the messages that the handler fails individually with `batch.fail`.
+   */
   #callHandler(
     messages: readonly QueuedMessage<T>[],
     failures: Map<QueuedMessage, unknown>,
@@ -194,7 +207,7 @@ export class BatchConsumer<T> implements Consumer {
     }
     return runHandler(this.#env, {
       timeoutMs: this.#options.timeoutMs,
-      // A copy, which the function may sort or empty.
+      // Pass a copy, so that the handler may sort or empty it.
       handle: () => this.#handle([...messages], batch),
       onGiveUp(error, running) {
         controller.abort(error)

@@ -8,8 +8,8 @@ const CANCEL = 'queue_cancel_receive'
 const UNKNOWN = new CommandNotFoundError({ code: 1001, message: 'Command not found' })
 
 /**
- * Consumes messages 1 to 4, two at a time, from a node of which only some functions are known.
- * @returns what it was asked, in order
+ * Consumes messages 1 to 4, two at a time, from a node that supports only the `known` functions.
+ * @returns The requests that the node received, in order.
  */
 async function consumed(known: readonly string[]): Promise<string[]> {
   const asked: string[] = []

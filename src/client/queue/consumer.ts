@@ -1,10 +1,10 @@
 /**
- * A consumer of a queue: takes messages, passes them to a function, and acknowledges each when the
- * function has returned. If the function throws, the message goes back to the queue.
+ * A queue consumer. It receives messages, passes them to a handler, and acknowledges each one when
+ * the handler returns. If the handler throws, the message goes back to the queue.
  *
- * A message is handled at least once. It is delivered again if its function threw, if the
- * acknowledgement was lost, or if the node of the queue heard nothing from the client for the
- * visibility timeout of the message: while the function runs, the client extends that time.
+ * A message is handled at least once. It is redelivered if the handler threw, if the
+ * acknowledgement was lost, or if the queue's node heard nothing from the client within the
+ * message's visibility timeout. The client keeps extending that timeout while the handler runs.
  */
 
 import {
@@ -39,14 +39,20 @@ import { needsWatching, runHandler } from './run-handler.ts'
 import { createWorkExtender, type Work, type WorkExtender } from './work-extender.ts'
 
 export interface ConsumeOptions {
-  /** Messages handled at the same time. Default 1: one after another, in the order of the queue. */
+  /**
+   * How many messages are handled at the same time. Defaults to 1, which handles them one after
+   * another in queue order.
+   */
   readonly concurrency?: number | undefined
   /**
-   * How long a message waits for its next delivery after its function threw; default: the setting
-   * of the queue.
+   * How long a message waits for redelivery after the handler threw. Defaults to the queue's
+   * setting.
    */
   readonly retryDelaySeconds?: number | undefined
-  /** Decides that for each failure, or gives the message up: `(attempt) => 2 ** attempt`. */
+  /**
+   * Computes the retry delay for each failure, or dead-letters the message. For example, `(attempt)
+   * => 2 ** attempt` backs off exponentially.
+   */
   readonly backoff?: Backoff | undefined
   /**
    * Longest time for the function to handle a message; default: as long as it takes. Then the
@@ -54,29 +60,30 @@ export interface ConsumeOptions {
    * that key until the function has ended, but no longer than its visibility timeout.
    */
   readonly timeoutMs?: number | undefined
-  /** Stops the consumer, like {@link Consumer.stop}. */
+  /** Aborting this signal stops the consumer, like {@link Consumer.stop}. */
   readonly signal?: AbortSignal | undefined
   /**
-   * Called when the function threw, with the message it got, and when the queue can not be reached.
-   * Default: both are logged.
+   * Called when the handler throws, with the message that it was handling. It is also called,
+   * without a message, when the queue cannot be reached. By default, both kinds of error are
+   * logged.
    */
   readonly onError?: ((error: unknown, message?: QueuedMessage) => void) | undefined
 }
 
 export interface Consumer extends AsyncDisposable {
   readonly queue: string
-  /** Messages that are being handled now. */
+  /** The number of messages that are being handled now. */
   readonly running: number
   /**
-   * Takes no more messages. Resolves when those under way have been handled and acknowledged; never
-   * rejects.
+   * Stops receiving messages. Resolves when the messages in progress have been handled and
+   * acknowledged. Never rejects.
    */
   stop(): Promise<void>
 }
 
 export interface ConsumerDeps {
   readonly env: Env
-  /** Undefined: it is not known, as in a browser. */
+  /** Identifies the application. It is undefined if that is unknown, as in a browser. */
   readonly program?: ProgramName | undefined
   call(
     options: { readonly kwargs: Readonly<Record<string, unknown>>; readonly timeoutMs: number },
@@ -98,7 +105,7 @@ interface TakenMessage {
   readonly created_at: number
 }
 
-/** How long a node holds a request for messages while the queue is empty. */
+/** How long the node holds a receive request open while the queue is empty (long poll). */
 const WAIT_SECONDS = 20
 /**
  * The same while handlers run. A Python node answers the requests of a connection one after the
@@ -107,18 +114,23 @@ const WAIT_SECONDS = 20
 const BUSY_WAIT_SECONDS = 1
 /** How long a stopping consumer waits for the node to end its open request for messages. */
 const CANCEL_TIMEOUT_MS = 2_000
-/** Timeout of each request: the client's own limit may be shorter than the wait. */
+/**
+ * The timeout of each request. It is set explicitly because the client's default may be shorter
+ * than the long poll.
+ */
 const TIMEOUT_MS = 35_000
 const PAUSE_INITIAL_MS = 250
 const PAUSE_MAX_MS = 30_000
-/** How often an acknowledgement is sent again when its connection was lost. */
+/**
+ * The maximum number of attempts to send an acknowledgement when the connection keeps being lost.
+ */
 const SETTLE_ATTEMPTS = 5
 /**
- * Messages that may wait for the answer to their acknowledgement, besides as many as are handled at
- * the same time.
+ * How many messages may be waiting for the queue to confirm their acknowledgement, in addition to
+ * the consumer's concurrency.
  */
 const UNANSWERED_MAX = 1_000
-/** Of a message that does not name its own. */
+/** The visibility timeout assumed for a message that does not specify one. */
 const VISIBILITY_SECONDS = 30
 
 export class QueueConsumer<T> implements Consumer {
@@ -131,7 +143,7 @@ export class QueueConsumer<T> implements Consumer {
   readonly #subscriberId: string
   readonly #extender: WorkExtender
   readonly #stopped = Promise.withResolvers<void>()
-  /** Of running jobs, to learn that they are cancelled. Made for the first job. */
+  /** Watches running jobs to detect their cancellation. It is created for the first job. */
   #followers: JobFollowers | undefined
   #isStopping = false
   /** The open request for messages. It resolves when its messages have been passed on. */
@@ -140,17 +152,19 @@ export class QueueConsumer<T> implements Consumer {
   #cancelling: Promise<void> | undefined
   /** Each function ends one wait of {@link #outwait}. */
   readonly #outwaiting = new Set<() => void>()
-  /** Messages that are being handled. */
+  /** The number of messages that are being handled. */
   #running = 0
-  /** Messages here, until the queue has answered what became of them. */
+  /**
+   * The number of messages that were received and whose outcome the queue has not yet confirmed.
+   */
   #open = 0
-  /** In this turn, and to be acknowledged together. */
+  /** The messages handled in this turn of the event loop, which are acknowledged together. */
   #handled: Work[] = []
-  /** Nodes of older releases can not extend messages. */
+  /** Nodes of older releases cannot extend the visibility timeout of a message. */
   #canExtend = true
-  /** They take acknowledgements one by one, too. */
+  /** Nodes of older releases accept acknowledgements only one at a time. */
   #canAcknowledgeMany = true
-  /** Ends the present pause, or the present wait for a free place. */
+  /** Ends the current backoff pause, or the current wait for a free slot. */
   #wake: () => void = () => {}
 
   constructor(
@@ -178,7 +192,7 @@ export class QueueConsumer<T> implements Consumer {
     return this.#running
   }
 
-  /** Resolves when the consumer has stopped, whoever stopped it. */
+  /** Resolves when the consumer has stopped, for whatever reason. */
   get stopped(): Promise<void> {
     return this.#stopped.promise
   }
@@ -216,7 +230,7 @@ export class QueueConsumer<T> implements Consumer {
         await this.#woken()
         continue
       }
-      // First, since the queue may hold back messages until these have ended.
+      // Acknowledge first, because the queue may hold back other messages until these are settled.
       this.#acknowledge()
       try {
         this.#receiving = this.#receive()
@@ -240,8 +254,8 @@ export class QueueConsumer<T> implements Consumer {
       wait_seconds: this.#running > 0 ? BUSY_WAIT_SECONDS : WAIT_SECONDS,
     })
     for (const message of taken as readonly TakenMessage[]) void this.#work(message)
-    // Functions that returned at once have made room: the next request asks for as many messages
-    // again, and goes with their acknowledgements.
+    // Yield once, so that handlers that returned immediately free their slots. The next request
+    // then asks for as many messages again, and is sent together with their acknowledgements.
     await undefined
   }
 
@@ -284,7 +298,7 @@ export class QueueConsumer<T> implements Consumer {
     cancel()
   }
 
-  /** Handles one message, and settles it. Never rejects. */
+  /** Handles one message and settles it. Never rejects. */
   async #work(taken: TakenMessage): Promise<void> {
     if (this.#isStopping) return this.#giveBack(taken)
     const { attempt, message_id: messageId, options = {} } = taken
@@ -331,7 +345,8 @@ export class QueueConsumer<T> implements Consumer {
         const ended = this.#outwait(stillRunning, timeoutSeconds * 1000)
         void ended.then(settle).then(() => this.#end(work))
       } else {
-        // The next message waits until this one is back: it may have to go first.
+        // Keep the slot until this message is back in the queue, because it may have to be
+        // delivered before the next one.
         await settle()
         this.#end(work)
       }
@@ -381,8 +396,8 @@ export class QueueConsumer<T> implements Consumer {
   }
 
   /**
-   * Gives a message back whose function has thrown. Never rejects.
-   * @param isFinal another attempt would end in the same way
+   * Returns a message to the queue after its handler threw. Never rejects.
+   * @param isFinal Whether a retry would fail in the same way, so that the message is not requeued.
    */
   #fail(message: HandledMessage<T>, error: unknown, isFinal: boolean): Promise<void> {
     const { backoff, retryDelaySeconds = null } = this.#options
@@ -414,7 +429,10 @@ export class QueueConsumer<T> implements Consumer {
     this.#end(work)
   }
 
-  /** False when the message can not be kept. Never rejects. */
+  /**
+   * Extends the visibility timeout of a message. Resolves with false if it cannot be extended any
+   * more. Never rejects.
+   */
   async #extend(work: Work): Promise<boolean> {
     if (!this.#canExtend) return false
     const { attempt, messageId } = work
@@ -457,7 +475,10 @@ export class QueueConsumer<T> implements Consumer {
     }
   }
 
-  /** Acknowledges what was handled in this turn. The next messages are taken meanwhile. */
+  /**
+   * Acknowledges the messages handled in this turn of the event loop. The consumer keeps receiving
+   * in the meantime.
+   */
   readonly #acknowledge = (): void => {
     const done = this.#handled
     if (done.length === 0) return
@@ -465,10 +486,11 @@ export class QueueConsumer<T> implements Consumer {
     void this.#acknowledgeAll(done)
   }
 
-  /** Never rejects. */
+  /** Acknowledges messages in one request if possible, or else individually. Never rejects. */
   async #acknowledgeAll(done: readonly Work[]): Promise<void> {
     const areSettled = this.#canAcknowledgeMany && (await this.#acknowledgeTogether(done))
-    // Otherwise the node does not know the function that acknowledges them together.
+    // If the node supports batch acknowledgements, the failed request may already have been
+    // counted. If it does not, nothing was counted.
     const isRepeated = this.#canAcknowledgeMany
     if (!areSettled)
       await Promise.all(
@@ -480,7 +502,8 @@ export class QueueConsumer<T> implements Consumer {
   }
 
   /**
-   * False when it has to be done one by one, which does no harm if some were acknowledged already.
+   * Acknowledges messages in one request. Resolves with false if they must be acknowledged
+   * individually instead, which is harmless for any that were already acknowledged.
    */
   async #acknowledgeTogether(done: readonly Work[]): Promise<boolean> {
     try {
@@ -492,8 +515,8 @@ export class QueueConsumer<T> implements Consumer {
       return true
     } catch (error) {
       if (isLost(error)) return false
-      // The queue tried, for example with a full disk. Asked again, it would answer that it no
-      // longer waits for these messages.
+      // The queue tried and failed, for example because its disk is full. If asked again, it would
+      // only answer that it is no longer waiting for these messages.
       if (error instanceof RpcError && error.rpcCode === RPC_CODES.executionFailed) {
         void this.#report(error)
         return true
@@ -504,9 +527,10 @@ export class QueueConsumer<T> implements Consumer {
   }
 
   /**
-   * Acknowledges a message or returns it to the queue. If that is not possible it comes back by
-   * itself.
-   * @param isRepeated the queue may have counted it before, and its answer was lost
+   * Acknowledges a message or returns it to the queue. If the request fails, the queue redelivers
+   * the message by itself.
+   * @param isRepeated Whether the queue may already have counted an earlier request whose answer
+   *   was lost.
    */
   async #settle(
     fun: 'queue_ack' | 'queue_job_complete' | 'queue_nack',
@@ -530,7 +554,7 @@ export class QueueConsumer<T> implements Consumer {
           await backOff(this.#deps.env, 1)
           continue
         }
-        // The job has come to a node of a release without jobs, where it is a message like others.
+        // The job is now on a node whose release has no jobs. There it is an ordinary message.
         if (fun === 'queue_job_complete' && lacksJobs(error))
           return this.#settle('queue_ack', { message_id: kwargs.job_id, attempt: kwargs.attempt })
         if (!(error instanceof ClientClosedError)) void this.#report(error)
@@ -558,8 +582,8 @@ export class QueueConsumer<T> implements Consumer {
       if (onError !== undefined) await onError(error, message)
       else if (message !== undefined)
         this.#log.error(`consumer of queue ${this.queue} failed on ${message.messageId}`, error)
-      // The stack of an answer shows only this client, and the next attempt may fail in the same
-      // way.
+      // Log only the error's message, because the stack of a remote error shows only this client,
+      // and the next attempt may fail in the same way.
       else this.#log.error(`consumer of queue ${this.queue}: ${describeThrown(error).message}`)
     } catch (other) {
       this.#log.error('onError failed', other)
@@ -572,7 +596,7 @@ export class QueueConsumer<T> implements Consumer {
     )
   }
 
-  /** No warning: jobs are cancelled on purpose. */
+  /** This is logged as information, not as a warning, because jobs are cancelled on purpose. */
   #noteDropped(jobId: unknown): void {
     this.#log.info(
       `the result of job ${jobId} of queue ${this.queue} is dropped: the job was cancelled, or its visibility timeout had passed`,
@@ -586,7 +610,10 @@ export class QueueConsumer<T> implements Consumer {
   }
 }
 
-/** The connection ended; the client restores it. */
+/**
+ * Returns whether a request failed because of a connection problem, from which the client recovers
+ * by itself.
+ */
 function isLost(error: unknown): boolean {
   return isPassing(error) || error instanceof ResultUnknownError
 }

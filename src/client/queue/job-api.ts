@@ -1,11 +1,11 @@
 /**
- * Jobs: messages whose outcome the queue keeps, so that their sender, or any other program, can
- * wait for it.
+ * The types for jobs. A job is a message whose outcome the queue keeps, so that its sender or any
+ * other application can wait for it.
  */
 import type { JobState } from '../../wire/browser.ts'
 import type { SendOptions } from './queue-sender.ts'
 
-/** Names a job. A {@link Job} is one. */
+/** Identifies a job. A {@link Job} handle can be used as a `JobId`. */
 export interface JobId {
   readonly queue: string
   readonly id: string
@@ -13,63 +13,68 @@ export interface JobId {
 
 export interface SubmitOptions extends SendOptions {
   /**
-   * The id of the job. While the queue knows a job with this id, `submit` adds nothing and returns
-   * that job.
+   * The id of the job. As long as the queue remembers a job with this id, `submit` adds nothing and
+   * returns the existing job.
    */
   readonly messageId?: string | undefined
   /**
-   * Up to 1,000 jobs, of any queues, that have to complete first. The handler gets their results as
-   * `message.results`. If one of them ends in another way, this job fails without running.
-   * `delaySeconds` counts from when the last one completes.
+   * Up to 1,000 jobs, from any queues, that must complete before this one runs. The handler gets
+   * their results as `message.results`. If one of them ends without completing, this job fails
+   * without running. `delaySeconds` counts from the moment the last one completes.
    */
   readonly after?: readonly JobId[] | undefined
 }
 
 export interface JobWaitOptions {
-  /** Ends the wait, not the job. */
+  /** Aborting this signal stops waiting. It does not cancel the job. */
   readonly signal?: AbortSignal | undefined
-  /** The same after so much time, with a RequestTimeoutError. Default: as long as it takes. */
+  /**
+   * How long to wait before rejecting with a `RequestTimeoutError`. This does not cancel the job.
+   * By default there is no limit.
+   */
   readonly timeoutMs?: number | undefined
 }
 
 export interface JobStatus<Result = unknown> {
   readonly state: JobState
-  /** Deliveries so far. */
+  /** How many times the job has been delivered so far. */
   readonly attempts: number
-  /** What its handler has reported last. */
+  /** The latest progress report from the job's handler. */
   readonly progress: string | undefined
-  /** Of a job that has completed. */
+  /** The value that the handler returned. It is set only if the job has completed. */
   readonly result: Result | undefined
-  /** Why it has ended without a result. */
+  /** The reason why the job ended without a result, if it did. */
   readonly error: string | undefined
-  /** Of a blocked job: those that have not completed yet. */
+  /** For a blocked job, the dependencies that have not completed yet. */
   readonly waitsFor: readonly JobId[]
 }
 
-/** A handle of a job. It holds nothing but the id: to drop it changes nothing. */
+/** A handle for a job. It holds only the job's id, so discarding it has no effect on the job. */
 export interface Job<Result = unknown> extends JobId {
   /**
-   * Waits for what the handler returns. The wait survives reconnects, and restarts of a queue that
-   * has storage.
-   * @throws JobFailedError, JobCancelledError, JobExpiredError, JobRemovedError, JobNotFoundError
-   *   (by way of the promise)
+   * Waits for the job to end, and resolves with the value that its handler returned. The wait
+   * survives reconnects, and also restarts of the queue if it has storage.
+   *
+   * If there is no result, it rejects with `JobFailedError`, `JobCancelledError`,
+   * `JobExpiredError`, `JobRemovedError` or `JobNotFoundError`.
    */
   result(options?: JobWaitOptions): Promise<Result>
   /**
-   * Asks once.
-   * @throws the errors of `call`
+   * Fetches the current status of the job, without waiting for it to end. Rejects with the same
+   * errors as `call`.
    */
   status(): Promise<JobStatus<Result>>
   /**
-   * Yields what the handler reports with `reportProgress`, in order, until the job ends in any way.
-   * The queue keeps the latest 20 reports: a reader that falls further behind skips the older ones.
+   * Yields the reports that the handler makes with `reportProgress`, in order, until the job ends
+   * for any reason. The queue keeps the latest 20 reports, so a reader that falls further behind
+   * skips the older ones.
    */
   progress(options?: Pick<JobWaitOptions, 'signal'>): AsyncIterableIterator<string>
   /**
-   * Removes the job if it waits, and aborts the `signal` of its handler if it runs. It is not
-   * delivered again, and its result is dropped.
-   * @param reason for whoever waits for the job
-   * @returns false: it had ended before, or is unknown
+   * Cancels the job. A waiting job is removed, and a running job has the `signal` of its handler
+   * aborted. The job is not delivered again, and its result is discarded.
+   * @param reason The reason reported to callers that are waiting for the job.
+   * @returns False if the job had already ended or is unknown.
    */
   cancel(reason?: string): Promise<boolean>
 }

@@ -1,13 +1,19 @@
-/** How a job ends without a result. */
+/** The base class of the errors for a job that ended without a result. */
 import { type JobReport, type JobState, MpregError } from '../../wire/browser.ts'
 
 export abstract class JobError extends MpregError {
   readonly queue: string
   readonly jobId: string
-  /** The error text of the handler, the reason given to `cancel`, or what else has happened. */
+  /**
+   * The handler's error message, the reason passed to `cancel`, or a description of what else
+   * happened.
+   */
   readonly reason: string
 
-  /** @param ending follows the name of the job: "was cancelled" */
+  /**
+   * @param ending The words that follow the job's name in the error message, such as "was
+   *   cancelled".
+   */
   constructor(queue: string, jobId: string, ending: string, reason: string) {
     super(`job ${jobId} of queue ${queue} ${ending}: ${reason}`)
     this.queue = queue
@@ -16,33 +22,31 @@ export abstract class JobError extends MpregError {
   }
 }
 
-/** Its last attempt has failed, or a job that it waited for did not complete. */
+/** The job's last attempt failed, or a job that it depended on did not complete. */
 export class JobFailedError extends JobError {
   override readonly name = 'JobFailedError'
   readonly code = 'job_failed'
 }
 
-/** Also the reason of the `signal` of its handler. */
+/** The job was cancelled. This error is also the abort reason of its handler's `signal`. */
 export class JobCancelledError extends JobError {
   override readonly name = 'JobCancelledError'
   readonly code = 'job_cancelled'
 }
 
-/** It waited longer than the `message_ttl_seconds` of its queue. */
+/** The job waited longer than the `message_ttl_seconds` of its queue. */
 export class JobExpiredError extends JobError {
   override readonly name = 'JobExpiredError'
   readonly code = 'job_expired'
 }
 
-/** It was purged, deleted, replaced or moved to another queue, or its queue was deleted. */
+/** The job was purged, deleted, replaced or moved to another queue, or its queue was deleted. */
 export class JobRemovedError extends JobError {
   override readonly name = 'JobRemovedError'
   readonly code = 'job_removed'
 }
 
-/**
- * There never was such a job, its outcome is no longer kept, or it was lost with a queue in memory.
- */
+/** The job never existed, its outcome is no longer kept, or it was lost with an in-memory queue. */
 export class JobNotFoundError extends JobError {
   override readonly name = 'JobNotFoundError'
   readonly code = 'job_not_found'
@@ -57,7 +61,7 @@ const ENDINGS: Partial<Record<JobState, Ending>> = {
   unknown: [JobNotFoundError, 'is unknown'],
 }
 
-/** The error of a job that has ended without a result. */
+/** Creates the error for a job that ended without a result. */
 export function jobErrorOf(queue: string, report: JobReport<unknown>): JobError {
   const [Class, ending] = ENDINGS[report.state] ?? [JobFailedError, 'failed']
   return new Class(queue, report.job_id, ending, report.error ?? report.state)

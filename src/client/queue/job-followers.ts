@@ -1,5 +1,5 @@
 /**
- * Follows jobs for a client or a consumer. Any number of jobs of a queue share a few calls of
+ * Watches jobs for a client or a consumer. All watched jobs of a queue share a few long polls of
  * `queue_job_status`.
  */
 import { type Cancel, type Env, isTransientError, LongPolls } from '../../base/index.ts'
@@ -17,15 +17,18 @@ export type CallForJobs<More = unknown> = (
 ) => Promise<unknown>
 
 export interface JobListener {
-  /** False: it gets only the last report, that of the end. */
+  /**
+   * Whether the listener gets every report. If false, it gets only the final one, when the job
+   * ends.
+   */
   readonly wantsChanges: boolean
   /**
-   * The job is known to have existed: then a missing function means that the node of its queue is
-   * away, and the wait goes on.
+   * Whether the job is known to have existed. If so, a "command not found" error only means that
+   * the queue's node is unreachable, and the wait continues.
    */
   readonly wasSeen: boolean
   onReport(report: JobReport<unknown>): void
-  /** The job can not be followed any longer. */
+  /** Called when the job cannot be watched any longer. */
   onError(error: unknown): void
 }
 
@@ -33,19 +36,22 @@ interface Follower {
   readonly id: string
   readonly listener: JobListener
   wasSeen: boolean
-  /** Of the last report; empty: there was none. */
+  /** The version of the last report, or an empty string if there has been none. */
   version: string
 }
 
-/** Besides the wait of a call: a node that does not know the queue waits 20 s for it. */
+/**
+ * The timeout of each poll. Besides the poll's own wait, it allows for the 20 s that a node waits
+ * for a queue that it does not know.
+ */
 const TIMEOUT_MS = 35_000
 
 export class JobFollowers {
   readonly #env: Pick<Env, 'log' | 'random' | 'timers'>
   readonly #call: CallForJobs<{ readonly timeoutMs: number }>
-  /** By queue, while a job of it is followed. */
+  /** The long polls by queue name. A queue has an entry as long as one of its jobs is watched. */
   readonly #polls = new Map<string, LongPolls<Follower>>()
-  /** The last call has failed at a node, which is logged once. */
+  /** Whether the last poll failed on a node. A run of such failures is logged only once. */
   #isFailing = false
 
   constructor(
@@ -57,8 +63,8 @@ export class JobFollowers {
   }
 
   /**
-   * Until the job ends, or `listener.onError` is called.
-   * @returns stops earlier
+   * Watches a job until it ends or `listener.onError` is called.
+   * @returns A function that stops watching earlier.
    */
   follow({ id, queue }: JobId, listener: JobListener): Cancel {
     const follower = { id, listener, wasSeen: listener.wasSeen, version: '' }
@@ -72,7 +78,7 @@ export class JobFollowers {
     return () => void this.#remove(queue, follower)
   }
 
-  /** @returns false: it had left before */
+  /** @returns False if the follower had already been removed. */
   #remove(queue: string, follower: Follower): boolean {
     const polls = this.#polls.get(queue)
     if (polls?.has(follower) !== true) return false
@@ -123,8 +129,8 @@ export class JobFollowers {
 }
 
 /**
- * What the followers of each job have seen. An empty version equals none of the queue's, so the
- * answer comes at once.
+ * Returns the version of each job that its followers have seen. An empty version never matches the
+ * queue's, so the queue then answers immediately.
  */
 function versionsOf(followers: readonly Follower[]): Record<string, string> {
   const versions = new Map<string, string>()
@@ -135,8 +141,8 @@ function versionsOf(followers: readonly Follower[]): Record<string, string> {
 }
 
 /**
- * Whether to ask again. A call fails at the node while the queue's own node or its database is
- * away.
+ * Returns whether a failed poll should be retried. A poll fails on the node while the queue's own
+ * node or its database is unreachable.
  */
 function mayPass(error: unknown, wasSeen: boolean): boolean {
   if (error instanceof RpcError && error.rpcCode === RPC_CODES.executionFailed)
@@ -144,7 +150,10 @@ function mayPass(error: unknown, wasSeen: boolean): boolean {
   return error instanceof TooManyPendingError || isTransientError(error, wasSeen)
 }
 
-/** Whether a call for jobs has failed because the queue is on a node of a release without them. */
+/**
+ * Returns whether a job request failed because the queue is on a node whose release does not
+ * support jobs.
+ */
 export function lacksJobs(error: unknown): boolean {
   if (error instanceof CommandNotFoundError) return true
   return error instanceof RpcError && error.message.includes('it offers no queue_job_')

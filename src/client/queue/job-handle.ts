@@ -1,4 +1,4 @@
-/** Submits jobs, and makes their handles. */
+/** Submits jobs and creates their handles. */
 import { type Cancel, type Env, unlessAborted } from '../../base/index.ts'
 import { InvalidOptionError, isOpenJob, JOB_HEADER, type JobReport } from '../../wire/browser.ts'
 import { checkName, checkOptions } from '../check-options.ts'
@@ -8,10 +8,13 @@ import { jobErrorOf } from './job-errors.ts'
 import { type CallForJobs, JobFollowers } from './job-followers.ts'
 import { messageOptionsOf, type SendToQueue } from './queue-sender.ts'
 
-/** As nodes check it. One bad id would fail the call that all handles of a queue share. */
+/**
+ * The same rule that nodes apply to job ids. It is checked here because one invalid id would fail
+ * the poll that all handles of a queue share.
+ */
 const JOB_ID = /^[!-~]{1,128}$/
 
-/** What the handles of a client share. */
+/** Submits jobs, and holds the state that all job handles of a client share. */
 export class Jobs {
   readonly timers: Env['timers']
   readonly call: CallForJobs
@@ -25,7 +28,7 @@ export class Jobs {
     this.followers = new JobFollowers(env, call)
   }
 
-  /** @returns the id of the job */
+  /** @returns The id of the job. */
   async submit(queue: string, payload: unknown, options: SubmitOptions): Promise<string> {
     const { after = [], messageId = null, topic = null } = options
     for (const job of after) checkJob('each job in the option after', job)
@@ -56,7 +59,10 @@ export class Jobs {
     return new JobHandle<R>(this, queue, id, false)
   }
 
-  /** The header is all that the database needs to keep a record of the message. */
+  /**
+   * Sends the job as an ordinary message with the job header. That header is all that the database
+   * needs to keep a job record for it.
+   */
   #submitInTransaction(queue: string, payload: unknown, options: SubmitOptions): Promise<string> {
     if ((options.after?.length ?? 0) > 0)
       throw new InvalidOptionError(
@@ -71,7 +77,7 @@ class JobHandle<R> implements Job<R> {
   readonly queue: string
   readonly id: string
   readonly #jobs: Jobs
-  /** This client has submitted the job. */
+  /** Whether this client submitted the job, and therefore knows that it existed. */
   readonly #wasSeen: boolean
 
   constructor(jobs: Jobs, queue: string, id: string, wasSeen: boolean) {
@@ -116,7 +122,7 @@ class JobHandle<R> implements Job<R> {
 
   async *progress(options: Pick<JobWaitOptions, 'signal'> = {}): AsyncIterableIterator<string> {
     checkOptions('progress', options)
-    /** Only the latest report counts: it has the latest texts. */
+    /** Only the latest report is kept, because it includes the most recent progress texts. */
     let latest: JobReport<unknown> | undefined
     let failure: { readonly error: unknown } | undefined
     let changed = Promise.withResolvers<void>()
@@ -134,7 +140,7 @@ class JobHandle<R> implements Job<R> {
         changed = Promise.withResolvers()
         if (failure !== undefined) throw failure.error
         const { progress, progress_count: count, state } = latest as JobReport<unknown>
-        // The count begins again when the node of the queue restarts.
+        // The count starts over when the queue's node restarts.
         const unseen = count < seen ? count : count - seen
         seen = count
         if (unseen > 0) yield* progress.slice(-unseen)
@@ -168,7 +174,7 @@ class JobHandle<R> implements Job<R> {
   }
 }
 
-/** @throws InvalidOptionError */
+/** @throws {InvalidOptionError} If the queue name or the job id is invalid. */
 function checkJob(what: string, given: Partial<JobId> | undefined): void {
   const { id, queue } = given ?? {}
   if (typeof queue === 'string' && queue !== '' && typeof id === 'string' && JOB_ID.test(id)) return

@@ -1,6 +1,6 @@
 /**
- * A job, as its consumer gets it: with the results of the jobs that it waited for, and a signal
- * that aborts when it is cancelled.
+ * A job as its consumer receives it. It carries the results of the jobs that it depended on, and a
+ * signal that aborts when the job is cancelled.
  */
 import { type Cancel, describeThrown } from '../../base/index.ts'
 import {
@@ -17,8 +17,8 @@ import type { JobFollowers } from './job-followers.ts'
 import { HandledMessage, type QueuedMessage } from './queued-message.ts'
 
 /**
- * What a handler has returned can not be kept. The job fails without another attempt, which would
- * end in the same way.
+ * The value that a job's handler returned cannot be stored, because it is too large or is not JSON.
+ * The job fails without a retry, which would fail in the same way.
  */
 export class JobResultError extends MpregError {
   override readonly name = 'JobResultError'
@@ -30,19 +30,22 @@ export class JobMessage<T> extends HandledMessage<T> {
   override readonly reportProgress = (progress: string): void => this.#report(progress)
   readonly #queue: string
   readonly #followers: JobFollowers
-  /** Never rejects. */
+  /** Sends one progress report. Never rejects. */
   readonly #sendProgress: (progress: string) => Promise<void>
   /**
-   * Reports go one at a time, so that they arrive in order. Of those that wait, only as many count
-   * as the queue would keep.
+   * The reports waiting to be sent. They are sent one at a time so that they arrive in order. Only
+   * as many are buffered as the queue would keep.
    */
   readonly #unsent: string[] = []
   #sending: Promise<void> | undefined
   #stopFollowing: Cancel | undefined
   #hasEnded = false
-  /** The job was cancelled or removed while it ran, and its handler had asked for the signal. */
+  /**
+   * Whether the job was cancelled or removed while it ran. This is detected only if its handler has
+   * accessed `signal`.
+   */
   isWithdrawn = false
-  /** What its handler has returned can not be kept. */
+  /** Whether the handler returned a value that cannot be stored. */
   hasBadResult = false
 
   constructor(
@@ -51,7 +54,8 @@ export class JobMessage<T> extends HandledMessage<T> {
     followers: JobFollowers,
     sendProgress: (progress: string) => Promise<void>,
   ) {
-    // A handler that passes the headers on must not make jobs of its own messages.
+    // Remove the job header, so that a handler that forwards the headers does not turn its own
+    // messages into jobs.
     const { [JOB_HEADER]: results, ...headers } = message.headers
     super({ ...message, headers })
     this.results = listIn(results)
@@ -60,13 +64,13 @@ export class JobMessage<T> extends HandledMessage<T> {
     this.#sendProgress = sendProgress
   }
 
-  /** Only a job whose handler asks for the signal is followed. */
+  /** The job is watched for cancellation only once its handler accesses this signal. */
   override get signal(): AbortSignal {
     if (!this.#hasEnded) this.#stopFollowing ??= this.#follow()
     return super.signal
   }
 
-  /** @throws JobResultError */
+  /** @throws {JobResultError} If the result is too large or cannot be encoded as JSON. */
   encoded(result: unknown): RawJson {
     try {
       return encodedResult(result)
@@ -94,7 +98,7 @@ export class JobMessage<T> extends HandledMessage<T> {
           this.isWithdrawn = true
           this.abort(jobErrorOf(this.#queue, report))
         },
-        // The consumer meets the same error with its own calls, and reports it.
+        // The consumer's own calls fail with the same error, and it reports that.
         onError() {},
       },
     )
@@ -111,7 +115,7 @@ export class JobMessage<T> extends HandledMessage<T> {
   }
 }
 
-/** @throws JobResultError */
+/** @throws {JobResultError} If the result is too large or cannot be encoded as JSON. */
 function encodedResult(result: unknown): RawJson {
   let text: string
   try {
@@ -126,7 +130,9 @@ function encodedResult(result: unknown): RawJson {
   )
 }
 
-/** Any sender can set the header, so it may hold anything. */
+/**
+ * Parses the results in the job header. Any sender can set that header, so it may contain anything.
+ */
 function listIn(text = ''): readonly unknown[] {
   try {
     const value = parseJson(text)

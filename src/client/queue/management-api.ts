@@ -1,144 +1,170 @@
 /**
- * The methods that create, inspect and control queues. Each calls one `queue_*` function, and needs
- * the right to call it.
+ * The methods that create, inspect and control queues. Each one calls a `queue_*` function, so the
+ * client needs the right to call that function.
  */
 import type { CamelCased } from '../../base/index.ts'
 import type { QueueConfig, QueueInfo, QueueSchedule, RouteStrategy } from '../../wire/browser.ts'
 
-/** The options of a queue, such as `maxRetries`. Those left out have the defaults of the node. */
+/** The options of a queue, such as `maxRetries`. Omitted options take the node's defaults. */
 export type QueueOptions = CamelCased<QueueConfig>
 
-/** What a queue promises for the delivery of a message. */
+/** The delivery guarantee that a queue gives for a message. */
 export type DeliveryGuarantee = 'fire_and_forget' | 'at_least_once' | 'broadcast' | 'quorum'
 
 export interface ScheduleOptions<T = unknown> {
   /**
-   * Minute, hour, day of the month, month, day of the week; or six fields that begin with the
-   * second.
+   * A cron expression with five fields (minute, hour, day of the month, month, day of the week), or
+   * six fields starting with the second.
    */
   readonly cron: string
-  /** By its IANA name, such as `Europe/Berlin`. Default: UTC. */
+  /** The IANA name of the time zone, such as `Europe/Berlin`. Defaults to UTC. */
   readonly timeZone?: string | undefined
-  /** Of each message. Default: null. */
+  /** The payload of each scheduled message. Defaults to null. */
   readonly payload?: T | undefined
-  /** Default: the name of the queue. */
+  /** The topic of each scheduled message. Defaults to the name of the queue. */
   readonly topic?: string | undefined
-  /** For queues of the type `priority`: higher goes first. */
+  /**
+   * The priority of each message, for queues of the type `priority`. Higher values are delivered
+   * first.
+   */
   readonly priority?: number | undefined
   readonly orderKey?: string | undefined
-  /** Each message replaces the one before, if that still waits. */
+  /** With this key, each scheduled message replaces the previous one if that is still waiting. */
   readonly replaceKey?: string | undefined
   readonly fairKey?: string | undefined
   readonly headers?: Readonly<Record<string, string>> | undefined
 }
 
 export interface RouteOptions {
-  /** Default: `at_least_once`. */
+  /** The delivery guarantee of the routed messages. Defaults to `at_least_once`. */
   readonly deliveryGuarantee?: DeliveryGuarantee | undefined
   /**
-   * How queues of one node share the pattern. Default: `fanout_all`, each gets every publication.
+   * How publications are distributed if several queues on one node route the same pattern. Defaults
+   * to `fanout_all`, where every queue gets every publication.
    */
   readonly strategy?: RouteStrategy | undefined
-  /** For `priority_weighted`: the highest goes first. Default 0. */
+  /**
+   * The queue's priority under the `priority_weighted` strategy. The queue with the highest
+   * priority gets the publication. Defaults to 0.
+   */
   readonly priority?: number | undefined
-  /** Its share among the others. Default 1. */
+  /**
+   * The queue's share of the publications, relative to the other queues that route the pattern.
+   * Defaults to 1.
+   */
   readonly weight?: number | undefined
 }
 
-/** A message in a queue, as its sender gave it. */
+/** A message in a queue, as it was sent. */
 export interface ListedMessage<T = unknown> {
   readonly messageId: string
   readonly topic: string
   readonly payload: T
   readonly headers: Readonly<Record<string, string>>
-  /** When the queue accepted it, Unix seconds. */
+  /** When the queue accepted the message, in Unix seconds. */
   readonly createdAt: number
-  /** Deliveries so far. */
+  /** How many times the message has been delivered so far. */
   readonly attempts: number
 }
 
-/** A message that the queue has given up. Its payload has no type: that may be why it failed. */
+/**
+ * A dead letter: a message that the queue has stopped trying to deliver. Its payload is untyped,
+ * because a malformed payload may be why it failed.
+ */
 export interface DeadMessage extends ListedMessage {
-  /** Such as `Max retries exceeded`. */
+  /** Why the message was dead-lettered, such as `Max retries exceeded`. */
   readonly reason: string
-  /** The last error of a consumer; null: there was none. */
+  /** The last error that a consumer reported for the message, or null if there was none. */
   readonly detail: string | null
-  /** Unix seconds. */
+  /** When the message was dead-lettered, in Unix seconds. */
   readonly diedAt: number
 }
 
 export interface ListedQueue {
   readonly name: string
   readonly clusterId: string
-  /** The nodes that serve it. */
+  /** The nodes that serve the queue. */
   readonly nodes: readonly string[]
   /**
-   * Why it can not be reached, or what keeps its messages from being handled; null: nothing is
-   * known to be wrong.
+   * Why the queue is unreachable or its messages are not being handled. It is null if no problem is
+   * known.
    */
   readonly problem: string | null
 }
 
 /**
- * The methods find a queue on whichever node has it. They reject with `RpcError` if there is no
- * such queue, and with `InvalidOptionError`.
- * @template Queues the payload of each queue, by name
+ * The methods for managing queues. They find a queue on whichever node has it. They reject with
+ * `RpcError` if there is no such queue, and with `InvalidOptionError` if an argument is invalid.
+ * @template Queues The payload type of each queue, by name.
  */
 export interface QueueManagement<Queues = Record<string, unknown>> {
   /**
-   * Creates a queue on the node that gets the call, unless its cluster has one of that name.
-   * @returns false: the queue exists already, and keeps its options
-   * @throws OperationRefusedError if the node has as many queues as it may
+   * Creates a queue on the node that receives the call, unless that node's cluster already has a
+   * queue of this name. Rejects with `OperationRefusedError` if the node has reached its limit of
+   * queues.
+   * @returns False if the queue already exists. It then keeps its options.
    */
   create(queue: keyof Queues & string, options?: QueueOptions): Promise<boolean>
   /** Removes a queue with its messages, schedules and topic routes. */
   remove(queue: keyof Queues & string): Promise<boolean>
   /**
-   * The queues of all nodes.
-   * @param pattern of names; `*` and `#` are wildcards
+   * Lists the queues of all nodes.
+   * @param pattern Filters the queues by name, with `*` and `#` as wildcards.
    */
   list(pattern?: string): Promise<readonly ListedQueue[]>
-  /** Options, counters, schedules and topic routes of a queue. */
+  /** Resolves with the options, counters, schedules and topic routes of a queue. */
   info(queue: keyof Queues & string): Promise<QueueInfo>
-  /** Stops deliveries. The queue still accepts messages. */
+  /** Pauses deliveries. The queue still accepts messages. */
   pause(queue: keyof Queues & string): Promise<void>
   resume(queue: keyof Queues & string): Promise<void>
   /**
    * Removes the waiting messages, and resolves with their number. Messages in flight and dead
-   * letters stay.
+   * letters are kept.
    */
   purge(queue: keyof Queues & string): Promise<number>
-  /** The first waiting messages in the order of delivery, 10 by default. They stay in the queue. */
+  /**
+   * Lists the first waiting messages in delivery order, without removing them. `limit` defaults to
+   * 10.
+   */
   peek<Q extends keyof Queues & string>(
     queue: Q,
     options?: { readonly limit?: number | undefined },
   ): Promise<readonly ListedMessage<Queues[Q]>[]>
-  /** The oldest dead letters, 100 by default. */
+  /** Lists the oldest dead letters. `limit` defaults to 100. */
   deadLetters(
     queue: keyof Queues & string,
     options?: { readonly limit?: number | undefined },
   ): Promise<readonly DeadMessage[]>
-  /** Puts dead letters back into the queue, all or one, and resolves with their number. */
+  /**
+   * Moves dead letters back into the queue: all of them, or only the one with `messageId`. Resolves
+   * with the number of messages moved.
+   */
   redrive(queue: keyof Queues & string, messageId?: string): Promise<number>
   /**
-   * Sends a message to the queue at each time that a cron expression names. It replaces a schedule
-   * of the same name.
-   * @example await client.queues.schedule('reports', 'nightly', { cron: '0 2 * * *', timeZone:
-   *   'Europe/Berlin' })
+   * Creates a schedule that sends a message to the queue at every time that matches a cron
+   * expression. It replaces any schedule of the same name.
+   * @example
+   * await client.queues.schedule('reports', 'nightly', {
+   *   cron: '0 2 * * *',
+   *   timeZone: 'Europe/Berlin',
+   * })
    */
   schedule<Q extends keyof Queues & string>(
     queue: Q,
     name: string,
     options: ScheduleOptions<Queues[Q]>,
   ): Promise<{ readonly dueAt: QueueSchedule['due_at'] }>
-  /** False: there was no such schedule. */
+  /** Removes a schedule. Resolves with false if there was no such schedule. */
   unschedule(queue: keyof Queues & string, name: string): Promise<boolean>
-  /** From now on, publications on matching topics are enqueued too. */
+  /**
+   * Routes a topic pattern into a queue. From then on, publications on matching topics are also
+   * added to the queue.
+   */
   routeTopic(
     pattern: string,
     queue: keyof Queues & string,
     options?: RouteOptions,
   ): Promise<boolean>
-  /** False: there was no such route. */
+  /** Removes a topic route. Resolves with false if there was no such route. */
   unrouteTopic(pattern: string, queue: keyof Queues & string): Promise<boolean>
 }

@@ -1,6 +1,6 @@
 /**
- * Creates, inspects and controls queues by calling the `queue_*` functions of a node.
- * management-api.ts describes the methods.
+ * Creates, inspects and controls queues by calling the `queue_*` functions of a node. The methods
+ * are documented in management-api.ts.
  */
 import { snakeCased } from '../../base/index.ts'
 import { InvalidOptionError, type QueueInfo } from '../../wire/browser.ts'
@@ -11,7 +11,7 @@ import type { ListedMessage, QueueManagement } from './management-api.ts'
 
 type Arguments = Readonly<Record<string, unknown>>
 type Call = (options: { readonly kwargs: Arguments }, fun: string) => Promise<unknown>
-/** Calls a function about one queue. */
+/** Calls a `queue_*` function for one queue. */
 type Ask = <T>(fun: string, queue: string, kwargs?: Arguments) => Promise<T>
 
 interface WireMessage {
@@ -38,7 +38,7 @@ interface WireQueue {
   readonly trouble?: string | null
 }
 
-/** Part of each answer of `queue_create` that says the queue exists. */
+/** Every error message with which `queue_create` reports an existing queue contains this text. */
 const EXISTS = 'a queue of that name'
 
 export function createQueueManagement(call: Call, checks?: ContractChecks): QueueManagement {
@@ -114,7 +114,7 @@ function control(
   }
 }
 
-/** What feeds a queue besides senders. */
+/** The methods for schedules and topic routes, which add messages to a queue without a sender. */
 function sources(
   ask: Ask,
   checks: ContractChecks | undefined,

@@ -5,7 +5,7 @@ import { QueueSender } from './queue-sender.ts'
 
 const UNKNOWN = new CommandNotFoundError({ code: 1001, message: 'Command not found' })
 
-/** A node that takes messages except `"bad"`, and notes its calls. */
+/** Creates a node that accepts every message except `"bad"`, and records its calls. */
 function sampleNode({ isOld = false } = {}) {
   const calls: string[] = []
   let last = 0

@@ -1,16 +1,17 @@
-/** A message of a queue, as its consumer gets it. */
+/** A queue message as its consumer receives it. */
 export interface QueuedMessage<T = unknown> {
   readonly messageId: string
   readonly topic: string
   readonly payload: T
   readonly headers: Readonly<Record<string, string>>
-  /** 1 for the first delivery. */
+  /** The number of this delivery attempt, starting at 1. */
   readonly attempt: number
-  /** When the queue accepted it, Unix seconds. */
+  /** When the queue accepted the message, in Unix seconds. */
   readonly createdAt: number
   /**
-   * Notes how far the work is, for `queue_info` and for whoever follows its job: any text of up to
-   * 1,000 characters. Never throws; what can not be noted is logged.
+   * Reports the progress of the work, as any text of up to 1,000 characters. The report is shown by
+   * `queue_info` and, for a job, passed to the callers that follow it. This never throws. If the
+   * report cannot be recorded, the failure is logged.
    */
   reportProgress(progress: string): void
   /**
@@ -19,13 +20,16 @@ export interface QueuedMessage<T = unknown> {
    */
   readonly signal: AbortSignal
   /**
-   * Of a job: the results of the jobs that it waited for, in the order of `after`. Undefined: the
-   * message is no job.
+   * For a job, the results of the jobs that it depended on, in the order of `after`. It is
+   * undefined if the message is not a job.
    */
   readonly results?: readonly unknown[] | undefined
 }
 
-/** As its consumer gets it. Most functions never ask for the signal, and then none is made. */
+/**
+ * The message object that is passed to a handler. Its abort signal is created on first use, because
+ * most handlers never access it.
+ */
 export class HandledMessage<T> implements QueuedMessage<T> {
   readonly messageId: string
   readonly topic: string

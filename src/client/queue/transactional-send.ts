@@ -1,22 +1,23 @@
 /**
- * Sends a message within a PostgreSQL transaction of the program. A node checks the message, as it
- * would for any send, and returns its row without storing it; the program's own connection then
- * inserts that. The statements are fixed here: a node provides values only.
+ * Sends a message within one of the application's PostgreSQL transactions. A node validates the
+ * message as it would for any send, and returns its row without storing it. The application's own
+ * connection then inserts that row. The SQL statements are fixed in this file, and the node
+ * supplies only values.
  */
 import { OperationRefusedError, QueueNotInDatabaseError } from '../errors.ts'
 
 /**
- * A connection to PostgreSQL on which the program has begun a transaction: a client of `pg`, or
- * anything like it. A pool is none.
+ * A PostgreSQL connection on which the application has begun a transaction: a `pg` client, or
+ * anything with the same interface. A connection pool does not qualify.
  */
 export interface SqlTransaction {
-  /** Resolves with `{ rows }`, or with the rows themselves. */
+  /** Runs a statement. Resolves with `{ rows }`, or with the rows themselves. */
   query(text: string, values: string[]): PromiseLike<unknown>
 }
 
 /** The answer of `queue_prepare_send`. */
 interface Prepared {
-  /** Null: the queue is not in PostgreSQL. */
+  /** The id of the queue, or null if the queue is not stored in PostgreSQL. */
   readonly queue_id: string | null
   readonly row: string | null
   readonly error_message: string | null
@@ -28,18 +29,20 @@ interface Inserted {
 }
 
 /**
- * Calling a function that is missing or forbidden would end the transaction, so the catalog is
- * asked first.
+ * Calling a missing or forbidden function would abort the transaction, so the system catalog is
+ * queried first.
  */
 const FIND_FUNCTION = `SELECT (has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE'))::text AS answer
   FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE n.nspname = 'mpreg' AND p.proname = 'send_prepared'`
 const INSERT = 'SELECT mpreg.send_prepared($1::text::uuid, $2::text::json)::text AS answer'
 
 /**
- * @param prepared the answer of `queue_prepare_send`
- * @returns the id of the message
- * @throws QueueNotInDatabaseError, OperationRefusedError: the transaction can go on. What the
- *   connection throws is passed on
+ * Inserts a prepared message within the transaction. After the two errors below, the transaction
+ * can continue. Errors from the connection are passed through.
+ * @param prepared The answer of `queue_prepare_send`.
+ * @returns The id of the message.
+ * @throws {QueueNotInDatabaseError} If the queue is not stored in the transaction's database.
+ * @throws {OperationRefusedError} If the message is refused, or the database user may not send.
  */
 export async function sendInTransaction(
   transaction: SqlTransaction,
@@ -70,7 +73,10 @@ export async function sendInTransaction(
   return id
 }
 
-/** Undefined: no row, or null. */
+/**
+ * Runs a query and returns its `answer` column, or undefined if there is no row or the value is
+ * null.
+ */
 async function answerTo(
   transaction: SqlTransaction,
   text: string,

@@ -1,13 +1,14 @@
 /**
- * Keeps messages with their consumer while it works on them: asks for more time well before it is
- * over, again and again until the work is done. One timer serves all messages.
+ * Extends the visibility timeout of messages while their consumer works on them. It asks for more
+ * time well before the timeout expires, and repeats that until the work is done. One timer serves
+ * all messages.
  */
 import { type DeadlineHandle, DeadlineQueue, type Env } from '../../base/index.ts'
 
 export interface Work {
   readonly messageId: string
   readonly attempt: number
-  /** Between two extensions. */
+  /** The time between two extensions. */
   readonly intervalMs: number
   deadline: DeadlineHandle<Work> | undefined
   isDone: boolean
@@ -17,10 +18,10 @@ export interface Work {
 
 export type WorkExtender = ReturnType<typeof createWorkExtender>
 
-/** Extensions in the time of a message: one may get lost. */
+/** The number of extensions per visibility timeout. There are several because one may get lost. */
 const EXTENSIONS = 3
 
-/** @param extend false when the message can not be kept */
+/** @param extend Extends one message. Resolves with false if it cannot be extended any more. */
 export function createWorkExtender(
   { clock, timers }: Pick<Env, 'clock' | 'timers'>,
   extend: (work: Work) => Promise<boolean>,
@@ -37,8 +38,9 @@ export function createWorkExtender(
 
   return {
     /**
-     * @param timeoutSeconds how long the message is with its consumer without an extension, and
-     *   after each one
+     * Starts extending a message.
+     * @param timeoutSeconds The visibility timeout: how long the message stays with its consumer
+     *   after the delivery, and after each extension.
      */
     begin(messageId: string, attempt: number, timeoutSeconds: number): Work {
       const work: Work = {

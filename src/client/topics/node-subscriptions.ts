@@ -1,6 +1,6 @@
 /**
- * The subscriptions of a client at its node. They move to each new connection under new ids, since
- * the node may not have noticed yet that the old connection is gone.
+ * The subscriptions that a client has on its node. They are restored on each new connection under
+ * new ids, because the node may not have noticed yet that the old connection is closed.
  */
 import { type Env, isThenable, type LogScope } from '../../base/index.ts'
 import type { Connection } from '../../transport/browser.ts'
@@ -18,16 +18,19 @@ import {
 
 /** The connection of the client to its node. */
 export interface SubscriptionLink {
-  /** The present connection. */
+  /** Returns the current connection, if there is one. */
   connection(): Connection | undefined
-  /** Sends a frame and resolves with its acknowledgement; see `Kind` for the two kinds. */
+  /**
+   * Sends a frame and resolves with its acknowledgement. See `Kind` for the difference between the
+   * two kinds.
+   */
   ask(u: string, text: string, kind: 'ack' | 'upkeep'): Promise<boolean>
-  /** Sends a frame whose answer does not matter. */
+  /** Sends a frame without waiting for its answer. */
   send(text: string): void
   readonly callbacks: OwnerCallbacks
 }
 
-/** As it was parsed: nothing of it is checked yet. */
+/** A parsed notification frame that has not been validated yet. */
 interface NotificationFrame {
   readonly role?: unknown
   readonly subscription_id?: unknown
@@ -39,9 +42,9 @@ export class NodeSubscriptions {
   readonly #env: Env
   readonly #log: LogScope
   readonly #link: SubscriptionLink
-  /** The subscriber's name at the node. */
+  /** The name under which the node knows this subscriber. */
   readonly #subscriber: string
-  /** By their ids on the present connection. */
+  /** The subscriptions, keyed by their ids on the current connection. */
   readonly #records = new Map<string, SubscriptionRecord>()
   #messagesReceived = 0
 
@@ -61,8 +64,8 @@ export class NodeSubscriptions {
   }
 
   /**
-   * Passes the messages of a notification, or of a batch of them, to their subscriber. False: the
-   * frame is invalid, or its subscription is gone.
+   * Passes the messages of a notification or a notification batch to their subscriber. Returns
+   * false if the frame is invalid or its subscription no longer exists.
    */
   notified({ message, role, rows, subscription_id: id }: NotificationFrame): boolean {
     const record = typeof id === 'string' ? this.#records.get(id) : undefined
@@ -78,7 +81,7 @@ export class NodeSubscriptions {
     return true
   }
 
-  /** @param accept a method of the record */
+  /** @param accept The method of `record` that takes the message. */
   #deliver<M>(record: SubscriptionRecord, accept: (message: M) => unknown, message: M): void {
     this.#messagesReceived++
     try {
@@ -94,7 +97,7 @@ export class NodeSubscriptions {
     this.#link.callbacks.failed(`subscriber of ${patterns.join(', ')}`, error)
   }
 
-  /** The active subscriptions. */
+  /** Returns the active subscriptions. */
   list(): Subscription[] {
     return [...this.#records.values()]
       .filter(({ acknowledged }) => acknowledged)
@@ -112,26 +115,26 @@ export class NodeSubscriptions {
     return this.#handleOf(record)
   }
 
-  /** There is a new connection: subscribes again. */
+  /** Restores the subscriptions on a new connection. */
   connected(): void {
     for (const record of [...this.#records.values()])
       if (record.acknowledged) void this.#resubscribe(record)
   }
 
-  /** @param lastHeard up to then nothing was missed */
+  /** @param lastHeard The time up to which no message was missed. */
   disconnected(lastHeard: Moment): void {
     for (const record of this.#records.values()) record.missedSince ??= lastHeard
   }
 
-  /** Ends all of them. */
+  /** Ends all subscriptions. */
   close(cause: Error): void {
     for (const record of this.#records.values()) this.#end(record, cause)
     this.#records.clear()
   }
 
   /**
-   * Registers under a fresh id before the frame is sent: a node may replay messages before it
-   * acknowledges.
+   * Sends a subscription to the node. It is registered under a new id before the frame is sent,
+   * because a node may replay messages before it acknowledges.
    */
   async #announce(
     record: SubscriptionRecord,
@@ -164,7 +167,7 @@ export class NodeSubscriptions {
         )
     } catch (error) {
       this.#records.delete(subscriptionId)
-      // The node may have accepted the subscription all the same: remove it there.
+      // The node may have accepted the subscription despite the timeout, so remove it there.
       if (error instanceof RequestTimeoutError)
         this.#link.send(encodeUnsubscribe(random.ulid(), subscriptionId))
       throw error
@@ -172,8 +175,8 @@ export class NodeSubscriptions {
   }
 
   /**
-   * Repeats until the node accepts or refuses, or the connection is lost; then the next connection
-   * takes over.
+   * Restores a subscription. Retries until the node accepts or refuses it. If the connection is
+   * lost first, the next connection starts its own attempt.
    */
   async #resubscribe(record: SubscriptionRecord): Promise<void> {
     const current = this.#link.connection()
@@ -194,8 +197,8 @@ export class NodeSubscriptions {
   }
 
   /**
-   * Ends a subscription that its owner wanted to keep. If the node never accepted it, its promise
-   * rejects instead.
+   * Ends a subscription that the application did not unsubscribe from, and calls `onLost`. If the
+   * node never accepted the subscription, the promise of `subscribe` rejects instead.
    */
   #end(record: SubscriptionRecord, cause: Error): void {
     this.#link.callbacks.run('onLost', () => record.end(record.acknowledged ? cause : undefined))
@@ -210,7 +213,8 @@ export class NodeSubscriptions {
     try {
       await this.#link.ask(u, encodeUnsubscribe(u, record.id), 'upkeep')
     } catch (error) {
-      // The node forgets subscriptions with their connection.
+      // Connection errors are ignored, because the node drops subscriptions along with their
+      // connection.
       if (error instanceof RequestTimeoutError || error instanceof OperationRefusedError)
         throw error
     }

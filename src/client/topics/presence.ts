@@ -1,6 +1,6 @@
 /**
- * Presence at a client. A member and a watch are subscriptions with a frame of their own, so they
- * reconnect and move like any other.
+ * The client side of presence. Both a membership and a watch are subscriptions with their own frame
+ * type, so they survive reconnects and move between nodes like any other subscription.
  */
 import {
   type Env,
@@ -23,12 +23,14 @@ type Subscribe = (
 ) => Promise<Subscription>
 
 const KEY_BYTES = 16
-/** How a node without presence answers its frames. */
+/** The error with which a node that does not support presence answers presence frames. */
 const UNKNOWN_ROLE = 'Invalid RPC request role: presence-'
 
 /**
- * Subscribes as a member of each topic.
- * @throws InvalidOptionError, EncodingError, OperationRefusedError
+ * Subscribes to the topics and joins each one as a member. Rejects with `OperationRefusedError` if
+ * the node refuses.
+ * @throws {InvalidOptionError} If a topic is invalid.
+ * @throws {EncodingError} If the presence value cannot be encoded as JSON.
  */
 export function subscribeAsMember(
   { random }: Env,
@@ -40,7 +42,10 @@ export function subscribeAsMember(
   return subscribe(topics, receive, { ...options, encode }).catch(explainRefusal)
 }
 
-/** @throws InvalidOptionError, OperationRefusedError */
+/**
+ * Watches the members of a topic. Rejects with `InvalidOptionError` if the topic is invalid, and
+ * with `OperationRefusedError` if the node refuses.
+ */
 export async function watchPresence<T>(
   { log }: Env,
   subscribe: Subscribe,
@@ -58,8 +63,8 @@ export async function watchPresence<T>(
   }
   const list = new MemberList<T>(emit)
   /**
-   * The node that sent the latest list. The one that a cluster client has left still sends changes
-   * for some seconds.
+   * The node that sent the latest full member list. Changes from other nodes are ignored, because
+   * the node that a cluster client has moved away from keeps sending them for a few seconds.
    */
   let source: string | undefined
   function apply({ payload, publisher }: Message): void {

@@ -4,7 +4,8 @@ import { SeenIds } from './seen-ids.ts'
 
 describe('the ids that a subscription has seen', () => {
   it('are exactly the latest ones, in whatever order they come', () => {
-    // Mostly ascending, with steps back to ids that are remembered or forgotten.
+    // The ids mostly ascend, with steps back to ids that are either still remembered or already
+    // evicted.
     const steps = fc.array(fc.oneof(fc.constant(1), fc.integer({ min: -8, max: 8 })), {
       size: 'medium',
     })

@@ -1,18 +1,21 @@
 /**
- * The ids of the latest messages of a subscription, since nodes may deliver a message more than
- * once.
+ * Remembers the ids of a subscription's latest messages, because nodes may deliver a message more
+ * than once.
  *
- * The ids of a publisher ascend. An id above all earlier ones is new, which takes one comparison
- * and no hash. So the ids are kept in a ring, and their index catches up only when an id has to be
- * looked up.
+ * The ids of one publisher are ascending. An id greater than all earlier ones must be new, which
+ * takes one comparison and no hashing to establish. So the ids are kept in a ring buffer, and the
+ * hash index is brought up to date only when an id has to be looked up.
  */
 export class SeenIds {
   readonly #capacity: number
-  /** The n-th id is at n modulo the capacity. */
+  /** A ring buffer that holds the n-th id at index n modulo the capacity. */
   readonly #ring: string[] = []
   #count = 0
   #greatest = ''
-  /** Those of the first {@link #indexed} ids that are still in the ring. */
+  /**
+   * The hash index. It holds the first {@link #indexed} ids, except for those that have left the
+   * ring buffer.
+   */
   readonly #index = new Set<string>()
   #indexed = 0
 
@@ -20,7 +23,7 @@ export class SeenIds {
     this.#capacity = capacity
   }
 
-  /** True the first time; false for an id that is remembered. */
+  /** Records an id. Returns true if it is new, and false if it was seen recently. */
   add(id: string): boolean {
     if (id > this.#greatest) this.#greatest = id
     else if (this.#has(id)) return false

@@ -1,18 +1,21 @@
 /**
- * Small subscribers that many programs need: one receives logs, one counts, one publishes messages
- * again under another name.
+ * Small subscribers that many applications need: one receives logs, one counts messages, and one
+ * republishes messages under another topic.
  */
 import type { Client } from '../api.ts'
 import type { Message, SubscribeOptions, Subscription } from './subscription.ts'
 
 type Subscriber = Pick<Client, 'subscribe'>
 
-/** Messages on topics since a collector began. */
+/** Statistics about the messages that a collector has received since it started. */
 export interface TopicMetrics {
   readonly messageCount: number
   readonly topicsSeen: readonly string[]
   readonly publishersSeen: readonly string[]
-  /** Unix seconds, by the clock of its publisher; undefined before the first. */
+  /**
+   * The timestamp of the latest message, in Unix seconds by its publisher's clock. It is undefined
+   * until the first message arrives.
+   */
   readonly lastMessageTime: number | undefined
 }
 
@@ -21,15 +24,18 @@ export interface TopicMetricsCollector extends Subscription {
 }
 
 export interface ForwardOptions extends SubscribeOptions {
-  /** Prefix of the topic of each message, followed by a dot. Default `forwarded`. */
+  /**
+   * The prefix that is put before each message's topic, with a dot in between. Defaults to
+   * `forwarded`.
+   */
   readonly prefix?: string | undefined
 }
 
 const LOG_TOPICS = 'logs.#'
-/** How many names of topics, and of publishers, are remembered. */
+/** The maximum number of topic names, and of publisher names, that a collector remembers. */
 const NAMES_MAX = 10_000
 
-/** Passes on what is published below `logs`. */
+/** Subscribes to all messages published on `logs.#`. */
 export function subscribeToLogs(
   client: Subscriber,
   receive: (message: Message) => unknown,
@@ -38,7 +44,10 @@ export function subscribeToLogs(
   return client.subscribe(LOG_TOPICS, (message) => receive(message) as undefined, options ?? {})
 }
 
-/** Counts messages by topic and by publisher. */
+/**
+ * Counts the messages that match the patterns, and records which topics and publishers they came
+ * from.
+ */
 export async function collectTopicMetrics(
   client: Subscriber,
   patterns: string | readonly string[],
@@ -69,8 +78,8 @@ export async function collectTopicMetrics(
 }
 
 /**
- * Publishes each message again as `<prefix>.<topic>`. Messages that were forwarded before are
- * skipped, whatever the patterns.
+ * Republishes each matching message as `<prefix>.<topic>`. Messages whose topic already has the
+ * prefix are skipped, even if they match the patterns.
  */
 export function forwardTopics(
   client: Pick<Client, 'publish' | 'subscribe'>,

@@ -1,13 +1,13 @@
 /**
- * Functions by which people change something: each call is recorded before its answer, also if it
- * is refused.
+ * Wraps the functions that people call to change something. Each call is written to the audit log
+ * before it is answered, even if it is refused.
  */
 import { type Call, type Caller, knownIdentity } from '../../rpc/index.ts'
 import type { ChangesOf, PeoplesChange, SystemFunction } from '../../systems/contract/index.ts'
 import { subjects } from '../../telemetry/index.ts'
 import type { Attempt, Audit } from './audit.ts'
 
-/** @param changeOf what a call changes; undefined: the function changes nothing */
+/** @param changeOf Describes what a call changes. Undefined if the function changes nothing. */
 export function recorded(
   fn: SystemFunction,
   changeOf: ChangesOf | undefined,
@@ -82,7 +82,7 @@ export function recorded(
   }
 }
 
-/** With them the record is taken back as that of an action is. */
+/** Returns the fields that let the recorded change be undone in the same way as an action. */
 function actionOf(
   { action, subject, undo }: PeoplesChange,
   isRefused: boolean,
@@ -98,8 +98,8 @@ function actionOf(
 }
 
 /**
- * An authenticated identity wins over the name that a caller gives itself. Where there is only
- * that, the record says so.
+ * An authenticated identity takes precedence over the name that a caller claims. If there is only a
+ * claimed name, the record marks it as unproved.
  */
 function actorOf(caller: Caller, by = ''): string {
   // The name that an application gives itself proves nothing, so it must not appear as the actor.
@@ -109,7 +109,10 @@ function actorOf(caller: Caller, by = ''): string {
   return caller.isAdmin ? `admin (${by})` : `${by} (name not proved)`
 }
 
-/** Without the name of the error: people read it. */
+/**
+ * Returns the first line of the message. The error's class name is left out because people read
+ * this text.
+ */
 function reasonIn(error: unknown): string {
   return (error instanceof Error ? error.message : String(error)).split('\n', 1)[0] as string
 }

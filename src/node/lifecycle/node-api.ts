@@ -1,4 +1,4 @@
-/** The API of a node in this process, and what it needs from its environment. */
+/** The API of a node that runs in this process, and the node's dependencies. */
 
 import type { Server } from 'node:net'
 import type { Env, Presence } from '../../base/index.ts'
@@ -29,85 +29,103 @@ import type { PeerExplanation } from '../wiring/fabric.ts'
 import type { RouteTrace } from '../wiring/routing.ts'
 import type { NodeSnapshot } from './node-snapshot.ts'
 
-/** What a node needs of the world; everything has a real default. */
+/** The dependencies of a node. All are optional and default to the real implementations. */
 export interface NodeDeps {
   readonly env?: Env | undefined
   readonly network?: Network | undefined
   /**
-   * With a `network`: what is measured of the process, and where it stores. Default: such a node
-   * measures nothing.
+   * For a node with a custom `network`: supplies its process measurements and its storage. Without
+   * this, such a node measures nothing.
    * @internal
    */
   readonly machine?: Machine | undefined
   readonly logSink?: LogSink | undefined
-  /** Where the `MPREG_DEBUG_*` switches are read; default: the process's own. */
+  /**
+   * The environment variables from which the `MPREG_DEBUG_*` switches are read. Default:
+   * `process.env`.
+   */
   readonly environment?: Readonly<Record<string, string | undefined>> | undefined
-  /** Systems of your own, which the node runs beside its queues and discovery. */
+  /** Custom systems, which the node runs alongside built-in ones such as queues and discovery. */
   readonly systems?: readonly SystemDefinition[] | undefined
-  /** Types the node, and checks its arguments, events and queue messages: see `defineContract`. */
+  /**
+   * Gives the node its types, and validates arguments, events and queue messages. See
+   * `defineContract`.
+   */
   readonly contract?: Contract | undefined
 }
 
 export interface Node extends NamedSystems, Presence {
   readonly settings: Settings
-  /** This node without the types of its API: any name, any payload. */
+  /** This node without the types of its API, so that it accepts any name and any payload. */
   readonly untyped: Node
   /**
-   * Queues and coordination as a client of this node has them, whichever systems this node runs
-   * itself.
+   * The queue and coordination APIs that a client of this node would have. They work whether or not
+   * this node runs those systems itself.
    */
   readonly anywhere: Anywhere
-  /** ULID of this run. */
+  /** A ULID that identifies this run of the node. */
   readonly instanceId: string
-  /** The node id, `ws://host:port`; known once the port is, at the latest after {@link start}. */
+  /**
+   * The node id, `ws://host:port`. It is final once the port is known, which is after {@link start}
+   * at the latest.
+   */
   readonly url: string
-  /** URLs of all listeners, with the ports really bound. */
+  /** The URLs of all listeners, with the ports that were actually bound. */
   readonly endpoints: readonly string[]
-  /** The function gets the running call as its first argument: its signal, deadline and caller. */
+  /**
+   * Registers a function that receives the running call, with its signal, deadline and caller, as
+   * its first argument.
+   */
   register(
     name: string,
     target: (call: Call, ...args: never[]) => unknown,
     options: FunctionOptions & { readonly withCall: true },
   ): void
   /**
-   * Makes a function callable. Its parameter names are read off the function unless
-   * `options.params` declares them. A function given as `{ module, export }` runs in a worker
-   * thread.
-   * @throws RegistrationError
+   * Registers a function so that it can be called. Its parameter names are read from the function
+   * unless `options.params` declares them. A function given as `{ module, export }` runs in a
+   * worker thread.
+   * @throws {RegistrationError} If the function cannot be registered.
    */
   register(
     name: string,
     target: ((...args: never[]) => unknown) | WorkerFunction,
     options?: FunctionOptions,
   ): void
-  /** Removes one version of a function, or all; the number removed. */
+  /** Removes one version of a function, or all versions. Returns the number of versions removed. */
   unregister(name: string, version?: string): number
-  /** Hooks around every call, in the order added. */
+  /** Adds hooks that run around every call, in the order in which they were added. */
   use(middleware: CallMiddleware): void
-  /** The same, where some hooks may be `undefined`. */
+  /**
+   * Adds hooks that run around every call. In this overload, individual hooks may be `undefined`.
+   */
   use(middleware: SomeHooks<CallMiddleware>): void
-  /** Hooks around every publication of a client. */
+  /** Adds hooks that run around every publication by a client. */
   usePublish(middleware: PublishMiddleware): void
-  /** The same, where some hooks may be `undefined`. */
+  /**
+   * Adds hooks that run around every publication by a client. In this overload, individual hooks
+   * may be `undefined`.
+   */
   usePublish(middleware: SomeHooks<PublishMiddleware>): void
   /**
-   * Publishes on this node; the number of subscriptions that got the message. If the event has to
-   * wait for an asynchronous schema of the contract, the number is 0, and an invalid event is
-   * logged.
-   * @throws SchemaError
+   * Publishes an event on this node and returns the number of subscriptions that received it. If
+   * the contract validates the event asynchronously, this returns 0 and an invalid event is logged
+   * instead of thrown.
+   * @throws {SchemaError} If the event does not match the contract.
    */
   publish(topic: string, payload: unknown, headers?: Readonly<Record<string, unknown>>): number
   /**
-   * In-process subscription; the function returned ends it. What `receive` throws, or rejects with,
-   * is logged.
+   * Subscribes within this process, and returns a function that unsubscribes. Errors and rejections
+   * from `receive` are logged.
    */
   subscribe<T = unknown>(
     patterns: string | readonly string[],
     receive: (message: OwnMessage<T>) => void | Promise<void>,
   ): () => void
   /**
-   * The same as a member of the topics: see {@link Presence}.
-   * @throws SubscriptionError, InvalidOptionError
+   * Subscribes within this process and joins the topics as a member. See {@link Presence}.
+   * @throws {SubscriptionError} If the subscription is refused.
+   * @throws {InvalidOptionError} If an option is invalid.
    */
   subscribe<T = unknown>(
     topics: string | readonly string[],
@@ -119,84 +137,91 @@ export interface Node extends NamedSystems, Presence {
     receive: (message: Message) => void | Promise<void>,
   ): () => void
   /**
-   * Calls a function, wherever in the fabric it is, as a client of this node would.
-   * @throws RpcError wherever the function threw (by way of the promise)
+   * Calls a function anywhere in the fabric, as a client of this node would. Rejects with
+   * `RpcError` if the function throws, whichever node it ran on.
    */
   call(fun: string, ...args: readonly unknown[]): Promise<unknown>
   call<T>(fun: string, ...args: readonly unknown[]): Promise<T>
-  /** The same, asking for more than a name. */
+  /** Like `call`, with options that specify more than the function's name. */
   callWith(options: CallOptions, fun: string, ...args: readonly unknown[]): Promise<unknown>
   callWith<T>(options: CallOptions, fun: string, ...args: readonly unknown[]): Promise<T>
   /**
-   * Sends a message to a queue, wherever in the fabric that is, as {@link Client.send} does. This
-   * node needs no queues of its own.
+   * Sends a message to a queue anywhere in the fabric, as {@link Client.send} does. This node needs
+   * no queues of its own.
    */
   readonly send: Client['send']
-  /** The same for a job, whose result the program can wait for: see {@link Client.submit}. */
+  /** Submits a job, whose result the application can wait for. See {@link Client.submit}. */
   readonly submit: Client['submit']
-  /** The handle of a job that any program has submitted: see {@link Client.job}. */
+  /** Returns the handle of a job that any application has submitted. See {@link Client.job}. */
   readonly job: Client['job']
   /**
-   * Consumes a queue, wherever in the fabric that is, as {@link Client.consume} does. The consumer
-   * begins when the node has started. When the node stops, running handlers get `drainSeconds` to
-   * finish, and at least 30 s.
+   * Consumes a queue anywhere in the fabric, as {@link Client.consume} does. The consumer starts
+   * once the node has started. When the node stops, running handlers get `drainSeconds`, but at
+   * least 30 s, to finish.
    */
   readonly consume: Client['consume']
-  /** The same with several messages at a time: see {@link Client.consumeBatch}. */
+  /** Consumes a queue several messages at a time. See {@link Client.consumeBatch}. */
   readonly consumeBatch: Client['consumeBatch']
   /**
-   * What a system offers programs in this process; undefined while it is switched off.
-   * @throws InvalidOptionError for a system that this node does not have
+   * Returns the API that a system offers to applications in this process, or undefined if the
+   * system is disabled.
+   * @throws {InvalidOptionError} If this node does not have the system.
    */
   system<Api, Snapshot>(definition: SystemDefinition<Api, Snapshot>): Api | undefined
-  /** The other nodes that are there, as `list_peers` shows them. */
+  /** Returns the other nodes that are present, as `list_peers` shows them. */
   listPeers(): readonly ListedPeer[]
   /**
-   * Everything this node knows of another: links, how dialling goes, what failure detection holds,
-   * why it is not listed.
+   * Returns everything that this node knows about another node: its links, its dial state, its
+   * state in failure detection, and why it is not listed.
    */
   explainPeer(nodeId: string): PeerExplanation
   /**
-   * The routes to a cluster, what was held against each, and where a message for it would go now.
+   * Returns the routes to a cluster, the reasons against each, and where a message for that cluster
+   * would go now.
    */
   explainRoute(cluster: string, avoid?: readonly string[]): RouteTrace
   /**
-   * Takes up the routing settings of a document (policies, stability, tags, link costs, signatures,
-   * keys, areas) while the node runs; those it does not mention stay as they are. A wrong document
-   * changes nothing.
-   * @param source its name, for errors
-   * @returns warnings, which are also logged
-   * @throws SettingsError naming every problem and its line
+   * Applies the routing settings in a document (policies, stability, tags, link costs, signatures,
+   * keys, areas) to the running node. Settings that the document does not mention keep their
+   * values. An invalid document changes nothing.
+   * @param source The document's name, for error messages.
+   * @returns Warnings, which are also logged.
+   * @throws {SettingsError} If the document is invalid. The error names every problem and its line.
    */
   reloadRouting(text: string, format: SettingsFormat, source?: string): readonly string[]
   /**
-   * Explanations of functions, routes, peers, topics and whatever systems explain, in one form for
-   * people and for HTTP.
+   * Explains functions, routes, peers, topics and the subjects that systems declare. The same
+   * format serves both people and the HTTP API.
    */
   readonly explain: Explainer
-  /** The facts about this node that the doctor judges. */
+  /** Returns the facts about this node that the doctor examines. */
   diagnosis(): NodeFacts
   /**
-   * Where the node can be asked about itself over HTTP; null without monitoring, or before the
-   * start.
+   * The URL of the node's HTTP monitoring API. Null if monitoring is disabled or the node has not
+   * started.
    */
   readonly monitoringUrl: string | null
   /**
-   * Announces to peers where this node can be asked.
+   * Announces this node's monitoring URL to its peers.
    * @internal
    */
   announceMonitoring(url: string | null): void
-  /** Who would get a message published on a topic now, by which way, and why others would not. */
+  /**
+   * Explains which nodes would receive a message published on a topic now, by which route, and why
+   * the others would not.
+   */
   explainTopic(topic: string): TopicExplanation
   snapshot(): NodeSnapshot
   /**
-   * What a simulation compares between nodes; undefined before the start.
-   * @param isWanted whose entries are listed
+   * Returns the state that a simulation compares between nodes, or undefined before the node has
+   * started.
+   * @param isWanted Selects the nodes whose entries are listed.
    * @internal
    */
   debugView(isWanted?: (nodeId: string) => boolean): DebugView | undefined
   /**
-   * What this node knows to be wrong, the worst first; undefined where it measures nothing.
+   * Returns the problems that this node knows of, most severe first, or undefined if the node has
+   * no monitoring.
    * @internal
    */
   debugProblems(): readonly Problem[] | undefined
@@ -206,27 +231,27 @@ export interface Node extends NamedSystems, Presence {
    */
   debugWork(): WorkFeed
   /**
-   * How the control plane sees the fabric; undefined before the start.
+   * Returns the control plane's view of the fabric, or undefined before the node has started.
    * @internal
    */
   debugSnapshot(): DebugSnapshot | undefined
   /**
-   * Says goodbye to the others, and stays.
+   * Sends a goodbye message to the peers, but keeps running.
    * @internal
    */
   sayGoodbye(reason: GoodbyeReason): Promise<void>
   /**
-   * Listens.
-   * @throws TransportError and others, with one line that says what to change
+   * Starts the node and its listeners. On failure, rejects with `TransportError` or another error
+   * whose one-line message says what to change.
    */
   start(): Promise<void>
   /**
-   * Serves clients on the port of a web server, and on request the dashboard and an HTTP gateway.
-   * The server keeps all other paths. Either may start first: until the node runs, its paths answer
-   * 503.
-   * @param server of `node:http` or `node:https`: what `app.listen()` of Express and `serve()` of
-   *   Hono return. For Fastify use `mpreg/fastify`
-   * @throws InvalidOptionError
+   * Serves clients on the port of an existing web server, and optionally the dashboard and an HTTP
+   * gateway. The server keeps all other paths. The server and the node may start in either order;
+   * until the node is running, its paths respond with 503.
+   * @param server A `node:http` or `node:https` server, as returned by `app.listen()` in Express
+   *   and `serve()` in Hono. For Fastify, use `mpreg/fastify`.
+   * @throws {InvalidOptionError} If an argument is invalid.
    */
   attach(server: Server, options?: AttachOptions): Attachment
   /**
@@ -237,16 +262,20 @@ export interface Node extends NamedSystems, Presence {
    */
   stopOnSignals(): void
   /**
-   * The same, with the other parts of the program in their order.
-   * @throws InvalidOptionError
+   * Shuts the application down on SIGINT or SIGTERM, including the other components listed in
+   * `options`. {@link StopOptions} describes the order.
+   * @throws {InvalidOptionError} If an option is invalid.
    */
   stopOnSignals(options: StopOptions): void
   /**
-   * Waits for the handlers of its consumers, stops accepting, lets running requests finish for half
-   * a second, closes every connection. Idempotent.
+   * Stops the node. It waits for its consumers' handlers, stops accepting requests, gives running
+   * requests half a second to finish, and closes every connection. Calling it again is harmless.
    */
   stop(): Promise<void>
 }
 
-/** Under `exactOptionalPropertyTypes`, an optional method does not take `undefined`. */
+/**
+ * Allows each hook to be `undefined`, which an optional method does not accept under
+ * `exactOptionalPropertyTypes`.
+ */
 type SomeHooks<Hooks> = { [Name in keyof Hooks]: Hooks[Name] | undefined }

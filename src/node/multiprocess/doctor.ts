@@ -1,6 +1,6 @@
 /**
- * The doctor's rules for machines: a process that keeps failing or is stuck, and a reload that was
- * given up.
+ * The doctor's rules for machines. They report a process that keeps failing or is stuck, and a
+ * reload that was aborted.
  */
 import {
   doctorOf,
@@ -16,7 +16,7 @@ import type { ProcessReport } from './messages.ts'
 const { listOf, number, optional, orNull, record, text, time } = factsOf
 
 const facts = record({
-  /** As the supervisor reports it to each of its processes. */
+  /** The machine's state, as the supervisor reports it to each of its processes. */
   machine: optional(
     record({
       url: text,
@@ -28,7 +28,10 @@ const facts = record({
 })
 type MachineFacts = FactsOf<typeof facts>
 
-/** Failures in a row, each soon after the start. One or two may be a kill. */
+/**
+ * A process counts as failing after this many consecutive failures, each soon after its start. One
+ * or two may just mean that it was killed.
+ */
 const FAILURES = 3
 const COMMAND = 'mpreg node processes'
 
@@ -48,13 +51,13 @@ export function machineFacts({ report, sharedUrl }: MachineView): MachineFacts {
   return { machine: { url: sharedUrl, failing, stuck, reload_failure: report.reloadFailure } }
 }
 
-/** Each machine once, with the node that reports it. */
+/** Returns each machine once, together with a node that reports it. */
 function machinesIn({ nodes }: Examination<MachineFacts>) {
   const all = nodes.flatMap(({ machine, node_id: by }) => (machine ? { ...machine, by } : []))
   return [...new Map(all.map((machine) => [machine.url, machine])).values()]
 }
 
-/** What other rules find at the node of a process that does not serve. */
+/** Returns the symptoms that other rules find on the node of a process that is not serving. */
 function troublesOf(node: string): string[] {
   return [`process:${node}`, `restarting:${node}`, `peer:${node}`, `links:${node}`]
 }

@@ -1,6 +1,6 @@
 /**
- * Storage of processes that a machine no longer has. A node that ran beside it would leave its
- * messages undelivered, unnoticed.
+ * Detects storage left by processes that a machine no longer runs. Starting without those processes
+ * would silently leave their messages undelivered.
  */
 import { join } from 'node:path'
 import { processDirectories } from '../../storage/index.ts'
@@ -8,8 +8,8 @@ import { type StorageSettings, storageDirectory } from '../persistence/storage-d
 import { ProcessesError } from './errors.ts'
 
 /**
- * @param count of the processes that run now; 1 for a node that runs alone.
- * @throws ProcessesError
+ * @param count The number of processes that run now, or 1 for a standalone node.
+ * @throws {ProcessesError} If there is storage for a process with a higher number.
  */
 export function refuseLeftStorage(settings: StorageSettings, count: number): void {
   if (settings.persistenceConfig?.mode !== 'sqlite') return

@@ -2,10 +2,10 @@
 import { join } from 'node:path'
 
 export interface ProcessFiles {
-  /** Where other processes hand over calls. */
+  /** The socket on which other processes hand over calls. */
   readonly socket: string
   readonly journal: string
-  /** The part of the journal before that. */
+  /** The previous journal file, kept after a rotation. */
   readonly olderJournal: string
 }
 

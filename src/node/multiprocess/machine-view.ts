@@ -5,23 +5,26 @@ import type { MachineReport } from './messages.ts'
 
 export interface MachineView {
   readonly settings: Settings
-  /** Of this process, from 1. */
+  /** The number of this process, starting at 1. */
   readonly number: number
-  /** The address of the machine for clients. */
+  /** The address at which clients reach the machine. */
   readonly sharedUrl: string
-  /** For temporary files of all its processes. */
+  /** The directory for the temporary files of all the machine's processes. */
   readonly directory: string
   readonly report: MachineReport
-  /** Undefined before the start. */
+  /** Undefined until the node has started. */
   readonly callCounts: Readonly<CallCounts> | undefined
   /**
-   * Called before the node opens its storage. Blocks until the process before this one has closed
-   * it.
+   * Called before the node opens its storage. Blocks until the process that this one replaces has
+   * closed it.
    */
   takeStorage(): void
-  /** Resolves with true in the first process that asks for a key with this time or a later one. */
+  /**
+   * Claims a key for a due time. Resolves with true only if no process has already claimed the key
+   * for the same or a later time.
+   */
   claim(key: string, dueMs: number): Promise<boolean>
 }
 
-/** By the settings of a node. Nodes that run alone have none. */
+/** Maps a node's settings to its machine. Standalone nodes have no entry. */
 export const machineViews = new WeakMap<Settings, MachineView>()

@@ -1,18 +1,21 @@
 /**
- * What the supervisor of a machine and its processes send each other, over the channel of
- * `node:cluster`. A reload may bring a newer release under an older supervisor, and beside older
- * processes: add messages and members, and change none.
+ * The messages that a machine's supervisor and its processes exchange over the `node:cluster`
+ * channel. After a reload, a newer release may run under an older supervisor and alongside older
+ * processes. You may therefore add messages and fields, but must not change existing ones.
  */
 
-/** In the environment of each process: its number, from 1. Programs may read it. */
+/**
+ * The environment variable that holds each process's number, starting at 1. Applications may read
+ * it.
+ */
 export const PROCESS_VARIABLE = 'MPREG_PROCESS'
 /**
- * The process id of the supervisor. Children of a program inherit the variables, and have another
- * parent.
+ * The environment variable that holds the supervisor's pid. An application's own child processes
+ * inherit the variables, but can be told apart by their different parent.
  */
 export const SUPERVISOR_VARIABLE = 'MPREG_SUPERVISOR_PID'
 
-/** How often a process whose node runs sends `alive`. */
+/** How often a process sends `alive` while its node is running. */
 export const HEARTBEAT_MS = 2_000
 
 /** Whether a supervisor has started this process. */
@@ -20,7 +23,7 @@ export function isSupervisedProcess(): boolean {
   return process.send !== undefined && process.env[SUPERVISOR_VARIABLE] === `${process.ppid}`
 }
 
-/** What the settings say of ports. Null: any free one. */
+/** The ports that the settings request. Null means any free port. */
 export interface WantedPorts {
   readonly host: string
   readonly port: number | null
@@ -30,7 +33,7 @@ export interface WantedPorts {
 /** The ports of a machine. They stay the same as long as its supervisor runs. */
 export interface MachinePorts {
   readonly shared: number
-  /** One for each process, in their order. */
+  /** One port for each process, ordered by process number. */
   readonly own: readonly number[]
   readonly monitoring: readonly number[]
 }
@@ -38,30 +41,30 @@ export interface MachinePorts {
 export type ProcessState = 'starting' | 'running' | 'stopping' | 'waiting'
 
 export interface ProcessFailure {
-  /** Unix seconds. */
+  /** When the process failed, in Unix seconds. */
   readonly at: number
-  /** `exit code 1: Error: no database`, `signal SIGKILL` */
+  /** For example `exit code 1: Error: no database` or `signal SIGKILL`. */
   readonly reason: string
 }
 
-/** One place of the machine, and the process that has it now. */
+/** One slot of the machine, and the process that currently occupies it. */
 export interface ProcessReport {
   readonly number: number
-  /** Differs for each process that the supervisor starts. Null while none runs. */
+  /** Unique for each process that the supervisor starts. Null while the slot has no process. */
   readonly id: number | null
   readonly pid: number | null
   readonly state: ProcessState
-  /** Its start takes too long, or its heartbeats have stopped. */
+  /** True if the process takes too long to start, or its heartbeats have stopped. */
   readonly isStuck: boolean
-  /** Of its node. Null before the first start. */
+  /** The URL of the process's node. Null before the first start. */
   readonly url: string | null
-  /** Unix seconds. */
+  /** When the process started, in Unix seconds. */
   readonly startedAt: number | null
-  /** After failures. */
+  /** The number of restarts after failures. */
   readonly restarts: number
-  /** By reloads, and by `mpreg node restart`. */
+  /** The number of replacements by a reload or by `mpreg node restart`. */
   readonly replacements: number
-  /** Failures since a process last ran for a while. */
+  /** The number of failures since a process in this slot last ran stably. */
   readonly failuresInRow: number
   readonly lastFailure: ProcessFailure | null
 }
@@ -72,9 +75,9 @@ export function isServing({ isStuck, state }: ProcessReport): boolean {
 
 export interface MachineReport {
   readonly processes: readonly ProcessReport[]
-  /** Ids of the latest processes that have ended. Their journals are complete. */
+  /** The ids of the processes that exited most recently. Their journals are complete. */
   readonly ended: readonly number[]
-  /** Null unless the last reload was given up. */
+  /** Null unless the last reload was aborted. */
   readonly reloadFailure: ProcessFailure | null
   /**
    * During a reload, the id of the node from its process's `closing` until its successor serves.
@@ -82,12 +85,14 @@ export interface MachineReport {
   readonly replacedNode?: string | undefined
 }
 
-/** The place of one process. */
+/** The slot assigned to one process. */
 export interface Assignment {
   readonly id: number
   readonly number: number
   readonly ports: MachinePorts
-  /** For sockets and journals. Only the user of the processes can enter it. */
+  /**
+   * The directory for sockets and journals. Only the user that runs the processes can access it.
+   */
   readonly directory: string
 }
 
@@ -97,10 +102,10 @@ export interface ProcessAddresses {
   readonly monitoringUrl: string | null
 }
 
-/** The member `mpreg` keeps them apart from messages of the program. */
+/** The `mpreg` field distinguishes these messages from the application's own. */
 export type ToSupervisor =
   | { readonly mpreg: 'created'; readonly wanted: WantedPorts; readonly drainSeconds: number }
-  /** The program has called `start`, or needs its storage. Nothing is open yet. */
+  /** The application has called `start`, or needs its storage. Nothing has been opened yet. */
   | { readonly mpreg: 'prepared' }
   | ({ readonly mpreg: 'ready' } & ProcessAddresses)
   | { readonly mpreg: 'alive' }
@@ -114,6 +119,6 @@ export type ToProcess =
   | { readonly mpreg: 'refused'; readonly reason: string }
   | { readonly mpreg: 'start' }
   | { readonly mpreg: 'report'; readonly report: MachineReport }
-  /** One for each claim, in their order. */
+  /** Sent once for each claim, in the order of the claims. */
   | { readonly mpreg: 'claimed'; readonly isGranted: boolean }
   | { readonly mpreg: 'stop' }

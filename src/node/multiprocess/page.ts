@@ -1,6 +1,6 @@
 /**
- * What the dashboard shows of machines. Each process knows the report of its supervisor, so one
- * that is down still has its row.
+ * The dashboard page for machines. Every process has the supervisor's report, so a process that is
+ * down still has a row.
  */
 import type { SystemPage, SystemTableRow } from '../../systems/contract/index.ts'
 import { isFailing } from './doctor.ts'

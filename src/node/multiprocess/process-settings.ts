@@ -1,4 +1,4 @@
-/** One set of settings, turned into those of each process of a machine. */
+/** Derives the settings of each process of a machine from one common set of settings. */
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { hostForUrl, isSameNodeUrl } from '../../base/index.ts'
@@ -13,18 +13,21 @@ import type { Assignment } from './messages.ts'
 
 export interface ProcessSettings {
   readonly settings: Settings
-  /** What all processes listen on: `port` first, then `listen`. */
+  /** The URLs on which all processes listen: that of `port` first, then those in `listen`. */
   readonly sharedUrls: readonly [string, ...string[]]
 }
 
-/** Lists whose nodes must be the same process each time they are dialed. */
+/**
+ * The settings that list nodes whose address must reach the same process every time it is dialed.
+ */
 const MEMBER_LISTS = ['coordinationMembers', 'raftMembers', 'cacheMembers', 'fabricHubs'] as const
 const PORT = /:(\d+)(?=\/|$)/
 
 /**
- * The first process keeps the name and the storage, so it goes on where a single process stopped.
- * @param running numbers of the processes that are up
- * @throws ProcessesError for settings that several processes can not share
+ * The first process keeps the configured name and storage, so it continues where a single process
+ * left off.
+ * @param running The numbers of the processes that are up.
+ * @throws {ProcessesError} If the settings cannot be shared by several processes.
  */
 export function processSettings(
   given: Settings,
@@ -35,7 +38,7 @@ export function processSettings(
   const sharedUrl = at(hostForUrl(given.host))
   const isWildcard = isWildcardHost(given.host)
   const publicUrl = isWildcard ? (given.advertisedUrls[0] ?? at(hostname())) : sharedUrl
-  // A certificate is for the public name.
+  // With TLS only, dial the public name, because the certificate is issued for it.
   const dialedUrl = isWildcard && !given.tlsOnly ? at(loopbackOf(given.host)) : publicUrl
   const sharedNames = [sharedUrl, publicUrl, dialedUrl, ...given.advertisedUrls]
   const isShared = (url: string): boolean => sharedNames.some((name) => isSameNodeUrl(name, url))
@@ -51,7 +54,8 @@ export function processSettings(
       `${snakeCase(list)} names ${member}, which all processes of this machine share. Name the first process instead, on all nodes: ${ownUrl(member, 1)}`,
     )
   }
-  // Lower numbers also while they are down: processes that start together must find each other.
+  // Lower-numbered processes are included even while they are down, so that processes that start
+  // together find each other.
   const siblings = ports.own
     .map((_, index) => index + 1)
     .filter((other) => other < number || (other > number && running.includes(other)))
@@ -60,8 +64,8 @@ export function processSettings(
     given.advertisedUrls.some((advertised) => portOf(advertised) === portOf(url))
   const isOwn = (url: string): boolean =>
     sharedNames.some((name) => isSameNodeUrl(ownUrl(name, number), url))
-  // A node refuses a group that does not list it. The first process keeps the list, and so reports
-  // a wrong one.
+  // A node refuses a group that does not list it, so other processes drop the list. The first
+  // process always keeps it, so that a wrong list is reported.
   const ifMember = (members: readonly string[]): readonly string[] =>
     number === 1 || members.some(isOwn) ? members : []
   const settings: Settings = {
@@ -83,7 +87,7 @@ export function processSettings(
 function identityOf(given: Settings, number: number): Pick<Settings, 'name' | 'persistenceConfig'> {
   const { name, persistenceConfig: config } = given
   if (number === 1) return { name, persistenceConfig: config }
-  // A node without a name goes by its address, except in PostgreSQL.
+  // An unnamed node is identified by its address and needs no suffix, except with PostgreSQL.
   const isNamed = givenName(name) !== '' || config?.mode === 'postgres'
   const dataDir = join(storageDirectory(given), `process-${number}`)
   return {
@@ -93,7 +97,8 @@ function identityOf(given: Settings, number: number): Pick<Settings, 'name' | 'p
 }
 
 /**
- * Each process advertises a port of its own, which it can derive only from one that it listens on.
+ * Each process advertises its own port, which it can derive only from a port that the node listens
+ * on.
  */
 function checkAdvertised({ advertisedUrls, listen }: Settings, sharedPort: number): void {
   const listened = [sharedPort, ...listen.map(portOf)]
@@ -121,7 +126,7 @@ function loopbackOf(wildcard: string): string {
   return wildcard.includes(':') ? '[::1]' : '127.0.0.1'
 }
 
-/** 0: the URL has none. */
+/** Returns 0 if the URL has no port. */
 function portOf(url: string): number {
   return Number(PORT.exec(url)?.[1] ?? 0)
 }

@@ -1,6 +1,6 @@
 /**
- * The servers of this process that share their port with the other processes: those of the node,
- * and those of the program.
+ * The servers in this process that share their port with the other processes. They include both the
+ * node's servers and the application's.
  */
 import { subscribe } from 'node:diagnostics_channel'
 import type { Server as HttpServer, ServerResponse } from 'node:http'
@@ -10,7 +10,7 @@ import { promisify } from 'node:util'
 export class SharedServers {
   readonly #servers = new Set<Server>()
 
-  /** Knows the servers that begin to listen from now on. */
+  /** Tracks all servers that start listening from now on. */
   constructor() {
     subscribe('tracing:net.server.listen:asyncStart', (message) => {
       const { options, server } = message as { options: ListenOptions; server: Server }
@@ -21,16 +21,16 @@ export class SharedServers {
   }
 
   /**
-   * The supervisor passes a connection that a full server refuses to another process. So this needs
-   * one that serves.
+   * Refuses new connections. The supervisor passes a connection that a full server refuses to
+   * another process, so at least one other process must be serving.
    */
   refuseNew(): void {
     for (const server of this.#servers) server.maxConnections = 0
   }
 
   /**
-   * HTTP clients connect anew after their next answer. To close a busy connection between two
-   * requests would fail the second.
+   * Makes HTTP clients reconnect after their next response. Closing a busy connection between two
+   * requests would make the second request fail.
    */
   endKeepAlive(): void {
     subscribe('http.server.request.start', (message) => {
@@ -39,7 +39,7 @@ export class SharedServers {
     })
   }
 
-  /** Closes HTTP connections without a request, and returns how many connections stay. */
+  /** Closes idle HTTP connections, and returns the number of connections that remain open. */
   async closeIdle(): Promise<number> {
     let open = 0
     for (const server of this.#servers) {

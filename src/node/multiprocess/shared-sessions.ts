@@ -1,7 +1,7 @@
 /**
- * Sign-ins to a dashboard on a shared port, where each request of a browser may reach another
- * process. Each is a file in the directory of the machine, encrypted with the secret of its cookie:
- * the file alone reveals no token.
+ * Dashboard sessions on a shared port, where each request from a browser may reach a different
+ * process. Each session is a file in the machine's directory, encrypted with the secret in its
+ * cookie, so the file alone reveals no token.
  */
 import { createCipheriv, createDecipheriv, createHash, randomBytes } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
@@ -11,7 +11,7 @@ import type { SharedSession, SharedSessions } from '../../http-api/index.ts'
 const CIPHER = 'aes-256-gcm'
 const NONCE_BYTES = 12
 const TAG_BYTES = 16
-/** The oldest one makes room. */
+/** At this limit, the oldest session is removed. */
 const SESSIONS_MAX = 1_000
 
 export function createSharedSessions(machineDirectory: string): SharedSessions {
@@ -49,7 +49,7 @@ export function createSharedSessions(machineDirectory: string): SharedSessions {
         ])
         return JSON.parse(text.toString()) as SharedSession
       } catch {
-        // The browser is asked to sign in again.
+        // A missing or unreadable session makes the browser sign in again.
         return undefined
       }
     },

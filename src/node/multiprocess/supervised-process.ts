@@ -1,7 +1,7 @@
 /**
- * What a node does as one process of a machine: it takes its place, waits for its turn, serves the
- * shared ports, and leaves them to the others before it ends. The first node of a supervised
- * program is that node.
+ * The life cycle of a node that is one process of a machine. It gets its slot, waits for its turn,
+ * serves the shared ports, and hands them over to the other processes before it exits. This applies
+ * to the first node that a supervised application creates.
  */
 import cluster from 'node:cluster'
 import { rmSync } from 'node:fs'
@@ -29,20 +29,20 @@ interface StoppableNode {
   stop(): Promise<void>
 }
 
-/** In place of a `drain_seconds` of 0. */
+/** The drain time used when `drain_seconds` is 0. */
 const DRAIN_SECONDS = 30
-/** How long a process waits for its links to the others, before it serves without them. */
+/** How long a process waits for its links to the other processes before it serves without them. */
 const LINKING_MS = 10_000
 /**
- * A signal to the whole process group reaches the supervisor too. Its report of that comes within
- * this time.
+ * A signal to the whole process group also reaches the supervisor, whose updated report arrives
+ * within this time.
  */
 const SIGNAL_MS = 50
 /** Clients that connect for a single request finish within this time. */
 const NOTICE_MS = 500
 /**
- * How long the servers of the program may keep requests, before the program gets its signal. Some,
- * such as event streams, never end.
+ * How long the application's servers may keep requests open before the application gets its signal.
+ * Some requests, such as event streams, never end.
  */
 const REQUESTS_MS = 3_000
 /**
@@ -50,11 +50,11 @@ const REQUESTS_MS = 3_000
  * its queues, and those that they have sent already are answered.
  */
 const CLOSING_MS = 300
-/** What the program may take to end after its node has stopped. */
+/** How long the application may take to exit after its node has stopped. */
 const PROGRAM_ENDS_MS = 10_000
 /**
- * A member of a coordination group agrees with other machines too, so it gets this lead when a
- * schedule is due.
+ * The head start that a member of a coordination group gets when a schedule is due. It is preferred
+ * because it also coordinates with other machines.
  */
 const MEMBER_LEAD_MS = 2_000
 const LOOK_MS = 10
@@ -62,8 +62,9 @@ const LOOK_MS = 10
 let isTaken = false
 
 /**
- * Undefined for the second node of a program: it runs as any other.
- * @throws ProcessesError
+ * Assigns this process its slot. Returns undefined for any further node of the application, which
+ * runs as an ordinary node.
+ * @throws {ProcessesError} If the process cannot run with these settings.
  */
 export async function takePlace(given: Settings): Promise<SupervisedProcess | undefined> {
   if (isTaken) return undefined
@@ -79,7 +80,7 @@ export class SupervisedProcess implements MachineView {
   readonly #channel = new SupervisorChannel(() => void this.#end())
   readonly #servers = new SharedServers()
   readonly #requests = watchRequests()
-  /** Both are set by {@link assign}. */
+  /** This field and the next are set by {@link assign}. */
   #assignment!: Assignment
   #own!: ProcessSettings
   /** Undefined until the node starts. */
@@ -88,14 +89,20 @@ export class SupervisedProcess implements MachineView {
   #calls: MachineCalls | undefined
   #leaving: Promise<void> | undefined
   #wanted: WantedPorts | undefined
-  /** How long the claim of a schedule waits for that of a member. */
+  /**
+   * How long this process delays its claim on a schedule, so that a group member can claim it
+   * first.
+   */
   #claimDelayMs = 0
-  /** Which node has the SQLite directory open. Undefined: there is no such directory. */
+  /**
+   * Returns the node that has the SQLite directory open. Undefined if the node does not use SQLite.
+   */
   #ownerOfStorage: (() => string | undefined) | undefined
   #heartbeat: NodeJS.Timeout | undefined
   #isEnding = false
   /**
-   * Whether the program has had its signal, and listens to it. A second one would end it at once.
+   * Whether the application has received its stop signal, and whether it has a handler for it. A
+   * second signal would end it immediately.
    */
   #signal: 'none' | 'handled' | 'unhandled' = 'none'
   readonly #stopped = Promise.withResolvers<void>()
@@ -117,7 +124,7 @@ export class SupervisedProcess implements MachineView {
     return this.#own.settings
   }
 
-  /** The address of the machine for clients, with the host of the node's id. */
+  /** The address at which clients reach the machine. Its host is taken from the node's id. */
   get sharedUrl(): string {
     const url = new URL(this.#running?.nodeId ?? this.#own.sharedUrls[0])
     return `${mainProtocol(this.settings)}://${url.hostname}:${this.#assignment.ports.shared}`
@@ -131,7 +138,7 @@ export class SupervisedProcess implements MachineView {
     return this.#calls?.counts
   }
 
-  /** Whether it stops while other processes of its machine go on. */
+  /** Whether this process is stopping while other processes of its machine keep running. */
   get isReplaced(): boolean {
     return this.#isReplaced
   }
@@ -141,7 +148,7 @@ export class SupervisedProcess implements MachineView {
     return this.#channel.claim(key, dueMs)
   }
 
-  /** @throws ProcessesError */
+  /** Rejects with `ProcessesError` if the process cannot run with these settings. */
   async assign(given: Settings): Promise<void> {
     const { host, monitoringEnabled, monitoringPort, port } = given
     const wanted = { host, port, monitoringPort: monitoringEnabled ? monitoringPort : null }
@@ -166,8 +173,9 @@ export class SupervisedProcess implements MachineView {
   }
 
   /**
-   * A program may use its storage before it starts its node, as `node.queues.create` does. Its turn
-   * then begins here. Such a use can not wait for a promise, so the thread sleeps.
+   * An application may use its storage before it starts its node, for example with
+   * `node.queues.create`. In that case the process's turn begins here. Such a call is synchronous
+   * and cannot await a promise, so the thread sleeps.
    */
   takeStorage(): void {
     const predecessor = this.report.processes[this.number - 1]?.id ?? this.#assignment.id
@@ -185,11 +193,12 @@ export class SupervisedProcess implements MachineView {
     this.#node = node
     for (const signal of ['SIGINT', 'SIGTERM'] as const)
       process.prependOnceListener(signal, this.#onSignal)
-    // The supervisor reloads. A hang-up of the terminal reaches its processes too.
+    // Ignore SIGHUP. It tells the supervisor to reload, but a terminal hang-up also reaches the
+    // child processes.
     process.on('SIGHUP', () => {})
   }
 
-  /** Called before anything listens. */
+  /** Called before any listener is opened. */
   async join(running: RunningFabric): Promise<void> {
     this.#running = running
     this.#calls = new MachineCalls(running.host, this.#assignment, this.#channel)
@@ -198,8 +207,8 @@ export class SupervisedProcess implements MachineView {
   }
 
   /**
-   * Opens the shared ports once the node knows what the other processes know: a client that came
-   * earlier would miss functions.
+   * Opens the shared ports once the node has synchronized with the other processes. A client that
+   * connected earlier would not find all functions.
    */
   async serve(listeners: Pick<Listeners, 'share'>): Promise<void> {
     const running = this.#running as RunningFabric
@@ -222,8 +231,8 @@ export class SupervisedProcess implements MachineView {
   }
 
   /**
-   * The node can not start. The process ends even if its program catches the error: only a new one
-   * can take its place.
+   * Called when the node cannot start. The process exits even if the application catches the error,
+   * because only a new process can take over the slot.
    */
   failed(error: unknown): void {
     this.#channel.failing(error)
@@ -233,8 +242,8 @@ export class SupervisedProcess implements MachineView {
   }
 
   /**
-   * Moves the clients to the other processes, and waits for what runs here. The node calls it
-   * before it stops.
+   * Moves the clients to the other processes and waits for the work that is running here. The node
+   * calls this before it stops.
    */
   leave(): Promise<void> {
     this.#leaving ??= this.#leave()
@@ -242,16 +251,16 @@ export class SupervisedProcess implements MachineView {
   }
 
   /**
-   * Answers what is still open at other processes. Called while the connections of clients are
-   * open.
+   * Answers the calls that are still pending at other processes. Must be called while the client
+   * connections are still open.
    */
   close(): void {
     this.#calls?.close()
   }
 
   /**
-   * The node has stopped, whoever asked for it. The program may go on; if it has nothing else to
-   * do, it ends and is started again.
+   * Called when the node has stopped, for whatever reason. The application may keep running. If it
+   * has nothing else to do, it exits and is restarted.
    */
   stopped(): void {
     clearInterval(this.#heartbeat)
@@ -259,7 +268,7 @@ export class SupervisedProcess implements MachineView {
     process.channel?.unref()
   }
 
-  /** As a node that runs alone reports the ports that it has chosen. */
+  /** Reports automatically chosen ports to the callbacks, as a standalone node does. */
   async #reportPorts(log: LogScope): Promise<void> {
     const { monitoringEnabled, monitoringPort, onMonitoringPortAssigned, onPortAssigned } =
       this.settings
@@ -308,13 +317,13 @@ export class SupervisedProcess implements MachineView {
       host.env.log.scope('server').warn(`the process stops with ${count} ${what}`)
   }
 
-  /** Ends the program: by its own handler of SIGTERM if it has one. */
+  /** Ends the application, through its own SIGTERM handler if it has one. */
   async #end(): Promise<void> {
     if (this.#isEnding) return
     this.#isEnding = true
     const node = this.#node
     if (node === undefined) process.exit()
-    // Nobody else would end a process whose supervisor has gone.
+    // If the supervisor is gone, nothing else would kill a process that fails to exit.
     setTimeout(() => process.exit(1), this.#drainMs + PROGRAM_ENDS_MS).unref()
     process.once('exit', () => {
       if (this.#channel.isOrphaned)
@@ -326,12 +335,15 @@ export class SupervisedProcess implements MachineView {
     await (this.#signal === 'unhandled' ? node.stop() : this.#stopped.promise)
     await this.#requests.finish(deadlineMs - performance.now())
     if (this.#signal === 'unhandled') process.exit()
-    // Closes servers that the program has left open.
+    // Disconnecting closes any servers that the application left open.
     if (process.connected) cluster.worker?.disconnect()
     setTimeout(() => process.exit(), PROGRAM_ENDS_MS).unref()
   }
 
-  /** The first listener of its signal, so that it sees whether the program has one too. */
+  /**
+   * Registered as the signal's first listener, so that it can see whether the application has a
+   * listener too.
+   */
   readonly #onSignal = (signal: NodeJS.Signals): void => {
     if (this.#signal !== 'none') return
     this.#signal = process.listenerCount(signal) > 0 ? 'handled' : 'unhandled'
@@ -339,7 +351,7 @@ export class SupervisedProcess implements MachineView {
   }
 }
 
-/** Resolves with false if the condition does not hold in time. */
+/** Resolves with false if the condition does not become true within `longestMs`. */
 async function until(holds: () => boolean | Promise<boolean>, longestMs: number): Promise<boolean> {
   const deadlineMs = performance.now() + longestMs
   while (!(await holds())) {

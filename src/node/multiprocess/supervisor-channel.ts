@@ -10,20 +10,23 @@ import {
   type ToSupervisor,
 } from './messages.ts'
 
-/** Longest part of an error that the supervisor repeats. */
+/** The maximum length of the error text that is passed to the supervisor. */
 const REASON_CHARACTERS_MAX = 500
 
 export class SupervisorChannel {
   readonly #assigned = Promise.withResolvers<Assignment>()
   readonly #mayStart = Promise.withResolvers<void>()
   readonly #observers = new Set<() => void>()
-  /** Claims that wait for their answers. */
+  /** The callbacks of claims that have not been answered yet. */
   readonly #claims: ((isGranted: boolean) => void)[] = []
   #report: MachineReport = { processes: [], ended: [], reloadFailure: null }
   #isPrepared = false
   #isOrphaned = false
 
-  /** @param onStop called when the supervisor asks for the end, or has ended itself */
+  /**
+   * @param onStop Called when the supervisor asks this process to stop, or when the supervisor has
+   *   exited.
+   */
   constructor(onStop: () => void) {
     process.on('message', (message: Partial<ToProcess> | null) => {
       if (message?.mpreg === 'stop') onStop()
@@ -32,7 +35,7 @@ export class SupervisorChannel {
     const { worker } = cluster
     worker?.once('disconnect', () => {
       if (worker.exitedAfterDisconnect) return
-      // Without this, Node.js ends the process at once, and running calls with it.
+      // Without this flag, Node.js would exit the process immediately and abort the running calls.
       worker.exitedAfterDisconnect = true
       this.#isOrphaned = true
       this.#report = { ...this.#report, replacedNode: undefined }
@@ -42,17 +45,17 @@ export class SupervisorChannel {
     process.on('uncaughtExceptionMonitor', (error) => this.failing(error))
   }
 
-  /** The latest that the supervisor has sent. */
+  /** The latest report from the supervisor. */
   get report(): MachineReport {
     return this.#report
   }
 
-  /** Whether the supervisor has ended before this process. */
+  /** Whether the supervisor has exited before this process. */
   get isOrphaned(): boolean {
     return this.#isOrphaned
   }
 
-  /** The processes that serve, besides the one with this id. */
+  /** Returns the processes that are serving, except the one with the given id. */
   running(besides: number): readonly ProcessReport[] {
     if (this.#isOrphaned) return []
     return this.#report.processes.filter((one) => isServing(one) && one.id !== besides)
@@ -64,13 +67,13 @@ export class SupervisorChannel {
     return () => this.#observers.delete(observer)
   }
 
-  /** @throws ProcessesError */
+  /** Asks the supervisor for a slot. Rejects with `ProcessesError` if the supervisor refuses. */
   assignment(asked: Extract<ToSupervisor, { mpreg: 'created' }>): Promise<Assignment> {
     this.send(asked)
     return this.#assigned.promise
   }
 
-  /** Resolves when the process before this one has given up its ports and its storage. */
+  /** Resolves when the process that this one replaces has released its ports and its storage. */
   prepared(): Promise<void> {
     if (!this.#isPrepared) this.send({ mpreg: 'prepared' })
     this.#isPrepared = true
@@ -78,7 +81,8 @@ export class SupervisorChannel {
   }
 
   /**
-   * Without a supervisor every claim is granted: a scheduled message may come twice, but it comes.
+   * Without a supervisor, every claim is granted. A scheduled message may then be sent twice, but
+   * it is not lost.
    */
   async claim(key: string, dueMs: number): Promise<boolean> {
     if (!process.connected) return true
@@ -86,7 +90,7 @@ export class SupervisorChannel {
     return new Promise((resolve) => this.#claims.push(resolve))
   }
 
-  /** Reports why this process is about to end. */
+  /** Tells the supervisor why this process is about to exit. */
   failing(error: unknown): void {
     const text = error instanceof Error ? error.message : String(error)
     const [line = ''] = text.slice(0, REASON_CHARACTERS_MAX).split('\n')
@@ -94,7 +98,7 @@ export class SupervisorChannel {
   }
 
   send(message: ToSupervisor): void {
-    // With a callback, a channel that has just closed raises no error event.
+    // Passing a callback prevents an error event if the channel has just closed.
     if (process.connected) process.send?.(message, () => {})
   }
 

@@ -1,4 +1,7 @@
-/** The machine of a node as a system: what dashboard, doctor and metrics show of its processes. */
+/**
+ * The machine as a system of a node. It supplies what the dashboard, the doctor and the metrics
+ * show about the machine's processes.
+ */
 import type { SystemDefinition } from '../../systems/contract/index.ts'
 import { counter, counterBy } from '../../telemetry/index.ts'
 import type { CallCounts } from './calls/machine-call.ts'

@@ -1,6 +1,6 @@
 /**
- * File descriptors of this process: dialling waits when they run short. Linux only; elsewhere
- * nothing is known.
+ * Counts the open file descriptors of this process, so that dialling can wait when they run short.
+ * This works only on Linux.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 
@@ -10,8 +10,8 @@ interface Descriptors {
 }
 
 /**
- * The list of thousands of files takes milliseconds to read, and a node that joins dials many
- * others at once.
+ * How long a count is cached. Listing thousands of descriptors takes milliseconds, and a joining
+ * node dials many others at once.
  */
 const COUNT_STANDS_MS = 100
 let count: Descriptors | undefined

@@ -1,16 +1,19 @@
 /**
- * What a node learns from the machine it runs on, apart from time and network. Real nodes ask the
- * runtime and the disk; a simulated host answers itself.
+ * What a node gets from its host, apart from time and the network. A real node uses the runtime and
+ * the disk, whereas a simulated host implements this interface.
  */
 import type { NodeStorage } from '../../storage/index.ts'
 import type { CertificateFacts, ProcessProbe } from '../../telemetry/index.ts'
 import type { StorageSettings } from '../persistence/storage-directory.ts'
 
 export interface Machine {
-  /** Processor and memory of the process. */
+  /** Measures the CPU and memory usage of the process. */
   readonly probe: ProcessProbe
-  /** Of its listeners. */
+  /** The certificates of the node's listeners. */
   readonly certificates: readonly CertificateFacts[]
-  /** In place of a file or a server. Called only where the settings ask for a storage. */
+  /**
+   * Opens a substitute for a storage file or database server. Called only if the settings configure
+   * a storage.
+   */
   openStorage(settings: StorageSettings): NodeStorage
 }

@@ -1,6 +1,7 @@
 /**
- * One allocator for all nodes of a process, made when the first needs a port: it watches over the
- * process's lock files. Each node logs what it takes and gives back.
+ * All nodes in a process share one port allocator, because it manages the process's lock files. It
+ * is created when the first node needs a port. Each node logs the ports that it claims and
+ * releases.
  */
 import type { LogScope } from '../../base/index.ts'
 import {
@@ -11,7 +12,7 @@ import {
 
 let ports: PortAllocator | undefined
 
-/** @throws PortAllocationError */
+/** Rejects with `PortAllocationError` if no port can be claimed. */
 export async function claimPort(log: LogScope, category: PortCategory): Promise<number> {
   ports ??= createPortAllocator()
   const port = await ports.allocate(category)

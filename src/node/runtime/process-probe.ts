@@ -1,6 +1,6 @@
 /**
- * What this process costs the machine, measured by the runtime itself: processor time, memory, and
- * how late the event loop runs.
+ * Uses the runtime's own instruments to measure this process: CPU time, memory and event loop
+ * delay.
  */
 
 import { totalmem } from 'node:os'
@@ -15,9 +15,9 @@ import { getHeapStatistics } from 'node:v8'
 import { HeapGrowth, type ProcessProbe } from '../../telemetry/index.ts'
 
 /**
- * The limit that V8 reports covers what it may reserve for young objects too: --max-old-space-size
- * and 192 MB. Objects that stay never use that, so a process ends long before it has as much as the
- * reported limit.
+ * The heap limit that V8 reports includes the space reserved for the young generation: it is
+ * --max-old-space-size plus 192 MB. Long-lived objects never use that space, so a process runs out
+ * of memory well before it reaches the reported limit.
  */
 const YOUNG_BYTES = 192 * 2 ** 20
 
@@ -25,10 +25,10 @@ type GcEntry = PerformanceEntry & { readonly detail: { readonly kind: number } }
 type IntervalHistogram = ReturnType<typeof monitorEventLoopDelay>
 
 /**
- * How often the delay of the event loop is sampled. The interval itself is part of each sample, and
- * taken off again. After a reading the first interval goes unmeasured (the runtime has nothing to
- * compare with), so it is short; but each sample wakes the process, and at 10 ms that was most of
- * what a quiet node cost.
+ * How often the event loop delay is sampled. Each sample includes the interval itself, which is
+ * subtracted later. The interval should be short, because the first one after each reading goes
+ * unmeasured (the runtime has nothing to compare it with). But each sample wakes the process, and
+ * at 10 ms that would be most of an idle node's CPU usage.
  */
 const LOOP_RESOLUTION_MS = 20
 
@@ -39,7 +39,7 @@ export function createProcessProbe(): ProcessProbe {
   const growth = new HeapGrowth()
   let cpuBefore: { readonly atMs: number; readonly usedMs: number } | undefined
 
-  /** Microseconds of user and system time, as milliseconds. */
+  /** Returns user plus system CPU time, converted from microseconds to milliseconds. */
   function cpuUsedMs(): number {
     const { user, system } = process.cpuUsage()
     return (user + system) / 1000
@@ -60,7 +60,8 @@ export function createProcessProbe(): ProcessProbe {
       loop.enable()
       observer = new PerformanceObserver((list) => {
         for (const entry of list.getEntries()) {
-          // Between full collections the heap grows by what nobody needs any more.
+          // Measure only after a major collection, because in between the heap also contains
+          // garbage.
           if ((entry as GcEntry).detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR) {
             heapKept = getHeapStatistics().used_heap_size
             growth.note(performance.now(), heapKept)
@@ -111,7 +112,10 @@ function loopDelayMs(loop: IntervalHistogram): number | null {
   return loop.count === 0 ? null : Math.max(0, loop.percentile(99) / 1e6 - LOOP_RESOLUTION_MS)
 }
 
-/** The container's limit where there is one that is less than the machine has. */
+/**
+ * Returns the container's memory limit if there is one below the host's memory, and otherwise the
+ * host's memory.
+ */
 function memoryLimit(): number {
   const constrained = process.constrainedMemory()
   const total = totalmem()

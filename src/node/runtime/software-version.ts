@@ -1,5 +1,5 @@
 /**
- * The version of this package, as in package.json: a program that is bundled into one file has no
- * such file beside it.
+ * The version of this package, as in package.json. It is repeated here because an application that
+ * is bundled into one file has no package.json next to it.
  */
 export const SOFTWARE_VERSION = '0.4.0-dev'

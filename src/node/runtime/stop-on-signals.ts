@@ -1,9 +1,10 @@
 /**
- * Ends a program on SIGINT or SIGTERM, each part before those that it needs: web servers, workers,
- * clients, the node, the program's cleanup, and the process. The other nodes get a goodbye, and do
- * not take this one for lost.
+ * Shuts an application down on SIGINT or SIGTERM. Each part stops before the parts that it depends
+ * on: web servers, workers, clients, the node, the application's cleanup, and finally the process.
+ * The other nodes get a goodbye message, so they do not treat this node as lost.
  *
- * Signals come in real time, so this file uses the timers of the process and not those of an `Env`.
+ * Signals arrive in real time, so this file uses the process's timers rather than those of an
+ * `Env`.
  */
 import { constants } from 'node:os'
 import {
@@ -22,30 +23,32 @@ import { supervisorOf } from './supervisor.ts'
 export type { StopStep }
 
 /**
- * The lists run in this order, and the entries of a list at the same time. One that fails is
- * logged, and the process ends with code 1.
+ * The components that `stopOnSignals` stops. The lists run in the order shown here, and the entries
+ * of one list run concurrently. If a step fails, the error is logged and the process exits with
+ * code 1.
  */
 export interface StopOptions {
   /**
-   * Web servers besides the attached ones: of `node:http`, or a Fastify instance. They stop
-   * accepting, and finish their requests.
+   * Web servers other than the attached ones, either `node:http` servers or Fastify instances. They
+   * stop accepting connections and finish their requests.
    */
   readonly servers?: readonly StopStep[] | undefined
   /**
-   * Consumers, leaders and the program's own work. Clients and node still serve them. The node's
-   * own consumers end with them, unlisted.
+   * Consumers, leaders and the application's own work. Clients and the node are still available
+   * while these stop. The node's own consumers stop at the same time and need not be listed.
    */
   readonly workers?: readonly StopStep[] | undefined
-  /** Closed before the node drains and stops. */
+  /** Clients, which are closed before the node drains and stops. */
   readonly clients?: readonly StopStep[] | undefined
   /**
-   * After the node has stopped: what its functions need, such as a pool of database connections.
+   * Steps that run after the node has stopped. Use them for resources that its functions need, such
+   * as a database connection pool.
    */
   readonly cleanup?: readonly StopStep[] | undefined
   /**
-   * From the signal to the end of the process. Each list before the node gets half of the time that
-   * is left, so that one that hangs can not prevent the goodbye. Default: 60 s plus twice
-   * `drain_seconds`.
+   * The time limit from the signal until the process exits. Each list that runs before the node
+   * stops gets half of the remaining time, so that a hanging step cannot prevent the node from
+   * leaving gracefully. Default: 60 s plus twice `drain_seconds`.
    */
   readonly timeoutMs?: number | undefined
 }
@@ -60,9 +63,9 @@ const LISTS = ['servers', 'workers', 'clients', 'cleanup'] as const
 type List = (typeof LISTS)[number]
 
 const TIMEOUT_MS = 60_000
-/** For the last writes of a program after its last step. */
+/** Time for the application's final writes after its last step. */
 const LINGER_MS = 1_000
-/** setTimeout fires at once beyond it. */
+/** `setTimeout` fires immediately for delays above this value. */
 const TIMER_MS_MAX = 2 ** 31 - 1
 
 const steps: OptionRule = {
@@ -84,15 +87,20 @@ export class ProgramStop {
   readonly #lists: Record<List, StopStep[]> = { servers: [], workers: [], clients: [], cleanup: [] }
   #timeoutMs: number
   #isListening = false
-  /** The program has passed options, so its work is in the lists. */
+  /**
+   * True if the application passed options, in which case its work is assumed to be in the lists.
+   */
   #hasOptions = false
-  /** The program, or another node in it, handles these signals too, and may need longer. */
+  /**
+   * True if the application, or another node in it, also handles these signals and may need more
+   * time.
+   */
   #hasOtherListeners = false
-  /** By `performance.now()`; set by the signal. */
+  /** The deadline on the `performance.now()` clock. It is set when the signal arrives. */
   #deadlineMs = 0
-  /** What is waited for, for the log. */
+  /** What the shutdown is currently waiting for. Used in log messages. */
   #waitingFor = ''
-  /** Resolves when the web servers need no more waiting for. */
+  /** Resolves when there is no need to wait for the web servers any longer. */
   readonly #serversDone = Promise.withResolvers<void>()
   #ended: Promise<void> | undefined
 
@@ -103,14 +111,14 @@ export class ProgramStop {
     this.#timeoutMs = TIMEOUT_MS + 2 * node.settings.drainSeconds * 1000
   }
 
-  /** Resolves after the last step. Undefined: there was no signal yet. */
+  /** A promise that resolves after the last step, or undefined if no signal has arrived yet. */
   get ended(): Promise<void> | undefined {
     return this.#ended
   }
 
   /**
-   * Adds steps, and listens for the signals.
-   * @throws InvalidOptionError
+   * Adds steps and starts listening for the signals.
+   * @throws {InvalidOptionError} If an option is invalid.
    */
   add(options: StopOptions): void {
     const problem = optionProblem('stopOnSignals', options, OPTIONS)
@@ -127,10 +135,11 @@ export class ProgramStop {
   }
 
   /**
-   * Ends workers and clients. The node calls it after a signal, before it drains. A framework stops
-   * the node as a part of closing its server, and waits for that: so the servers count as done from
-   * here on.
-   * @param ownConsumers the end of the node's consumers, which may need the clients
+   * Stops the workers and clients. The node calls this after a signal, before it drains. A
+   * framework may stop the node as part of closing its server and wait for that, so the servers
+   * count as done from this point on.
+   * @param ownConsumers Resolves when the node's own consumers have finished. They may still need
+   *   the clients.
    */
   async finishWork(ownConsumers: Promise<void> | false): Promise<void> {
     this.#serversDone.resolve()
@@ -140,7 +149,7 @@ export class ProgramStop {
   }
 
   readonly #onSignal = (): void => {
-    // Without a listener, the next signal ends the process even while its thread is blocked.
+    // With no listener left, a second signal ends the process even if its thread is blocked.
     for (const signal of SIGNALS) process.off(signal, this.#onSignal)
     if (isHandled()) {
       this.#hasOtherListeners = true
@@ -170,7 +179,8 @@ export class ProgramStop {
       const done = Promise.race([servers, this.#serversDone.promise])
       if (!(await this.#waitHalf('servers', done))) {
         this.#cutServers()
-        // Sockets that another library has upgraded stay open even now.
+        // Stop waiting for the servers, because sockets that another library has upgraded stay open
+        // even now.
         servers = undefined
       }
     }
@@ -193,14 +203,14 @@ export class ProgramStop {
   }
 
   /**
-   * Runs only if something keeps the process alive. Work of which this class knows nothing has
-   * until the deadline.
+   * Runs only if something is keeping the process alive. Work that this class does not know about
+   * may continue until the deadline.
    */
   #exitUnlessWorking(): void {
     const leftMs = this.#deadlineMs - performance.now()
     const hasNamedParts = this.#hasOptions || this.#web.attached.length > 0
-    // A process with a listening server never ends by itself, and would take requests without its
-    // node.
+    // A process with a listening server never exits by itself, and would accept requests without
+    // its node.
     const hasServer = process.getActiveResourcesInfo().includes('TCPServerWrap')
     if (!this.#hasOtherListeners && (hasNamedParts || hasServer)) {
       this.#exit()
@@ -213,7 +223,7 @@ export class ProgramStop {
     )
   }
 
-  /** Undefined: there are none. */
+  /** Returns undefined if there are no servers to close. */
   #closeServers(): Promise<unknown> | undefined {
     const closing = [
       ...this.#web.attached.map(({ options, server }) =>
@@ -235,7 +245,7 @@ export class ProgramStop {
     )
   }
 
-  /** Never rejects: the other steps go on. */
+  /** Never rejects, so that the other steps continue. */
   async #attempt(what: string, run: () => unknown): Promise<void> {
     try {
       await run()
@@ -245,7 +255,7 @@ export class ProgramStop {
     }
   }
 
-  /** Waits for half of the time that is left. False: that was not enough. */
+  /** Waits for `done` for at most half of the remaining time. Resolves with false on timeout. */
   async #waitHalf(list: List, done: Promise<unknown>): Promise<boolean> {
     this.#waitingFor = list
     const waitMs = (this.#deadlineMs - performance.now()) / 2
@@ -282,12 +292,12 @@ function isHandled(): boolean {
   return SIGNALS.some((signal) => process.listenerCount(signal) > 0)
 }
 
-/** With the code that a shell reports for a process that the signal has ended. */
+/** Exits with the code that a shell reports for a process killed by this signal. */
 function exitBySignal(signal: NodeJS.Signals): void {
   process.exit(128 + constants.signals[signal])
 }
 
-/** Undefined: the time is as good as unlimited. */
+/** Returns undefined, and sets no timer, if the delay is effectively unlimited. */
 function later(ms: number, run: () => void): NodeJS.Timeout | undefined {
   return ms > TIMER_MS_MAX ? undefined : setTimeout(run, Math.max(0, ms))
 }

@@ -1,13 +1,13 @@
-/** The things that `stopOnSignals` ends, and how each kind is ended. */
+/** The kinds of thing that `stopOnSignals` stops, and how each is stopped. */
 import { Server } from 'node:net'
 
 /**
- * A function, or something with a method `stop` or `close`: a consumer, a leader, a client, a web
- * server. A promise is awaited.
+ * A function, or an object with a `stop` or `close` method, such as a consumer, a leader, a client
+ * or a web server. If it returns a promise, that promise is awaited.
  */
 export type StopStep = (() => unknown) | { stop(): unknown } | { close(): unknown }
 
-/** HTTP/2 servers lack both methods. */
+/** Both methods are optional because HTTP/2 servers do not have them. */
 interface WebServer extends Server {
   closeIdleConnections?(): void
   closeAllConnections?(): void
@@ -30,27 +30,27 @@ export function runStep(step: StopStep): unknown {
 }
 
 /**
- * Stops accepting, and resolves when the running requests are answered.
- * @param close the way of the server's framework; default: `server.close()`
+ * Stops accepting connections, and resolves when the running requests have been answered.
+ * @param close The framework's own function for closing the server. Default: `server.close()`.
  */
 export async function closeWebServer(server: WebServer, close?: () => unknown): Promise<void> {
-  // A server closes the connections that are idle now. Those that become idle later would stay for
-  // its keep-alive time.
+  // `close` ends only the connections that are idle now. Those that become idle later would stay
+  // open until the keep-alive timeout.
   const looking = setInterval(() => server.closeIdleConnections?.(), IDLE_LOOK_MS).unref()
   try {
-    // The only error is that it is closed already.
+    // The error is ignored, because it can only mean that the server is already closed.
     await (close === undefined ? new Promise((resolve) => server.close(resolve)) : close())
   } finally {
     clearInterval(looking)
   }
 }
 
-/** Ends the requests of a web server without their answers. */
+/** Aborts a web server's requests without answering them. */
 export function cutConnections(step: StopStep): void {
   serverOf(step)?.closeAllConnections?.()
 }
 
-/** The step itself, or the server of a Fastify instance. */
+/** Returns the step itself if it is a server, or the server of a Fastify instance. */
 function serverOf(step: StopStep): WebServer | undefined {
   if (step instanceof Server) return step
   return 'server' in step && step.server instanceof Server ? step.server : undefined

@@ -1,15 +1,15 @@
 /**
- * Records for a standard stream, one write per record: the log goes to standard error, alerts of
- * the console channel to standard output.
+ * Writes records to a standard stream, with one write per record. The log goes to standard error,
+ * and alerts of the console channel go to standard output.
  *
- * Neither may bring its node down: a reader that went away (EPIPE) or a full disk loses records,
- * which are counted, and nothing else. On pipes that are written asynchronously, records are lost
- * rather than kept without bound when the reader is too slow.
+ * Neither stream may crash the node. If the reader has gone away (EPIPE) or the disk is full,
+ * records are lost and counted, and nothing else happens. If a pipe is written asynchronously and
+ * its reader is too slow, records are dropped rather than buffered without limit.
  */
-/** Bytes that may wait in the stream before records are dropped. */
+/** The number of bytes that may be buffered in the stream before records are dropped. */
 const waitingBytesMax = 8 * 1024 * 1024
 
-/** The part of a writable stream this needs. */
+/** The part of a writable stream that a sink needs. */
 export interface RecordStream {
   readonly writable: boolean
   readonly writableLength: number
@@ -18,7 +18,7 @@ export interface RecordStream {
   listenerCount(event: 'error'): number
 }
 
-/** False where the record was lost. */
+/** Writes a record. Returns false if the record was lost. */
 export type StreamSink = (record: string) => boolean
 
 /** Any number of sinks may share a stream. */
@@ -27,11 +27,11 @@ export function createStreamSink(stream: RecordStream): StreamSink {
   return (record) => {
     if (!stream.writable || stream.writableLength > waitingBytesMax) return false
     stream.write(`${record}\n`)
-    // Standard streams come back to life after an error: only right after the write does `writable`
-    // show that it failed.
+    // Standard streams become writable again after an error, so `writable` shows a failure only
+    // right after the write.
     return stream.writable
   }
 }
 
-/** Without a listener the stream's error would end the process. */
+/** Without a listener, an error on the stream would end the process. */
 function ignore(): void {}

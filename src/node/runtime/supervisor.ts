@@ -1,14 +1,14 @@
-/** What starts this process again when it ends. */
+/** Detects the supervisor that restarts this process when it exits. */
 import { existsSync } from 'node:fs'
 
 type Environment = Readonly<Record<string, string | undefined>>
 
-/** Docker and Podman put one of these into each container. */
+/** Docker and Podman create one of these files in each container. */
 const CONTAINER_MARKS = ['/.dockerenv', '/run/.containerenv']
 
 /**
- * @param setting `supervised`; null: find out
- * @returns undefined: nothing is known that does
+ * @param setting The value of the `supervised` setting. Null means to detect the supervisor.
+ * @returns The supervisor's name, or undefined if none is known.
  */
 export function supervisorOf(
   setting: boolean | null,
@@ -16,8 +16,8 @@ export function supervisorOf(
   { pid, ppid }: Pick<NodeJS.Process, 'pid' | 'ppid'> = process,
 ): string | undefined {
   if (setting === false) return undefined
-  // Programs that a service starts inherit its variables. A node may run below a script, but not
-  // deeper.
+  // Processes that a service starts inherit its variables. A node counts as supervised only if it
+  // is the main process or its direct child, for example below a script.
   const isDirect = (id: string | undefined): boolean => id === `${pid}` || id === `${ppid}`
   const { INVOCATION_ID, NOTIFY_SOCKET, SYSTEMD_EXEC_PID } = environment
   const isService = INVOCATION_ID !== undefined || NOTIFY_SOCKET !== undefined

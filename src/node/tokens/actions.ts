@@ -1,4 +1,4 @@
-/** What admins can do to signed tokens. Any node does it for all. */
+/** The admin actions on signed tokens. Any node can perform them for the whole fabric. */
 import { Type } from 'typebox'
 import { actionsOn } from '../../systems/contract/index.ts'
 import { MANAGEMENT_ROLES, type ManagementRole } from '../../wire/index.ts'
@@ -75,7 +75,7 @@ export const tokenActions = [
   }),
 ]
 
-/** @throws Error for what can be no id of a token */
+/** @throws {Error} If `id` is not a valid token id. */
 function titleOf({ known, revoked }: NodeTokens, id: string): string {
   const name = [...known, ...revoked].find((one) => one.id === id)?.name
   if (name) return `the token ${id} of ${name}`

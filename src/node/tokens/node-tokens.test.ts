@@ -6,7 +6,7 @@ import { NodeTokens } from './node-tokens.ts'
 
 const ID = '01K5ZP2M8D3V6T0Q4YB7C9XENA'
 
-/** Tokens of a node without storage, and what it has sent to its neighbour. */
+/** Sets up the tokens of a node without storage, and records what it sends to its neighbour. */
 function start() {
   const env = createVirtualEnv({ seed: 1 })
   const settings = { tokenKeyFiles: [], clusterId: 'emea' }

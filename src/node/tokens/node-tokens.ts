@@ -1,9 +1,9 @@
 /**
- * Signed tokens at this node: it checks them by its keys and the list of revoked ones, signs new
- * ones, and knows when each was used here last.
+ * Manages signed tokens on this node. It verifies them against its keys and the revocation list,
+ * signs new ones, and tracks when each was last used here.
  *
- * A node that has just started has missed what was revoked meanwhile. Before it accepts its first
- * token, it waits for a neighbour to tell, as long as it can expect one.
+ * A node that has just started has missed any revocations made while it was down. If it expects to
+ * have neighbours, it waits briefly for one to send its list before it accepts the first token.
  */
 import type { Cancel, LogScope } from '../../base/index.ts'
 import type { Settings } from '../../settings/index.ts'
@@ -21,28 +21,28 @@ import {
 } from './token-keys.ts'
 
 export interface NewToken {
-  /** Whose it is. */
+  /** The name of the token's holder. */
   readonly name: string
   readonly role: ManagementRole
   readonly days: number
-  /** Who creates it. */
+  /** The name of the token's creator. */
   readonly by: string
 }
 
-/** A token that was created or used here. */
+/** A token that was created or used on this node. */
 export interface KnownToken extends SignedToken {
-  /** Null: not created at this node. */
+  /** Null if the token was not created on this node. */
   readonly createdBy: string | null
-  /** Unix seconds; null: never at this node. */
+  /** When the token was last used on this node, in Unix seconds. Null if it never was. */
   readonly usedAt: number | null
 }
 
 const DAY_SECONDS = 86_400
-/** Longest wait for the first neighbour. */
+/** The longest wait for the first neighbour's revocation list. */
 const INFORMED_MS = 3_000
 const KNOWN_MAX = 10_000
 const NAMESPACE = 'tokens.known'
-/** The last use is stored no more often. */
+/** A token's last use is stored at most once per this interval. */
 const STORED_SECONDS = 600
 
 export class NodeTokens {
@@ -50,13 +50,16 @@ export class NodeTokens {
   readonly #log: LogScope
   readonly #revocations: Revocations
   readonly #known = new Map<string, KnownToken>()
-  /** When the last use of each was stored. */
+  /** When each token's last use was stored. */
   readonly #storedAt = new Map<string, number>()
   readonly #observers = new Set<() => void>()
-  /** Undefined: the settings name none. */
+  /** Undefined if no keys are configured. */
   #keys: TokenKeys | undefined
   #exchange: RevocationExchange | undefined
-  /** Undefined: nothing is awaited any more. */
+  /**
+   * Resolves when the wait for the first neighbour's revocation list ends. Undefined if the node is
+   * not waiting.
+   */
   #informed: Promise<void> | undefined
 
   constructor(host: SystemHost) {
@@ -71,17 +74,20 @@ export class NodeTokens {
     return this.#host.settings.tokenKeyFiles.length > 0
   }
 
-  /** Revoked ones, those of other nodes included. */
+  /** The revoked tokens, including those revoked on other nodes. */
   get revoked(): readonly RevokedToken[] {
     return this.#revocations.all
   }
 
-  /** Created or used here. */
+  /** The tokens that were created or used on this node. */
   get known(): readonly KnownToken[] {
     return [...this.#known.values()]
   }
 
-  /** Whose token it is. Undefined: none of the keys here has signed it. */
+  /**
+   * Verifies a token and returns its contents, or the reason for refusing it. Returns undefined if
+   * none of this node's keys signed it.
+   */
   async read(text: string): Promise<SignedToken | TokenRefusal | undefined> {
     const token = await this.#keys?.read(text, this.#host.env.clock.wall())
     if (token === undefined || 'refusal' in token) return token
@@ -92,7 +98,7 @@ export class NodeTokens {
     return token
   }
 
-  /** Why a token that was accepted is not any more; undefined: it is. */
+  /** Returns why a previously accepted token is no longer valid, or undefined if it still is. */
   refusalOf({ expiresAt, id, name }: Pick<SignedToken, 'expiresAt' | 'id' | 'name'>) {
     const revoked = this.#revocations.of(id)
     if (revoked !== undefined) {
@@ -104,7 +110,10 @@ export class NodeTokens {
       : undefined
   }
 
-  /** @throws AccessSettingsError where no key here can sign, and for what no token can have */
+  /**
+   * @throws {AccessSettingsError} If this node has no signing key, or if the name or lifetime is
+   *   invalid.
+   */
   async create(wanted: NewToken): Promise<{ text: string; token: SignedToken }> {
     const { text, token } = await this.#sign(wanted)
     this.#remember({ ...token, createdBy: wanted.by, usedAt: null })
@@ -113,8 +122,8 @@ export class NodeTokens {
   }
 
   /**
-   * Creates none.
-   * @throws AccessSettingsError as {@link create} does
+   * Checks that the token could be created, without creating it.
+   * @throws {AccessSettingsError} In the same cases as {@link create}.
    */
   async refuseImpossible(wanted: NewToken): Promise<void> {
     await this.#sign(wanted)
@@ -130,14 +139,13 @@ export class NodeTokens {
   }
 
   /**
-   * From now on nobody accepts it.
-   * @returns false: nobody did before
-   * @throws Error (by way of the promise) where no more revoked tokens can be remembered
+   * Revokes a token on all nodes. Rejects with an error if the revocation list is full.
+   * @returns False if the token was already revoked or expired.
    */
   async revoke(id: string, by: string): Promise<boolean> {
     const at = this.#host.env.clock.wall()
     const { expiresAt = at + TOKEN_DAYS_MAX * DAY_SECONDS, name = '' } = this.#known.get(id) ?? {}
-    // Other nodes refuse a list with a longer name.
+    // `by` is truncated, because other nodes reject a list that contains a longer name.
     const revoked = { id, name, by: by.slice(0, REVOKER_MAX), at, expires_at: expiresAt }
     const { added, stored } = this.#revocations.add([revoked])
     if (added.length === 0 && this.refusalOf({ id, name, expiresAt }) === undefined)
@@ -148,13 +156,13 @@ export class NodeTokens {
     return added.length > 0
   }
 
-  /** Calls back when tokens were revoked, here or elsewhere. */
+  /** Calls the observer when tokens are revoked on any node. */
   observe(observer: () => void): Cancel {
     this.#observers.add(observer)
     return () => this.#observers.delete(observer)
   }
 
-  /** @throws AccessSettingsError (by way of the promise) for a key that can not be used */
+  /** Rejects with `AccessSettingsError` if a key cannot be used. */
   restore(): Promise<void> | undefined {
     const stored = this.#host.storage()?.keys
     return this.areAccepted || stored !== undefined ? this.#restore(stored) : undefined
@@ -208,7 +216,8 @@ export class NodeTokens {
 
   #tell(revoked: readonly RevokedToken[]): void {
     const [first] = revoked
-    // Several at once are what a neighbour knew before it was linked.
+    // Several revocations at once are the list that a newly linked neighbour sends, so only their
+    // number is logged.
     if (revoked.length > 1) this.#log.info(`revoked tokens learned count=${revoked.length}`)
     else if (first !== undefined)
       this.#log.info(
@@ -224,7 +233,7 @@ export class NodeTokens {
     if (now - (this.#storedAt.get(token.id) ?? 0) >= STORED_SECONDS) void this.#store(token.id)
   }
 
-  /** The one that was used or created last is at the end. */
+  /** Keeps the map in LRU order, with the most recently used or created token last. */
   #remember(token: KnownToken): void {
     this.#known.delete(token.id)
     this.#known.set(token.id, token)
@@ -249,7 +258,7 @@ export class NodeTokens {
   }
 }
 
-/** Whether the node links to others by itself. */
+/** Whether the node is configured to connect to other nodes. */
 function expectsNeighbours({ autoDiscovery, connect, fabricHubs, peers }: Settings): boolean {
   const { backends, enabled } = autoDiscovery
   return (

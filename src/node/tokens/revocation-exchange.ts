@@ -1,8 +1,8 @@
 /**
- * Revoked tokens on their way to all nodes, as {@link RecordExchange} sends them.
+ * Distributes revocations to all nodes using {@link RecordExchange}.
  *
- * Other clusters get no names of people. Nobody can revoke the tokens of others by this: their ids
- * are told only once they are revoked.
+ * People's names are removed before revocations go to other clusters. The exchange cannot be abused
+ * to revoke other people's tokens, because it reveals a token's id only once that token is revoked.
  */
 import type { Env } from '../../base/index.ts'
 import type { PeerSender } from '../../fabric/index.ts'
@@ -13,14 +13,14 @@ export interface RevocationExchangeDeps {
   readonly timers: Env['timers']
   readonly clusterId: string
   readonly links: Pick<PeerSender, 'clusterOf' | 'connectedWith' | 'has' | 'send'>
-  /** All that are known here. */
+  /** Returns all revocations that this node knows. */
   known(): readonly RevokedToken[]
-  /** @returns those that are new here */
+  /** @returns The revocations that were new to this node. */
   learn(revoked: readonly RevokedToken[]): readonly RevokedToken[]
 }
 
 export class RevocationExchange extends RecordExchange<RevokedToken> {
-  /** Resolves when a neighbour has sent what it knows. */
+  /** Resolves when a neighbour has sent its revocation list. */
   readonly informed: Promise<void>
   readonly #markInformed: () => void
 
@@ -43,7 +43,7 @@ export class RevocationExchange extends RecordExchange<RevokedToken> {
     this.#markInformed = resolve
   }
 
-  /** @throws FrameError */
+  /** @throws {FrameError} If the payload is invalid. */
   receiveFrame(from: string, payload: unknown): void {
     this.receive(from, readRevokedTokens(payload))
     this.#markInformed()

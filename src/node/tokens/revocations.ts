@@ -1,13 +1,15 @@
 /**
- * Signed tokens that were revoked: each is remembered until it would have expired, also over a
- * restart.
+ * The list of revoked tokens. Each is remembered until it would have expired, even across restarts.
  */
 import type { Clock, LogScope } from '../../base/index.ts'
 import { intactEntries, type KeyValueStore, type Promised } from '../../storage/index.ts'
 import { errorLine, type RevokedToken } from '../../wire/index.ts'
 import { CLOCK_SKEW_SECONDS, TOKEN_DAYS_MAX } from './token-keys.ts'
 
-/** Enough for all people of a company to lose theirs. Beyond it, a new key is the answer. */
+/**
+ * Enough for everyone in a company to lose a token. Beyond this, the signing key should be
+ * replaced.
+ */
 const REVOCATIONS_MAX = 10_000
 export const REVOCATIONS_FULL = `only ${REVOCATIONS_MAX} revoked tokens are remembered. Replace the keys in token_key_files`
 const NAMESPACE = 'tokens.revoked'
@@ -16,9 +18,9 @@ const LIFE_SECONDS_MAX = TOKEN_DAYS_MAX * 86_400 + 2 * CLOCK_SKEW_SECONDS
 export class Revocations {
   readonly #clock: Pick<Clock, 'wall'>
   readonly #log: LogScope
-  /** By the id of the token. */
+  /** The revocations, keyed by token id. */
   readonly #revoked = new Map<string, RevokedToken>()
-  /** Undefined: they end with the process. */
+  /** Undefined if revocations are kept only in memory. */
   #keys: Promised<KeyValueStore> | undefined
 
   constructor(clock: Pick<Clock, 'wall'>, log: LogScope) {
@@ -35,8 +37,8 @@ export class Revocations {
   }
 
   /**
-   * Takes up what earlier runs kept.
-   * @throws StorageError (by way of the promise)
+   * Loads the revocations that earlier runs stored. Rejects with `StorageError` if they cannot be
+   * read.
    */
   async restore(keys: Promised<KeyValueStore>): Promise<void> {
     this.#keys = keys
@@ -45,7 +47,7 @@ export class Revocations {
       this.#revoked.set(value.id, value)
   }
 
-  /** @returns those that were not known, and when they are stored */
+  /** @returns The revocations that were new, and a promise that resolves once they are stored. */
   add(revoked: readonly RevokedToken[]): {
     readonly added: readonly RevokedToken[]
     readonly stored: Promise<void>

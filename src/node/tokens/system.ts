@@ -1,6 +1,6 @@
 /**
- * Signed tokens, as a system of a node. Each node has it: also one without keys passes on what was
- * revoked.
+ * The system for signed tokens. Every node has it, so that even a node without keys forwards
+ * revocations.
  */
 import type { SystemDefinition } from '../../systems/contract/index.ts'
 import { tokenActions } from './actions.ts'

@@ -1,20 +1,20 @@
 /**
- * Clients of the fabric with signed tokens: how they are let in, and how their connections end with
- * the token.
+ * Admits fabric clients that present signed tokens, and closes their connections when the token is
+ * no longer valid.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 import { fabricLimits, type Settings } from '../../settings/index.ts'
 import type { AccessOptions, Connection } from '../../transport/index.ts'
 import type { NodeTokens } from './node-tokens.ts'
 
-/** How often expired tokens are looked for. */
+/** How often connections are checked for expired tokens. */
 const CHECK_MS = 10_000
 
-/** Undefined: no signed token is accepted here. */
+/** Returns undefined if this node accepts no signed tokens. */
 export function signedTokenReader(
   { tokenRights }: Pick<Settings, 'tokenRights'>,
   tokens: NodeTokens,
-  /** Whoever shows nothing is not let in. */
+  /** True if connections without a credential are refused. */
   asksForCredentials: boolean,
 ): AccessOptions['readSigned'] {
   if (!tokens.areAccepted) return undefined
@@ -33,8 +33,8 @@ export function signedTokenReader(
 }
 
 /**
- * Ends connections whose token has expired or was revoked.
- * @returns how to stop
+ * Closes connections whose token has expired or been revoked.
+ * @returns A function that stops the checks.
  */
 export function endWithTokens(
   timers: Env['timers'],

@@ -1,6 +1,6 @@
 /**
- * Who may use the monitoring service by name: holders of tokens, keys and certificates to which the
- * settings give a role, and of signed tokens.
+ * Identifies the named users of the monitoring service. They are the holders of signed tokens, and
+ * of static tokens, keys and certificates to which the settings assign a role.
  */
 import {
   bearerOf,
@@ -15,11 +15,11 @@ import type { NodeTokens } from './node-tokens.ts'
 export interface TokenHoldersDeps {
   readonly settings: Pick<Settings, 'tokenRights'>
   readonly tokens: Pick<NodeTokens, 'areAccepted' | 'read' | 'refusalOf'>
-  /** Whose fixed token or key is shown to a listener of the fabric. */
+  /** Returns the holder of a static token or key, as a fabric listener would identify it. */
   fixedHolder(headers: Readonly<Record<string, string>>): RemoteIdentity | undefined
 }
 
-/** Undefined: nobody has one. */
+/** Returns undefined if no credential has a role and signed tokens are not accepted. */
 export function tokenHolders({
   fixedHolder,
   settings: { tokenRights },
@@ -43,7 +43,8 @@ export function tokenHolders({
 
   return async (shown) => {
     const { certificate: name } = shown
-    // One without a role is no hindrance: whoever shows it may have a token too.
+    // A certificate without a role is not a reason to refuse, because the caller may also have a
+    // token.
     const role = (name === undefined ? undefined : tokenRights[name]?.role) ?? null
     if (name !== undefined && role !== null) return { name, role, isValid: () => true }
     const found = fixed(shown)

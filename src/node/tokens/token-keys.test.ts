@@ -101,7 +101,7 @@ describe('signed tokens', () => {
     for (const name of Object.keys(whole))
       expect(await read({ ...whole, [name]: undefined })).toHaveProperty('refusal')
     expect(await read({ ...whole, role: 'root' })).toHaveProperty('refusal')
-    // Nobody could revoke it.
+    // A token with such an id could not be revoked.
     expect(await read({ ...whole, jti: 'x' })).toHaveProperty('refusal')
   })
 

@@ -1,10 +1,10 @@
 /**
- * Signed tokens (JSON Web Tokens, RFC 7519): they name a person or program, its role and their end,
- * so a node checks them without asking anybody.
+ * Signed tokens are JSON Web Tokens (RFC 7519). Each names a person or application, a role and an
+ * expiry time, so a node can verify it without contacting any other node.
  *
- * A key is a file: a secret text for HMAC-SHA256, which signs and checks, or an Ed25519 key as PEM,
- * of which the public half checks only. The library is loaded with the first key, so that nodes
- * without one do not pay for it.
+ * A key is a file that contains either a secret for HMAC-SHA256, which both signs and verifies, or
+ * an Ed25519 key in PEM format, whose public half can only verify. The JWT library is loaded with
+ * the first key, so nodes without keys do not pay for it.
  */
 import { createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto'
 import type { JWTPayload } from 'jose'
@@ -15,47 +15,47 @@ import { keyFormOf } from './key-forms.ts'
 
 export interface SignedToken {
   readonly id: string
-  /** Of the person or program. */
+  /** The name of the person or application that holds the token. */
   readonly name: string
   readonly role: ManagementRole
-  /** Unix seconds. */
+  /** When the token was issued, in Unix seconds. */
   readonly issuedAt: number
   readonly expiresAt: number
 }
 
-/** A token of these keys that is not accepted. */
+/** The refusal of a token that one of these keys signed. */
 export interface TokenRefusal {
-  /** One sentence: why, and what to do. */
+  /** One sentence that gives the reason and says what to do. */
   readonly refusal: string
 }
 
 interface Key {
   readonly algorithm: 'HS256' | 'EdDSA'
   readonly check: KeyObject | Uint8Array
-  /** Undefined: it checks only. */
+  /** Undefined if the key can only verify. */
   readonly sign: KeyObject | Uint8Array | undefined
 }
 
 type Jose = Pick<typeof import('jose'), 'errors' | 'jwtVerify' | 'SignJWT'>
 
-/** How far the clocks of nodes may differ. */
+/** The tolerated difference between node clocks. */
 export const CLOCK_SKEW_SECONDS = 60
-/** Longest life of a token: as long, a revocation has to be remembered. */
+/** The maximum lifetime of a token, which is also how long a revocation must be remembered. */
 export const TOKEN_DAYS_MAX = 366
 const DAY_SECONDS = 86_400
 const SECRET_CHARACTERS_MIN = 32
-/** A ULID, or the UUID of a token that was signed without a node. */
+/** A token id is a ULID, or a UUID if the token was signed without a node. */
 const ID = /^(?:[0-9A-HJKMNP-TV-Z]{26}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$/
 const NAME = /^[\p{L}\p{N}][\p{L}\p{N}._@+-]{0,99}$/u
 
-/** What has another form can not be revoked, and is not accepted. */
+/** A token with any other form of id could not be revoked, so it is not accepted. */
 export function isTokenId(text: string): boolean {
   return ID.test(text)
 }
 
 export class TokenKeys {
   readonly #jose: Jose
-  /** The first that can sign does. */
+  /** New tokens are signed with the first key that can sign. */
   readonly #keys: readonly Key[]
   readonly #audience: string | null
 
@@ -75,8 +75,8 @@ export class TokenKeys {
   }
 
   /**
-   * @throws AccessSettingsError where all keys are public, and for a name or a life that no token
-   *   can have
+   * @throws {AccessSettingsError} If there is no signing key, or if the name or lifetime is
+   *   invalid.
    */
   async sign({ expiresAt, id, issuedAt, name, role }: SignedToken): Promise<string> {
     if (this.#keys.length === 0)
@@ -105,8 +105,8 @@ export class TokenKeys {
   }
 
   /**
-   * Undefined: none of these keys has signed it.
-   * @param now Unix seconds
+   * Verifies a token. Returns undefined if none of these keys signed it.
+   * @param now The current time in Unix seconds.
    */
   async read(text: string, now: number): Promise<SignedToken | TokenRefusal | undefined> {
     for (const key of this.#keys) {
@@ -163,7 +163,8 @@ function signedToken(payload: JWTPayload): SignedToken | TokenRefusal {
     return {
       refusal: 'this token is not accepted: it has no name, or no id that is a ULID or a UUID',
     }
-  // Another program may have signed it for longer than its revocation would be remembered.
+  // Cap the expiry, because another tool may have signed the token for longer than its revocation
+  // would be remembered.
   const expiresAt = Math.min(exp, issuedAt + TOKEN_DAYS_MAX * DAY_SECONDS)
   return { id, name, role: known, issuedAt, expiresAt }
 }

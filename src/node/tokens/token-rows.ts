@@ -1,8 +1,10 @@
-/** Signed tokens as they are listed: what one node knows, and what several know together. */
+/**
+ * Builds the list of signed tokens, from what one node knows or by merging what several nodes know.
+ */
 import type { TokenRow } from '../../wire/index.ts'
 import type { NodeTokens } from './node-tokens.ts'
 
-/** Those that were created, used or revoked here, or revoked elsewhere. */
+/** Lists the tokens that were created or used on this node, or revoked on any node. */
 export function ownTokenRows({
   known,
   revoked,
@@ -36,7 +38,7 @@ export function ownTokenRows({
   return mergedTokenRows([...knownRows, ...revokedRows])
 }
 
-/** One row for each token. Those that end last come first. */
+/** Merges the rows into one per token, ordered by latest expiry first. */
 export function mergedTokenRows(rows: readonly TokenRow[]): readonly TokenRow[] {
   return [...Map.groupBy(rows, (row) => row.token_id).values()]
     .map((same) => same.reduce(merged))
@@ -50,7 +52,8 @@ function merged(a: TokenRow, b: TokenRow): TokenRow {
     role: a.role ?? b.role,
     created_at: a.created_at ?? b.created_at,
     created_by: a.created_by ?? b.created_by,
-    // What is said of a token that no node knew is a guess.
+    // A row without a role comes from a revocation, whose expiry is only a guess if the revoking
+    // node did not know the token.
     expires_at: a.role === null ? b.expires_at : a.expires_at,
     used_at: a.used_at === null ? b.used_at : Math.max(a.used_at, b.used_at ?? 0),
     revoked_at: a.revoked_at ?? b.revoked_at,

@@ -1,18 +1,23 @@
-/** What a program passes to `node.attach`, and what it gets. */
+/** The options and the result of `node.attach`. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 
 export interface AttachOptions {
-  /** Where clients connect: `ws://host:3000/mpreg`. False: nowhere. Default `/mpreg`. */
+  /**
+   * The path at which clients connect, as in `ws://host:3000/mpreg`. Set it to false to accept no
+   * clients. Default: `/mpreg`.
+   */
   readonly path?: string | false | undefined
   /**
-   * The path of the dashboard and the management API, such as `/admin`. They always need a token
-   * there. They share the origin of the program's pages, whose scripts can therefore use the
-   * session of an operator. Default: they are not served.
+   * The path of the dashboard and the management API, such as `/admin`. Both always require a token
+   * there. They share an origin with the application's pages, so scripts on those pages can use an
+   * operator's session. By default, they are not served.
    */
   readonly dashboard?: string | undefined
-  /** Serves chosen functions over HTTP. Default: none. */
+  /** Serves selected functions over HTTP. By default, there is no gateway. */
   readonly gateway?: GatewayOptions | undefined
-  /** For frameworks: `stopOnSignals` calls it in place of `server.close()`. */
+  /**
+   * For framework integrations: a function that `stopOnSignals` calls instead of `server.close()`.
+   */
   readonly closeServer?: (() => unknown) | undefined
 }
 
@@ -21,32 +26,37 @@ export interface AttachOptions {
  * describes the functions.
  */
 export interface GatewayOptions {
-  /** The names of the functions, on whichever nodes they are. No other function can be called. */
+  /**
+   * The names of the functions to expose, whichever nodes they run on. No other function can be
+   * called.
+   */
   readonly functions: readonly string[]
-  /** Default `/api`. The web server keeps all other paths below it. */
+  /** The gateway's path prefix. The web server keeps all other paths below it. Default: `/api`. */
   readonly path?: string | undefined
-  /** A larger body is answered with 413. Default 1 MiB. */
+  /** The maximum size of a request body. A larger body is answered with 413. Default: 1 MiB. */
   readonly bodyBytesMax?: number | undefined
-  /** Calls that run at the same time; one more is answered with 503. Default 1,000. */
+  /**
+   * The maximum number of concurrent calls. Further calls are answered with 503. Default: 1,000.
+   */
   readonly callsMax?: number | undefined
-  /** Of the OpenAPI document. Default: the id of the cluster. */
+  /** The title of the OpenAPI document. Default: the cluster id. */
   readonly title?: string | undefined
 }
 
 /**
- * A node on the port of a web server. It disconnects its clients when the server closes, and ends
+ * A node's attachment to a web server. It disconnects its clients when the server closes, and ends
  * when the node stops.
  */
 export interface Attachment {
   /**
-   * Answers a request for the dashboard or the gateway. Only needed for requests that bypass the
-   * `request` event of the server.
-   * @returns false: the path belongs to the program, and the request is untouched
+   * Handles a request for the dashboard or the gateway. You need this only for requests that bypass
+   * the server's `request` event.
+   * @returns False if the path belongs to the application. The request is then left untouched.
    */
   handle(request: IncomingMessage, response: ServerResponse): boolean
   /**
-   * Closes the connections of clients once their calls have ended, at the latest after 5 s. The
-   * paths then answer 503. Idempotent.
+   * Closes each client connection once its calls have finished, or after 5 s at the latest. The
+   * node's paths then respond with 503. Calling it again is harmless.
    */
   close(): Promise<void>
 }

@@ -1,4 +1,7 @@
-/** One web server of the program: which of its requests go to the node, and to which part. */
+/**
+ * Represents one of the application's web servers. It decides which requests go to the node, and to
+ * which of its components.
+ */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Server } from 'node:net'
 import type { Duplex } from 'node:stream'
@@ -33,15 +36,15 @@ export class AttachedServer implements Attachment, Interceptor {
   readonly #log: LogScope
   readonly #livePath: string | false
   readonly #gatewayPaths: GatewayPaths | undefined
-  /** Undefined until the node runs. */
+  /** Undefined until the node is running. */
   #serving: Serving | undefined
   #live: LiveClients | undefined
-  /** This and the dashboard are made for their first requests. */
+  /** The gateway and the dashboard are each created on their first request. */
   #gateway: Promise<Gateway> | undefined
   #dashboard: Promise<MountedDashboard> | undefined
-  /** Undefined while it serves. */
+  /** Undefined unless the attachment is closing or closed. */
   #closing: Promise<void> | undefined
-  /** It was closed by the program or the node, and stays so. */
+  /** True once the application or the node has closed the attachment for good. */
   #isEnded = false
 
   constructor(server: Server, options: AttachOptions, log: LogScope) {
@@ -58,7 +61,7 @@ export class AttachedServer implements Attachment, Interceptor {
     return this.#live
   }
 
-  /** Called once, when the node runs. */
+  /** Called once, when the node is running. */
   open(serving: Serving): void {
     const { access, network, running } = serving
     if (this.#isEnded) return
@@ -108,7 +111,7 @@ export class AttachedServer implements Attachment, Interceptor {
     return this.#closing
   }
 
-  /** A server can listen again after it has closed, as it does when its port was taken. */
+  /** A server can listen again after it has closed, for example after finding its port in use. */
   #reopen(): void {
     if (this.#isEnded || this.#closing === undefined) return
     this.#closing = undefined
@@ -119,7 +122,7 @@ export class AttachedServer implements Attachment, Interceptor {
   async #closeParts(): Promise<void> {
     const closeDashboard = this.#dashboard?.then(
       (dashboard) => dashboard.close(),
-      // Its requests have logged why it could not be made.
+      // If the dashboard could not be created, its requests have already logged why.
       () => {},
     )
     await Promise.all([this.#live?.close(), closeDashboard])
@@ -131,7 +134,7 @@ export class AttachedServer implements Attachment, Interceptor {
     return DASHBOARD_PATHS.test(path.slice(dashboard.length))
   }
 
-  /** Hands a request to a part that is made for its first one. */
+  /** Passes a request to a component that is created on its first request. */
   async #pass(
     part: Promise<Pick<MountedDashboard, 'handle'>> | undefined,
     request: IncomingMessage,
@@ -164,5 +167,5 @@ export class AttachedServer implements Attachment, Interceptor {
   }
 }
 
-/** Below the prefix. The program keeps all other paths there. */
+/** The dashboard's paths below its prefix. The application keeps all other paths there. */
 const DASHBOARD_PATHS = /^\/?$|^\/(?:ui|mgmt)(?:\/|$)/

@@ -5,7 +5,7 @@ import type { Settings } from '../../settings/index.ts'
 import { InvalidOptionError } from '../../wire/index.ts'
 import type { AttachOptions, GatewayOptions } from './attach-api.ts'
 
-/** Characters that need no escape in a URL, a cookie or an HTML attribute. */
+/** Allows only characters that need no escaping in a URL, a cookie or an HTML attribute. */
 const PATH = /^(?:\/[\w~-][\w.~-]*)+$/
 
 const { callback, count, object, text, texts } = optionRules
@@ -30,7 +30,7 @@ const GATEWAY_OPTIONS: OptionRules<GatewayOptions> = {
   title: text,
 }
 
-/** @throws InvalidOptionError */
+/** @throws {InvalidOptionError} If the server or an option is invalid. */
 export function checkAttach(server: unknown, options: AttachOptions, settings: Settings): void {
   if (!(server instanceof Server)) {
     throw new InvalidOptionError(

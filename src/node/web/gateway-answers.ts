@@ -1,9 +1,9 @@
-/** The answers of the gateway, and the HTTP status of each failure of a call. */
+/** The gateway's responses, and the mapping from call failures to HTTP statuses. */
 import type { ServerResponse } from 'node:http'
 import { isTransientError } from '../../base/index.ts'
 import { encodeJson, RPC_CODES, type RpcError } from '../../wire/index.ts'
 
-/** Answered as `{ "error": { "code", "message", "details" } }`. */
+/** An error that is sent as `{ "error": { "code", "message", "details" } }`. */
 export class GatewayError extends Error {
   override readonly name = 'GatewayError'
   readonly status: number
@@ -38,15 +38,16 @@ export function sendError(response: ServerResponse, error: GatewayError): void {
 }
 
 /**
- * The caller may be anybody. It gets what a function has sent on purpose as an `RpcError`, and what
- * is wrong with its arguments, but nothing of other exceptions, or of the nodes.
+ * The caller is untrusted. It sees an `RpcError` that a function threw on purpose, and errors in
+ * its own arguments, but no details of other exceptions or of the nodes.
  */
 export function failureOfCall(fun: string, error: RpcError): GatewayError {
   const { code, rpcCode } = error
   const { details, message } = error.toObject()
   switch (rpcCode) {
     case RPC_CODES.commandNotFound:
-      // If the function has missed another one, it has run, and 503 would invite a retry.
+      // If the missing function is one that this function called, then this function did run, and a
+      // 503 would invite a retry.
       return details === `Command not found: ${fun}`
         ? new GatewayError(503, code, `no node offers '${fun}' now`)
         : functionFailed(fun)
@@ -62,7 +63,7 @@ export function failureOfCall(fun: string, error: RpcError): GatewayError {
   }
 }
 
-/** The protocol has one code for all of these. Only the text tells them apart. */
+/** The protocol uses one code for all these failures, so only the message tells them apart. */
 function failureOfExecution(fun: string, error: RpcError): GatewayError {
   const { message } = error
   const complaint = `RPC execution failed: TypeError: ${fun}()`
@@ -77,7 +78,10 @@ function functionFailed(fun: string, code = 'execution_failed'): GatewayError {
   return new GatewayError(500, code, `'${fun}' failed`)
 }
 
-/** For a fault of the node or the program, which its caller has logged. */
+/**
+ * The response for a fault in the node or the application. The code that calls this has already
+ * logged the cause.
+ */
 export function internalFailure(): GatewayError {
   return new GatewayError(500, 'internal', 'the log of the node has the cause')
 }

@@ -9,9 +9,11 @@ const JSON_TYPE = /^application\/json\s*(?:;|$)/i
 const ARGUMENTS_MAX = 60_000
 
 /**
- * The arguments of a call as JSON text: an array of positional ones, or an object of named ones.
- * @throws GatewayError 400, 413 or 415; Error if the program has read the body, which would
- *   otherwise count as no arguments
+ * Returns a call's arguments as JSON text: an array of positional arguments or an object of named
+ * ones.
+ * @throws {GatewayError} With status 400, 413 or 415 if the body is invalid.
+ * @throws {Error} If the application has already read the body, which would otherwise look like a
+ *   call without arguments.
  */
 export async function readArguments(request: IncomingMessage, bytesMax: number): Promise<string> {
   if (request.readableDidRead)
@@ -54,7 +56,7 @@ function readBody(request: IncomingMessage, bytesMax: number): Promise<Buffer> {
       bytes += chunk.length
       chunks.push(chunk)
       if (bytes <= bytesMax) return
-      // The rest is read and discarded, as the server does with every body that nobody reads.
+      // The rest is read and discarded, as the server does with any unread body.
       request.off('data', take)
       chunks.length = 0
       reject(new GatewayError(413, 'body_too_large', `the body is larger than ${bytesMax} bytes`))

@@ -1,6 +1,4 @@
-/**
- * The OpenAPI document of a gateway, from the descriptions that the catalog has of its functions.
- */
+/** Builds a gateway's OpenAPI document from the function descriptions in the catalog. */
 import type { Caller, RpcSpec } from '../../rpc/index.ts'
 import { encodeJson, errorLine, RpcError } from '../../wire/index.ts'
 import { isCredentialRequired } from '../sessions/admitted-peers.ts'
@@ -8,16 +6,19 @@ import { createOwnCalls, type OwnCall } from '../sessions/in-process-calls.ts'
 import type { NodeHost } from '../wiring/node-host.ts'
 import { openApiDocument } from './openapi.ts'
 
-/** Descriptions may have to be fetched from other nodes, and anybody may ask for the document. */
+/**
+ * Descriptions are cached, because they may have to be fetched from other nodes and anyone can
+ * request the document.
+ */
 const SPECS_KEPT_MS = 5_000
 
 export class GatewayDocument {
   readonly #host: NodeHost
-  /** Names of functions, by their paths. */
+  /** Function names, keyed by path. */
   readonly #functions: ReadonlyMap<string, string>
   readonly #title: string
   readonly #call: OwnCall
-  /** By the name of the function. */
+  /** The descriptions, keyed by function name. */
   #specs: Promise<ReadonlyMap<string, RpcSpec | undefined>> | undefined
   #specsUntilMs = 0
 
@@ -29,7 +30,7 @@ export class GatewayDocument {
     this.#call = createOwnCalls(executor, env.random, settings.clusterId)
   }
 
-  /** It lists the functions that the caller's token may call. */
+  /** Returns the document, which lists only the functions that the caller's token may call. */
   async textFor(caller: Caller): Promise<string> {
     const specs = await this.#currentSpecs()
     const operations = [...this.#functions]
@@ -51,7 +52,10 @@ export class GatewayDocument {
     return this.#specs
   }
 
-  /** Of the version that a call would get. Undefined: no node describes the function now. */
+  /**
+   * Returns the description of the version that a call would use, or undefined if no node currently
+   * describes the function.
+   */
   async #specOf(fun: string): Promise<RpcSpec | undefined> {
     const { env, registry } = this.#host
     const own = registry.list().flatMap(({ name, spec }) => (name === fun ? [spec] : []))

@@ -1,10 +1,13 @@
-/** The paths of a gateway. They are known before its node runs, and before its code is loaded. */
+/**
+ * The paths of a gateway. They are known before its node is running and before the gateway's code
+ * is loaded.
+ */
 import type { GatewayOptions } from './attach-api.ts'
 
 export class GatewayPaths {
   readonly options: GatewayOptions
   readonly #document: string
-  /** Names of functions, by their paths. */
+  /** Function names, keyed by path. */
   readonly functions: ReadonlyMap<string, string>
 
   constructor(options: GatewayOptions) {

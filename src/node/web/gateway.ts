@@ -1,6 +1,6 @@
 /**
- * The HTTP gateway: a request becomes a call, made with the name and the rights of the token that
- * the request shows.
+ * The HTTP gateway. It turns each request into a call that is made with the name and rights of the
+ * request's token.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { hostForUrl, LinkedList, type LogScope } from '../../base/index.ts'
@@ -47,7 +47,7 @@ export class Gateway {
   readonly #log: LogScope
   /** Counts refused calls, and logs their number. */
   readonly #overloads: OncePer
-  /** Calls that run now. */
+  /** The number of calls that are currently running. */
   #calls = 0
 
   constructor(host: NodeHost, access: WebAccess, paths: GatewayPaths) {
@@ -62,7 +62,7 @@ export class Gateway {
     this.#callsMax = options.callsMax ?? CALLS_MAX
   }
 
-  /** Answers a request for one of its paths. Never rejects. */
+  /** Answers a request for one of the gateway's paths. Never rejects. */
   async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const path = pathOf(request)
     try {
@@ -72,7 +72,7 @@ export class Gateway {
     }
   }
 
-  /** @param fun undefined: the document is requested */
+  /** @param fun The function to call, or undefined if the OpenAPI document is requested. */
   async #answer(
     fun: string | undefined,
     request: IncomingMessage,
@@ -82,7 +82,7 @@ export class Gateway {
     const asked: AccessRequest = {
       remoteAddress: this.#access.proxies?.addressOf(peer, request.headers) ?? peer,
       headers: request.headers as AccessRequest['headers'],
-      // Without the query: a token there would end up in the logs of proxies.
+      // The query string is ignored, because a token there would end up in proxy logs.
       path: '/',
     }
     const { origin } = request.headers
@@ -100,7 +100,9 @@ export class Gateway {
     else await this.#call(fun, caller, request, response)
   }
 
-  /** @throws GatewayError 401 or 403 */
+  /**
+   * @throws {GatewayError} With status 401 for a refused credential, or 403 for a refused origin.
+   */
   async #identify(asked: AccessRequest, port: number | undefined): Promise<Caller> {
     const { env, settings, visibility } = this.#host
     const found = await (this.#access.checkSigned(asked) ?? this.#access.check(asked))
@@ -146,9 +148,9 @@ export class Gateway {
   }
 
   /**
-   * By way of the frame that a client would send, so that the same checks hold and numbers stay as
-   * they are written.
-   * @throws FrameError
+   * Builds the request from the frame that a client would send, so that the same checks apply and
+   * numbers keep their original text.
+   * @throws {FrameError} If the frame is invalid.
    */
   #requestOf(fun: string, argumentsText: string, { headers }: IncomingMessage): RpcRequest {
     const { traceparent, tracestate } = headers
@@ -165,8 +167,8 @@ export class Gateway {
   }
 
   /**
-   * The answer as on the wire. Undefined: the caller has gone, and the signal of the call has
-   * aborted.
+   * Resolves with the reply in its wire format. Resolves with undefined if the caller has
+   * disconnected, in which case the call's signal has been aborted.
    */
   #execute(
     request: RpcRequest,

@@ -1,6 +1,6 @@
 /**
- * What the plugins for frameworks share: the framework gets a node or its settings, starts it, and
- * stops it.
+ * The code that the framework plugins share. The framework is given a node or its settings, and
+ * starts and stops that node.
  */
 import type { FastifyInstance } from 'fastify'
 import type { SettingsInput } from '../../settings/index.ts'
@@ -10,22 +10,25 @@ import type { Node } from '../lifecycle/node-api.ts'
 import type { Attachment, AttachOptions } from './attach-api.ts'
 
 /**
- * A node with or without the types of an interface. Both are the same object, but only these
- * members have the same type.
+ * A typed or untyped node. Both are the same object at run time, but only these members have the
+ * same type in both.
  */
 type AnyNode = Pick<Node, 'attach' | 'endpoints' | 'start' | 'stop' | 'stopOnSignals'>
 
 export interface HostedNodeOptions extends Pick<AttachOptions, 'dashboard' | 'gateway' | 'path'> {
-  /** Of the node that is created. */
+  /** The settings of the node to create. */
   readonly settings?: SettingsInput | undefined
   /**
-   * A node of your own, in place of `settings`. It is started unless it runs, and stopped with the
-   * application.
+   * Your own node, instead of `settings`. It is started unless it is already running, and is
+   * stopped with the application.
    */
   readonly node?: AnyNode | undefined
 }
 
-/** @throws InvalidOptionError, SettingsError */
+/**
+ * @throws {InvalidOptionError} If both `node` and `settings` are given.
+ * @throws {SettingsError} If the settings are invalid.
+ */
 export async function hostedNode({ node, settings }: HostedNodeOptions): Promise<Node> {
   if (node !== undefined && settings !== undefined)
     throw new InvalidOptionError(
@@ -44,8 +47,8 @@ export async function startUnlessRunning(node: Node): Promise<void> {
 }
 
 /**
- * Some requests of Fastify bypass its server: those of `app.inject`, and those to the second
- * address of `localhost`.
+ * Some Fastify requests bypass its server: those from `app.inject`, and those to the second address
+ * of `localhost`.
  */
 export function serveInFastify(app: FastifyInstance, attachment: Attachment): void {
   app.addHook('onRequest', (request, reply, done) => {

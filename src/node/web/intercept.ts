@@ -1,22 +1,23 @@
 /**
- * Takes requests and upgrades from an HTTP server before its listeners get them.
+ * Intercepts requests and upgrades on an HTTP server before its listeners get them.
  *
- * One more listener would not do: the others would still run. A framework would answer 404 to the
- * same request, and `ws` would complete or refuse the same handshake. So the `emit` method of the
- * server is wrapped, which also works for listeners that are added or replaced later.
+ * Adding a listener would not work, because the other listeners would still run. A framework would
+ * answer the same request with 404, and `ws` would complete or refuse the same handshake. The
+ * server's `emit` method is therefore wrapped, which also covers listeners that are added or
+ * replaced later.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Server } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { Server as TlsServer } from 'node:tls'
 
-/** The first two return false to leave a request to the listeners of the server. */
+/** `handle` and `upgrade` return false to leave a request to the server's listeners. */
 export interface Interceptor {
   handle(request: IncomingMessage, response: ServerResponse): boolean
   upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): boolean
   /**
-   * Called when the server stops accepting. It then waits for all its connections, upgraded ones
-   * included.
+   * Called when the server stops accepting connections. The server then waits for all its
+   * connections, including upgraded ones.
    */
   serverCloses(): void
 }
@@ -47,16 +48,16 @@ export function intercept(server: Server, interceptor: Interceptor): void {
   if (!server.listeners('upgrade').includes(declineUpgrade)) server.on('upgrade', declineUpgrade)
 }
 
-/** Without the query. */
+/** Returns the request's path without the query string. */
 export function pathOf({ url = '' }: IncomingMessage): string {
   const query = url.indexOf('?')
   return query < 0 ? url : url.slice(0, query)
 }
 
 /**
- * A server without a listener for upgrades serves them as plain requests (RFC 9110 §7.8), and
- * clients that offer `h2c` with every request rely on that. The server has let go of the connection
- * by now, so it gets it back, with the same request less its `Upgrade` header.
+ * A server without an upgrade listener serves upgrade requests as plain requests (RFC 9110 §7.8),
+ * and clients that offer `h2c` with every request rely on that. The server has already released the
+ * connection at this point, so this hands it back with the same request minus its `Upgrade` header.
  */
 function declineUpgrade(this: Server, ...[request, socket, head]: Upgrade): void {
   if (this.listenerCount('upgrade') > 1) return

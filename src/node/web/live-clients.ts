@@ -31,7 +31,7 @@ export class LiveClients {
       { ...connectionLimits(running.host.settings), ...options },
       (connection) => {
         running.accept(connection, 'web')
-        // Its token was still being checked when the server closed.
+        // The server may have closed while this connection's token was being verified.
         if (this.#isClosed) connection.close(CLOSE_GOING_AWAY, SHUTDOWN_REASON)
       },
     )
@@ -50,8 +50,8 @@ export class LiveClients {
   }
 
   /**
-   * Closes each connection when it has no running call. Resolves when all are gone, or after
-   * {@link reopen}.
+   * Closes each connection as soon as it has no running call. Resolves when all are closed, or
+   * after {@link reopen}.
    */
   close(): Promise<void> {
     const { clock, timers } = this.#host.env
@@ -66,7 +66,8 @@ export class LiveClients {
         this.#closeIdle(clock.monotonic() >= deadlineMs)
         timers.after(LOOK_MS, look)
       }
-      // Not at once: a call that closes the server counts as running only after its first turn.
+      // The first check is deferred, because a call that closes the server counts as running only
+      // after its first turn.
       timers.after(0, look)
     })
   }
@@ -79,8 +80,8 @@ export class LiveClients {
     for (const { connection, inFlight, machineCalls } of this.#host.sessions) {
       if (!this.has(connection.id)) continue
       const isIdle = inFlight.size === 0 && machineCalls?.hasDeferred !== true
-      // By this reason a client knows that its unanswered calls have not run, and may send them
-      // elsewhere.
+      // This close reason tells a client that its unanswered calls have not run, so it may send
+      // them elsewhere.
       if (isIdle) connection.close(CLOSE_GOING_AWAY, SHUTDOWN_REASON)
       else if (isOverdue) connection.close(CLOSE_GOING_AWAY, 'the web server stops')
     }

@@ -4,7 +4,7 @@ import { type RpcSpec, schemaOfType } from '../../rpc/index.ts'
 export interface Operation {
   readonly path: string
   readonly fun: string
-  /** Undefined: nothing is known of its parameters and result. */
+  /** Undefined if nothing is known about the function's parameters and result. */
   readonly spec: RpcSpec | undefined
 }
 
@@ -12,7 +12,7 @@ type Schema = Readonly<Record<string, unknown>>
 type Parameter = RpcSpec['parameters'][number]
 type SchemaOf = (parameter: Parameter) => Schema
 
-/** How a reference within a schema begins, as JSON text. */
+/** The JSON text with which a reference inside a schema begins. */
 const REFERENCE = '"$ref":"#'
 const ERROR_SCHEMA = {
   type: 'object',
@@ -86,7 +86,10 @@ function operationOf({ fun, spec }: Operation, schemas: Schemas): object {
   }
 }
 
-/** An object of named arguments where each parameter has a name; else an array. */
+/**
+ * Describes the arguments as an object if every parameter can be passed by name, and otherwise as
+ * an array.
+ */
 function argumentsSchema(parameters: readonly Parameter[], parameterSchema: SchemaOf): Schema {
   const isPositional = ({ kind }: Parameter) =>
     kind === 'positional_only' || kind === 'var_positional'
@@ -112,15 +115,16 @@ function positionalSchema(parameters: readonly Parameter[], parameterSchema: Sch
 }
 
 /**
- * Makes the schemas of parameters and results, and keeps those that the document has under
+ * Builds the schemas of parameters and results, and collects those that go under the document's
  * `components`.
  */
 class Schemas {
   readonly components: Record<string, Schema> = { Error: ERROR_SCHEMA }
 
   /**
-   * References begin at the root of their schema, and tools resolve them from that of the document.
-   * So a schema that has some is moved.
+   * A schema's references are relative to its own root, but tools resolve them against the
+   * document's root. A schema that contains references is therefore moved to `components`, and its
+   * references are rewritten.
    */
   of({ json_schema, type_spec }: RpcSpec['return_spec'], title: string): Schema {
     if (json_schema === undefined) return schemaOfType(type_spec)

@@ -1,4 +1,7 @@
-/** Who may come in through a web server: the rules of the node's own port, for clients only. */
+/**
+ * Access control for connections through a web server. It applies the rules of the node's own port,
+ * but admits only clients.
+ */
 import type { Settings } from '../../settings/index.ts'
 import {
   type Access,
@@ -22,7 +25,7 @@ export class WebAccess implements AccessPolicy {
   readonly #own: Access
   readonly #origins: readonly string[]
 
-  /** @param own the policy of the node's own port */
+  /** @param own The access policy of the node's own port. */
   constructor(own: Access, settings: Settings) {
     this.#own = own
     this.proxies = own.proxies
@@ -45,12 +48,12 @@ export class WebAccess implements AccessPolicy {
   }
 
   /**
-   * A client certificate is left out: the authorities of the web server have verified it, not those
-   * of the node.
+   * Drops any client certificate, because it was verified against the web server's authorities
+   * rather than the node's.
    *
-   * The server's own pages need no entry in `allowed_origins` if they must show a token. Without
-   * tokens they do: any page can become "own" by a name that it points at this machine (DNS
-   * rebinding).
+   * Pages from the server's own origin need no entry in `allowed_origins` if they must present a
+   * token. Without tokens they do need one, because any site can become same-origin by pointing its
+   * name at this host (DNS rebinding).
    */
   #forOwnPort({ headers, path, remoteAddress }: AccessRequest): AccessRequest {
     if (!this.credentialsRequired || !isOwnPage(headers)) return { headers, path, remoteAddress }
@@ -61,7 +64,8 @@ export class WebAccess implements AccessPolicy {
   #asClient(found: RemoteIdentity | AccessRefused): RemoteIdentity | AccessRefused {
     if ('status' in found) return found
     if (found.role === 'node') return REFUSED_NODE
-    // Where only certificates are required, the plain port of the node admits everybody.
+    // If only certificates are required, the node's plain port admits everyone. The web server must
+    // not.
     if (found.method === 'none' && this.credentialsRequired) return REFUSED_CREDENTIAL
     return { ...found, role: 'client' }
   }

@@ -12,10 +12,10 @@ import { WebAccess } from './web-access.ts'
 
 export class WebServers {
   readonly #host: NodeHost
-  /** Undefined: the network is modelled. */
+  /** Undefined on a simulated network. */
   readonly #network: SocketNetwork | undefined
   readonly #attached: AttachedServer[] = []
-  /** Undefined unless the node runs. */
+  /** Undefined unless the node is running. */
   #serving: Serving | undefined
 
   constructor(host: NodeHost, network: Network) {
@@ -27,7 +27,7 @@ export class WebServers {
     return this.#attached
   }
 
-  /** Connections accepted since the start. */
+  /** The number of connections accepted since the start. */
   get connectionsTotal(): number {
     return this.#attached.reduce((sum, { live }) => sum + (live?.total ?? 0), 0)
   }
@@ -37,7 +37,7 @@ export class WebServers {
     return this.#attached.some(({ live }) => live?.has(connectionId))
   }
 
-  /** @throws InvalidOptionError */
+  /** @throws {InvalidOptionError} If an argument is invalid or the node is simulated. */
   attach(server: Server, options: AttachOptions): Attachment {
     checkAttach(server, options, this.#host.settings)
     if (this.#network === undefined)
@@ -48,7 +48,7 @@ export class WebServers {
     return attached
   }
 
-  /** Called when the node runs. */
+  /** Called once the node is running. */
   open(running: RunningFabric, { access }: Listeners, monitoring: Serving['monitoring']): void {
     const network = this.#network
     if (network === undefined || access === undefined) return
@@ -62,7 +62,7 @@ export class WebServers {
     for (const attached of this.#attached) attached.open(serving)
   }
 
-  /** Ends what the node serves. The servers go on listening. */
+  /** Stops serving the node's paths. The servers keep listening. */
   async close(): Promise<void> {
     this.#serving = undefined
     await Promise.all(this.#attached.map((attached) => attached.close()))

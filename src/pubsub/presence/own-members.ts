@@ -1,6 +1,6 @@
 /**
- * The members that subscribe at this node, and the nodes that follow them. presence-links.ts
- * describes the protocol.
+ * Tracks the presence members that subscribe on this node, and the nodes that follow them. The
+ * protocol is described in presence-links.ts.
  */
 import { blake2s } from '@noble/hashes/blake2.js'
 import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js'
@@ -15,27 +15,27 @@ export type MembersChanged = (
   left: readonly string[],
 ) => void
 
-/** A topic with members or followers. */
+/** The state of a topic that has members or followers. */
 interface Room {
   /**
-   * By id. A client that reconnects before its old connection has ended here has two subscriptions
-   * as one member.
+   * The members, keyed by id. A client that reconnects before this node has closed its old
+   * connection is one member with two subscriptions.
    */
   readonly members: Map<string, { readonly member: MemberRecord; subscriptions: number }>
-  /** The end of each follower's lease, monotonic ms. */
+  /** When each follower's lease expires, in monotonic milliseconds. */
   readonly followers: Map<string, number>
   version: number
 }
 
-/** A list travels as one message. */
+/** The limit exists because a topic's member list is sent as one message. */
 const MEMBERS_PER_TOPIC_MAX = 2_000
-/** All lists together fit into the send buffer of a link. */
+/** This limit ensures that all member lists together fit into the send buffer of a link. */
 const CHARACTERS_MAX = 16 * 1024 * 1024
-/** What a member takes besides its data. */
+/** The size of a member in addition to its data. */
 const MEMBER_CHARACTERS = 200
 /**
- * Beyond it, a topic without members gets no followers. They learn of its first member when they
- * ask again.
+ * Above this number of topics, followers of a topic without members are not recorded. They learn
+ * about its first member the next time they ask.
  */
 const ROOMS_MAX = 100_000
 const LEASE_MS = (LOST_ASKS_MAX + 1) * ASK_INTERVAL_MS
@@ -47,16 +47,19 @@ export class OwnMembers implements SubscriptionObserver {
   readonly #changed: MembersChanged
   readonly #run: string
   readonly #rooms = new Map<string, Room>()
-  /** By subscription id. */
+  /** The member and the topics that each subscription joined, keyed by subscription id. */
   readonly #joined = new Map<string, { readonly id: string; readonly topics: readonly string[] }>()
-  /** One sequence for all rooms, so that a room which is made again repeats no version. */
+  /**
+   * One version counter is shared by all topics, so that a topic whose state is recreated never
+   * repeats a version.
+   */
   #version = 0
   #count = 0
   #characters = 0
-  /** Runs while there are followers. */
+  /** Cancels the lease expiry timer, which runs only while there are followers. */
   #cancelExpiry: Cancel | undefined
 
-  /** @param run names this process among all that have had the node's id */
+  /** @param run Distinguishes this process from other processes that have had the same node id. */
   constructor(env: Env, run: string, links: Pick<PresenceLinks, 'send'>, changed: MembersChanged) {
     this.#env = env
     this.#run = run
@@ -64,7 +67,7 @@ export class OwnMembers implements SubscriptionObserver {
     this.#changed = changed
   }
 
-  /** Members, counted once for each of their topics. */
+  /** The number of members, counting each one once for every topic that it has joined. */
   get size(): number {
     return this.#count
   }
@@ -74,8 +77,8 @@ export class OwnMembers implements SubscriptionObserver {
   }
 
   /**
-   * Why a subscription can not join, as a sentence for its owner; undefined: it can, or it has no
-   * presence.
+   * Returns an error message for the subscriber if a subscription cannot join. Returns undefined if
+   * it can, or if it does not use presence.
    */
   problem(subscription: Subscription): string | undefined {
     if (subscription.member === undefined) return undefined
@@ -96,13 +99,14 @@ export class OwnMembers implements SubscriptionObserver {
 
   added(subscription: Subscription): void {
     const { member: given, subscriptionId } = subscription
-    // The exchange reports no removal when a subscription replaces one with its id.
+    // The exchange reports no removal when a subscription replaces one with the same id.
     this.removed(subscription)
     if (given === undefined) return
     const member = recordOf(given)
     const topics = topicsOf(subscription)
     this.#joined.set(subscriptionId, { id: member.id, topics })
-    // Watchers come last: a delivery may end a slow connection, and with it this very subscription.
+    // Notify watchers only after all joins, because a delivery may close a slow connection and so
+    // end this very subscription.
     for (const topic of topics.filter((one) => this.#join(one, member)))
       if (this.#rooms.get(topic)?.members.has(member.id)) this.#changed(topic, [member], [])
   }
@@ -115,7 +119,10 @@ export class OwnMembers implements SubscriptionObserver {
       if (this.#leave(topic, joined.id)) this.#changed(topic, [], [joined.id])
   }
 
-  /** Begins or renews the leases of a follower, and sends it the lists that it lacks. */
+  /**
+   * Starts or renews a follower's leases, and sends it the member lists that it is missing or that
+   * have changed.
+   */
   answer(follower: string, { topics }: PresencePayload<'ask'>): void {
     const { clock, timers } = this.#env
     for (const { run, topic, version } of topics) {
@@ -135,7 +142,7 @@ export class OwnMembers implements SubscriptionObserver {
     this.#cancelExpiry = undefined
   }
 
-  /** False: it was a member already. */
+  /** Adds a member to a topic. Returns false if it was already a member. */
   #join(topic: string, member: MemberRecord): boolean {
     const room = this.#roomOf(topic)
     const present = room.members.get(member.id)
@@ -150,7 +157,10 @@ export class OwnMembers implements SubscriptionObserver {
     return true
   }
 
-  /** False: it stays a member by another subscription. */
+  /**
+   * Removes one subscription of a member. Returns false if the member remains through another
+   * subscription.
+   */
   #leave(topic: string, id: string): boolean {
     const room = this.#rooms.get(topic)
     const present = room?.members.get(id)
@@ -201,9 +211,9 @@ export class OwnMembers implements SubscriptionObserver {
 }
 
 /**
- * The id is a hash of the subscription's secret key, so every node derives the same one, and no
- * watcher can take over the id of another member. It covers name and data too: members with one id
- * are equal.
+ * Builds the record of a member. The id is a hash of the subscription's secret key, so every node
+ * derives the same id, and no watcher can take over the id of another member. The hash also covers
+ * the identity and the data, so members with the same id are equal.
  */
 function recordOf({ data, identity, key }: NonNullable<Subscription['member']>): MemberRecord {
   const hash = blake2s(utf8ToBytes(JSON.stringify([key, identity, data])), { dkLen: ID_BYTES })

@@ -1,33 +1,38 @@
 /**
- * Presence between the nodes of a cluster. Each node is the only authority on its own members
- * (own-members.ts). A node with watchers of a topic follows the nodes that have members on it
- * (topic-watches.ts): it gets each one's list, and then each change with its version. It asks again
- * at an interval, which renews its lease, repairs what was lost, and shows whether the other node
- * is still there.
+ * The presence protocol between the nodes of a cluster. Each node is the only authority on its own
+ * members (own-members.ts). A node that has watchers of a topic follows the nodes that have members
+ * on that topic (topic-watches.ts). It gets each node's member list, and then each change with its
+ * version. It asks again at a fixed interval, which renews its lease, repairs lost updates, and
+ * shows whether the other node is still alive.
  *
- * So members travel only to nodes where somebody watches, and nodes without watchers or members
- * send nothing and run no timer.
+ * As a result, members are sent only to nodes that have a watcher, and nodes without watchers or
+ * members send nothing and run no timer.
  */
 import type { PresencePayload } from '../../wire/index.ts'
 
 export interface PresenceLinks {
-  /** May lose the message; never throws. */
+  /** Sends a message, which may be lost. Never throws. */
   send(nodeId: string, payload: PresencePayload): void
-  /** Other nodes of this cluster that have members on a topic, according to the catalog. */
+  /**
+   * Returns the other nodes of this cluster that have members on a topic, according to the catalog.
+   */
   nodesWith(topic: string): ReadonlySet<string>
-  /** Whether failure detection has given up on a node, or the node has said goodbye. */
+  /**
+   * Returns whether the failure detector has declared a node dead, or the node has announced that
+   * it is leaving.
+   */
   isGone(nodeId: string): boolean
   /**
-   * Resolves when everything that linked nodes have sent so far has arrived; undefined: there are
-   * none.
+   * Resolves when everything that linked nodes have sent so far has arrived. Returns undefined if
+   * there are no linked nodes.
    */
   synced(): Promise<void> | undefined
 }
 
-/** How often a follower asks. */
+/** How often a follower polls the nodes that it follows. */
 export const ASK_INTERVAL_MS = 5_000
 /**
- * Questions in a row that may be lost. After that a node's members leave, and a follower gets no
- * more changes.
+ * How many consecutive polls may be lost. After that, the follower removes the silent node's
+ * members, and the followed node stops sending it changes.
  */
 export const LOST_ASKS_MAX = 3

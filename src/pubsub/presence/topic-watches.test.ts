@@ -8,7 +8,7 @@ import { TopicWatches } from './topic-watches.ts'
 
 const TOPIC = 'room.7'
 
-/** A node with members, a node with a watcher, and the messages that are under way between them. */
+/** Sets up a node with members, a node with a watcher, and the messages in flight between them. */
 function twoNodes() {
   const env = createVirtualEnv({ seed: 1 })
   const underWay: PresencePayload[] = []
@@ -43,7 +43,7 @@ function twoNodes() {
   return { env, underWay, members, watches, seen, deliver, deliverAll }
 }
 
-/** Subscriptions with the same key are one member. */
+/** Subscriptions with the same key count as one member. */
 function subscription(id: number, key = id): Subscription {
   return {
     subscriptionId: `s${id}`,

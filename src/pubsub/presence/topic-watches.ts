@@ -1,39 +1,48 @@
 /**
- * The topics whose presence is watched at this node, and the nodes that it follows for them.
- * presence-links.ts describes the protocol.
+ * Tracks the topics whose presence is watched on this node, and the nodes that this node follows
+ * for them. The protocol is described in presence-links.ts.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 import type { MemberRecord, PresencePayload } from '../../wire/index.ts'
 import { ASK_INTERVAL_MS, LOST_ASKS_MAX, type PresenceLinks } from './presence-links.ts'
 import { type MemberCounts, WatchedTopic, type Watcher } from './watched-topic.ts'
 
-/** What is known here of one node's members on one topic. */
+/** What this node knows about another node's members on one topic. */
 interface Followed {
-  /** Empty until the node's list has arrived. */
+  /**
+   * Identifies the process of the followed node. It is empty until that node's list has arrived.
+   */
   run: string
   version: number
-  /** The list is asked for because of a gap; further gaps need no question of their own. */
+  /**
+   * Whether the list has been requested again because of a gap in the versions. Further gaps then
+   * need no extra request.
+   */
   isRepairing: boolean
 }
 
 interface Watch {
   readonly topic: string
   readonly members: WatchedTopic
-  /** By node id. */
+  /** The followed nodes, keyed by node id. */
   readonly followed: Map<string, Followed>
-  /** Watchers that wait for the lists of other nodes. */
+  /** The watchers that are still waiting for the member lists of other nodes. */
   readonly waiting: Map<Watcher, { isSynced: boolean; readonly cancel: Cancel }>
 }
 
-/** The members of a node that answers later than this arrive as joins. */
+/**
+ * How long a new watcher waits for the lists of other nodes. The members of a node that answers
+ * later are reported as joins.
+ */
 const FIRST_LIST_MS = 3_000
 /**
- * When a partition heals, one side spreads that the nodes of the other have failed. They refute
- * that within this time, and keep their members.
+ * The grace period before a failed node's members are removed. When a partition heals, one side
+ * gossips that the nodes of the other side have failed. Those nodes refute that within this time,
+ * and keep their members.
  */
 const REFUTATION_MS = 2_000
 const TOPICS_PER_ASK_MAX = 500
-/** Stands for this node among node ids. */
+/** The placeholder node id for this node. */
 const HERE = ''
 
 export class TopicWatches {
@@ -42,15 +51,15 @@ export class TopicWatches {
   readonly #ownMembersOf: (topic: string) => readonly MemberRecord[]
   readonly #watches = new Map<string, Watch>()
   /**
-   * Intervals since each followed node last sent something. Not a time, so that a pause of this
-   * process makes no member leave.
+   * The number of poll intervals since each followed node last sent anything. This is a count
+   * instead of a duration, so that a pause of this process does not remove any members.
    */
   readonly #silentIntervals = new Map<string, number>()
-  /** Timers of the nodes that are gone, and whose members have not left yet. */
+  /** The grace period timers of nodes that are down and whose members have not been removed yet. */
   readonly #verdicts = new Map<string, Cancel>()
   readonly #counts: MemberCounts = { held: 0, omitted: 0 }
   #gaps = 0
-  /** Runs while a topic is watched. */
+  /** Cancels the poll timer, which runs only while a topic is watched. */
   #cancelInterval: Cancel | undefined
 
   constructor(
@@ -68,16 +77,17 @@ export class TopicWatches {
   }
 
   /**
-   * The watcher gets the list once the other nodes have answered, and never before this call
-   * returns.
-   * @returns ends the watch
+   * Starts watching a topic. The watcher gets the member list once the other nodes have answered,
+   * and never before this call returns.
+   * @returns A function that ends the watch.
    */
   watch(topic: string, watcher: Watcher): Cancel {
     const watch = this.#watches.get(topic) ?? this.#begin(topic)
     const cancel = this.#timers.after(FIRST_LIST_MS, () => this.#admit(watch, watcher))
     const waiting = { isSynced: false, cancel }
     watch.waiting.set(watcher, waiting)
-    // A join or leave that a linked node has acknowledged is in the list.
+    // Wait for the links to sync, so that the list reflects every join or leave that a linked node
+    // has already acknowledged.
     void Promise.resolve(this.#links.synced()).then(() => {
       waiting.isSynced = true
       this.#admitIfComplete(watch)
@@ -93,7 +103,7 @@ export class TopicWatches {
     this.#watches.get(topic)?.members.change(HERE, joined, left)
   }
 
-  /** The catalog shows a member of another node. */
+  /** Called when the catalog shows that another node has a member on a topic. */
   announced(node: string, topic: string): void {
     const watch = this.#watches.get(topic)
     if (watch !== undefined && this.#follow(watch, node)) this.#ask(node, [watch])
@@ -107,7 +117,7 @@ export class TopicWatches {
     this.#follow(watch, node)
     const followed = watch.followed.get(node) as Followed
     const isSameRun = followed.run === payload.run
-    // Messages that take different ways may overtake each other.
+    // Ignore outdated messages. Messages that take different routes may overtake each other.
     if (isSameRun && payload.version <= followed.version) return
     if (payload.kind === 'list') {
       watch.followed.set(node, { run: payload.run, version: payload.version, isRepairing: false })
@@ -124,8 +134,8 @@ export class TopicWatches {
   }
 
   /**
-   * A link to a node, or its state, has changed. Unless it is gone, it may be a new process, or
-   * have missed a question.
+   * Called when the link to a node, or the node's state, has changed. Unless the node is down, it
+   * is polled again, because it may have restarted or missed a poll.
    */
   review(node: string): void {
     if (!this.#links.isGone(node)) {
@@ -147,7 +157,7 @@ export class TopicWatches {
     }
   }
 
-  /** Those that still wait get what is known. */
+  /** Ends all watches. Watchers that are still waiting get the members known so far. */
   stop(): void {
     for (const watch of [...this.#watches.values()]) {
       for (const watcher of [...watch.waiting.keys()]) this.#admit(watch, watcher)
@@ -166,7 +176,7 @@ export class TopicWatches {
     return watch
   }
 
-  /** Other nodes send changes until the lease ends. */
+  /** Ends a watch. Other nodes are not told, and keep sending changes until the lease expires. */
   #end({ followed, members, topic }: Watch): void {
     followed.clear()
     members.close()
@@ -179,7 +189,7 @@ export class TopicWatches {
     this.#verdicts.clear()
   }
 
-  /** False: it is followed already, or gone. */
+  /** Starts following a node. Returns false if it is already followed or is down. */
   #follow({ followed }: Watch, node: string): boolean {
     if (followed.has(node) || this.#links.isGone(node)) return false
     followed.set(node, { run: '', version: 0, isRepairing: false })
@@ -219,7 +229,10 @@ export class TopicWatches {
     }
   }
 
-  /** A silent node is followed anew: its members leave, and it is still asked. */
+  /**
+   * Updates the set of followed nodes. A silent node is followed again from scratch: its members
+   * are removed, but it is still polled.
+   */
   #reviewFollowed(watch: Watch): void {
     const announced = this.#links.nodesWith(watch.topic)
     for (const [node, followed] of [...watch.followed]) {

@@ -1,37 +1,40 @@
-/** The members of one topic on all nodes, merged for the watchers at this node. */
+/** The members of one topic across all nodes, merged for the watchers on this node. */
 import type { PresenceReport } from '../../base/index.ts'
 import type { MemberRecord } from '../../wire/index.ts'
 
 export type MemberReport = PresenceReport<MemberRecord>
 
-/** Gets all members, and then changes. Watchers share each report. Must not throw. */
+/**
+ * A callback that gets the full member list first, and then each change. All watchers get the same
+ * report object. It must not throw.
+ */
 export type Watcher = (report: MemberReport) => void
 
-/** Shared by all watched topics of a node. */
+/** Counters that all watched topics of a node share. */
 export interface MemberCounts {
   held: number
-  /** Members that were not taken because of a limit. */
+  /** The number of members that were left out because of a limit. */
   omitted: number
 }
 
-/** A list reaches a client as one message. */
+/** The limit exists because a member list is sent to a client as one message. */
 const MEMBERS_PER_TOPIC_MAX = 10_000
 const MEMBERS_MAX = 200_000
 
 export class WatchedTopic {
-  /** Those that have got the list. */
+  /** The watchers that have received the member list. */
   readonly watchers = new Set<Watcher>()
   readonly #counts: MemberCounts
   /**
-   * By id. A cluster client that moves is at two nodes for some seconds, and neither joins nor
-   * leaves by that.
+   * The members, keyed by id. A cluster client that moves is on two nodes for a few seconds, which
+   * counts as neither a join nor a leave.
    */
   readonly #members = new Map<string, { readonly member: MemberRecord; nodes: number }>()
-  /** Ids of members, by their node. */
+  /** The ids of the members on each node. */
   readonly #idsAt = new Map<string, Set<string>>()
   /**
-   * A delivery may end a slow connection, whose members then leave. That report waits here until
-   * all watchers have the earlier one.
+   * The reports waiting to be delivered. A delivery may close a slow connection, whose members then
+   * leave. The report about that is queued here until all watchers have received the earlier one.
    */
   readonly #reports: MemberReport[] = []
 
@@ -43,13 +46,13 @@ export class WatchedTopic {
     return this.#idsAt.has(node)
   }
 
-  /** Sends the list to a watcher, and all changes from then on. */
+  /** Sends the member list to a watcher, and every change from then on. */
   add(watcher: Watcher): void {
     this.watchers.add(watcher)
     watcher({ members: Array.from(this.#members.values(), ({ member }) => member) })
   }
 
-  /** Makes these the only members at a node. */
+  /** Replaces the members of one node with the given list. */
   replace(node: string, members: readonly MemberRecord[]): void {
     const ids = new Set(members.map(({ id }) => id))
     const left = [...(this.#idsAt.get(node) ?? [])].filter((id) => !ids.has(id))
@@ -65,14 +68,14 @@ export class WatchedTopic {
     if (joined.length + left.length > 0) this.#report({ joined, left })
   }
 
-  /** To be called when the last watcher has gone. */
+  /** Releases all members. Call this when the last watcher has been removed. */
   close(): void {
     for (const ids of this.#idsAt.values()) this.#counts.held -= ids.size
     this.#idsAt.clear()
     this.#members.clear()
   }
 
-  /** True: the member is new to the topic. */
+  /** Records a member of one node. Returns true if the member is new to the topic. */
   #insert(ids: Set<string>, member: MemberRecord): boolean {
     if (ids.has(member.id)) return false
     const present = this.#members.get(member.id)
@@ -88,7 +91,7 @@ export class WatchedTopic {
     return present === undefined
   }
 
-  /** True: the member is at no node any more. */
+  /** Removes a member of one node. Returns true if the member is no longer on any node. */
   #remove(ids: Set<string>, id: string): boolean {
     const present = this.#members.get(id)
     if (present === undefined || !ids.delete(id)) return false

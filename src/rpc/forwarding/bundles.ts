@@ -1,7 +1,7 @@
 /**
- * Bundles of calls between nodes of a cluster. A node on the way passes a bundle on whole. It is
- * taken apart where it arrives, or where the next link accepts no bundles. Answers to requests that
- * came together are collected and return together.
+ * Handles bundles of calls between the nodes of a cluster. An intermediate node relays a bundle
+ * whole. A bundle is unpacked at its destination, or where the next link does not support bundles.
+ * The answers to requests that arrived together are collected and returned together.
  */
 import type { Env, Tracer } from '../../base/index.ts'
 import { nextHeaders } from '../../fabric/index.ts'
@@ -52,7 +52,7 @@ import type { OutgoingCalls } from './outgoing-calls.ts'
 import type { Replies } from './replies.ts'
 import { TurnGroups } from './turn-groups.ts'
 
-/** Handles calls that travel alone. Those of a bundle go there when it is taken apart. */
+/** Handles individual calls. The calls of a bundle are passed to it when the bundle is unpacked. */
 interface CallReceiver {
   receiveRequest(from: string, message: FabricMessage, glance: RequestGlance, scan: undefined): void
   receiveResponse(message: FabricMessage, glance: ResponseGlance, scan: undefined): void
@@ -69,10 +69,10 @@ interface BundlesInit {
   readonly replies: Replies
 }
 
-/** What answers that travel together have in common. */
+/** The fields that all answers in one bundle share. */
 interface CommonOfAnswers {
   readonly hop: string
-  /** Those of the bundle that brought the requests. */
+  /** The headers of the bundle that brought the requests. */
   readonly headers: FabricHeaders
   readonly replyTo: string
 }
@@ -80,7 +80,7 @@ interface CommonOfAnswers {
 export class Bundles {
   readonly #parts: ForwarderParts
   readonly #with: BundlesInit
-  /** Answers to requests that came together. */
+  /** Collects the answers to requests that arrived together. */
   readonly #answers: TurnGroups<CommonOfAnswers, BundledAnswer>
 
   constructor(parts: ForwarderParts, init: BundlesInit) {
@@ -92,13 +92,15 @@ export class Bundles {
     })
   }
 
-  /** @param scan of the text of the message; undefined when it came as an object */
+  /**
+   * @param scan The scan of the message's text, or undefined if the message arrived as an object.
+   */
   receive(from: string, received: CallBundle, scan?: BundleScan): void {
     const { callers, counts } = this.#with
     const { clusterId, nodeId } = this.#parts.place
     const headers = callers.believed(from, received.headers)
     const bundle = headers === received.headers ? received : { ...received, headers }
-    // Calls between clusters are authorised one by one, so they travel one by one.
+    // Calls between clusters are authorised individually, so they are never bundled.
     const isOwn = headers.source_cluster === clusterId && headers.target_cluster === clusterId
     if (!isOwn || bundle.count > BUNDLE_CALLS_MAX) counts.malformed++
     else if (bundle.kind === 'rpc-responses') this.#receiveResponses(bundle, scan)
@@ -159,7 +161,9 @@ export class Bundles {
     )
   }
 
-  /** Member by member: V8 copies a spread after another member slowly. */
+  /**
+   * The members are listed one by one, because V8 is slow at a spread that follows another member.
+   */
   #unbundled(request: BundledRequest, target_node: string, reply_to: string): FabricRpcRequest {
     return {
       kind: 'rpc-request',
@@ -178,7 +182,10 @@ export class Bundles {
     }
   }
 
-  /** @param common undefined: the requester's side takes each answer alone */
+  /**
+   * @param common The shared fields of the response bundle, or undefined if the next hop towards
+   *   the requester does not support bundles.
+   */
   #answer(common: CommonOfAnswers | undefined, answer: BundledAnswer): void {
     const { headers, outcome, request } = answer
     const characters = (outcome.error ?? outcome.result).text.length
@@ -242,9 +249,9 @@ export class Bundles {
   }
 
   /**
-   * False when the next link accepts no bundles: then each call is sent alone, and fails alone if
-   * it must.
-   * @param contextAfter of a traced call, after this hop
+   * Relays a bundle whole. Returns false if it cannot, for example because the next link does not
+   * support bundles. Each call is then sent, and may fail, individually.
+   * @param contextAfter Returns the metadata that a traced call has after this hop.
    */
   #passOn(
     hop: string,
@@ -271,7 +278,7 @@ export class Bundles {
     return true
   }
 
-  /** The context of a traced request after this hop. */
+  /** Returns the trace context that a traced request has after this hop. */
   #forwarded({ command, metadata }: BundledTrace, headers: FabricHeaders, hop: string): RawJson {
     const context = traceContextIn(metadata)
     const tracer = this.#parts.observer.tracer as Tracer
@@ -281,7 +288,7 @@ export class Bundles {
     return withTraceContext(metadata, span.context)
   }
 
-  /** The reports of a traced answer after this hop. */
+  /** Returns the hop reports that a traced answer has after this hop. */
   #returned({ metadata }: BundledTrace): RawJson {
     const hops = traceHopsIn(metadata)
     const tracer = this.#parts.observer.tracer as Tracer

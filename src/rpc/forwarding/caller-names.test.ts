@@ -6,7 +6,7 @@ import { ownCaller } from './internal-calls.ts'
 import { knownIdentity, unprovedCluster } from './remote-caller.ts'
 
 /**
- * `near` and `far` have proved to be nodes, of this cluster and of another; `old` and `odd` have
+ * `near` (in this cluster) and `far` (in another) have authenticated as nodes. `old` and `odd` have
  * not.
  */
 const trust: CallerTrust = {
@@ -85,7 +85,7 @@ describe('the name of a caller between nodes', () => {
     expect(() => caller.credential).toThrow('nobody proves')
     expect(() => caller.identity).toThrow('nobody proves')
     expect([knownIdentity(caller), unprovedCluster(caller)]).toEqual([null, trust.clusterOf(from)])
-    // Copies and logs of a caller do not read it.
+    // Copying or logging a caller does not read its credential.
     expect(JSON.stringify({ ...caller })).not.toContain('credential')
   })
 

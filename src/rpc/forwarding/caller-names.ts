@@ -1,43 +1,50 @@
 /**
- * Who makes a call, in the metadata of calls between nodes. Nodes of older releases pass the
- * metadata on unread.
+ * Identifies the caller in the metadata of calls between nodes. Nodes of older releases pass the
+ * metadata on without reading it.
  *
- *     "caller":["pages"]           a client of the sender's cluster, by the name of its credential
+ *     "caller":["pages"]           a client of the sender's cluster, by credential name
  *     "caller":["pages","emea"]    a client of another cluster
- *     "caller":[]                  the program of a node
+ *     "caller":[]                  the application that embeds a node
  *
- * A node believes this from neighbours that have proved to be nodes and do the same themselves.
- * What others say is taken out, so that no hop lends it its own good name.
+ * A node trusts this member only from neighbours that have authenticated as nodes and that apply
+ * the same rule. The member is stripped from the calls of any other neighbour, so that relaying
+ * cannot make an unverified name look verified.
  */
 import { copiedText } from '../../base/index.ts'
 import { type FabricHeaders, quoted, RawJson, withMembers } from '../../wire/index.ts'
 import type { Caller } from '../call.ts'
 import { RemoteCaller } from './remote-caller.ts'
 
-/** What a node knows of its neighbours, and asks of its clients. */
+/** What a node knows about its neighbours, and what it requires of its clients. */
 export interface CallerTrust {
-  /** Without credentials, callers have no names. */
+  /**
+   * Whether this node requires credentials from its clients. Without credentials, callers have no
+   * names.
+   */
   readonly asksForCredentials: boolean
-  /** Whether a neighbour may believe the names that this node sends. */
+  /** Whether this node sends caller names that its neighbours may trust. */
   readonly namesCallers: boolean
-  /** Whether a linked node has proved to be one, and stands by the names that it passes on. */
+  /**
+   * Returns whether a linked node has authenticated as a node and vouches for the names that it
+   * passes on.
+   */
   vouches(nodeId: string): boolean
-  /** Cluster of a linked node. */
+  /** Returns the cluster of a linked node. */
   clusterOf(nodeId: string): string | undefined
 }
 
 interface Named {
-  /** Null: the program of a node. */
+  /** The name of the caller's credential, or null for the application that embeds a node. */
   readonly name: string | null
-  /** Undefined: that of the sender. */
+  /** The caller's cluster, or undefined if it is the sender's cluster. */
   readonly cluster?: string | undefined
 }
 
 const PROGRAM: Named = { name: null }
 const NAME_CHARACTERS_MAX = 256
 /**
- * As this release prints it. A name further inside, such as in the reports of a trace, is not
- * meant.
+ * A fast path for metadata as this release writes it. The pattern is anchored so that it does not
+ * match a name nested deeper, such as in the reports of a trace.
  */
 const PRINTED = /^\{(?:"deadline_ms":\d+,)?"caller":\["([^"\\]{1,256})"\]/
 
@@ -45,15 +52,15 @@ export class CallerNames {
   readonly #clusterId: string
   readonly #trust: CallerTrust | undefined
 
-  /** @param trust undefined: no caller has a name, here or elsewhere */
+  /** @param trust If this is undefined, no caller has a name, whether it is local or remote. */
   constructor(clusterId: string, trust: CallerTrust | undefined) {
     this.#clusterId = clusterId
     this.#trust = trust
   }
 
   /**
-   * The member that names a caller to other nodes, with a comma before it; empty: nobody may ask,
-   * or nobody knows.
+   * Returns the JSON member that names a caller to other nodes, with a leading comma. Returns an
+   * empty string if this node sends no caller names, or the caller's identity is unknown.
    */
   memberFor(caller: Caller): string {
     if (this.#trust?.namesCallers !== true) return ''
@@ -66,8 +73,8 @@ export class CallerNames {
   }
 
   /**
-   * Whether a caller without a name is the program of this node, or that of another one, whose
-   * calls come by the id of a node.
+   * Returns whether an unnamed caller is the application that embeds this node or another one. The
+   * calls of another node's application arrive with that node's id as their connection id.
    */
   #isProgram({ connectionId, remote }: Caller): boolean {
     return (
@@ -75,7 +82,10 @@ export class CallerNames {
     )
   }
 
-  /** The headers of a call as a neighbour sent them, without a name that it can not vouch for. */
+  /**
+   * Returns the headers of a call from a neighbour, with any caller name removed that the neighbour
+   * cannot vouch for.
+   */
   believed(from: string, headers: FabricHeaders): FabricHeaders {
     const { metadata, source_cluster: source } = headers
     if (!mayName(metadata.text)) return headers
@@ -87,7 +97,10 @@ export class CallerNames {
     return { ...headers, metadata: withCallerMember(metadata, member) }
   }
 
-  /** Another cluster has no say about the clients of this one. */
+  /**
+   * Checks a name that came from another cluster. That cluster may not claim that a caller is a
+   * client of this one.
+   */
   #foreign(named: Named, source: string | null): Named | undefined {
     if (named.name === null) return named
     const cluster = named.cluster ?? source ?? this.#clusterId
@@ -95,9 +108,10 @@ export class CallerNames {
   }
 
   /**
-   * @param headers as {@link believed} returns them
-   * @param isForNodes only nodes call the function. Those of older releases do not say that they do
-   *   it for themselves
+   * Builds the `Caller` of a call from another node.
+   * @param headers The headers as returned by {@link believed}.
+   * @param isForNodes Whether only nodes call this function. An unnamed caller is then taken to be
+   *   a node, because nodes of older releases do not mark the calls that they make for themselves.
    */
   callerOf(
     from: string,
@@ -112,7 +126,8 @@ export class CallerNames {
     const named =
       trust?.asksForCredentials === true ? (namedIn(headers.metadata) ?? unnamed) : PROGRAM
     if (named === undefined) {
-      // Whatever the headers say: an older node may have them from one of its clients.
+      // Use the neighbour's cluster and ignore the headers, because an older node may have copied
+      // them from one of its clients.
       const cluster = trust?.clusterOf(from) ?? this.#clusterId
       return new RemoteCaller({ from, viewerCluster, viewerTenant, cluster })
     }
@@ -133,8 +148,8 @@ export class CallerNames {
 }
 
 /**
- * The member in the metadata of calls that travel together, as {@link CallerNames.memberFor} prints
- * it.
+ * Returns the caller member in the metadata of a bundle, formatted as by
+ * {@link CallerNames.memberFor}.
  */
 export function callerMemberIn(metadata: RawJson): string {
   const named = namedIn(metadata)
@@ -146,12 +161,15 @@ function memberOf({ cluster, name }: Named): string {
   return `,"caller":[${quoted(name)}${cluster === undefined ? '' : `,${quoted(cluster)}`}]`
 }
 
-/** False for nearly all metadata that name nobody. A name can also be written with escapes. */
+/**
+ * A quick test that rules out nearly all metadata without a caller name. It also looks for escapes,
+ * because the member's name can be written with them.
+ */
 function mayName(text: string): boolean {
   return text.includes('"caller"') || text.includes('\\u')
 }
 
-/** Undefined: the metadata name nobody. */
+/** Returns the caller that the metadata names, or undefined if it names none. */
 function namedIn({ text }: RawJson): Named | undefined {
   if (!mayName(text)) return undefined
   const printed = PRINTED.exec(text)
@@ -169,14 +187,16 @@ function namedIn({ text }: RawJson): Named | undefined {
   return typeof cluster === 'string' ? { name, cluster } : { name }
 }
 
-/** Metadata of one call with this member in place of another; empty: without any. */
+/**
+ * Returns the metadata of one call with its caller member replaced. An empty `member` removes it.
+ */
 export function withCallerMember(metadata: RawJson, member: string): RawJson {
   if (member === '' && !mayName(metadata.text)) return metadata
   const caller = member === '' ? undefined : member.slice(',"caller":'.length)
   try {
     return withMembers(metadata, { caller })
   } catch {
-    // It is no JSON object.
+    // The metadata is not a JSON object.
     return new RawJson('{}')
   }
 }

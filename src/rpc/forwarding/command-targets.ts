@@ -1,5 +1,5 @@
 /**
- * Which function runs a command: one of this node, or one of another node. If there is none, the
+ * Finds the function that runs a command, either on this node or on another. If there is none, the
  * error explains why.
  */
 
@@ -10,15 +10,15 @@ import type { NotFoundExplanation } from '../functions/not-found.ts'
 import type { RegisteredFunction, Registry, Selector } from '../functions/registry.ts'
 import { selectorOf } from '../functions/selector.ts'
 
-/** A function on another node, as a command will call it. */
+/** A handle for calling a function on another node. */
 export interface RemoteFunction {
   readonly remote: true
   readonly name: string
   readonly versionText: string
   readonly clusterId: string
   /**
-   * Resolves with the result, or with an error object as a value: failures of other nodes'
-   * functions are values.
+   * Calls the function and resolves with its result. If the function fails on the other node, the
+   * promise resolves with an error object instead of rejecting.
    */
   call(
     cmd: Command,
@@ -27,14 +27,15 @@ export interface RemoteFunction {
     call: RunningCall,
   ): Promise<unknown>
   /**
-   * The same without a promise, for a command with its own arguments. `outcome` may be called
-   * before this returns.
+   * Like `call`, but without a promise, and using the command's own arguments. `outcome` may be
+   * called before this returns.
    */
   start?(cmd: Command, call: RunningCall, outcome: RemoteOutcome): void
 }
 
 /**
- * Settles a call to another node. Unlike with a promise, the caller continues within these methods.
+ * The callbacks that settle a call to another node. Unlike with a promise, the caller continues
+ * synchronously inside these methods.
  */
 export interface RemoteOutcome {
   resolve(value: RawJson): void
@@ -47,27 +48,31 @@ export type Placement =
   | { readonly kind: 'remote'; readonly fn: RemoteFunction }
   | { readonly kind: 'none'; readonly explanation: NotFoundExplanation }
 
-/** The functions of the other nodes. */
+/** Chooses between a local function and the functions of other nodes. */
 export interface RemoteFunctions {
   /**
-   * @param local the function of this node that qualifies, if any.
-   * @param caller gets the explanation if nothing qualifies
+   * Decides where a command runs.
+   * @param local The matching function on this node, if there is one.
+   * @param caller The caller for whom the explanation is written if no function matches.
    */
   place(selector: Selector, local: RegisteredFunction | undefined, caller: Caller): Placement
 }
 
-/** The same, with what an executor does when no function fits a command. */
+/**
+ * Extends `RemoteFunctions` with the hooks that an executor calls when no function matches a
+ * command.
+ */
 export interface RemotePlacement extends RemoteFunctions {
   /**
-   * Resolves when this node knows what the linked ones have announced, so that a missing function
-   * may have been found. Undefined: no node is linked.
+   * Resolves when this node has received everything that its linked nodes have announced, so that a
+   * missing function can be looked up again. Returns undefined if no node is linked.
    */
   lookAgain?(): Promise<void> | undefined
   /** Called when a command fails because no node has a function for it. */
   notFound?(explanation: NotFoundExplanation, selector: Selector): void
 }
 
-/** Why a command has no function, as far as this node knows. */
+/** Explains why no function matches a command, as far as this node knows. */
 interface MissingFunction {
   readonly explanation: NotFoundExplanation
   readonly selector: Selector
@@ -75,11 +80,11 @@ interface MissingFunction {
 
 export type CommandTargets = ReturnType<typeof createCommandTargets>
 
-/** What callers may do, by the settings of the node. */
+/** Checks what callers may do, according to the node's settings. */
 export interface CallRights {
-  /** @throws RpcError 403 */
+  /** @throws {RpcError} With code 403 if the caller may not call the function. */
   demandCall(caller: Caller, fun: string): void
-  /** @throws RpcError 403 */
+  /** @throws {RpcError} With code 403 if the caller may not publish on the topic. */
   demandPublish(caller: Caller, topic: string): void
 }
 
@@ -91,8 +96,10 @@ export function createCommandTargets(
   const missing = new WeakMap<object, MissingFunction>()
   return {
     /**
-     * @throws RpcError 403 by the rights of the caller; command not found, with its explanation;
-     *   Error for a malformed constraint
+     * Returns the local or remote function that runs a command.
+     * @throws {RpcError} With code 403 if the caller lacks the right, or "command not found" with
+     *   an explanation if no function matches.
+     * @throws {Error} If the version constraint is malformed.
      */
     find(cmd: Command, caller: Caller): RegisteredFunction | RemoteFunction {
       rights?.demandCall(caller, cmd.fun)
@@ -107,7 +114,7 @@ export function createCommandTargets(
       missing.set(error, { explanation, selector })
       throw error
     },
-    /** The same among the functions of this node. */
+    /** Like `find`, but considers only this node's functions. */
     findHere(cmd: Command, caller: Caller): RegisteredFunction {
       rights?.demandCall(caller, cmd.fun)
       const selector = selectorOf(cmd)
@@ -115,7 +122,10 @@ export function createCommandTargets(
       if (local === undefined) throw notFound(cmd, registry.explain(selector, caller))
       return local
     },
-    /** What was missing, for an error that `find` threw because no node has a function. */
+    /**
+     * Returns what was missing, given an error that `find` threw because no node has a matching
+     * function.
+     */
     missing: (error: unknown): MissingFunction | undefined => missing.get(error as object),
   }
 }

@@ -1,6 +1,4 @@
-/**
- * The messages of calls between nodes: how they are read on their way, and how they are written.
- */
+/** Reads and writes the messages of calls between nodes. */
 import { describeThrown, type TraceSpan } from '../../base/index.ts'
 import { type HeaderPlace, originHeaders } from '../../fabric/index.ts'
 import {
@@ -46,10 +44,10 @@ export const NO_METADATA = new RawJson('{}')
 
 export type Outcome = Pick<FabricRpcResponse, 'success' | 'result' | 'error'>
 
-/** The members of a request that its answer needs. */
+/** The members of a request that are needed to answer it. */
 export type Answerable = Pick<FabricRpcRequest, 'command' | 'reply_to' | 'request_id'>
 
-/** The members of a request that a hop needs. */
+/** The members of a request that a node needs in order to relay it. */
 export type RequestGlance = Answerable &
   Pick<
     FabricRpcRequest,
@@ -61,20 +59,24 @@ export type ResponseGlance = Pick<
 >
 type CancelGlance = Pick<FabricRpcCancel, 'kind' | 'request_id' | 'target_node'>
 /**
- * The payload of a call: all of it if it has the usual layout, else the members that a hop needs.
+ * The scanned payload of a call. It is complete if the payload has the usual layout, and otherwise
+ * holds only the members needed to relay it.
  */
 export type Glance = RequestGlance | ResponseGlance | CancelGlance
 
-/** The text a message came as, if it came as text. */
+/** The scan of a message's text, or undefined if the message did not arrive as text. */
 export type FrameScan = CallScan | FabricScan | undefined
 
-/** Bytes of a response besides its result, with room for long paths. */
+/**
+ * The bytes reserved for everything in a response except its result, with an allowance for long
+ * paths.
+ */
 export const ENVELOPE_BYTES = 4096
-/** Longest arguments, or longest answer, that may travel in a bundle, characters. */
+/** The maximum size of the arguments, or of the answer, of a call that is sent in a bundle. */
 export const BUNDLED_CHARACTERS_MAX = 8 * 1024
 const NULL = new RawJson('null')
 
-/** Undefined if the message is no call. */
+/** Reads the routing members of a call. Returns undefined if the message is not part of a call. */
 export function glanceAt(message: FabricMessage, scan: FrameScan): Glance | undefined {
   if (scan !== undefined) return 'call' in scan ? scan.call : glanceAtMembers(scan)
   const call = scanCallPayload(message.payload)
@@ -112,8 +114,9 @@ function glanceAtMembers(scan: PayloadScan): Glance | undefined {
 }
 
 /**
- * Reads all of a request of which a hop has read a part; undefined when it is invalid.
- * @param now Unix seconds
+ * Fully decodes a request that has so far only been scanned for routing. Returns undefined if it is
+ * invalid.
+ * @param now The current time in Unix seconds.
  */
 export function wholeRequest(
   glance: RequestGlance,
@@ -126,10 +129,9 @@ export function wholeRequest(
 }
 
 /**
- * Reads all of an answer of which a hop has read a part, and checks that its result or error is
- * JSON; undefined when it is invalid.
- * @param now Unix
- * seconds
+ * Fully decodes an answer that has so far only been scanned for routing, and checks that its result
+ * or error is JSON. Returns undefined if it is invalid.
+ * @param now The current time in Unix seconds.
  */
 export function wholeResponse(
   glance: ResponseGlance,
@@ -149,7 +151,10 @@ function decoded(message: FabricMessage, now: number) {
   return 'rejected' in result ? undefined : result.payload
 }
 
-/** Whether the result in an answer is JSON; nothing has checked it before. */
+/**
+ * Returns whether the result and the error of an answer are valid JSON. They have not been
+ * validated before this point.
+ */
 export function isReadable({
   error,
   result,
@@ -166,7 +171,10 @@ function isJson({ text }: RawJson): boolean {
   }
 }
 
-/** The payload of a request with a new record of the clusters it passed; everything else stays. */
+/**
+ * Returns the payload of a request with its federation path and remaining hops updated. Everything
+ * else is unchanged.
+ */
 export function crossing(
   glance: RequestGlance,
   message: FabricMessage,
@@ -192,8 +200,8 @@ export function crossing(
 }
 
 /**
- * Headers of the message that follows a piece of work: the request to the next hop, or the answer.
- * Ends the span of the work.
+ * Ends a span, and returns the headers with its trace context for the message that follows it: the
+ * request to the next hop, or the answer.
  */
 export function endedHeaders(headers: FabricHeaders, span: TraceSpan): FabricHeaders {
   span.end()
@@ -218,7 +226,8 @@ export function failure(error: RawJson): Outcome {
 }
 
 /**
- * The message with other headers. If it came as text, its payload is copied and not printed anew.
+ * Builds the frame that relays a message with new headers. If the message arrived as text, its
+ * payload is copied instead of being encoded again.
  */
 export function passedOn(
   message: FabricMessage,
@@ -236,11 +245,11 @@ export function passedOn(
 }
 
 /**
- * The message of a request that is sent in a frame of its own.
- * @param headers their metadata must keep the trace context
- * @param deadlineMs the sender still waits
- * @param now Unix seconds
- * @param more members of the metadata, each with a comma before it
+ * Builds the message for a request that is sent in its own frame.
+ * @param headers The headers to send. Only the trace context is kept from their metadata.
+ * @param deadlineMs How much longer the sender will wait.
+ * @param now The current time in Unix seconds.
+ * @param more Additional JSON members for the metadata, each with a leading comma.
  */
 export function messageOf(
   request: FabricRpcRequest,
@@ -267,8 +276,8 @@ export function messageOf(
 }
 
 /**
- * The message of an answer.
- * @param now Unix seconds
+ * Builds the message for an answer.
+ * @param now The current time in Unix seconds.
  */
 export function answerMessage(
   payload: RawJson,
@@ -287,7 +296,9 @@ export function answerMessage(
   }
 }
 
-/** @param scan of the text of the bundle: with it, only the headers are printed anew */
+/**
+ * @param scan The scan of the bundle's text. If it is given, only the headers are encoded again.
+ */
 export function bundleFrame(bundle: CallBundle, scan: BundleScan | undefined): OutboundFrame {
   return new OutboundFrame({ role: 'fabric-bundle', payload: bundle } as const, ({ payload }) =>
     scan === undefined ? encodeBundle(payload) : spliceFabricHeaders(scan, payload.headers),
@@ -298,13 +309,13 @@ export function bundleFrame(bundle: CallBundle, scan: BundleScan | undefined): O
 export interface BundledAnswer {
   readonly request: Answerable
   readonly outcome: Outcome
-  /** The headers of its request, as they are after the work. */
+  /** The headers of the request, as they are after it was executed. */
   readonly headers: FabricHeaders
 }
 
 /**
- * Answers that go back together.
- * @param headers the requests came with
+ * Builds a bundle of answers for one requester.
+ * @param headers The headers with which the requests arrived.
  */
 export function responseBundle(
   place: HeaderPlace,
@@ -342,8 +353,8 @@ export function errorValue(value: Readonly<Record<string, unknown>>): RawJson {
 }
 
 /**
- * The protocol's error value for a function that failed, with the further details that this
- * implementation knows.
+ * Builds the protocol's error value for a function that failed, plus the extra details that this
+ * implementation provides.
  */
 export function failureOf(
   command: string,
@@ -358,13 +369,19 @@ export function failureOf(
   return { error: text, command, error_type: type, ...more }
 }
 
-/** What the sender of a request expects of the node that runs it. */
+/**
+ * The metadata that a request's sender addresses to the node that runs it: the deadline and the
+ * window for partial results.
+ */
 export interface Expectations {
   readonly deadline_ms?: unknown
   readonly parts_ahead?: unknown
 }
 
-/** Undefined when the metadata are not JSON. Nothing has read them before. */
+/**
+ * Parses the sender's expectations. Returns undefined if the metadata is not JSON, which has not
+ * been checked before this point.
+ */
 export function expectationsIn({ metadata }: FabricHeaders): Expectations | undefined {
   try {
     return JSON.parse(metadata.text) as Expectations
@@ -373,7 +390,7 @@ export function expectationsIn({ metadata }: FabricHeaders): Expectations | unde
   }
 }
 
-/** Milliseconds that the sender still waits. */
+/** Returns how many more milliseconds the sender will wait. */
 export function remainingIn({ deadline_ms: deadline }: Expectations): number {
   return typeof deadline === 'number' && deadline >= 0 ? deadline : Number.POSITIVE_INFINITY
 }

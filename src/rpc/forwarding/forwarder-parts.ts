@@ -1,4 +1,4 @@
-/** What calls between nodes need of the node that they leave, cross or reach. */
+/** The interfaces that call forwarding needs from the node that sends, relays or runs a call. */
 import type { Tracer } from '../../base/index.ts'
 import type { HeaderPlace, Plan, PlanRequest } from '../../fabric/index.ts'
 import type { WorkOrigins } from '../../telemetry/index.ts'
@@ -10,7 +10,7 @@ import type { Placements } from './placement.ts'
 import type { TenantProofs } from './tenant-metadata.ts'
 
 export interface ForwarderParts {
-  /** This node, as the headers of its messages name it. */
+  /** This node's identity, as it appears in the headers of its messages. */
   readonly place: HeaderPlace
   readonly links: ForwarderLinks
   readonly routes: CallRoutes
@@ -21,93 +21,105 @@ export interface ForwarderParts {
   readonly observer: CallObserver
 }
 
-/** The links to other nodes, as calls use them. */
+/** The operations on links to other nodes that calls need. */
 export interface ForwarderLinks {
   isConnected(nodeId: string): boolean
   send(nodeId: string, frame: OutboundFrame): boolean
   has(nodeId: string, extension: 'roles/1' | 'bundles/1'): boolean
-  /** Size that a frame to the node should not exceed, bytes. */
+  /** Returns the size in bytes that a frame to the node should not exceed. */
   frameBytesMax(nodeId: string): number
 }
 
-/** How a call gets to a node without a link. */
+/** Routing of calls to nodes that this node has no link to. */
 export interface CallRoutes {
-  /** False: the operator has disabled sending and passing on to other nodes. */
+  /**
+   * False if the operator has disabled routing, so that calls are neither sent through other nodes
+   * nor relayed for them.
+   */
   readonly isRoutingEnabled: boolean
   /**
-   * A neighbour that may have a link to the node, and is not in `visited`; undefined: there is
-   * none.
+   * Returns a neighbour that may have a link to the node and is not in `visited`, or undefined if
+   * there is none.
    */
   nextHop(nodeId: string, visited: readonly string[]): string | undefined
   /**
-   * A neighbour to use at once, because dialing the node failed just now; undefined: dial the node.
+   * Returns a neighbour to route through immediately, because dialing the node has just failed.
+   * Returns undefined if the node should be dialed.
    */
   detour(nodeId: string): string | undefined
-  /** The next step of a message for another cluster. */
+  /** Plans the next hop of a message for another cluster. */
   plan(request: PlanRequest): Plan
   /**
-   * Makes a link for a call or an answer, unless there is another way and dialing the node failed
-   * lately.
+   * Opens a link for a call or an answer, unless dialing the node failed recently and another route
+   * exists.
    */
   connect(nodeId: string, context: 'rpc_remote_execute' | 'rpc_response_reply_to'): Promise<boolean>
-  /** Makes a link, however long that takes. */
+  /** Opens a link, however long that takes. */
   dial(nodeId: string): Promise<boolean>
   /**
-   * Whether a node is a hub, which looks for the function itself, in any cluster unless the caller
-   * names one. Absent: none is.
+   * Returns whether a node is a hub. A hub looks for the function itself, in any cluster unless the
+   * caller names one. If this method is absent, no node is a hub.
    */
   isHub?(nodeId: string): boolean
 }
 
-/** Whose calls are served, and what is believed of them. */
+/** Decides whose calls are served, and which claims about their callers are trusted. */
 export interface CallAdmission {
-  /** Whether requests are passed on to a cluster. */
+  /** Returns whether requests may be relayed to a cluster. */
   allowsCluster(clusterId: string): boolean
-  /** Why a request of a cluster is refused; undefined when it is served or passed on. */
+  /**
+   * Returns why a request from a cluster is refused, or undefined if it may be served or relayed.
+   */
   requestRefusal(sourceCluster: string | null, command: string): string | undefined
-  /** Undefined: the requests of a tenant stay on the node that verified it. */
+  /**
+   * Proves a caller's tenant to other nodes. If it is undefined, a tenant's requests stay on the
+   * node that verified the tenant.
+   */
   readonly tenants?: TenantProofs | undefined
-  /** Undefined: no caller has a name. */
+  /** Decides which caller names are trusted. If it is undefined, no caller has a name. */
   readonly callerTrust?: CallerTrust | undefined
 }
 
-/** Who hears how calls went. */
+/** Observes the outcomes of calls between nodes. */
 export interface CallObserver {
   readonly tracer?: Tracer | undefined
   /** Undefined if the node does not measure its work. */
   readonly origins?: WorkOrigins | undefined
-  /** Gets the outcome of each call that was sent. */
+  /** Called with the outcome of each call that was sent. */
   onOutcome?: ((outcome: CallOutcome) => void) | undefined
-  /** Called when a node refuses a call by the rules of its operator. */
+  /** Called when another node refuses a call because of its operator's rules. */
   onRefused?: ((refused: RefusedCall) => void) | undefined
 }
 
 export interface RefusedCall {
   readonly fun: string
-  /** The node that should have run it. */
+  /** The node that should have run the call. */
   readonly target: string
   readonly reason: string
-  /** The node that refused: the target, or one on the way. */
+  /** The node that refused the call: either the target or an intermediate node. */
   readonly by: string
 }
 
 export interface CallOutcome {
-  /** The client's request that this call is part of. */
+  /** The id of the client request that this call is part of. */
   readonly requestId: string
-  /** The command that was called. */
+  /** The name of the function that was called. */
   readonly fun: string
-  /** The neighbour it was sent to. */
+  /** The neighbour that the call was sent to. */
   readonly hop: string
   readonly target: string
   readonly cluster: string
-  /** Number of nodes on the answer's way, the target included; undefined without an answer. */
+  /**
+   * The number of nodes on the answer's path, including the target. It is undefined if there was no
+   * answer.
+   */
   readonly hopCount: number | undefined
   readonly durationMs: number
-  /** Why no answer came; undefined when one came, even one that reports a failure. */
+  /** Why no answer arrived. It is undefined if one did, even an answer that reports a failure. */
   readonly error: Error | undefined
 }
 
-/** What a node did with the calls of other nodes. */
+/** Counters for how a node handled the calls of other nodes. */
 export class ForwarderCounts {
   requests_executed = 0
   requests_refused = 0
@@ -121,8 +133,8 @@ export class ForwarderCounts {
 }
 
 /**
- * The neighbour that brings a message closer to a node: the node itself if it is linked. Undefined:
- * there is none, or this node is meant.
+ * Returns the next hop towards a node, which is the node itself if it is linked. Returns undefined
+ * if there is no route, or if the target is this node.
  */
 export function hopTo(
   { links, place, routes }: ForwarderParts,

@@ -24,48 +24,51 @@ import { Forwarder } from './forwarder.ts'
 const PLACE = { clusterId: 'moss', hopsMax: 5 }
 const LINK_BYTES_MAX = 1e6
 const nodes = ['ws://a', 'ws://b', 'ws://c', 'ws://d']
-/** Nodes that do not know bundles. */
+/** The nodes that do not support bundles. */
 let plain: Set<string>
-/** Text of what went over each link, in order. */
+/** The text of every frame sent over a link, in order. */
 let said: { readonly from: string; readonly to: string; readonly text: string }[]
-/** Arguments `echo` was run with, on any node. */
+/** The arguments with which `echo` ran, on any node. */
 let runs: string[]
-/** Links that take nothing. */
+/** The links that refuse every frame. */
 let cut: Set<string>
-/** Links that can be made when asked for. */
+/** The links that can be dialed on demand. */
 let direct: Set<string>
-/** Links asked for, whatever they take. */
+/** The number of dials requested, whether or not they succeed. */
 let dialled = 0
-/** Requests run out of hops on their way. */
+/** When true, requests run out of hops in transit. */
 let strayed: boolean
-/** Characters of a bundle of requests that a link takes. */
+/** The largest request bundle that a link accepts, in characters. */
 let tooLarge: number
-/** Functions there are on the last node. */
+/** The functions that exist on the last node. */
 let known: Set<string>
-/** Calls whose argument is "hold" run on: how to see them end early. */
+/**
+ * The abort reasons of calls that ended early. A call with the argument "hold" runs until it is
+ * aborted.
+ */
 let aborted: string[]
-/** What was asked of the planner, on any node. */
+/** The requests made to the planner, on any node. */
 let planned: PlanRequest[]
-/** Nodes that know nothing of traces. */
+/** The nodes that do not support tracing. */
 let untraced: Set<string>
-/** Nodes whose operator allows no calls. */
+/** The nodes whose operator allows no calls. */
 let barred: Set<string>
-/** Nodes that are about to stop. */
+/** The nodes that are about to stop. */
 let stopping: Set<string>
-/** Nodes that neither send calls nor pass them on. */
+/** The nodes that neither route their own calls nor forward others. */
 let isolated: Set<string>
-/** Clusters no call may go to. */
+/** The clusters that no call may go to. */
 let closed: Set<string>
-/** What the first node heard of such refusals. */
+/** The refusals that were reported to the first node. */
 let refusals: unknown[]
-/** Where the first node may try next. */
+/** The alternative targets that the first node may try next. */
 let others: FunctionEntry[]
 let forwarders: Map<string, Forwarder>
 const env = createVirtualEnv({ seed: 1 })
 
 /**
- * A chain: each node has links to its neighbours only, and what is sent arrives as its text when
- * the turn is over.
+ * Creates one node of a chain, in which each node is linked only to its neighbours. Frames arrive
+ * as text at the end of the event loop turn.
  */
 function forwarder(nodeId: string, fabric: ReadonlyMap<string, Forwarder>): Forwarder {
   const at = nodes.indexOf(nodeId)
@@ -83,7 +86,7 @@ function forwarder(nodeId: string, fabric: ReadonlyMap<string, Forwarder>): Forw
     links: {
       isConnected: (node) => isLinked(node) && !cut.has(`${nodeId} ${node}`),
       send(to, frame: OutboundFrame) {
-        // What an earlier test left under way ends with it.
+        // Drops frames that an earlier test left in flight.
         if (fabric !== forwarders) return false
         if (!isLinked(to) || cut.has(`${nodeId} ${to}`)) return false
         const { text } = frame
@@ -188,7 +191,7 @@ beforeEach(() => {
   forwarders = fabric
 })
 
-/** There is one cluster only. */
+/** A plan without a route, because there is only one cluster. */
 const NO_WAY: Plan = {
   target_cluster: 'fern',
   next_cluster: null,
@@ -247,7 +250,7 @@ function call(
     .then((value) => (value as RawJson).parse())
 }
 
-/** So that what is said next waits for company. */
+/** Makes the forwarder busy, so that the next calls are held back for bundling. */
 async function busy(): Promise<void> {
   await Promise.all([call('w1'), call('w2')])
   said = []
@@ -261,7 +264,8 @@ describe('calls of one turn', () => {
     await busy()
     expect(await Promise.all(many.map((x) => call(x)))).toEqual(many)
     expect(runs).toEqual(many)
-    // Four groups over three links each way; the first answer of a quiet node leaves alone.
+    // Four bundles cross three links in each direction. The first answer of an idle node is sent
+    // alone.
     const together = said.filter(({ text }) => text.startsWith('{"role":"fabric-bundle",'))
     expect(together).toHaveLength(24)
     expect(said.length).toBeLessThanOrEqual(33)
@@ -355,7 +359,7 @@ describe('calls of one turn', () => {
       call('off', 'echo', cancellation),
       call('last'),
     ])
-    // They have found their way, but the turn is not over.
+    // The calls have been routed, but the event loop turn is not over yet.
     await null
     expect(said).toEqual([])
     cancellation.abort(new Error('enough'))
@@ -367,7 +371,7 @@ describe('calls of one turn', () => {
   })
 
   it('a call that got lost on a way around, which nobody ran, is sent once more over a link of its own', async () => {
-    // The last node but one knows no way on.
+    // The second to last node has no route onward.
     cut.add('ws://c ws://d')
     dialled = 0
     expect(await call('lost')).toMatchObject({

@@ -1,15 +1,15 @@
 /**
- * Calls between nodes: sends a command to the node that runs it, runs the commands of other nodes,
- * and passes on those for third nodes.
+ * Handles calls between nodes. It sends a command to the node that runs it, runs commands for other
+ * nodes, and relays those meant for third nodes.
  *
- * A call is executed at most once. It is sent to another node only when it can not have been
- * executed: it was never sent, or the answer says that the node has no such function. When its link
- * breaks, or its node is found dead, the caller's error says that the outcome is unknown. An answer
- * returns along the path of the request, which is recorded in its payload; a hop on the way changes
- * headers only.
+ * A call is executed at most once. It is retried on another node only if it cannot have been
+ * executed: either it was never sent, or the answer says that the node has no such function. If its
+ * link breaks or its node is declared dead, the caller's error says that the outcome is unknown. An
+ * answer returns along the path of the request, which is recorded in its payload. An intermediate
+ * hop changes only the headers.
  *
- * The parts: outgoing-calls.ts has the calls that begin here, incoming-requests.ts those that run
- * here, replies.ts the answers, bundles.ts what travels together.
+ * outgoing-calls.ts handles the calls that start here, incoming-requests.ts the calls that run
+ * here, replies.ts the answers, and bundles.ts the calls that are sent together.
  */
 
 import type { Env, LogScope, Tracer } from '../../base/index.ts'
@@ -94,8 +94,8 @@ export class Forwarder {
   }
 
   /**
-   * A function on another node.
-   * @param isOnly no other node can replace it
+   * Returns a handle for a function on another node.
+   * @param isOnly Whether the call must run on this endpoint, without failover to another node.
    */
   functionAt(target: FunctionEntry, isOnly = false): RemoteFunction {
     return new RemoteEndpoint(this.#outgoing, target, isOnly)
@@ -107,8 +107,8 @@ export class Forwarder {
   }
 
   /**
-   * A fabric message of type `rpc`.
-   * @param scan of the text it came as; undefined when it came as an object
+   * Receives a fabric message of type `rpc`.
+   * @param scan The scan of the message's text, or undefined if the message arrived as an object.
    */
   receive(from: string, message: FabricMessage, scan?: FrameScan): void {
     const glance = glanceAt(message, scan)
@@ -125,28 +125,28 @@ export class Forwarder {
   }
 
   /**
-   * Calls of this cluster that travel together.
-   * @param scan of the text they came as; undefined when they came as an object
+   * Receives a bundle of calls within this cluster.
+   * @param scan The scan of the bundle's text, or undefined if the bundle arrived as an object.
    */
   receiveBundle(from: string, bundle: CallBundle, scan?: BundleScan): void {
     this.#bundles.receive(from, bundle, scan)
   }
 
   /**
-   * The answer to a request that is refused unread. Undefined: the message is no request, or wants
-   * no answer.
+   * Builds the answer to a request that is refused without being processed. Returns undefined if
+   * the message is not a request, or expects no answer.
    */
   refusedCall(message: FabricMessage, reason: string): OutboundFrame | undefined {
     return this.#replies.refusalOf(message, reason)
   }
 
-  /** The last link to a node is gone: what was sent over it is lost. */
+  /** Called when the last link to a node has closed. Whatever was in flight over it is lost. */
   linkLost(nodeId: string): void {
     this.#incoming.linkLost(nodeId)
     this.#outgoing.linkLost(nodeId)
   }
 
-  /** A node is dead: what it was running is lost. */
+  /** Called when a node is declared dead. The calls that it was running are lost. */
   nodeLost(nodeId: string): void {
     this.#outgoing.nodeLost(nodeId)
   }
@@ -159,7 +159,7 @@ export class Forwarder {
     this.#outgoing.close()
   }
 
-  /** Runs a request here, passes it on, or refuses it. */
+  /** Runs a request on this node, relays it, or refuses it. */
   receiveRequest(
     from: string,
     received: FabricMessage,
@@ -177,7 +177,7 @@ export class Forwarder {
     const { command, target_node: targetNode } = glance
     const refusal = admission.requestRefusal(headers.source_cluster, command)
     if (refusal !== undefined) {
-      // Not "not found": the caller would try every other node that has the function.
+      // Do not answer "not found", or the caller would try every other node that has the function.
       return this.#replies.refuse(headers, glance, {
         error: 'fabric_forward_failed',
         command,
@@ -201,7 +201,7 @@ export class Forwarder {
       this.route(message, request)
   }
 
-  /** Settles a call of this node, or passes the answer on towards its caller. */
+  /** Settles a call that this node made, or relays the answer towards its caller. */
   receiveResponse(message: FabricMessage, glance: ResponseGlance, scan: FrameScan): void {
     const { observer, place } = this.#parts
     const { reply_to: replyTo, request_id: requestId, routing_path: path } = glance
@@ -237,7 +237,7 @@ export class Forwarder {
     )
   }
 
-  /** Sends a request on to the node that has its function. */
+  /** Finds a node that has the request's function, and forwards the request to it. */
   route(message: FabricMessage, request: FabricRpcRequest): void {
     const { command, target_node: targetNode, target_cluster: targetCluster } = request
     const { headers } = message
@@ -250,7 +250,7 @@ export class Forwarder {
       return this.#replies.refuse(headers, request, failureOf(command, error, undefined))
     }
     const isBound = targetNode !== null && targetNode !== place.nodeId
-    // A request that names another node goes to that node or nowhere.
+    // A request that is addressed to a specific other node must not go to a different one.
     if (entry === undefined || (isBound && entry.node_id !== targetNode)) {
       const error = this.#isForeign(targetCluster)
         ? forwardFailed(command, targetCluster, 'no_fabric_path')
@@ -270,7 +270,7 @@ export class Forwarder {
     return cluster !== null && cluster !== this.#parts.place.clusterId
   }
 
-  /** False: another node must run it. */
+  /** Runs a request on this node. Returns false if another node must run it. */
   #run(
     from: string,
     headers: FabricHeaders,
@@ -290,8 +290,8 @@ export class Forwarder {
   }
 
   /**
-   * Passes on a request that names another node, without reading its arguments. False: the node
-   * that has the function must be found first.
+   * Relays a request that is addressed to another node, without parsing its arguments. Returns
+   * false if a node that has the function must be looked up first.
    */
   #passOnUnread(message: FabricMessage, glance: RequestGlance, scan: FrameScan): boolean {
     const { command, target_cluster: targetCluster, target_node: targetNode } = glance
@@ -314,8 +314,8 @@ export class Forwarder {
   }
 
   /**
-   * Passes on a request for another cluster. Of its payload, only the record of the path is written
-   * anew.
+   * Relays a request to another cluster. In its payload, only the federation path and the remaining
+   * hops are rewritten.
    */
   #cross(
     targetCluster: string,
@@ -355,8 +355,9 @@ export class Forwarder {
   }
 
   /**
-   * @param scan of the text of the message: with it, only the headers are printed anew, and the
-   *   payload if it has changed
+   * Relays a request to the next hop.
+   * @param scan The scan of the message's text. If it is given, only the headers are encoded again,
+   *   plus the payload if that has changed.
    */
   #passOn(hop: string, message: FabricMessage, request: Answerable, scan: FrameScan): void {
     const { links, observer, place } = this.#parts
@@ -403,8 +404,8 @@ export class Forwarder {
   }
 
   /**
-   * Takes partial results for a call of this node, or room for those of a function that runs here.
-   * False: it is neither, or too late.
+   * Handles partial results for a call that this node made, or their acknowledgement for a function
+   * that runs here. Returns false if the message is neither, or arrives too late.
    */
   #receivePartialResults(message: FabricMessage, glance: ResponseGlance): boolean {
     const report = reportIn(glance.request_id)

@@ -36,14 +36,14 @@ import type { Replies } from './replies.ts'
 import { provenTenant } from './tenant-metadata.ts'
 
 interface RunningRequest {
-  /** The node where the request began. */
+  /** The node where the request originated. */
   readonly origin: string | undefined
   readonly abort: (reason: string) => void
-  /** Partial results on their way; undefined: the caller waits for the result only. */
+  /** The sender of partial results, or undefined if the caller waits only for the final result. */
   readonly flow: PartialResultSender | undefined
 }
 
-/** How many requests are remembered, so that a copy is not executed again. */
+/** How many request ids are remembered, so that a duplicate is not executed again. */
 const REMEMBERED_MAX = 50_000
 
 export class IncomingRequests {
@@ -55,7 +55,7 @@ export class IncomingRequests {
   readonly #counts: ForwarderCounts
   readonly #running = new TransientMap<RunningRequest>()
   readonly #remembered = new RecentIds(REMEMBERED_MAX)
-  /** The requests that run for each neighbour. */
+  /** The requests in flight for each neighbour. */
   readonly #inFlightOf = new Map<string, LinkedList<object>>()
   /** The calls of a bundle share their metadata, so it is read only once. */
   #lastMetadata: RawJson | undefined
@@ -76,7 +76,7 @@ export class IncomingRequests {
     this.#counts = counts
   }
 
-  /** Whether a request is a copy of one that was executed here. Counts those that are. */
+  /** Returns whether a request duplicates one that was executed here, and counts it if so. */
   isDuplicate(requestId: string): boolean {
     const isKnown = this.#remembered.has(requestId)
     if (isKnown) this.#counts.requests_duplicate++
@@ -84,10 +84,11 @@ export class IncomingRequests {
   }
 
   /**
-   * Runs a request. Returns false when another node must run it, because the function is not here
-   * or this node is stopping.
-   * @param answer gets the headers as they are after the work
-   * @param flow for partial results; undefined: the caller waits for the result only
+   * Runs a request. Returns false if another node must run it, because the function is not here or
+   * this node is shutting down.
+   * @param answer Receives the outcome, and the headers as they are after the execution.
+   * @param flow The sender of partial results, or undefined if the caller waits only for the final
+   *   result.
    */
   run(
     from: string,
@@ -149,8 +150,8 @@ export class IncomingRequests {
   }
 
   /**
-   * Sends partial results back the way that the request came.
-   * @param window how many the caller takes ahead
+   * Creates the sender that returns partial results along the path of the request.
+   * @param window How many parts may be sent ahead of those that the caller has consumed.
    */
   partialResults(
     headers: FabricHeaders,
@@ -175,8 +176,8 @@ export class IncomingRequests {
   }
 
   /**
-   * Takes the number of partial results that the caller has taken. False: no such request of that
-   * node runs.
+   * Handles the caller's acknowledgement of how many partial results it has consumed. Returns false
+   * if no such request from that node is running.
    */
   partsTaken(requestId: string, { responder, result }: FabricRpcResponse): boolean {
     const request = this.#running.get(requestId)
@@ -187,7 +188,10 @@ export class IncomingRequests {
     return true
   }
 
-  /** @param origin where the cancellation began: only the requester may cancel a request */
+  /**
+   * @param origin The node where the cancellation originated. Only the requester may cancel a
+   *   request.
+   */
   cancel(requestId: string, origin: string | undefined): void {
     const request = this.#running.get(requestId)
     if (request === undefined || request.origin !== origin) return
@@ -200,8 +204,8 @@ export class IncomingRequests {
   }
 
   /**
-   * The caller of a neighbour's requests. They count for the neighbour, whatever cluster they come
-   * from; each sees the catalog as its cluster does.
+   * Builds the source of a request from a neighbour. Requests count against the neighbour's limit,
+   * whichever cluster they come from. Each request sees the catalog as its own cluster does.
    */
   #sourceOf(
     from: string,

@@ -1,5 +1,5 @@
 /**
- * Calls that a node makes for itself, on behalf of no client, and functions that are for such
+ * Calls that a node makes for itself instead of for a client, and functions that accept only such
  * calls.
  */
 import type { Clock, Random } from '../../base/index.ts'
@@ -7,7 +7,7 @@ import { type Call, type Caller, unfollowed } from '../call.ts'
 import type { FunctionOptions } from '../functions/function.ts'
 import { knownIdentity } from './remote-caller.ts'
 
-/** The node as a caller. */
+/** Returns the `Caller` that represents the node itself. */
 export function ownCaller(clusterId: string): Caller {
   return {
     connectionId: '',
@@ -20,7 +20,10 @@ export function ownCaller(clusterId: string): Caller {
   }
 }
 
-/** What {@link CallNode} takes as the call that makes another one. */
+/**
+ * Creates a `Call` that can be passed to {@link CallNode} as the parent when no real call is
+ * running.
+ */
 export function ownCall(
   { clock, random }: { readonly clock: Clock; readonly random: Pick<Random, 'ulid'> },
   caller: Caller,
@@ -48,18 +51,19 @@ type Authorize = NonNullable<FunctionOptions['authorize']>
 const ofNodes = new WeakSet<Authorize>()
 
 /**
- * Lets nodes call a function, and nobody else.
- * @param isNode whether a connection is that of another node
+ * Returns an authorisation hook that lets only nodes, and callers with admin rights, call a
+ * function.
+ * @param isNode Returns whether a connection belongs to another node.
  */
 export function forNodes(isNode: (connectionId: string) => boolean): Authorize {
-  // A client of another node has that node's connection too, but a name of its own.
+  // A client of another node also arrives over that node's connection, but it has its own name.
   const authorize: Authorize = ({ caller }) =>
     caller.isAdmin || (isNode(caller.connectionId) && knownIdentity(caller) === null)
   ofNodes.add(authorize)
   return authorize
 }
 
-/** Whether {@link forNodes} decides who calls a function. */
+/** Returns whether a function's authorisation hook was created by {@link forNodes}. */
 export function isForNodes({ authorize }: { readonly authorize: Authorize | undefined }): boolean {
   return authorize !== undefined && ofNodes.has(authorize)
 }

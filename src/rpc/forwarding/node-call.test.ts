@@ -11,7 +11,7 @@ const target = {
   identity: { name: 'look', function_id: 'look', version: '1.0.0' },
 } as FunctionEntry
 
-/** A function that has 10 s left and calls a node which answers when the test says so. */
+/** Sets up a function with 10 s left that calls a node. The test decides when the node answers. */
 function setUp() {
   const env = createVirtualEnv({ seed: 1 })
   const cancellation = new Cancellation()

@@ -1,4 +1,7 @@
-/** A call on one particular node, made by a function while it runs. No other node can answer it. */
+/**
+ * Lets a running function make a call on one specific node. The call never fails over to another
+ * node.
+ */
 import type { Env } from '../../base/index.ts'
 import { type FunctionEntry, RPC_CODES, RpcError } from '../../wire/index.ts'
 import { type Call, Cancellation, RunningCall } from '../call.ts'
@@ -9,7 +12,7 @@ interface Given {
   readonly kwargs?: Readonly<Record<string, unknown>>
 }
 
-/** @param timeoutMs default: the remaining time of the call that makes it */
+/** @param timeoutMs Defaults to the remaining time of the parent call. */
 export type CallNode = (
   target: FunctionEntry,
   given: Given,
@@ -18,7 +21,8 @@ export type CallNode = (
 ) => Promise<unknown>
 
 /**
- * The promise resolves like that of a remote function, and rejects with RpcError 1004 on a timeout.
+ * Creates the `CallNode` function. Its promise resolves like that of a remote function, and rejects
+ * with an RpcError of code 1004 on a timeout.
  */
 export function createNodeCalls(
   { clock, timers }: Pick<Env, 'clock' | 'timers'>,
@@ -61,7 +65,8 @@ export function createNodeCalls(
       args,
       kwargs,
       locs: [],
-      // A hub is asked for any function of the name.
+      // The entry of a hub has an empty function id, because a hub is asked for any function with
+      // this name.
       function_id: function_id || null,
       version_constraint: null,
       target_cluster: target.cluster_id,

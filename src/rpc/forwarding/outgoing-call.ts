@@ -1,5 +1,6 @@
 /**
- * One command that is sent to the nodes that may run it, one after another, until one has answered.
+ * A command that is sent to the nodes that can run it, one after another, until one of them
+ * answers.
  */
 import type { DeadlineHandle, MapHandle, Replica, TraceSpan } from '../../base/index.ts'
 import type { Plan } from '../../fabric/index.ts'
@@ -15,49 +16,53 @@ import { hasNoKeys } from '../functions/parameters.ts'
 import type { RemoteOutcome } from './command-targets.ts'
 import type { PartialResultReceiver } from './remote-partial-results.ts'
 
-/** The state of the call; outgoing-calls.ts changes it. */
+/** The state of an outgoing call. outgoing-calls.ts updates it. */
 export class OutgoingCall {
   readonly command: Command
   readonly args: RawJson
   readonly kwargs: RawJson
-  /** The command as the executor of this node runs it. */
+  /** The call as this node's executor tracks it. */
   readonly running: RunningCall
   readonly outcome: RemoteOutcome
-  /** No other node can replace the first. */
+  /** Whether the call must run on its first target, without failover to another node. */
   readonly isOnly: boolean
   readonly #abandon: (call: OutgoingCall, reason: Error) => void
   /** Listens for the abort of the caller's request. */
   readonly onAbort = (reason: Error): void => this.#abandon(this, reason)
-  /** Nodes that have not run it. */
+  /** The nodes that were tried and did not run the call. */
   tried: Set<string> | undefined
   deadline: DeadlineHandle<OutgoingCall> | undefined
-  /** The way to another cluster; undefined: its node is in this one. */
+  /** The route to another cluster, or undefined if the target is in this cluster. */
   plan: Plan | undefined
   /** The balancer's record of the target, if the function has several replicas. */
   replica: Replica | undefined
   cluster = ''
   sentMs = 0
   /**
-   * It went by neighbours, without a link to its node: it may end at a node that knows no further
-   * way.
+   * Whether the call was routed through neighbours because there is no link to its target. It may
+   * then reach a node that knows no further route.
    */
   isIndirect = false
-  /** Its place among the pending calls. */
+  /** The call's handle in the map of pending calls. */
   pending: MapHandle | undefined
   requestId = ''
   target = ''
-  /** The neighbour it was sent to. */
+  /** The neighbour that the call was sent to. */
   hop = ''
-  /** Names the caller to the other node; see {@link CallerNames.memberFor}. */
+  /**
+   * The metadata member that names the caller to the other node. See {@link CallerNames.memberFor}.
+   */
   callerMember = ''
-  /** Length of the answer's path. */
+  /** The number of hops on the answer's path. */
   hopCount: number | undefined
-  /** Span of this attempt, if the command is traced. */
+  /** The span of the current attempt, if the command is traced. */
   span: TraceSpan | undefined
-  /** Undefined: the caller waits for the result only. */
+  /**
+   * The receiver of partial results, or undefined if the caller waits only for the final result.
+   */
   reception: PartialResultReceiver | undefined
 
-  /** @throws EncodingError for an argument without a JSON form */
+  /** @throws {EncodingError} If an argument cannot be encoded as JSON. */
   constructor(
     command: Command,
     running: RunningCall,
@@ -74,7 +79,7 @@ export class OutgoingCall {
     this.#abandon = abandon
   }
 
-  /** It was sent, or is about to be, and waits for its answer. */
+  /** Whether the call has been sent, or is about to be, and is waiting for its answer. */
   get isPending(): boolean {
     return this.pending?.value !== undefined
   }
@@ -93,7 +98,7 @@ export class OutgoingCall {
     }
   }
 
-  /** @param failure why this attempt failed; undefined: it has an answer */
+  /** @param failure Why this attempt failed, or undefined if it was answered. */
   endSpan(failure?: string): void {
     const { span } = this
     if (span === undefined) return

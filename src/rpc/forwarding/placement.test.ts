@@ -11,7 +11,7 @@ import {
   Placements,
 } from './placement.ts'
 
-/** What a test sets by itself. */
+/** The dependencies that a test can override. */
 interface Given extends NodeStates, FunctionRules, Absence {
   readonly catalog: PlacementCatalog
   readonly balancing: BalancingMode
@@ -70,11 +70,16 @@ function placements({ balancing = 'least_connections', catalog, ...given }: Part
   return placed
 }
 
-/** Of a catalog whose functions have all gone, their names not yet. */
+/**
+ * Creates placements over a catalog that still lists these names although their functions are gone.
+ */
 const withNames = (...names: readonly string[]) =>
   placements({ catalog: { functionsNamed: () => [], functionNames: () => names } })
 
-/** Nodes with the function `f`: each a name, perhaps with a cluster and a version. */
+/**
+ * Sets up nodes that offer the function `f`. Each is given by a name, with an optional cluster and
+ * version.
+ */
 function among(
   nodes: readonly (readonly [node: string, cluster?: string, version?: string])[],
   given: Partial<Given> = {},

@@ -32,7 +32,7 @@ import type { Placement, RemoteFunction, RemoteFunctions } from './command-targe
 
 /** The parts of the catalog that placement uses. */
 export interface PlacementCatalog {
-  /** Every live endpoint of a name, this node's included. */
+  /** Returns all live endpoints for a function name, including this node's. */
   functionsNamed(name: string): readonly FunctionEntry[]
   functionNames(): Iterable<string>
 }
@@ -48,13 +48,13 @@ export interface PlacementParts {
   readonly balancing: BalancingMode
 }
 
-/** The state of the nodes that commands may go to. */
+/** The state of the nodes that commands may be sent to. */
 export interface NodeStates {
-  /** Why no command is sent to a node; undefined when it can get some. */
+  /** Returns why no commands are sent to a node, or undefined if it can receive them. */
   problemOf(nodeId: string): ExplainedReason | undefined
   /**
-   * The load score of a node: its open connections, plus penalties for a bad or old status;
-   * undefined: unknown.
+   * Returns the load score of a node, or undefined if it is unknown. The score is the node's open
+   * connections, plus penalties for a bad or stale status.
    */
   loadOf(nodeId: string): number | undefined
   /**
@@ -63,47 +63,52 @@ export interface NodeStates {
    */
   penaltyOf(nodeId: string): number | undefined
   ownLoad(): number
-  /** Whether commands may go to a cluster. */
+  /** Returns whether commands may be sent to a cluster. */
   allowsCluster(clusterId: string): boolean
 }
 
 export interface FunctionRules {
-  /** Whether a command is about the node that receives it. */
+  /**
+   * Returns whether a function concerns the node that receives the command, and so must run there.
+   */
   runsWhereItArrives(name: string): boolean
-  /** Whether this node leaves a function to others, if any has it. */
+  /**
+   * Returns whether this node prefers other nodes for a function, as long as any of them has it.
+   */
   isLeft(name: string): boolean
 }
 
-/** How functions on other nodes are called. */
+/** Creates the handles for calling functions on other nodes. */
 export interface RemoteCallers {
   functionAt(target: FunctionEntry): RemoteFunction
   /**
-   * A function that no known node has, as hubs may find it; absent: there are none to ask.
-   * @param explain why it is not found here
+   * Returns a handle that asks the hubs for a function that no known node has. This method is
+   * absent if there are no hubs to ask.
+   * @param explain Returns why the function was not found here.
    */
   beyond?(selector: Selector, explain: () => NotFoundExplanation): RemoteFunction | undefined
 }
 
 export interface PlacementDecision {
-  /** Undefined: no endpoint qualifies. */
+  /** The chosen endpoint, or undefined if none qualifies. */
   readonly chosen: FunctionEntry | undefined
-  /** Why it was chosen; empty if none was. */
+  /** Why the endpoint was chosen, or an empty string if none was. */
   readonly why: string
   readonly candidates: readonly WeighedEndpoint[]
 }
 
-/** An endpoint of the function, as placement rates it. */
+/** An endpoint of the function, with placement's assessment of it. */
 export interface WeighedEndpoint {
   readonly entry: FunctionEntry
-  /** Undefined: unknown. */
+  /** The load score of the endpoint's node, or undefined if it is unknown. */
   readonly load: number | undefined
-  /** Why the endpoint does not qualify; empty if it does. */
+  /** The reasons why the endpoint does not qualify. The list is empty if it does. */
   readonly faults: readonly ExplainedReason[]
   /** Set only for the endpoints over which the balancer spreads calls. */
   readonly rating?: ReplicaRating | undefined
 }
 
-/** The assumed load where it is unknown. */
+/** The load that is assumed for a node whose load is unknown. */
 const LOAD_UNKNOWN = 1000
 /** This node runs its own functions until it has this many connections more than another node. */
 const LOAD_MARGIN = 100
@@ -121,7 +126,9 @@ export class Placements implements RemoteFunctions {
     this.#parts = parts
   }
 
-  /** Called once, before the first command. */
+  /**
+   * Supplies the means of calling other nodes. It must be called once, before the first command.
+   */
   connect(calls: RemoteCallers): void {
     this.#calls = calls
   }
@@ -144,7 +151,10 @@ export class Placements implements RemoteFunctions {
     return { kind: 'remote', fn: calls.functionAt(entry) }
   }
 
-  /** The best endpoint on another node, besides those tried; undefined when there is none. */
+  /**
+   * Returns the best endpoint on another node that has not been tried, or undefined if there is
+   * none.
+   */
   next(selector: Selector, tried: ReadonlySet<string>): FunctionEntry | undefined {
     const { catalog, place } = this.#parts
     const endpoints = catalog
@@ -168,7 +178,7 @@ export class Placements implements RemoteFunctions {
     return this.#parts.balancing === 'adaptive' ? this.#balancer.sent(fun, nodeId) : undefined
   }
 
-  /** Where the next command like this would run, and why. Changes nothing. */
+  /** Explains where the next command with this selector would run, and why. It changes no state. */
   explain(selector: Selector): PlacementDecision {
     const { balancing, catalog, clock, place } = this.#parts
     const candidates = catalog
@@ -242,7 +252,7 @@ export class Placements implements RemoteFunctions {
     this.#standingOf(a) - this.#standingOf(b) ||
     byVersion(a, b)
 
-  /** Sorts endpoints, the best first; returns how many are as good as the first. */
+  /** Sorts endpoints in place, best first, and returns how many tie for first place. */
   #rank(endpoints: FunctionEntry[]): number {
     if (endpoints.length <= 1) return endpoints.length
     endpoints.sort(this.#compare)
@@ -250,7 +260,9 @@ export class Placements implements RemoteFunctions {
     return endpoints.filter((entry) => this.#compare(best, entry) === 0).length
   }
 
-  /** Whether this node keeps a command it can run itself, given the best other endpoint. */
+  /**
+   * Returns whether this node should run a command itself, given the best endpoint on another node.
+   */
   #isKept(other: FunctionEntry | undefined): boolean {
     return (
       other === undefined ||
@@ -259,8 +271,8 @@ export class Placements implements RemoteFunctions {
   }
 
   /**
-   * Whether a command is about the node that is asked: it runs there or nowhere, even if other
-   * nodes have a function of its name.
+   * Returns whether a command concerns the node that receives it. Such a command runs there or
+   * nowhere, even if other nodes have a function of the same name.
    */
   #staysHere({ fun, targetCluster }: Selector): boolean {
     const { place, rules } = this.#parts
@@ -278,8 +290,8 @@ export class Placements implements RemoteFunctions {
       .map((entry) => this.#candidateOf(entry, selector))
     const candidates = [...own.candidates, ...others]
     if (candidates.length > 0) return noneQualifies(selector.fun, candidates)
-    // Names outlive their endpoints for a moment, and one that has just gone is no suggestion for
-    // itself.
+    // A name stays in the catalog briefly after its last endpoint is removed. Exclude it, so that
+    // it is not suggested as an alternative to itself.
     const otherNames = [...new Set(catalog.functionNames())].filter((name) => name !== selector.fun)
     return unknownName(selector.fun, otherNames, caller, absence)
   }
@@ -309,7 +321,10 @@ export class Placements implements RemoteFunctions {
     return { entry, load: isHere ? nodes.ownLoad() : nodes.loadOf(entry.node_id), faults }
   }
 
-  /** @param others the best first; `equals` of them are as good as the first */
+  /**
+   * Explains why another node was chosen.
+   * @param others The other endpoints, best first. The first `equals` of them are tied.
+   */
   #whyOther(
     others: readonly FunctionEntry[],
     equals: number,

@@ -1,21 +1,21 @@
 /**
- * Remembers the latest ids, to recognise copies.
+ * Remembers recent ids in order to recognise duplicates.
  *
- * There are two generations of ids: when the younger one is full, the older one is dropped as a
- * whole. A single set that removes its oldest id each time would leave a row of holes at its
- * beginning, and every search for the oldest would cross them.
+ * There are two generations of ids. When the younger one is full, the older one is dropped as a
+ * whole. A single set that removed its oldest id each time would leave a run of holes at its start,
+ * and every search for the oldest id would have to skip them.
  *
- * The ULIDs that a node makes within a millisecond differ only in their last two characters. So an
- * id is kept as a stem and a number for its ending, and successive ids with one stem need no search
- * in a table and no copy of their text.
+ * The ULIDs that a node creates within one millisecond differ only in their last two characters. So
+ * an id is stored as a stem plus a number for its ending, and consecutive ids with the same stem
+ * need no table lookup and no copy of their text.
  */
 import { copiedText } from '../../base/index.ts'
 
-/** No id in use is longer; of a longer one, only the beginning is kept. */
+/** No real id is longer than this. A longer one is truncated. */
 const ID_CHARACTERS_MAX = 1024
 const ENDING_CHARACTERS = 2
 
-/** The endings of the ids of one stem. */
+/** The encoded endings of the ids that share one stem. */
 type Endings = number[]
 
 export class RecentIds {
@@ -23,12 +23,17 @@ export class RecentIds {
   #young = new Map<string, Endings>()
   #old = new Map<string, Endings>()
   #youngIds = 0
-  /** The stem of the last id, and what both generations have of it. */
+  /**
+   * The stem of the last id looked up. The next two fields cache its endings in each generation.
+   */
   #stem: string | undefined
   #youngEndings: Endings | undefined
   #oldEndings: Endings | undefined
 
-  /** @param max ids kept at most; after that many have come, at least half of them are kept */
+  /**
+   * @param max The maximum number of ids to keep. Once that many have been added, at least half as
+   *   many are always kept.
+   */
   constructor(max: number) {
     this.#halfMax = Math.ceil(max / 2)
   }

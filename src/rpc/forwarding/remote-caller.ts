@@ -1,27 +1,31 @@
 /**
- * Callers that are connected to another node, where their names are not those of this cluster, or
- * nobody proves them.
+ * Represents a caller that is connected to another node, and that either belongs to another cluster
+ * or has an identity that no node vouches for.
  */
 import { RPC_CODES, RpcError } from '../../wire/index.ts'
 import type { Caller } from '../call.ts'
 
 interface RemoteCallerInit {
-  /** The neighbour that passed the call on: its node id, or the id of its connection. */
+  /** The neighbour that relayed the call, as its node id or the id of its connection. */
   readonly from: string
-  /** Default: `from`. */
+  /** Defaults to `from`. */
   readonly remote?: string
   readonly viewerCluster: string
   readonly viewerTenant: string | null
-  /** Cluster of the caller, as far as this node can tell. */
+  /** The caller's cluster, as far as this node can tell. */
   readonly cluster: string
-  /** Of its credential there; undefined: no node that this one believes has named it. */
+  /**
+   * The name of the caller's credential in that cluster, or undefined if no trusted node has named
+   * it.
+   */
   readonly name?: string | undefined
 }
 
 /**
- * A caller whose name a rule must not mistake for "none": `credential !== 'pages'` would admit
- * null. A rule that reads what this node does not know ends the call with 403. The names are
- * accessors of the class, so that copies and logs of a caller leave them out.
+ * A caller whose unknown name must not be mistaken for "no credential". A rule such as `credential
+ * !== 'pages'` would admit null, so reading a name that this node does not know fails the call with
+ * 403 instead. The names are accessors on the class, so that copying or logging a caller skips
+ * them.
  */
 export class RemoteCaller implements Caller {
   readonly connectionId: string
@@ -41,7 +45,10 @@ export class RemoteCaller implements Caller {
     this.#name = name
   }
 
-  /** @throws RpcError 403 always: it has no name among the credentials of this cluster */
+  /**
+   * @throws {RpcError} Always, with code 403, because this caller has none of this cluster's
+   *   credentials.
+   */
   get credential(): null {
     const identity = this.knownIdentity
     throw identity === null
@@ -49,32 +56,36 @@ export class RemoteCaller implements Caller {
       : forbidden(`${identity} is a client of another cluster: rules find it in caller.identity`)
   }
 
-  /** @throws RpcError 403 without a proved name */
+  /** @throws {RpcError} With code 403 if no trusted node has named the caller. */
   get identity(): string {
     const identity = this.knownIdentity
     if (identity === null) throw unproved(this.remote)
     return identity
   }
 
-  /** The same, or null. */
+  /** Like `identity`, but null instead of an error if the caller's name is unknown. */
   get knownIdentity(): string | null {
     return this.#name === undefined ? null : `${this.#cluster}/${this.#name}`
   }
 
-  /** Name and cluster apart. */
+  /** The caller's cluster and name as separate values. */
   get origin(): { readonly cluster: string; readonly name: string | undefined } {
     return { cluster: this.#cluster, name: this.#name }
   }
 }
 
 /**
- * The name of a caller for lists, logs and records: null where there is none, or nobody proves it.
+ * Returns a caller's name for listings, logs and audit records, without throwing. It is null if the
+ * caller has no name or no trusted node has named it.
  */
 export function knownIdentity(caller: Pick<Caller, 'identity'>): string | null {
   return caller instanceof RemoteCaller ? caller.knownIdentity : caller.identity
 }
 
-/** Cluster of a caller that nobody proves; undefined for all others. */
+/**
+ * Returns the cluster of a caller that no trusted node has named, and undefined for every other
+ * caller.
+ */
 export function unprovedCluster(caller: object): string | undefined {
   if (!(caller instanceof RemoteCaller)) return undefined
   const { cluster, name } = caller.origin

@@ -1,4 +1,4 @@
-/** A function of one other node, as placement hands it to a command. */
+/** A function on one specific other node. Placement returns it for a command to call. */
 import type { Command, FunctionEntry, RawJson } from '../../wire/index.ts'
 import type { RunningCall } from '../call.ts'
 import type { RemoteFunction, RemoteOutcome } from './command-targets.ts'
@@ -8,7 +8,7 @@ export class RemoteEndpoint implements RemoteFunction {
   readonly remote = true
   readonly #calls: OutgoingCalls
   readonly #entry: FunctionEntry
-  /** No other node can replace it. */
+  /** Whether calls must run on this endpoint, without failover to another node. */
   readonly #isOnly: boolean
 
   constructor(calls: OutgoingCalls, entry: FunctionEntry, isOnly: boolean) {

@@ -1,29 +1,32 @@
 /**
- * Partial results of a call between nodes. They travel as answers do, under ids of their own, and
- * room for more returns the same way: a node on the way passes both on, whatever implementation or
- * release it is of. Only the two ends know what they are.
+ * Partial results of a call between nodes. They are sent as ordinary answers under their own ids,
+ * and their acknowledgements return in the same way. An intermediate node therefore relays both,
+ * whatever its implementation or release. Only the two ends know what these messages are.
  */
 import type { Cancel } from '../../base/index.ts'
 import { RawJson, scanArray, sliceAt } from '../../wire/index.ts'
 import type { Progress, Reporter } from '../execution/partial-results.ts'
 
-/** Parts that a node takes ahead for a caller. */
+/** How many parts a node accepts ahead of those that its caller has consumed. */
 export const PARTS_AHEAD = 100
 
 const PARTS = ':parts'
 const ROOM = ':room'
 
-/** The id under which the parts of a call travel. */
+/** Returns the id under which the parts of a call are sent. */
 export function partsId(requestId: string): string {
   return requestId + PARTS
 }
 
-/** The id under which its caller's node answers how many it has taken. */
+/** Returns the id under which the caller's node acknowledges how many parts it has consumed. */
 export function roomId(requestId: string): string {
   return requestId + ROOM
 }
 
-/** Undefined: it is the id of an ordinary answer. */
+/**
+ * Parses the id of a parts message or of its acknowledgement. Returns undefined for the id of an
+ * ordinary answer.
+ */
 export function reportIn(
   id: string,
 ): { readonly kind: 'parts' | 'room'; readonly requestId: string } | undefined {
@@ -33,8 +36,9 @@ export function reportIn(
 }
 
 /**
- * @param first number of the first of them.
- * @param isLast no more will come
+ * Encodes a report of partial results.
+ * @param first The index of the first of these parts.
+ * @param isLast Whether this is the final report.
  */
 export function partsText(
   first: number,
@@ -48,7 +52,8 @@ export function partsText(
 }
 
 /**
- * Takes the parts of a call on another node, and hands them on as fast as the caller takes them.
+ * Receives the parts of a call that runs on another node, and passes them on as fast as the caller
+ * consumes them.
  */
 export class PartialResultReceiver {
   readonly #reporter: Reporter
@@ -60,15 +65,18 @@ export class PartialResultReceiver {
   #stop: Cancel | undefined
 
   /**
-   * @param failed called when a part can not be handed on: the caller has gone, or the way to it is
-   *   too narrow
+   * @param failed Called if a part cannot be passed on, because the caller has disconnected or the
+   *   part is too large for the route to it.
    */
   constructor(reporter: Reporter, failed: (error: Error) => void) {
     this.#reporter = reporter
     this.#failed = failed
   }
 
-  /** @param room answers how many were taken; null: nobody wants more */
+  /**
+   * @param room Sends the acknowledgement: the number of parts consumed, or null if no more are
+   *   wanted.
+   */
   receive({ text }: RawJson, room: (taken: number | null) => void): void {
     const member = (name: string): string => sliceAt(text, [name]) ?? 'null'
     const list = member('parts')
@@ -91,12 +99,18 @@ export class PartialResultReceiver {
     this.#handedOn.catch(this.#failed)
   }
 
-  /** Ends the function where the way passes on no cancellation. */
+  /**
+   * Stops the remote function by refusing further parts. This is for routes that do not relay
+   * cancellations.
+   */
   abandon(): void {
     this.#stop?.()
   }
 
-  /** Resolves when the caller has all parts. Rejects if some were lost, or nobody wants them. */
+  /**
+   * Resolves when the caller has received all parts. Rejects if some were lost, or if the caller no
+   * longer wants them.
+   */
   async finished(): Promise<void> {
     await this.#handedOn
     if (!this.#isWhole || !this.#hasEnded)

@@ -1,4 +1,4 @@
-/** Answers to the requests of other nodes, and their way back. */
+/** Builds the answers to the requests of other nodes, and routes them back. */
 import type { Env, LogScope } from '../../base/index.ts'
 import { originHeaders } from '../../fabric/index.ts'
 import {
@@ -41,7 +41,7 @@ export class Replies {
     this.#counts = counts
   }
 
-  /** Answers that a request is not run. */
+  /** Answers a request with an error instead of running it. */
   refuse(
     headers: FabricHeaders,
     request: Answerable,
@@ -55,7 +55,7 @@ export class Replies {
     this.reply(headers, request, failure(errorValue(error)))
   }
 
-  /** @param headers the request came with */
+  /** @param headers The headers with which the request arrived. */
   reply(headers: FabricHeaders, request: Answerable, outcome: Outcome): void {
     const { command, reply_to: replyTo } = request
     if (replyTo === '') return
@@ -71,7 +71,8 @@ export class Replies {
       text.length * 3 + besides < bytesMax || Buffer.byteLength(text) + besides < bytesMax
     let given = outcome
     if (!fits) {
-      // Reported at once: otherwise the caller would wait for its deadline.
+      // Report the oversized answer immediately. Otherwise the caller would wait until its
+      // deadline.
       const error = `the answer has about ${text.length} bytes, more than the link to ${predecessor} carries (${bytesMax}); ask for less`
       given = failure(errorValue({ error, command, error_type: 'MessageTooLargeError' }))
     }
@@ -90,8 +91,8 @@ export class Replies {
   }
 
   /**
-   * The answer to a request that is refused before its node reads it. Undefined: the message is no
-   * request, or wants no answer.
+   * Builds the answer to a request that is refused before this node processes it. Returns undefined
+   * if the message is not a request, or expects no answer.
    */
   refusalOf(message: FabricMessage, reason: string): OutboundFrame | undefined {
     const request = glanceAt(message, undefined)
@@ -109,9 +110,10 @@ export class Replies {
   }
 
   /**
-   * Tells the node that runs a function how many of its partial results the caller has taken.
-   * @param taken null: nobody wants more
-   * @param parts the message that brought them, with its headers
+   * Tells the node that runs a function how many of its partial results the caller has consumed.
+   * The third argument is the response that brought those results.
+   * @param taken The number consumed so far, or null if no more are wanted.
+   * @param headers The headers of that response.
    */
   acknowledgeParts(
     requestId: string,
@@ -142,9 +144,10 @@ export class Replies {
   }
 
   /**
-   * Sends an answer to the node the request came from, or else by any way to the requester.
-   * @param id for the log.
-   * @param visited by the answer
+   * Sends an answer to the neighbour that the request came from or, failing that, to the requester
+   * by any other route.
+   * @param id The id of the message, for the log.
+   * @param visited The nodes that the answer has already passed through.
    */
   sendBack(
     frame: OutboundFrame,
@@ -170,7 +173,7 @@ export class Replies {
     this.sendBack(fabricFrame(message), id, headers.routing_path, replyTo, predecessor)
   }
 
-  /** @param hops the reports of the nodes on the way, if the request is traced */
+  /** @param hops The trace reports of the nodes on the path, if the request is traced. */
   #answerTo(
     headers: FabricHeaders,
     request: Answerable,

@@ -1,18 +1,22 @@
 /**
- * The tenant of a call, in the metadata of its headers. Older nodes pass the metadata on unread.
+ * Carries the tenant of a call in the metadata of its headers. Older nodes pass the metadata on
+ * without reading it.
  */
 import type { RawJson } from '../../wire/index.ts'
 
 /** Proves to other nodes that a tenant was verified, and checks their proofs. */
 export interface TenantProofs {
-  /** Undefined: there is no proof. */
+  /** Returns a proof for one request, or undefined if none can be made. */
   prove(tenant: string, requestId: string, command: string): string | undefined
   holds(tenant: string, proof: string, requestId: string, command: string): boolean
 }
 
 const MEMBER = '"viewer_tenant"'
 
-/** The member to add to an object that has others; empty without a tenant or a proof. */
+/**
+ * Returns the JSON member for a tenant, with a leading comma. Returns an empty string if there is
+ * no tenant or no proof.
+ */
 export function tenantMember(
   proofs: TenantProofs | undefined,
   tenant: string | null,
@@ -23,7 +27,7 @@ export function tenantMember(
   return proof === undefined ? '' : `,${MEMBER}:${JSON.stringify([tenant, proof])}`
 }
 
-/** The tenant that the metadata prove; null: none. */
+/** Returns the tenant for which the metadata has a valid proof, or null if there is none. */
 export function provenTenant(
   proofs: TenantProofs | undefined,
   { text }: RawJson,

@@ -1,25 +1,26 @@
 /**
- * Collects items of one turn of the event loop that have something in common, and sends them
- * together when the turn ends.
+ * Groups the related items of one turn of the event loop, and sends each group together when the
+ * turn ends.
  */
 import { TurnCounter } from '../../base/index.ts'
 
 export interface TurnGroupsOptions<C, I> {
-  /** Whether two items may share a group. */
+  /** Returns whether two items may share a group. */
   isSame(a: C, b: C): boolean
-  /** @param items at least one */
+  /** @param items The items of the group. There is always at least one. */
   send(common: C, items: readonly I[]): void
 }
 
 /**
- * A group of this many items is sent at once. A frame costs the receiving process as much as some
- * twenty of its calls, so groups should be large; but a group of all calls under way would leave
- * every other process idle. Half of the usual 64 calls in flight makes two groups that overlap.
+ * A group is sent immediately once it has this many items. A frame costs the receiving process as
+ * much as about twenty of the calls in it, so groups should be large. But one group with all calls
+ * in flight would leave every other process idle. Half of the usual 64 calls in flight gives two
+ * groups that overlap in time.
  */
 const ITEMS_MAX = 32
-/** Longest group, characters. */
+/** A group is also sent immediately once it reaches this size. */
 const CHARACTERS_MAX = 32 * 1024
-/** Groups open at once; they are searched one by one. */
+/** The maximum number of open groups. It is small because they are searched linearly. */
 const GROUPS_MAX = 16
 
 interface Group<C, I> {
@@ -37,7 +38,7 @@ export class TurnGroups<C, I> {
     this.#options = options
   }
 
-  /** @param characters approximate size that the item adds to its group */
+  /** @param characters The approximate size that the item adds to its group. */
   add(common: C, item: I, characters: number): void {
     const { isSame, send } = this.#options
     if (this.#turn.add()) return send(common, [item])
@@ -54,7 +55,7 @@ export class TurnGroups<C, I> {
     send(common, group.items)
   }
 
-  /** Sends the collected groups now: other items must follow them. */
+  /** Sends the collected groups now, so that anything sent next arrives after them. */
   flush(): void {
     const groups = this.#open
     if (groups.length === 0) return

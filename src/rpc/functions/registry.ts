@@ -1,9 +1,10 @@
 /**
- * The functions of this node: registration, and the choice of one for a command, with a reason for
- * every candidate that was not chosen.
+ * The registry of this node's functions. It registers them and selects one for each command, with a
+ * reason for every candidate that was not chosen.
  *
- * One name belongs to one function id, and vice versa; several versions may be registered at once.
- * The highest version that satisfies id, constraint and resources runs.
+ * Names and function ids correspond one to one, but several versions of a function may be
+ * registered at once. The highest version that satisfies the command's id, version constraint and
+ * resources runs.
  */
 import {
   type Cancel,
@@ -24,10 +25,13 @@ import type { RpcSpec } from './spec.ts'
 
 export type { Selector } from './selector.ts'
 
-/** Runs a function. A thenable is awaited; anything else is the result at once. */
+/**
+ * Runs a function. A returned thenable is awaited, and any other value is used as the result
+ * immediately.
+ */
 export type Invoke = (args: readonly unknown[], call: Call) => unknown
 
-/** Hears of each call of one function. */
+/** Observes each call of one function. */
 export interface CallWatch {
   called(caller: Caller): void
 }
@@ -43,22 +47,22 @@ export interface RegisteredFunction {
   readonly scope: string
   readonly spec: RpcSpec
   readonly signature: Signature
-  /** Arguments and result stay carried text where only the text is faithful. */
+  /** Whether arguments and result stay unparsed JSON if parsing would change them. */
   readonly raw: boolean
   readonly authorize:
     | ((call: Call, args: readonly unknown[]) => boolean | Promise<boolean>)
     | undefined
   readonly invoke: Invoke
   /**
-   * Set while somebody counts the calls of this function: those of all functions would cost too
-   * much.
+   * Set only while the calls of this function are being counted. Counting them for all functions
+   * would cost too much.
    */
   watch: CallWatch | undefined
-  /** Its calls that have returned or thrown, while somebody waited for them. */
+  /** The number of calls that returned or threw while their caller was still waiting. */
   ended: number
 }
 
-/** A registration that is malformed, or contradicts an earlier one. */
+/** Thrown if a registration is malformed or conflicts with an earlier one. */
 export class RegistrationError extends MpregError {
   override readonly name = 'RegistrationError'
   readonly code: string
@@ -85,7 +89,10 @@ export type RegistrationProblem =
   | 'too_many'
 
 export interface RegistryDeps extends Absence {
-  /** Why there is no room for one more; undefined: there is. */
+  /**
+   * Returns why no more functions can be registered, or undefined if the limit has not been
+   * reached.
+   */
   full?(): string | undefined
   readonly nodeId: () => string
   readonly clusterId: string
@@ -94,12 +101,12 @@ export interface RegistryDeps extends Absence {
 
 export class Registry {
   readonly #deps: RegistryDeps
-  /** Versions of each name, highest first. */
+  /** The versions of each function name, highest first. */
   readonly #byName = new Map<string, RegisteredFunction[]>()
   readonly #nameOfId = new Map<string, string>()
   readonly #observers = new Set<(fn: RegisteredFunction, isAdded: boolean) => void>()
   #size = 0
-  /** The result of {@link list}, until the next change. */
+  /** The cached result of {@link list}. It is cleared by every change. */
   #listed: readonly RegisteredFunction[] | undefined
 
   constructor(deps: RegistryDeps) {
@@ -110,7 +117,10 @@ export class Registry {
     return this.#size
   }
 
-  /** @throws RegistrationError */
+  /**
+   * @throws {RegistrationError} If the function conflicts with a registered one, or the registry is
+   *   full.
+   */
   add(fn: RegisteredFunction): void {
     const { log } = this.#deps
     const versions = this.#byName.get(fn.name) ?? []
@@ -127,7 +137,10 @@ export class Registry {
       )
   }
 
-  /** Removes one version, or all. Returns those removed. */
+  /**
+   * Removes one version of a function, or all versions if none is given. Returns the removed
+   * functions.
+   */
   remove(name: string, version?: string): RegisteredFunction[] {
     const { log } = this.#deps
     const versions = this.#byName.get(name) ?? []
@@ -164,7 +177,7 @@ export class Registry {
     return undefined
   }
 
-  /** @param caller who gets the explanation */
+  /** @param caller The caller for whom the explanation is written. */
   explain(selector: Selector, caller: Caller): NotFoundExplanation {
     const { clusterId, nodeId } = this.#deps
     const versions = this.#byName.get(selector.fun)
@@ -183,7 +196,7 @@ export class Registry {
     return noneQualifies(selector.fun, candidates)
   }
 
-  /** Ordered by name, id, version. */
+  /** Returns all functions, sorted by name, id and version. */
   list(): RegisteredFunction[] {
     this.#listed ??= [...this.#byName.values()]
       .flat()
@@ -197,8 +210,9 @@ export class Registry {
   }
 
   /**
-   * @param versions of the function that are registered already.
-   * @throws RegistrationError
+   * @param versions The versions of the function that are already registered.
+   * @throws {RegistrationError} If the function conflicts with a registered one, or the registry is
+   *   full.
    */
   #assertAddable(
     { functionId, name, versionText }: RegisteredFunction,

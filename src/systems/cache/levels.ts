@@ -1,9 +1,9 @@
 /**
- * The levels of the cache together: memory, storage, nodes of this cluster, other clusters. What a
- * further level has moves to the nearer ones.
+ * Combines the levels of the cache: memory (L1), storage (L2), other nodes of this cluster (L3) and
+ * other clusters (L4). An entry found at a more distant level is copied to the nearer ones.
  *
- * Strong operations run at the owner of their key instead (strong/owners.ts), which reads its own
- * levels only.
+ * Strongly consistent operations run at the owner of their key instead (see strong/owners.ts),
+ * which reads only its own levels.
  */
 import { type Env, emptyClock, isThenable, KeyedMutex } from '../../base/index.ts'
 import {
@@ -34,21 +34,21 @@ import type { OtherCopies } from './others.ts'
 export interface Reading {
   readonly copy: Copy
   readonly level: CacheLevel
-  /** Reads of the copy at this node, this one included. */
+  /** How often the copy has been read on this node, including this read. */
   readonly accesses: number
-  /** To the node that had it. */
+  /** The number of hops to the node that had the copy. */
   readonly hops: number
 }
 
 type Read = Reading | undefined | Promise<Reading | undefined>
 
-/** What a change of one entry does with what is there. */
+/** The result of applying an update to the current state of one entry. */
 export interface Change<T> {
   readonly answer: T
-  /** Undefined: nothing is written; null: the entry is deleted. */
+  /** The new value. If it is undefined, nothing is written. If it is null, the entry is deleted. */
   readonly value?: RawJson | null | undefined
   /**
-   * What differs from before. Without a time to live, the entry keeps the time that it has left.
+   * The metadata fields to change. If no time to live is given, the entry keeps its remaining time.
    */
   readonly metadata?: Partial<CacheMetadata> | undefined
 }
@@ -59,25 +59,31 @@ export interface LevelsDeps {
   /** Absent where nothing outlives the node. */
   readonly former?: FormerAddresses
   readonly copies: Copies
-  /** Undefined: the node has not joined a fabric yet, or shares nothing. */
+  /**
+   * Returns access to other nodes' copies, or undefined if the node has not joined a fabric yet or
+   * shares nothing.
+   */
   readonly others: () => OtherCopies | undefined
   /** Undefined if the node takes no measurements. */
   readonly meters?: CacheMeters | undefined
-  /** Receives one read in 64, and all of the first ones. */
+  /** Receives the timing of each of the first reads, and of one read in 64 after that. */
   readonly measured?: (text: string, result: CacheLevel | 'miss', ms: number) => void
 }
 
 const MEASURED_MASK = 63
-/** A place behind all others. */
+/** An index past the end of any batch of prefetched keys. */
 const NOT_PREFETCHED = 2 ** 30
 
 const HIT_COUNTS = { L1: 'l1_hits', L2: 'l2_hits', L3: 'l3_hits', L4: 'l4_hits' } as const
 
-/** What {@link CacheLevels} do. Others may do some of it in another way: `{ ...levels, write }`. */
+/**
+ * The public members of {@link CacheLevels}. A wrapper can override some of them: `{ ...levels,
+ * write }`.
+ */
 export type Levels = Pick<CacheLevels, keyof CacheLevels>
 export type LevelCounts = CacheLevels['counts']
 
-/** What it does are fields for the same reason as in {@link MemoryCopies}. */
+/** The methods are instance fields for the same reason as in {@link MemoryCopies}. */
 export class CacheLevels {
   readonly counts = {
     l1_hits: 0,
@@ -92,7 +98,7 @@ export class CacheLevels {
   readonly #deps: LevelsDeps
   readonly #clock: Env['clock']
   readonly #copies: Copies
-  /** Changes of an entry happen one after the other. */
+  /** Serializes the changes of each entry. */
   readonly #changes = new KeyedMutex()
   #written = 0
   #lastAt = 0
@@ -105,13 +111,14 @@ export class CacheLevels {
   }
 
   /**
-   * What is in memory is there at once: a promise for each read would cost more than the read.
-   * @param key or its text
+   * Reads an entry. A value in memory is returned synchronously, because a promise would cost more
+   * than the read itself.
+   * @param key The key or its text.
    */
   readonly read = (key: CacheKey | string, options: CacheOptions): Read => {
     const isToMeasure = this.#isMeasured()
     this.#reads++
-    // A read that follows a change sees it, even while the change is still being made.
+    // Wait for any change in progress, so that a read always sees the changes that began before it.
     const before = this.#changes.size === 0 ? undefined : this.#changes.latest(textOf(key))
     if (before !== undefined)
       return before.then(ignore, ignore).then(() => this.#measuredRead(key, options))
@@ -123,10 +130,11 @@ export class CacheLevels {
   }
 
   /**
-   * Appends a value in memory to a text, for callers that need nothing else and have ordinary
-   * options. False: nothing was appended or counted, and {@link read} finds the entry.
-   * @param key as programs write it.
-   * @param number its place among the keys that were prefetched just now
+   * Appends an in-memory value to `into`. This fast path is for callers that use the default
+   * options and need only the value. If it returns false, nothing was appended or counted, and the
+   * caller should use {@link read}.
+   * @param key The key, in the form that applications write it.
+   * @param number The key's index in the batch that was just prefetched.
    */
   readonly addValue = (key: string, number: number, into: JoinedText): boolean => {
     if (
@@ -141,7 +149,9 @@ export class CacheLevels {
     return true
   }
 
-  /** The same as {@link read} for the cache's own purposes: no statistics count it. */
+  /**
+   * Like {@link read}, but for the cache's internal use, so it does not update the read counters.
+   */
   readonly find = (key: CacheKey | string, options: CacheOptions): Read => {
     const text = textOf(key)
     const levels = levelsOf(options)
@@ -157,11 +167,12 @@ export class CacheLevels {
   }
 
   /**
-   * Replaces a value in memory by an ordinary write that changes nothing else of its entry, as most
-   * do. False: nothing happened, and {@link write} is needed.
-   * @param key as programs write it.
-   * @param number see {@link addValue}.
-   * @param value its text
+   * Replaces an in-memory value in place. This fast path applies to a write with the default
+   * options that changes only the value, as most writes do. If it returns false, nothing has
+   * changed and the caller must use {@link write}.
+   * @param key The key, in the form that applications write it.
+   * @param number See {@link addValue}.
+   * @param value The JSON text of the value.
    */
   readonly rewrite = (
     key: string,
@@ -179,10 +190,13 @@ export class CacheLevels {
   }
 
   /**
-   * @param readAt for a value that was read elsewhere: changes of the entry after this time win
-   *   over it. Unix seconds; default: now
-   * @returns the first level that has it.
-   * @throws CacheValueTooLargeError, StorageError (perhaps by way of the promise)
+   * Writes an entry. If the result is a promise, it may reject with the errors below instead of
+   * throwing them.
+   * @param readAt For a value that was read from another source, when it was read, in Unix seconds.
+   *   Changes of the entry after this time win over the value. Defaults to now.
+   * @returns The first level that holds the value.
+   * @throws {CacheValueTooLargeError} If the value is larger than the whole cache.
+   * @throws {StorageError} If the storage fails.
    */
   readonly write = (
     key: CacheKey,
@@ -207,7 +221,7 @@ export class CacheLevels {
     return isThenable(level) ? this.#changes.run(text, () => level) : level
   }
 
-  /** Whether there was one that this node could find. */
+  /** Deletes an entry. Resolves to whether this node could find a value for it. */
   readonly delete = (key: CacheKey, options: CacheOptions): Promise<boolean> => {
     this.counts.deletes++
     return this.#changes.run(keyText(key), async () => {
@@ -219,8 +233,8 @@ export class CacheLevels {
   }
 
   /**
-   * Changes an entry while nobody else on this node does.
-   * @throws what `change` throws
+   * Updates an entry while no other change of it runs on this node. Rejects with any error that
+   * `change` throws.
    */
   readonly update = <T>(
     key: CacheKey,
@@ -231,10 +245,10 @@ export class CacheLevels {
       const present = (await this.find(key, options))?.copy
       const { answer, metadata, value } = change(present)
       if (value === undefined) return answer
-      // Requests that change a value seldom name its tags.
+      // Keep the existing tags, because requests that change a value rarely repeat them.
       const tags = key.tags.length > 0 ? key.tags : (present?.key.tags ?? [])
-      // A copy's time to live counts from its writing: what is written again has what is left of
-      // it.
+      // The time to live counts from the time of the write, so the new copy gets the old one's
+      // remaining time.
       const left = present === undefined ? null : secondsLeft(present, this.#clock)
       const ttl_seconds = metadata?.ttl_seconds ?? (left === null ? null : Math.max(0, left))
       const changed = { ...(present?.metadata ?? NO_METADATA), ...metadata, ttl_seconds }
@@ -243,8 +257,9 @@ export class CacheLevels {
     })
 
   /**
-   * Removes entries by a pattern (see {@link matchesEntry}), and what was computed from them.
-   * @returns how many were here
+   * Removes the entries that match a pattern (see {@link matchesEntry}), and the entries that
+   * depend on them.
+   * @returns The number of entries removed from this node.
    */
   readonly invalidate = async (pattern: string, options: CacheOptions): Promise<number> => {
     const { nodeId, others } = this.#deps
@@ -256,7 +271,7 @@ export class CacheLevels {
     return removed
   }
 
-  /** The next read is measured. */
+  /** Returns whether the next read should be timed. */
   #isMeasured(): boolean {
     return (
       this.#deps.measured !== undefined &&
@@ -335,7 +350,8 @@ export class CacheLevels {
     const { nodeId, others } = this.#deps
     const seen = this.#copies.stamp(keyText(key))
     const writer = nodeId()
-    // Several times as fast as a literal with a computed key.
+    // Copying and then assigning is several times faster than an object literal with a computed
+    // key.
     const clocked: Record<string, number> = { ...(seen?.clock ?? emptyClock) }
     clocked[writer] = ++this.#written
     const seenAt = Math.max(seen?.writtenAt ?? 0, others()?.changedAt(key) ?? 0)
@@ -410,7 +426,7 @@ export function membersOf(key: CacheKey | string): CacheKey {
 
 export const ALL_LEVELS: ReadonlySet<CacheLevel> = new Set(CACHE_LEVELS)
 
-/** Those of a request that names none. */
+/** The default options, used for a request that specifies none. */
 export const ORDINARY: CacheOptions = {
   include_metadata: false,
   consistency_level: 'eventual',
@@ -427,7 +443,10 @@ function levelsOf({ cache_levels: levels }: CacheOptions): ReadonlySet<CacheLeve
 
 const TAG = 'tag='
 
-/** @param pattern `prefix*`, `*suffix`, `*`, the text of a key, a namespace, or `tag=NAME` */
+/**
+ * Returns whether a key matches an invalidation pattern.
+ * @param pattern One of `prefix*`, `*suffix`, `*`, the text of a key, a namespace, or `tag=NAME`.
+ */
 export function matchesEntry(pattern: string, key: CacheKey): boolean {
   if (pattern.startsWith(TAG)) return key.tags.includes(pattern.slice(TAG.length))
   const text = keyText(key)
@@ -437,8 +456,8 @@ export function matchesEntry(pattern: string, key: CacheKey): boolean {
 }
 
 /**
- * Whether {@link matchesEntry} can hold for entries of a namespace. By its tag or its end an entry
- * of any can match.
+ * Returns whether {@link matchesEntry} can be true for some entry of a namespace. A tag or suffix
+ * pattern can match in any namespace.
  */
 export function mayMatchIn(pattern: string, namespace: string): boolean {
   if (pattern.startsWith(TAG)) return true

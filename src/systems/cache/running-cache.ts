@@ -1,4 +1,4 @@
-/** The cache of a node that has one. Other nodes do not load this file. */
+/** Assembles the cache of a node. Nodes without a cache do not load this file. */
 
 import type { Cancel } from '../../base/index.ts'
 import type { FabricHost, System, SystemHost } from '../contract/index.ts'
@@ -81,7 +81,10 @@ export function createRunningCache(host: SystemHost): System<NodeCache, CacheSna
   }
 }
 
-/** @param joined undefined before the start */
+/**
+ * @param joined Returns the cache's connection to the fabric, or undefined before the node has
+ *   started.
+ */
 function createParts(host: SystemHost, joined: () => Joined | undefined, former: FormerAddresses) {
   const { env, settings } = host
   const { clusterId } = settings

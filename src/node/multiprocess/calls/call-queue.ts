@@ -1,6 +1,6 @@
 /**
- * Calls that wait for a core, first in, first out. Their origins bound it: each connection has a
- * limit, and each process hands over little.
+ * A FIFO queue of calls that wait for a core. It needs no limit of its own, because each connection
+ * has a limit and each process hands over only a little work.
  */
 import type { MachineCall } from './machine-call.ts'
 
@@ -19,7 +19,7 @@ export class CallQueue {
     return this.#size
   }
 
-  /** The expected processor time of all of them. */
+  /** The expected CPU time of all queued calls. */
   get costMs(): number {
     return this.#costMs
   }

@@ -1,9 +1,10 @@
 /**
  * Decides when, and in which process, the calls of clients run.
  *
- * Short calls run at once. Calls that keep a core busy wait in a queue. In each turn of the event
- * loop, other processes get from it as long as they have less to do than this one; then this one
- * runs calls for a few milliseconds. So a process that is fast, or idle, gets more.
+ * Short calls run immediately. CPU-heavy calls wait in a queue. In each turn of the event loop,
+ * queued calls are handed to other processes as long as those have less work than this one. This
+ * process then runs calls for a few milliseconds. As a result, a fast or idle process gets more
+ * calls.
  */
 import type { Executor } from '../../../rpc/index.ts'
 import type { Command, RpcRequest } from '../../../wire/index.ts'
@@ -18,35 +19,41 @@ export interface CallSchedulerDeps {
   readonly journal: CallJournal
   readonly costs: CallCosts
   readonly links: ReadonlyMap<number, OutgoingLink>
-  /** Whether the node takes work. */
+  /** Whether the node accepts work. */
   isInService(): boolean
 }
 
 /**
- * How long this process runs calls before it reads its sockets again. Their answers leave together,
- * since to wake a client costs as much as many calls do. A slice takes a third of the work that
- * waits, so that new calls arrive before the rest is done.
+ * How long this process runs calls before it reads its sockets again. The replies of a slice are
+ * sent together, because waking a client costs as much as many calls. A slice covers a third of the
+ * queued work, so that new calls arrive before the rest is done.
  */
 const SLICE_MIN_MS = 2
 const SLICE_MAX_MS = 12
 const SLICE_SHARE = 1 / 3
 /**
- * Work that another process may have in hand. It must last while this one runs a slice, and does
- * not look.
+ * The backlog that another process may be given. It must last while this process runs a slice and
+ * hands over nothing.
  */
 const BACKLOG_MS = 48
-/** To copy and parse a larger request again would cost more than most functions. */
+/**
+ * Larger requests are not handed over, because copying and parsing them again would cost more than
+ * most functions do.
+ */
 const CHARACTERS_MAX = 256 * 1024
 
 export class CallScheduler {
   readonly counts = new CallCounts()
   readonly #deps: CallSchedulerDeps
-  /** Calls of clients of this process. */
+  /** Calls from the clients of this process. */
   readonly #own = new CallQueue()
-  /** Calls of other processes. They are not handed on. */
+  /** Calls handed over by other processes. They are not handed on again. */
   readonly #taken = new CallQueue()
   #isScheduled = false
-  /** The last turn ran calls, so those that wait now may have come while it did. */
+  /**
+   * True if the previous turn ran calls. The calls that are now waiting may then have arrived
+   * during that turn.
+   */
   #wasBusy = false
   #isTakenNext = false
 
@@ -63,13 +70,14 @@ export class CallScheduler {
     return this.#own.size === 0 && this.#taken.size === 0
   }
 
-  /** Milliseconds of processor time; 0: too short to matter. */
+  /** Returns the expected CPU time of a request in ms, or 0 if it is too short to matter. */
   costOf({ cmds }: RpcRequest): number {
-    // A graph may name functions that are about the node, so it stays where it is.
+    // A request with several commands may include functions that are specific to this node, so it
+    // is never moved.
     return cmds.length === 1 ? this.#deps.costs.of((cmds[0] as Command).fun) : 0
   }
 
-  /** A call of a client. */
+  /** Accepts a call from a client. */
   submit(call: MachineCall): void {
     if (call.costMs === 0 || call.text.length > CHARACTERS_MAX) this.#run(call)
     else {
@@ -78,14 +86,14 @@ export class CallScheduler {
     }
   }
 
-  /** A call of another process. */
+  /** Accepts a call from another process. */
   take(call: MachineCall): void {
     this.counts.taken++
     this.#taken.push(call)
     this.wake()
   }
 
-  /** Goes on with a call that another process had. */
+  /** Continues a call that was at another process, according to its outcome there. */
   settle(call: MachineCall, outcome: Outcome): void {
     if (call.origin.isClosed) return
     if (outcome === 'not_begun') this.submit(call)
@@ -101,14 +109,14 @@ export class CallScheduler {
     setImmediate(this.#turn)
   }
 
-  /** Runs all that waits. The executor of a node that stops refuses it. */
+  /** Runs all waiting calls. If the node is stopping, the executor refuses them. */
   flush(): void {
     for (let call = this.#next(); call !== undefined; call = this.#next()) this.#run(call)
   }
 
   readonly #turn = (): void => {
-    // A lone call stays in an idle process. After a busy turn it leaves, so that this process is
-    // free to read the next one.
+    // An idle process keeps a single call for itself. After a busy turn it hands over even that
+    // call, so that it is free to read the next one.
     if (this.isSpreading) this.#handOver(this.#wasBusy ? 0 : 1)
     this.#wasBusy = !this.isIdle
     this.#isScheduled = this.#wasBusy
@@ -120,7 +128,7 @@ export class CallScheduler {
       if (this.#run(call) >= endMs) return
   }
 
-  /** @param kept calls that stay in any case */
+  /** @param kept The number of calls that always stay in this process. */
   #handOver(kept: number): void {
     const { journal, links } = this.#deps
     const nowMs = performance.now()
@@ -152,14 +160,14 @@ export class CallScheduler {
     return best
   }
 
-  /** The two queues take turns. */
+  /** Alternates between the two queues. */
   #next(): MachineCall | undefined {
     this.#isTakenNext = !this.#isTakenNext
     if (this.#isTakenNext) return this.#taken.shift() ?? this.#own.shift()
     return this.#own.shift() ?? this.#taken.shift()
   }
 
-  /** Returns when it had returned, by `performance.now`. */
+  /** Runs a call. Returns the `performance.now()` time at which its synchronous part ended. */
   #run({ begun, origin, request, respond, seq, source }: MachineCall): number {
     const { costs, executor, journal } = this.#deps
     if (origin.isClosed) return 0

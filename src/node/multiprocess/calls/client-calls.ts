@@ -1,6 +1,6 @@
 /**
- * The calls of one client at a process of a machine. wire/rpc/machine-frames.ts describes what the
- * two send each other.
+ * Handles the calls of one client in one process of a machine. wire/rpc/machine-frames.ts describes
+ * the frames that the two exchange.
  */
 import type { RequestSource } from '../../../rpc/index.ts'
 import { CLOSE_GOING_AWAY, type Connection, SHUTDOWN_REASON } from '../../../transport/index.ts'
@@ -21,8 +21,8 @@ import type { CallJournal, CallStream } from './journal.ts'
 import { type CallOrigin, type MachineCall, newTicket, type Outcome } from './machine-call.ts'
 
 /**
- * Where a client has connected: at one process, at the port that they share, or through a web
- * server of the program.
+ * How a client connected: to one process's own port, to the port that the processes share, or
+ * through the application's web server.
  */
 export type ClientPort = 'own' | 'shared' | 'web'
 
@@ -33,48 +33,51 @@ export interface CallingSession extends RequestSource {
   answer(u: string, text: string): void
 }
 
-/** What the clients of one process share. */
+/** The dependencies that all clients of one process share. */
 export interface ClientCallsDeps {
   readonly processId: number
   readonly journal: CallJournal
   readonly scheduler: CallScheduler
   readonly requestsMax: number
-  /** Functions that wait for something to come. Nothing is lost when they are cut off. */
+  /** Whether a function only waits for an event. Nothing is lost if such a call is cut off. */
   isWaiting(fun: string): boolean
-  /** Node ids of the processes of the machine. */
+  /** Returns the node ids of the machine's processes. */
   urls(): readonly string[]
-  /** Finds out what became of a call at a process that has ended. */
+  /** Finds out what happened to a call that was at a process that has exited. */
   inquire(ticket: string, seq: number, settle: (outcome: Outcome) => void): void
   closed(calls: ClientCalls): void
 }
 
-/** A request that the executor runs. */
+/** A request that the executor is running. */
 interface Run {
   readonly request: RpcRequest
-  /** Monotonic. */
+  /** The start time on the monotonic clock. */
   readonly startedMs: number
 }
 
 /**
- * A client that holds back its requests waits for those that run. So it is not asked to while one
- * has run for this long.
+ * A client that holds back its requests has to wait for its running calls to finish. It is
+ * therefore not asked to hold back while one of its calls has been running this long.
  */
 const LONG_CALL_MS = 250
 
 export class ClientCalls implements CallOrigin {
-  /** Undefined: the client has not said hello. */
+  /** Undefined until the client has sent its hello frame. */
   stream: CallStream | undefined
   isClosed = false
   readonly #session: CallingSession
   readonly #port: ClientPort
   readonly #deps: ClientCallsDeps
   /**
-   * `notified`: the client was asked to hold back its requests. `holding`: it does. `refusing`: it
-   * can not be asked.
+   * `notified` means that the client was asked to hold back its requests, and `holding` that it has
+   * confirmed. `refusing` means that the client cannot be asked, so its requests are refused.
    */
   #state: 'serving' | 'notified' | 'holding' | 'refusing' = 'serving'
   #isMarked = false
-  /** Unanswered calls that did not run at once: they wait here, or are at other processes. */
+  /**
+   * The number of unanswered calls that did not run immediately. They are queued here or were
+   * handed to other processes.
+   */
   #deferred = 0
 
   constructor(session: CallingSession, port: ClientPort, deps: ClientCallsDeps) {
@@ -83,7 +86,7 @@ export class ClientCalls implements CallOrigin {
     this.#deps = deps
   }
 
-  /** Whether the client came by a port that the processes share. */
+  /** Whether the client connected through a port that the processes share. */
   get isShared(): boolean {
     return this.#port !== 'own'
   }
@@ -107,8 +110,8 @@ export class ClientCalls implements CallOrigin {
   }
 
   /**
-   * False: the frame is none of these.
-   * @throws for a repeated call that is no valid request
+   * Handles a machine frame. Returns false if the frame is of another kind.
+   * @throws If a repeated call is not a valid request.
    */
   serve(frame: Frame): boolean {
     if (frame.role === 'machine-hello') this.#welcome()
@@ -119,8 +122,8 @@ export class ClientCalls implements CallOrigin {
   }
 
   /**
-   * One step towards the end of the connection. The client then connects to another process.
-   * @param isUrgent also if the client has to wait for a long call
+   * Takes one step towards closing the connection. The client then reconnects to another process.
+   * @param isUrgent Proceeds even if the client then has to wait for a long call.
    */
   move(nowMs: number, isUrgent: boolean): void {
     const { connection } = this.#session
@@ -145,7 +148,8 @@ export class ClientCalls implements CallOrigin {
 
   #callOf(request: RpcRequest, text: string, seq: number): MachineCall {
     const { requestsMax, scheduler } = this.#deps
-    // A call beyond the limit runs at once, so the process reads no further ones meanwhile.
+    // A call beyond the limit runs immediately, which keeps the process from reading more calls in
+    // the meantime.
     const costMs = this.#deferred < requestsMax ? scheduler.costOf(request) : 0
     if (costMs > 0) this.#deferred++
     const respond = (answered: string): void => {
@@ -161,7 +165,8 @@ export class ClientCalls implements CallOrigin {
     if (this.stream !== undefined) return
     this.#isMarked = true
     this.stream = journal.openStream(newTicket(processId))
-    // The addresses of the nodes are not public.
+    // Clients that connect through a web server are not told the nodes' addresses, which are not
+    // public.
     const shown = this.#port === 'web' ? [] : urls()
     this.#session.connection.send(machineWelcome(this.stream.ticket, shown))
   }
@@ -174,7 +179,7 @@ export class ClientCalls implements CallOrigin {
     const settle = (outcome: Outcome): void => {
       this.#deferred--
       if (outcome !== 'maybe_begun') scheduler.counts.rescued++
-      // It has no number here: a call is repeated once.
+      // The call gets no sequence number here, because a call is repeated only once.
       scheduler.settle(this.#callOf(request, text, 0), outcome)
     }
     if (this.#deferred++ < 2 * requestsMax) inquire(ticket, numberIn(seq), settle)

@@ -1,6 +1,6 @@
 /**
- * The link over which one other process hands calls to this one. It keeps the latest answers: if
- * that process dies, its clients collect them.
+ * The link over which one other process hands calls to this one. It keeps the latest replies, so
+ * that the other process's clients can collect them if that process dies.
  */
 import type { Socket } from 'node:net'
 import { LinkedList } from '../../../base/index.ts'
@@ -15,20 +15,23 @@ export interface IncomingLinkDeps {
   readonly executor: Pick<Executor, 'abandon'>
   readonly journal: CallJournal
   readonly scheduler: CallScheduler
-  /** The link to ask about calls of that process from now on. */
+  /** Registers the link that will answer future queries about the given process's calls. */
   introduced(processId: number, link: IncomingLink): void
   collect(processId: number, number: number, settle: (outcome: Outcome) => void): void
 }
 
-/** A call that has no answer yet. */
+/** A call that has not been answered yet. */
 interface Open extends CallOrigin, RequestSource {
   isClosed: boolean
   hasBegun: boolean
-  /** Gets the answer in place of the link. */
+  /** If set, this callback receives the reply instead of the link. */
   collector: ((outcome: Outcome) => void) | undefined
 }
 
-/** Kept answers; the oldest go first, and their calls then count as interrupted. */
+/**
+ * Limits on the replies kept. The oldest are dropped first, and their calls then count as
+ * interrupted.
+ */
 const ANSWERS_MAX = 2_048
 const ANSWER_CHARACTERS_MAX = 4 * 1024 * 1024
 
@@ -53,18 +56,18 @@ export class IncomingLink {
     return this.#isClosed
   }
 
-  /** Called only after the process at the other end has ended. */
+  /** Called only after the process at the other end has exited. */
   collect(number: number, settle: (outcome: Outcome) => void): void {
     this.close()
     const answer = this.#answers.get(number)
     const running = this.#open.get(number)
     if (answer !== undefined) settle({ answer })
     else if (running !== undefined) running.collector = settle
-    // Calls begin in the order of their numbers.
+    // Calls start in the order of their numbers, so a call above the floor has not started.
     else settle(number > (this.#stream?.floor ?? 0) ? 'not_begun' : 'maybe_begun')
   }
 
-  /** Calls that wait are dropped. Those that have begun go on. */
+  /** Drops the calls that are still waiting. Calls that have started keep running. */
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -94,7 +97,7 @@ export class IncomingLink {
     }
   }
 
-  /** The other process has checked the request. */
+  /** The other process has already validated the request. */
   #take(number: number, line: string): void {
     const { scheduler } = this.#deps
     if (!scheduler.isSpreading) {
@@ -145,8 +148,8 @@ export class IncomingLink {
   }
 
   /**
-   * Many at once: to find the first entry of a map takes longer with each that was deleted before
-   * it.
+   * Evicts many replies at once, because finding the first entry of a `Map` gets slower with each
+   * entry deleted before it.
    */
   #forgetOldest(): void {
     for (const [number, answer] of this.#answers) {

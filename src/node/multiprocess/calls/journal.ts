@@ -1,14 +1,14 @@
 /**
- * Which calls a process has begun. It writes a line before each, so the others can tell after its
- * death which calls only waited in it. The file need not survive the machine, and is never
- * synchronised.
+ * Records which calls a process has started. The process writes a line before each call, so that
+ * after its death the other processes can tell which calls were only waiting in it. The file does
+ * not need to survive a machine crash and is never synced to disk.
  *
- *     o TICKET INDEX FLOOR      a stream of numbered calls; none above FLOOR has begun so far
- *     INDEX SEQ                 the call runs here
- *     INDEX SEQ PROCESS NUMBER  the call was handed to another process, under that number
+ *     o TICKET INDEX FLOOR      opens a stream of numbered calls; none above FLOOR has started
+ *     INDEX SEQ                 the call runs in this process
+ *     INDEX SEQ PROCESS NUMBER  the call was handed to another process under that number
  *
- * A full journal becomes the older one, and the new one starts with the open streams. What the two
- * do not prove counts as begun.
+ * When the journal is full, it becomes the older journal, and a new one starts with the open
+ * streams. A call counts as started unless the two files prove otherwise.
  */
 import { closeSync, openSync, readFileSync, renameSync, rmSync, writeSync } from 'node:fs'
 import type { ProcessFiles } from '../machine-files.ts'
@@ -19,7 +19,7 @@ type JournalFiles = Pick<ProcessFiles, 'journal' | 'olderJournal'>
 export interface CallStream {
   readonly ticket: string
   readonly index: number
-  /** The highest number that was written. */
+  /** The highest call number written to the journal. */
   floor: number
 }
 
@@ -30,7 +30,7 @@ export interface Handover {
 
 export type CallFate = 'not_begun' | 'maybe_begun' | Handover
 
-/** Lines of calls in one file: about 200 kB. */
+/** The maximum number of call lines in one file, which is about 200 kB. */
 const LINES_MAX = 20_000
 
 export class CallJournal {
@@ -38,14 +38,17 @@ export class CallJournal {
   readonly #onFailure: (error: unknown) => void
   readonly #linesMax: number
   readonly #streams = new Set<CallStream>()
-  /** Undefined: closed, or given up. */
+  /** Undefined once the journal is closed, or abandoned after a write error. */
   #descriptor: number | undefined
-  /** Lines that wait for {@link flush}. */
+  /** Handover lines buffered until {@link flush}. */
   #handovers = ''
   #lines = 0
   #lastIndex = 0
 
-  /** @param onFailure called once if the file can not be written; calls go on without it */
+  /**
+   * @param onFailure Called once if the file cannot be written. Calls then continue without a
+   *   journal.
+   */
   constructor(files: JournalFiles, onFailure: (error: unknown) => void, linesMax = LINES_MAX) {
     this.#files = files
     this.#onFailure = onFailure
@@ -69,7 +72,7 @@ export class CallJournal {
     if (seq > stream.floor) stream.floor = seq
   }
 
-  /** The call must not leave before {@link flush}. */
+  /** Buffers the line for a handover. The call must not be sent before {@link flush}. */
   handOver(stream: CallStream, seq: number, { number, processId }: Handover): void {
     this.#handovers += `${stream.index} ${seq} ${processId} ${number}\n`
     this.#lines++
@@ -77,8 +80,8 @@ export class CallJournal {
   }
 
   /**
-   * Writes the handovers together: a write costs more than all else that the machine adds to a
-   * call.
+   * Writes the buffered handovers in one go, because a write costs more than all other
+   * multi-process overhead of a call.
    */
   flush(): void {
     if (this.#handovers === '') return
@@ -86,7 +89,7 @@ export class CallJournal {
     this.#handovers = ''
   }
 
-  /** For a process that begins no more calls. */
+  /** Call this only when the process will start no more calls. */
   close(): void {
     if (this.#descriptor !== undefined) closeSync(this.#descriptor)
     this.#descriptor = undefined
@@ -98,7 +101,8 @@ export class CallJournal {
       if (++this.#lines > this.#linesMax) this.#rotate()
       this.#write(line)
     } catch (error) {
-      // An incomplete journal would deny calls that have run.
+      // Delete the files, because an incomplete journal would claim that calls which ran never
+      // started.
       this.close()
       rmSync(this.#files.olderJournal, { force: true })
       rmSync(this.#files.journal, { force: true })
@@ -125,13 +129,14 @@ function openingOf({ floor, index, ticket }: CallStream): string {
 }
 
 /**
- * Reads the journal of a process that begins no more calls of the streams that will be asked about.
+ * Reads the journal of another process. That process must not start any more calls in the streams
+ * that will be queried.
  */
 export function readJournal(files: JournalFiles): (ticket: string, seq: number) => CallFate {
   const streams = new Map<string, { readonly index: string; readonly floor: number }>()
   const calls = new Map<string, CallFate>()
-  // The newer one first: if the process starts another meanwhile, lines are read twice rather than
-  // missed.
+  // Read the newer file first. If the process rotates its journal in between, lines are then read
+  // twice rather than missed.
   const newer = textOf(files.journal)
   const older = textOf(files.olderJournal)
   if (newer === undefined || older === undefined) return () => 'maybe_begun'
@@ -150,7 +155,7 @@ export function readJournal(files: JournalFiles): (ticket: string, seq: number) 
   }
 }
 
-/** Whole lines only. Undefined: the file is there, and can not be read. */
+/** Returns the file's complete lines, or undefined if the file exists but cannot be read. */
 function textOf(file: string): string | undefined {
   try {
     const text = readFileSync(file, 'latin1')

@@ -1,6 +1,6 @@
 /**
- * A local socket between two processes of a machine. Each message is a line: a letter, a number,
- * and a text.
+ * A local socket between two processes of a machine. Each message is one line that consists of a
+ * letter, a number and a text.
  */
 import type { Socket } from 'node:net'
 
@@ -11,21 +11,23 @@ export interface LineHandlers {
 
 export class LineSocket {
   readonly #socket: Socket
-  /** The start of a line whose end has not come. */
+  /** The start of a line whose end has not arrived yet. */
   #partial = ''
-  /** Lines of this turn of the event loop. */
+  /** Lines buffered during this turn of the event loop. */
   #unsent = ''
 
   constructor(socket: Socket, handlers: LineHandlers) {
     this.#socket = socket
     socket.setEncoding('utf8')
     socket.on('data', (chunk: string) => this.#receive(chunk, handlers))
-    // `close` follows.
+    // Errors are ignored, because a `close` event follows each one.
     socket.on('error', () => {})
     socket.on('close', handlers.closed)
   }
 
-  /** @param text JSON, where a line break can only be white space */
+  /**
+   * @param text JSON text. A line break in JSON can only be white space, so it is safe to replace.
+   */
   send(kind: string, number: number, text = ''): void {
     if (this.#unsent === '') process.nextTick(this.flush)
     this.#unsent += `${kind}${number} ${text.replaceAll('\n', ' ')}\n`
@@ -36,7 +38,7 @@ export class LineSocket {
     this.#unsent = ''
   }
 
-  /** Sends what is left, and closes. */
+  /** Sends the buffered lines and closes the socket. */
   close(): void {
     this.flush()
     this.#socket.destroySoon()
@@ -55,30 +57,32 @@ export class LineSocket {
   }
 }
 
-/** Lines to the process that runs the calls. */
+/** The kinds of line that are sent to the process that runs the calls. */
 export const TO_RUNNER = {
-  /** The id of the sender, and the ticket of this link. */
+  /** Carries the sender's process id and the ticket of this link. */
   hello: 'h',
-  /** The caller, a tab, and the request. */
+  /** Carries the caller, a tab and the request. */
   call: 'c',
-  /** The client has gone. */
+  /** The call's client has disconnected. */
   abandon: 'x',
   /**
-   * A number for the reply; then the id of a process that has ended, and the number under which it
-   * handed over a call.
+   * Carries a number for the reply, the id of a process that has exited, and the number under which
+   * that process handed over a call.
    */
   collect: 'f',
 } as const
 
-/** Lines back. */
+/** The kinds of line that the process that runs the calls sends back. */
 export const FROM_RUNNER = {
-  /** The ticket is in the journal. */
+  /** The ticket has been written to the journal. */
   welcome: 'w',
-  /** The function has returned or waits: the call keeps no core busy any more. */
+  /**
+   * The function has returned or is awaiting something, so the call no longer keeps a core busy.
+   */
   begun: 'b',
   answer: 'a',
-  /** The call has not begun, and will not. */
+  /** The call has not started and will not be run here. */
   returned: 'r',
-  /** It is not known what became of the call. */
+  /** The outcome of the call is unknown. */
   unknown: 'u',
 } as const

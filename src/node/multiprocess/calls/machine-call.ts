@@ -1,4 +1,4 @@
-/** A call on its way through the processes of a machine. */
+/** The types for a call that passes through the processes of a machine. */
 import { randomBytes } from 'node:crypto'
 import type { RequestSource } from '../../../rpc/index.ts'
 import {
@@ -9,46 +9,49 @@ import {
 } from '../../../wire/index.ts'
 import type { CallStream } from './journal.ts'
 
-/** Where calls come from: a client, or another process. */
+/** The source of calls: a client or another process. */
 export interface CallOrigin {
-  /** Its calls that wait are dropped. */
+  /** Once the origin is closed, its waiting calls are dropped. */
   readonly isClosed: boolean
-  /** Undefined: its calls are not numbered. */
+  /** Undefined if the origin does not number its calls. */
   readonly stream: CallStream | undefined
 }
 
 export interface MachineCall {
   readonly request: RpcRequest
-  /** The request as it came. */
+  /** The request's text as it was received. */
   readonly text: string
-  /** Its number in the stream of its origin; 0: it has none, and nobody will repeat it. */
+  /**
+   * The call's number in its origin's stream. 0 means that it has no number and will never be
+   * repeated.
+   */
   readonly seq: number
   readonly origin: CallOrigin
   readonly source: RequestSource
-  /** How long its function is expected to keep a core busy; 0: too short to matter. */
+  /** How long the function is expected to keep a core busy, or 0 if that is too short to matter. */
   readonly costMs: number
-  /** Called when its function has returned or waits. */
+  /** Called when the function has returned or first awaits. */
   readonly begun?: (() => void) | undefined
   respond(answer: string): void
 }
 
-/** What became of a call at another process. */
+/** The outcome of a call at another process. */
 export type Outcome = { readonly answer: string } | 'not_begun' | 'maybe_begun'
 
 export class CallCounts {
-  /** Calls of clients of this process that went to others. */
+  /** Calls from this process's clients that were handed to other processes. */
   handed = 0
-  /** Calls of other processes that came here. */
+  /** Calls that other processes handed to this one. */
   taken = 0
-  /** Calls that were answered although a process that had them ended. */
+  /** Calls that were answered even though a process that held them exited. */
   rescued = 0
-  /** Calls that failed with such a process. */
+  /** Calls that failed because a process that held them exited. */
   interrupted = 0
 }
 
 /**
- * Whoever has it can collect the answers of a stream. It begins with the id of the process that has
- * the journal.
+ * Creates a ticket, which lets its holder collect the replies of a stream. It starts with the id of
+ * the process that owns the journal.
  */
 export function newTicket(processId: number): string {
   return `${processId}-${randomBytes(16).toString('hex')}`

@@ -1,9 +1,9 @@
 /**
- * The calls of clients at one process of a machine. They spread over the cores (call-scheduler.ts),
- * and outlive a process that has not begun them (journal.ts).
+ * Handles client calls in one process of a machine. Calls are spread over the cores
+ * (call-scheduler.ts), and survive the death of a process that had not started them (journal.ts).
  *
- * They go to other processes over local sockets, not over the links of the fabric: a call arrives
- * there as the client sent it, with its caller, and its answer goes back unread.
+ * Calls travel to other processes over local sockets, not over fabric links. A call arrives exactly
+ * as the client sent it, together with its caller, and its reply is passed back unparsed.
  */
 
 import { once } from 'node:events'
@@ -30,11 +30,14 @@ import { OutgoingLink } from './outgoing-link.ts'
 type Settle = (outcome: Outcome) => void
 
 /**
- * How long a repeated call waits for the report that its process has ended. If none comes, only its
- * connection broke.
+ * How long a repeated call waits for the report that its original process has exited. If no report
+ * arrives, only the connection broke.
  */
 const END_REPORTED_MS = 5_000
-/** The share of the time for draining after which clients move although they have long calls. */
+/**
+ * The fraction of the drain time after which clients are moved even if they have long calls
+ * running.
+ */
 const PATIENCE = 1 / 3
 
 export class MachineCalls {
@@ -46,12 +49,18 @@ export class MachineCalls {
   readonly #server: Server
   readonly #clients = new Set<ClientCalls>()
   readonly #clientDeps: ClientCallsDeps
-  /** Both by the id of the other process. */
+  /** Both maps are keyed by the id of the other process. */
   readonly #outgoing = new Map<number, OutgoingLink>()
   readonly #incoming = new Map<number, IncomingLink>()
-  /** The journal that was read last: the clients of a process come together. */
+  /**
+   * Caches the journal that was read last, because the clients of a dead process all arrive at
+   * about the same time.
+   */
   #read: { readonly id: number; readonly fateOf: ReturnType<typeof readJournal> } | undefined
-  /** Monotonic. Undefined: the process is not leaving. */
+  /**
+   * The monotonic time from which clients are moved urgently. Undefined unless the process is
+   * leaving.
+   */
   #urgentFromMs: number | undefined
   #stopObserving: (() => void) | undefined
 
@@ -119,14 +128,14 @@ export class MachineCalls {
     return calls
   }
 
-  /** From now on, calls stay in the process that has them. */
+  /** Starts leaving. From now on, calls stay in the process that has them. */
   leave(drainMs: number): void {
     this.#urgentFromMs = this.#host.env.clock.monotonic() + drainMs * PATIENCE
   }
 
   /**
-   * One step for each client of the shared ports. True: all have gone, and no call waits for a
-   * core.
+   * Advances the move of each client on the shared ports by one step. Returns true once all have
+   * left and no call is waiting for a core.
    */
   moveClients(): boolean {
     const nowMs = this.#host.env.clock.monotonic()
@@ -135,7 +144,7 @@ export class MachineCalls {
     return moving.length === 0 && this.#scheduler.isIdle
   }
 
-  /** Whether all calls have their answers, besides those that only wait for something to come. */
+  /** Whether all calls have been answered, except those that only wait for an event. */
   isIdle(): boolean {
     const { isWaiting } = this.#clientDeps
     return (
@@ -146,8 +155,8 @@ export class MachineCalls {
   }
 
   /**
-   * Every call gets an answer: a client takes one without an answer from a node that stops for not
-   * begun.
+   * Answers every open call. When a node stops, a client assumes that any unanswered call never
+   * started.
    */
   close(): void {
     this.#stopObserving?.()
@@ -173,8 +182,8 @@ export class MachineCalls {
       const link = new OutgoingLink(ownId, id, filesOf(directory, id), this.#scheduler.wake)
       this.#outgoing.set(id, link)
     }
-    // Clients come for their answers within seconds, so those of one process for each place are
-    // enough.
+    // Clients collect their replies within seconds, so it is enough to keep as many closed links as
+    // there are slots.
     const kept = ended.slice(-processes.length)
     for (const [id, link] of this.#incoming)
       if (link.isClosed && ended.includes(id) && !kept.includes(id)) this.#incoming.delete(id)
@@ -186,7 +195,8 @@ export class MachineCalls {
   }
 
   /**
-   * A process that lives may still begin the call, so its journal proves nothing before its end.
+   * A live process may still start the call, so its journal proves nothing until the process has
+   * exited.
    */
   #inquire(ticket: string, seq: number, settle: Settle): void {
     const id = Number.parseInt(ticket, 10)

@@ -6,14 +6,14 @@ import { FROM_RUNNER, LineSocket, TO_RUNNER } from './line-socket.ts'
 import { type CallOrigin, type MachineCall, newTicket, type Outcome } from './machine-call.ts'
 
 interface Asked {
-  /** Undefined: the call is one of a process that has ended. */
+  /** Undefined when collecting a call that came from a process that has exited. */
   readonly call: MachineCall | undefined
-  /** Its share of the backlog, until it has begun. */
+  /** The call's contribution to the backlog. It counts until the call has started. */
   costMs: number
   settle(outcome: Outcome): void
 }
 
-/** How long a process that has returned a call gets no further one. */
+/** How long a process gets no more calls after it has handed one back. */
 const PAUSE_MS = 1_000
 
 export class OutgoingLink {
@@ -27,7 +27,7 @@ export class OutgoingLink {
   #backlogMs = 0
   #pausedUntilMs = 0
 
-  /** @param onRoom called when the other process can take more */
+  /** @param onRoom Called when the other process can take more calls. */
   constructor(ownId: number, processId: number, files: ProcessFiles, onRoom: () => void) {
     this.processId = processId
     this.#files = files
@@ -42,7 +42,7 @@ export class OutgoingLink {
     this.#socket.send(TO_RUNNER.hello, ownId, this.#ticket)
   }
 
-  /** The expected processor time of the calls that wait or run there. */
+  /** The expected CPU time of the calls that are waiting or running in the other process. */
   get backlogMs(): number {
     return this.#backlogMs
   }
@@ -55,7 +55,7 @@ export class OutgoingLink {
     return this.#asked.size === 0
   }
 
-  /** What the next call will be known by. */
+  /** The process id and number that will identify the next call handed over. */
   get nextHandover(): Handover {
     return { processId: this.processId, number: this.#lastNumber + 1 }
   }
@@ -71,13 +71,13 @@ export class OutgoingLink {
     this.#socket.send(TO_RUNNER.call, this.#lastNumber, `${JSON.stringify(source.caller)}\t${text}`)
   }
 
-  /** Asks for a call that a process has handed over before it ended. */
+  /** Asks for the outcome of a call that another process handed over before it exited. */
   collect(from: number, number: number, settle: Asked['settle']): void {
     this.#asked.set(++this.#lastNumber, { call: undefined, costMs: 0, settle })
     this.#socket.send(TO_RUNNER.collect, this.#lastNumber, `${from} ${number}`)
   }
 
-  /** Aborts the calls of a client that has gone. */
+  /** Aborts the calls of a client that has disconnected. */
   abandon(origin: CallOrigin): void {
     for (const [number, { call }] of this.#asked) {
       if (call?.origin !== origin) continue
@@ -127,12 +127,15 @@ export class OutgoingLink {
     const asked = this.#asked.get(number)
     this.#release(asked)
     this.#asked.delete(number)
-    // Rounding errors must not add up.
+    // Reset the sum so that rounding errors do not accumulate.
     if (this.#asked.size === 0) this.#backlogMs = 0
     asked?.settle(outcome)
   }
 
-  /** The other process begins no more calls of this link. Its journal says which it has begun. */
+  /**
+   * Once the link has closed, the other process starts no more of its calls. That process's journal
+   * shows which ones it did start.
+   */
   #closed(): void {
     this.#state = 'closed'
     if (this.#asked.size === 0) return

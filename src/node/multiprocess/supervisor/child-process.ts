@@ -2,42 +2,45 @@
 import type { Timers } from '../../../base/index.ts'
 import { HEARTBEAT_MS, type ProcessAddresses, type ToProcess } from '../messages.ts'
 
-/** A process of the operating system. Tests have others. */
+/** An operating system process. Tests substitute a fake. */
 export interface Spawned {
   readonly pid: number | undefined
-  /** Does nothing once the process has ended. */
+  /** Does nothing once the process has exited. */
   send(message: ToProcess): void
   kill(): void
 }
 
-/** They follow each other in this order. A process may end in any of them. */
+/** The phases of a process, in order. A process may exit in any of them. */
 type Phase = 'loading' | 'prepared' | 'starting' | 'ready' | 'stopping' | 'ended'
 
-/** What a process gets to end after its node has drained. */
+/** How long a process has to exit after its node has drained. */
 const ENDING_MS = 14_000
 /** A ready process is stuck after this time without a heartbeat. */
 const SILENCE_MS = 10_000
-/** Any other is stuck after this time in one phase. */
+/** A process that is not ready yet is stuck after this time in one phase. */
 export const PHASE_MS = 60_000
 
 export class ChildProcess {
   readonly id: number
   readonly number: number
   readonly spawned: Spawned
-  /** Unix seconds. */
+  /** When the process started, in Unix seconds. */
   readonly startedAt: number
-  /** Undefined before it is ready. */
+  /** Undefined until the process is ready. */
   addresses: ProcessAddresses | undefined
-  /** The failure that it has reported; after its end, with its exit code or signal. */
+  /**
+   * The failure that the process reported. After it exits, this also includes its exit code or
+   * signal.
+   */
   reason = ''
   drainSeconds = 0
   readonly #timers: Timers
   #phase: Phase = 'loading'
-  /** Shared ports that it has listened on, those of the program included. */
+  /** The number of shared ports that the process has listened on, including the application's. */
   #listening = 0
   /**
-   * Since its last heartbeat or change of phase. Counted in checks: a supervisor that was suspended
-   * itself has read no heartbeats.
+   * The time since the last heartbeat or phase change. It is counted in checks rather than read
+   * from a clock, because a supervisor that was itself suspended has read no heartbeats.
    */
   #silentMs = 0
   readonly #observers = new Set<() => void>()
@@ -71,7 +74,7 @@ export class ChildProcess {
     this.#silentMs = 0
   }
 
-  /** Called once for each period of the heartbeat. */
+  /** Called once per heartbeat interval. */
   check(): void {
     this.#silentMs += HEARTBEAT_MS
     this.#changed()
@@ -94,10 +97,11 @@ export class ChildProcess {
     this.spawned.send({ mpreg: 'start' })
   }
 
-  /** Ends it in good order, and kills it if that takes too long. Resolves with false then. */
+  /** Stops the process gracefully. If that takes too long, kills it and resolves with false. */
   async stop(): Promise<boolean> {
     if (this.hasEnded) return true
-    // One that has opened nothing has nothing to lose, and may not listen to the supervisor yet.
+    // A process that has opened nothing has nothing to lose, and may not be listening to the
+    // supervisor yet.
     if (this.#phase === 'loading' || this.#phase === 'prepared') this.spawned.kill()
     else this.spawned.send({ mpreg: 'stop' })
     this.enter('stopping')
@@ -108,8 +112,8 @@ export class ChildProcess {
   }
 
   /**
-   * Resolves with true once the condition holds; with false if the process ends or the time is over
-   * before.
+   * Resolves with true once the condition holds, or with false if the process exits or the timeout
+   * expires first.
    */
   until(holds: () => boolean, longestMs?: number): Promise<boolean> {
     return new Promise((resolve) => {

@@ -1,4 +1,4 @@
-/** Which ports the processes of a machine get. */
+/** Assigns ports to the processes of a machine. */
 import { type LogScope, mapConcurrently } from '../../../base/index.ts'
 import { claimPort } from '../../runtime/process-ports.ts'
 import { ProcessesError } from '../errors.ts'
@@ -7,9 +7,9 @@ import type { MachinePorts, WantedPorts } from '../messages.ts'
 const PORT_MAX = 65_535
 
 /**
- * Process N gets `port` + N and `monitoring_port` + N - 1, so that firewalls and lists of members
- * can name them. Without these settings, it gets free ports. The first process to ask decides for
- * all later ones.
+ * Process N gets `port` + N and `monitoring_port` + N - 1, so that firewalls and member lists can
+ * refer to fixed ports. Without these settings, free ports are chosen. The first process to ask
+ * determines the ports for all later ones.
  */
 export function createPortPlan(log: LogScope, count: number) {
   const numbers = Array.from({ length: count }, (_, index) => index + 1)
@@ -20,8 +20,8 @@ export function createPortPlan(log: LogScope, count: number) {
     const own = await mapConcurrently(numbers, 1, async (number) =>
       port === null ? claimPort(log, 'servers') : port + number,
     )
-    // Not from the range for monitoring: Linux gives those to outgoing connections, which could
-    // take one while its process restarts.
+    // Avoid the monitoring port range. Linux uses it for outgoing connections, which could take a
+    // port while its process restarts.
     const monitoring = await mapConcurrently(numbers, 1, async (number) =>
       monitoringPort === null ? claimPort(log, 'servers') : monitoringPort + number - 1,
     )
@@ -33,7 +33,10 @@ export function createPortPlan(log: LogScope, count: number) {
     )
   }
 
-  /** @throws ProcessesError */
+  /**
+   * Rejects with `ProcessesError` if the ports overlap, are out of range, or differ from the first
+   * request.
+   */
   return async (wanted: WantedPorts): Promise<MachinePorts> => {
     first ??= { wanted: JSON.stringify(wanted), ports: plan(wanted) }
     if (first.wanted === JSON.stringify(wanted)) return first.ports

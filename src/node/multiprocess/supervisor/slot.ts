@@ -1,4 +1,7 @@
-/** One place of a machine. Its number decides name, ports and storage, whichever process has it. */
+/**
+ * One slot of a machine. The slot's number determines the name, ports and storage of whichever
+ * process occupies it.
+ */
 import type { Cancel } from '../../../base/index.ts'
 import type { ProcessFailure, ProcessReport, ProcessState } from '../messages.ts'
 import type { ChildProcess } from './child-process.ts'
@@ -8,9 +11,9 @@ const PAUSE_MAX_MS = 30_000
 
 export class Slot {
   readonly number: number
-  /** Undefined during the pause after a failure. */
+  /** Undefined during the backoff after a failure. */
   child: ChildProcess | undefined
-  /** Ends that pause, or the wait until the process counts as stable. */
+  /** Cancels the backoff timer, or the timer after which the process counts as stable. */
   cancelTimer: Cancel | undefined
   url: string | null = null
   restarts = 0
@@ -22,7 +25,7 @@ export class Slot {
     this.number = number
   }
 
-  /** Records a failure, and returns the pause before the next start, ms. */
+  /** Records a failure and returns the backoff before the next start, in ms. */
   failed(failure: ProcessFailure): number {
     this.lastFailure = failure
     return Math.min(PAUSE_MAX_MS, PAUSE_INITIAL_MS * 2 ** this.failuresInRow++)

@@ -1,10 +1,11 @@
 /**
- * Runs a program as the processes of a machine, by `node:cluster`. Every server of the program
- * thereby shares its port, and the program need not know. The supervisor accepts each connection
- * and passes it to the next process in turn; it never reads from one.
+ * Runs an application as the processes of a machine, using `node:cluster`. Every server in the
+ * application then shares its port without the application having to know. The supervisor accepts
+ * each connection and passes it to the processes in round-robin order. It never reads from a
+ * connection.
  *
- * Left to the kernel, most connections go to a few processes. `SO_REUSEPORT` would spread them, but
- * drops those that wait at a process that stops.
+ * If the kernel chose, most connections would go to a few processes. `SO_REUSEPORT` would spread
+ * them, but it drops the connections that are waiting at a process when it stops.
  */
 import cluster from 'node:cluster'
 import { mkdtempSync, rmSync, utimes } from 'node:fs'
@@ -33,17 +34,20 @@ export interface SuperviseOptions {
   readonly count: number
   /** The working directory of the processes. A link in it is followed at each start. */
   readonly cwd?: string | undefined
-  /** Gets the addresses of the first process once all are up. */
+  /** Called with the addresses of the first process once all processes are up. */
   onReady?(addresses: ProcessAddresses): void
 }
 
-/** Cleaners of temporary files remove what has not changed for days. */
+/**
+ * How often the directory is touched, because temp file cleaners remove anything that has not
+ * changed for days.
+ */
 const TOUCH_MS = 3_600_000
 
 /**
- * Resolves when the processes have ended after SIGTERM or SIGINT. A second signal kills them.
+ * Resolves when the processes have exited after SIGTERM or SIGINT. A second signal kills them.
  * SIGHUP replaces them.
- * @throws ProcessesError when they can not start
+ * @throws {ProcessesError} If the processes cannot start.
  */
 export async function supervise({
   args,
@@ -108,13 +112,14 @@ function spawn(number: number, events: ProcessEvents): Spawned {
   rescueHandedConnections(worker.process, () =>
     Object.values(cluster.workers ?? {}).some((other) => other !== worker && other?.isConnected()),
   )
-  // Left alone, the module passes connections to a dead process until both of these events have
-  // come.
+  // Otherwise `node:cluster` keeps passing connections to a dead process until both of these events
+  // have fired.
   for (const event of ['disconnect', 'exit']) worker.once(event, () => worker.disconnect())
-  // After `exit`, so that its last messages have been read.
+  // `close` fires after `exit`, once the process's last messages have been read.
   worker.process.once('close', events.ended)
   worker.on('error', ({ message }: Error) => {
-    // Other errors are those of messages to a process that has just ended.
+    // Only spawn errors matter. Other errors come from sending a message to a process that has just
+    // exited.
     if (pid === undefined) events.message({ mpreg: 'failing', reason: message })
   })
   return {

@@ -3,7 +3,7 @@ import { createVirtualEnv } from '../../../base/index.ts'
 import { HEARTBEAT_MS, type ToProcess } from '../messages.ts'
 import { type ProcessEvents, Supervisor } from './supervisor.ts'
 
-/** What the program does when it is started now. */
+/** How the application behaves if it is started now. */
 type Behaviour =
   | 'works'
   | 'fails_at_once'
@@ -15,14 +15,13 @@ type Behaviour =
 const STEP_MS = 10
 
 /**
- * A supervisor of processes that take 10 ms for each step, and what happened to them in which
- * order.
+ * Creates a supervisor whose processes take 10 ms for each step, and records their events in order.
  */
 function machine(count: number, first: Behaviour = 'works') {
   const env = createVirtualEnv({ seed: 1 })
   const program = { behaviour: first }
   const history: string[] = []
-  /** Pids that send no heartbeats. */
+  /** The pids of processes that send no heartbeats. */
   const frozen = new Set<number>()
   const processes: { number: number; atMs: number; events: ProcessEvents; got: ToProcess[] }[] = []
 

@@ -1,12 +1,12 @@
 /**
- * Starts the processes of a machine, starts them again when they fail, and replaces them on a
- * reload. It handles no messages of clients or nodes.
+ * Starts the processes of a machine, restarts them when they fail, and replaces them on a reload.
+ * It handles no client or node traffic.
  *
- * A successor needs the ports and the storage of the process before it. So it runs the program up
- * to `node.start()` and waits there, and only then does the old process stop.
+ * A successor needs its predecessor's ports and storage. It therefore runs the application up to
+ * `node.start()` and waits there, and only then is the old process stopped.
  *
- * A process that is stuck is reported, and not killed: it may be in a long computation, or in a
- * debugger.
+ * A stuck process is reported but not killed, because it may be in a long computation or paused in
+ * a debugger.
  */
 import type { Env, LogScope } from '../../../base/index.ts'
 import { RESTART_EXIT_CODE } from '../../lifecycle/restart.ts'
@@ -26,30 +26,35 @@ import { Slot } from './slot.ts'
 
 export interface ProcessEvents {
   message(message: ToSupervisor): void
-  /** It listens on one more shared port. */
+  /** Called when the process starts listening on another shared port. */
   listening(): void
   ended(code: number | null, signal: string | null): void
 }
 
-/** What the supervisor needs of the operating system. */
+/** The operating system services that the supervisor needs. */
 export interface ProcessHost {
   readonly directory: string
   spawn(number: number, events: ProcessEvents): Spawned
-  /** @throws ProcessesError */
+  /** Rejects with `ProcessesError` if the ports cannot be assigned. */
   portsFor(wanted: WantedPorts): Promise<MachinePorts>
-  /** Removes the socket and the journal of a process that ended long ago. */
+  /** Removes the socket and the journal of a process that exited long ago. */
   removeFiles(id: number): void
 }
 
-/** A process that has run this long has not failed because of its start. */
+/**
+ * A process that has run this long counts as stable, so a later failure is not a startup failure.
+ */
 const STABLE_MS = 10_000
-/** Failures in a row after which the supervisor gives up on a program that has never worked. */
+/**
+ * The number of consecutive failures after which the supervisor gives up on an application that has
+ * never run stably.
+ */
 const START_ATTEMPTS = 3
-/** How long a successor may take to listen on as many ports as the process before it. */
+/** How long a successor may take to listen on as many ports as its predecessor. */
 const LISTENING_MS = 10_000
 /** How long a successor must live before the next process is replaced. */
 const PROBATION_MS = 1_000
-/** Ended processes whose journals are kept. */
+/** The number of exited processes whose journals are kept. */
 const ENDED_KEPT = 64
 const CLAIMS_MAX = 100_000
 
@@ -58,22 +63,22 @@ export class Supervisor {
   readonly #log: LogScope
   readonly #host: ProcessHost
   readonly #slots: readonly Slot[]
-  /** All that have not ended, a waiting successor included. */
+  /** All processes that have not exited, including a waiting successor. */
   readonly #children = new Set<ChildProcess>()
   readonly #ended: number[] = []
-  /** The latest time that was granted for each schedule, the least recent first. */
+  /** The latest due time granted for each schedule, with the least recently granted first. */
   readonly #claims = new Map<string, number>()
   readonly #outcome = Promise.withResolvers<void>()
   #state: 'starting' | 'running' | 'stopping' = 'starting'
   #lastId = 0
   /**
-   * False once a process was stable, or a reload has begun: a broken new program must not end the
-   * processes of the old one.
+   * Becomes false once a process has been stable or a reload has begun. A broken new version of the
+   * application must not bring down the processes of the old one.
    */
   #mayGiveUp = true
   #isReloading = false
   #replacedNode: string | undefined
-  /** A reload was asked for, and has not begun. */
+  /** True if a reload was requested but has not begun. */
   #isReloadDue = false
   #reloadFailure: ProcessFailure | null = null
 
@@ -85,9 +90,9 @@ export class Supervisor {
   }
 
   /**
-   * Resolves when all processes have ended after {@link stop}.
-   * @param onReady gets the addresses of the first process once all are up
-   * @throws ProcessesError when they can not start
+   * Resolves when all processes have exited after {@link stop}.
+   * @param onReady Called with the addresses of the first process once all processes are up.
+   * @throws {ProcessesError} If the processes cannot start.
    */
   run(onReady: (addresses: ProcessAddresses) => void): Promise<void> {
     const stopChecks = this.#env.timers.every(HEARTBEAT_MS, () => this.#checkProcesses())
@@ -102,8 +107,8 @@ export class Supervisor {
   }
 
   /**
-   * Ends all processes in good order.
-   * @param error why the supervisor gives up
+   * Stops all processes gracefully.
+   * @param error The reason, if the supervisor is giving up.
    */
   async stop(error?: ProcessesError): Promise<void> {
     if (this.#state === 'stopping') return
@@ -130,7 +135,8 @@ export class Supervisor {
   }
 
   /**
-   * The first one alone: a mistake is then reported once, and a program prepares its database once.
+   * The first process starts alone, so that a configuration error is reported only once and the
+   * application initializes its database only once.
    */
   async #startAll(onReady: (addresses: ProcessAddresses) => void): Promise<void> {
     const [first, ...others] = this.#slots as [Slot, ...Slot[]]
@@ -308,8 +314,8 @@ export class Supervisor {
   }
 
   /**
-   * Those that are down or stuck come first, since they cost nothing. The first process comes last:
-   * it may be a member of a group.
+   * Processes that are down or stuck are replaced first, since that loses no capacity. Process 1 is
+   * replaced last, because it may be a member of a group.
    */
   async #replaceAll(): Promise<void> {
     this.#mayGiveUp = false
@@ -332,7 +338,10 @@ export class Supervisor {
     this.#publish()
   }
 
-  /** Resolves with what went wrong; with undefined when the successor serves. */
+  /**
+   * Resolves with a description of what went wrong, or with undefined once the successor is
+   * serving.
+   */
   async #replace(slot: Slot): Promise<string | undefined> {
     const next = this.#spawn(slot.number)
     const ending = (): string => `ended with ${next.reason}`
