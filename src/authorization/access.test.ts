@@ -43,7 +43,7 @@ function gate(options: Partial<AccessOptions> = {}, ...rules: Partial<NamespaceR
 }
 
 describe('the rate limit', () => {
-  it('lets so many through in any window, and says when the next may come', async () => {
+  it('allows a fixed number of calls in any window, and reports how long to wait for the next', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const limit = createRateLimit(env.clock, { callsMax: 2, windowSeconds: 10, keysMax: 5 })
     expect(limit.take('a')).toBeUndefined()
@@ -65,7 +65,7 @@ describe('the rate limit', () => {
     for (let call = 0; call < 100; call++) expect(limit.take('a')).toBeUndefined()
   })
 
-  it('keeps to its number of keys: the idle ones go first, then those used longest ago', async () => {
+  it('limits its number of keys by evicting idle keys first, then the least recently used', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const limit = createRateLimit(env.clock, { callsMax: 1, windowSeconds: 10, keysMax: 2 })
     limit.take('idle')
@@ -81,7 +81,7 @@ describe('the rate limit', () => {
 })
 
 describe('the audit trail', () => {
-  it('keeps the latest, oldest first, and counts all', () => {
+  it('keeps the latest entries, oldest first, and counts every entry', () => {
     const trail = createAuditTrail<number>(3)
     for (const entry of [1, 2, 3, 4, 5]) trail.add(entry)
     expect([
@@ -94,7 +94,7 @@ describe('the audit trail', () => {
     ]).toEqual([[3, 4, 5], [4, 5], [3, 4, 5], [], [], 5])
   })
 
-  it('keeps nothing when it may not', () => {
+  it('keeps no entries when its capacity is zero', () => {
     const trail = createAuditTrail<number>(0)
     trail.add(1)
     expect([trail.latest(), trail.total]).toEqual([[], 1])
@@ -102,7 +102,7 @@ describe('the audit trail', () => {
 })
 
 describe('the access gate', () => {
-  it('refuses a call beyond the limit with 429, and records it', () => {
+  it('refuses a call over the rate limit with 429, and records the denial', () => {
     const { access, denied } = gate({ callsMax: 2 })
     access.admit('catalog_query', moss, 'svc', nobody)
     access.admit('catalog_query', moss, 'svc', nobody)
@@ -132,7 +132,7 @@ describe('the access gate', () => {
     expect(access.denials()).toEqual([audited])
   })
 
-  it('puts denials on record, and only those', () => {
+  it('records denials only', () => {
     const { access } = gate({}, { namespace: 's', visibility: ['fern'] })
     expect(access.decide('catalog_query', moss, 's.a', nobody)).toEqual({
       allowed: false,
@@ -152,7 +152,7 @@ describe('the access gate', () => {
     expect(access.snapshot()).toEqual({ denials: { viewer_denied: 2 }, rate_limit_keys_evicted: 0 })
   })
 
-  it('remembers grants where the operator wants them, and no grant pushes out a denial', () => {
+  it('records grants if the operator enables that, and never evicts a denial for a grant', () => {
     const { access } = gate(
       { auditsGrants: true, auditEntriesMax: 2 },
       { namespace: 's', visibility: ['fern'] },
@@ -171,7 +171,7 @@ describe('the access gate', () => {
     expect(access.denialsTotal).toBe(1)
   })
 
-  it('demands the token for changes where there is one', () => {
+  it('requires the admin token for changes if one is configured', () => {
     gate().access.admitChange('namespace_policy_apply', moss, nobody)
     const { access } = gate({ adminRequired: true })
     access.admitChange('namespace_policy_apply', moss, { ...nobody, isAdmin: true })

@@ -13,7 +13,7 @@ const verdict = ({ allowed, reason }: { allowed: boolean; reason: string }) =>
   `${allowed ? '+' : '-'}${reason}`
 
 describe('the namespace policy', () => {
-  it('decides by the longest rule that covers a name, at the dots', () => {
+  it('applies the longest rule that covers a name, matching whole dot-separated segments', () => {
     const policy = policyOf({ rules: [rule('svc'), rule('svc.alpha'), rule('svc.alpha.deep.er')] })
     const covering = (name: string) => policy.ruleFor(name)?.namespace
     expect(
@@ -30,7 +30,7 @@ describe('the namespace policy', () => {
     ).toEqual(['svc', 'svc', 'svc.alpha', 'svc.alpha', 'svc.alpha', undefined, 'svc', undefined])
   })
 
-  it('finds the rule a look at every rule would find', () => {
+  it('finds the same rule as a scan of all rules', () => {
     const name = fc
       .array(fc.constantFrom('a', 'b', 'ab'), { minLength: 1, maxLength: 5 })
       .map((words) => words.join('.'))
@@ -46,7 +46,7 @@ describe('the namespace policy', () => {
     )
   })
 
-  it('says who may announce', () => {
+  it('decides which clusters may announce in a namespace', () => {
     const rules = [rule('open'), rule('owned', { owners: ['fern'] })]
     const decisions = (settings: Partial<PolicySettings>) => {
       const policy = policyOf({ rules, ...settings })
@@ -66,7 +66,7 @@ describe('the namespace policy', () => {
     expect(new Set(decisions({ enabled: false }))).toEqual(new Set(['+policy_disabled']))
   })
 
-  it('says who may see', () => {
+  it('decides which viewers may see a namespace', () => {
     const rules = [
       rule('open'),
       rule('s', { visibility: ['fern'], visibility_tenants: ['t1'] }),
@@ -84,7 +84,7 @@ describe('the namespace policy', () => {
     expect(verdict(policyOf({ rules, enabled: false }).viewer('s', moss))).toBe('+policy_disabled')
   })
 
-  it('takes a star where its author meant one', () => {
+  it('treats * as a wildcard in namespaces, owners and visibility lists', () => {
     const policy = policyOf({
       rules: [
         rule('bank.*', { visibility: ['vault-*'], owners: ['vault-*'] }),
@@ -125,7 +125,7 @@ describe('the namespace policy', () => {
     ])
   })
 
-  it('exports summaries only in an open window, by the rules of the one that opened last', () => {
+  it('exports summaries only during an open cutover window, using the window that opened last', () => {
     const windows = [
       { starts_at: 100, ends_at: 200, export_scopes: ['zone' as const] },
       { starts_at: 150, allow_summaries: true },
@@ -154,7 +154,7 @@ describe('the namespace policy', () => {
     expect(leaves('unknown', null, 1)).toBe('+no_policy')
   })
 
-  it('names the problems of invalid rules as the protocol does', () => {
+  it('reports invalid rules with the messages of the protocol', () => {
     expect(readRules([{ namespace: '' }, { namespace: 'a' }, { namespace: 'a' }]).problems).toEqual(
       ['rules[0].namespace is empty', 'rules[2].namespace duplicate: a'],
     )
@@ -173,14 +173,14 @@ describe('the namespace policy', () => {
     ])
   })
 
-  it('has a limit of rules', () => {
+  it('limits the number of rules', () => {
     const many = Array.from({ length: 10_001 }, (_, index) => rule(`n${index}`))
     expect([ruleProblems(many), readRules(many).problems]).toEqual(
       Array(2).fill(['rules are 10001, more than 10000']),
     )
   })
 
-  it('keeps its rules when others can not be used', () => {
+  it('keeps its current rules when the new ones are invalid', () => {
     const policy = policyOf({ rules: [rule('a')] })
     expect(() => policy.apply({ enabled: false, defaultAllow: false, rules: [rule(' ')] })).toThrow(
       PolicyRulesError,

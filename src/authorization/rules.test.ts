@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { readRules } from './rules.ts'
 
-describe('rules as somebody writes them', () => {
-  it('take a scalar for a list and one window for many, and leave empty fields out', () => {
+describe('namespace rules written by an operator', () => {
+  it('accept a single value or window in place of a list, and omit empty fields', () => {
     expect(
       readRules({
         namespace: 'a',
@@ -22,7 +22,7 @@ describe('rules as somebody writes them', () => {
     ])
   })
 
-  it('say where they can not be read', () => {
+  it('report the location of each invalid value', () => {
     expect(
       readRules([3, { namespace: 'a', cutover_windows: [{ starts_at: 'soon' }] }]).problems,
     ).toEqual([
@@ -31,7 +31,7 @@ describe('rules as somebody writes them', () => {
     ])
   })
 
-  it('are refused with members that are unknown, and named with what was meant', () => {
+  it('are refused if they have unknown fields, with a suggestion for the intended name', () => {
     expect(
       readRules([
         { namespace: 'bank', visib: ['moss'], allowSummaries: true, colour: 'red' },
@@ -45,7 +45,7 @@ describe('rules as somebody writes them', () => {
     ])
   })
 
-  it('have scopes that exist, by either name', () => {
+  it('accept only known export scopes, including their aliases', () => {
     expect(
       readRules({ namespace: 'a', export_scopes: ['Global', 'cluster', 'zone'] }),
     ).toMatchObject({
@@ -63,7 +63,7 @@ describe('rules as somebody writes them', () => {
     ])
   })
 
-  it('do not become open by a list of names that names nobody', () => {
+  it('are refused if a list has only blank names, instead of allowing everyone', () => {
     const visibilities = [{}, true, false, '', ['  '], [null], [['moss']]]
     expect(
       visibilities.map((visibility) => readRules({ namespace: 'a', visibility }).problems),
@@ -79,7 +79,7 @@ describe('rules as somebody writes them', () => {
     expect(readRules({ namespace: 'a', visibility: null, owners: [] }).problems).toEqual([])
   })
 
-  it('keep their places when one before them can not be read', () => {
+  it('keep their index in error messages when an earlier rule is invalid', () => {
     expect(readRules(['x', { namespace: '' }])).toMatchObject({
       given: 2,
       problems: ['rules[0] must be an object, not a string', 'rules[1].namespace is empty'],

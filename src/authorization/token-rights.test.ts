@@ -29,8 +29,8 @@ const may = (caller: Caller, fun: string, of = rights): boolean => {
   }
 }
 
-describe('rights of tokens', () => {
-  it('are those of the list, and all for tokens without one and for programs of nodes', () => {
+describe('token rights', () => {
+  it("are limited to the token's list, and unlimited for tokens without a list and for a node's own calls", () => {
     expect(may(client('pages'), 'shop.a.b')).toBe(true)
     expect(may(client('pages'), 'shop')).toBe(false)
     expect(may(client('ops'), 'anything')).toBe(true)
@@ -38,7 +38,7 @@ describe('rights of tokens', () => {
     expect(TokenRights.of({ clusterId: 'apac', tokenRights: {} })).toBeUndefined()
   })
 
-  it('include what clients use together with a function', () => {
+  it('include the companion functions that clients use together with an allowed function', () => {
     const tokenRights = { pages: { ...none, call: ['queue_send'] } }
     const included = { queue_send: ['queue_send_many'], queue_receive: ['queue_ack'] }
     const sender = TokenRights.of({ clusterId: 'apac', tokenRights }, included) as TokenRights
@@ -46,13 +46,13 @@ describe('rights of tokens', () => {
     expect(may(client('pages'), 'queue_ack', sender)).toBe(false)
   })
 
-  it('of a client of another cluster stand under its identity', () => {
+  it('are looked up by the full identity of a client from another cluster', () => {
     expect(may(distant('emea', 'pages'), 'prices')).toBe(true)
     expect(may(distant('emea', 'pages'), 'shop.a')).toBe(false)
     expect(may(distant('emea', 'ops'), 'anything')).toBe(true)
   })
 
-  it('of a caller that nobody proves are what all limited tokens of its cluster may, or what the table says', () => {
+  it('default, for an unverified caller, to what all limited tokens of its cluster share, unless configured otherwise', () => {
     expect(may(distant('apac'), 'shop.a')).toBe(true)
     expect(may(distant('apac'), 'stock.a')).toBe(false)
     expect(may(distant('emea'), 'prices')).toBe(true)
@@ -61,7 +61,7 @@ describe('rights of tokens', () => {
     expect(may(distant('apac'), 'anything', told)).toBe(true)
   })
 
-  it('hold for topics that feed a queue, also where nobody proves the caller', () => {
+  it('apply to topics routed into a queue, even if the caller is unverified', () => {
     const route = (caller: Caller, pattern: string) => () => rights.demandRoute(caller, pattern)
     expect(route(client('pages'), 'orders.*')).not.toThrow()
     expect(route(client('pages'), '#')).toThrow('pages may not subscribe to #')
@@ -69,7 +69,7 @@ describe('rights of tokens', () => {
     expect(route(distant('apac'), 'orders.*')).toThrow('not every token may subscribe to orders.*')
   })
 
-  it('hold for frames that have no function', () => {
+  it('apply to frames that do not call a function', () => {
     const page = client('pages')
     const cache = (operation: string, requests?: readonly unknown[]) => () =>
       rights.demandFrame(page, { role: 'cache-request', operation, requests })

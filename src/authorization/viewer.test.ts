@@ -20,7 +20,7 @@ function tenant(options: Partial<TenantOptions>, headers: Record<string, string>
 }
 
 describe('the tenant of a connection', () => {
-  it('is the one whose credential it shows', () => {
+  it('is the tenant whose credential the connection presents', () => {
     const shown = (headers: Record<string, string>) =>
       tenant({ credentials, header: 'x-tenant' }, headers)
     expect(shown({ authorization: 'Bearer tok' })).toBe('t1')
@@ -33,14 +33,14 @@ describe('the tenant of a connection', () => {
     expect(shown({ 'x-api-key': 'tok' })).toBeNull()
   })
 
-  it('is not what a trusted header says once there are credentials', () => {
+  it('is not taken from a trusted header once credentials are configured', () => {
     expect(tenant({ header: 'x-tenant' }, { 'x-tenant': ' acme , other' })).toBe('acme')
     expect(tenant({ header: 'x-tenant', credentials }, { 'x-tenant': 'acme' })).toBeNull()
     expect(tenant({ header: null }, { 'x-tenant': 'acme' })).toBeNull()
     expect(tenant({ header: 'x-tenant' }, { 'x-tenant': ' ' })).toBeNull()
   })
 
-  it('is nobody while tenants are not separated', () => {
+  it('is null while tenant separation is off', () => {
     expect(tenant({ enabled: false, credentials }, { authorization: 'Bearer tok' })).toBeNull()
   })
 })
@@ -52,14 +52,14 @@ describe('the viewer of a request', () => {
       { ...request },
     )
 
-  it('is of the cluster it is bound to, whatever it says', () => {
+  it('belongs to the cluster it is bound to, whichever cluster the request claims', () => {
     expect(viewer({}, null, { viewer_cluster_id: 'fern' })).toEqual({
       clusterId: 'moss',
       tenantId: null,
     })
   })
 
-  it('is the tenant of its connection, else the one it names where that is allowed, else the default', () => {
+  it('has the tenant of its connection, else the tenant it names if that is allowed, else the default', () => {
     const tenantOf = (options: Partial<TenantOptions>, bound: string | null) =>
       viewer({ enabled: true, defaultId: 'public', ...options }, bound, {
         viewer_tenant_id: 'named',
@@ -70,7 +70,7 @@ describe('the viewer of a request', () => {
     expect(tenantOf({ enabled: false }, null)).toBeNull()
   })
 
-  it('is counted by tenant, or by cluster without one', () => {
+  it('is labelled by tenant, or by cluster if it has no tenant', () => {
     expect([
       viewerLabel({ clusterId: 'a', tenantId: 't' }),
       viewerLabel({ clusterId: 'a', tenantId: null }),
@@ -79,7 +79,7 @@ describe('the viewer of a request', () => {
 })
 
 describe('the admin', () => {
-  it('is who shows the token, either way', () => {
+  it('is any caller that presents the admin token as a bearer token or API key', () => {
     const isAdmin = (adminToken: string | null, headers: Record<string, string>) =>
       new Viewers({ ...off, adminToken }, (a, b) => a === b).identify(headers).isAdmin
     expect(isAdmin('root', { authorization: 'Bearer root' })).toBe(true)

@@ -15,7 +15,7 @@ describe('mapConcurrently', () => {
     expect(most).toBe(3)
   })
 
-  it('returns nothing for no items, and rejects with the first failure', async () => {
+  it('returns an empty array for no items, and rejects with the first failure', async () => {
     expect(await mapConcurrently([], 3, async () => 1)).toEqual([])
     await expect(
       mapConcurrently([1, 2], 1, async (item) => Promise.reject(new Error(`no ${item}`))),

@@ -14,13 +14,13 @@ class NamedCounter extends Counter {
   }
 }
 
-it('lets a program take methods out of an object, those of its base class too', () => {
+it('lets an application destructure the methods of an object, including inherited ones', () => {
   const { add, name } = withOwnMethods(new NamedCounter())
   add(2)
   expect(name()).toBe('counts to 3')
 })
 
-it('lets a program put a method of its own in place of one', () => {
+it('lets an application replace a method with its own', () => {
   const counter = withOwnMethods(new Counter())
   counter.add = () => 7
   expect(counter.add()).toBe(7)

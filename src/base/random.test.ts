@@ -10,13 +10,13 @@ const draw = (seed: number | string) => {
 }
 
 describe('random', () => {
-  it('repeats for a seed and differs between seeds', () => {
+  it('repeats its sequence for the same seed and differs between seeds', () => {
     const seeds = [0, 1, 2, 0.5, -1, 2 ** 53 - 1, '', '1', '1/node-1', '1/node-2']
     for (const seed of seeds) expect(draw(seed)).toEqual(draw(seed))
     expect(new Set(seeds.map((seed) => draw(seed).join())).size).toBe(seeds.length)
   })
 
-  it('never changes what a seed means: recorded simulations depend on it', () => {
+  it('keeps the sequence for a seed stable, because recorded simulations depend on it', () => {
     expect(draw(7)).toMatchInlineSnapshot(`
       [
         452350,
@@ -64,7 +64,7 @@ describe('random', () => {
     })
   }
 
-  it('samples distinct elements, all of them when asked for more', () => {
+  it('samples distinct elements, and returns all of them when asked for more than exist', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 0, max: 50 }),
@@ -96,16 +96,16 @@ describe('random', () => {
     }
   })
 
-  it('picks one, or undefined from nothing', () => {
+  it('picks one element, or undefined from an empty list', () => {
     expect(seeded(1).pick([])).toBeUndefined()
     expect(['a', 'b']).toContain(seeded(1).pick(['a', 'b']))
   })
 
-  it('makes ulids for the given time', () => {
+  it('creates ULIDs for the given time', () => {
     expect(createSeededRandom(1, () => 1469918176385).ulid()).toMatch(/^01ARYZ6S41/)
   })
 
-  it('fills bytes of any length', () => {
+  it('returns random bytes of any length', () => {
     for (let n = 0; n < 9; n++) expect(seeded(n).bytes(n).length).toBe(n)
   })
 })

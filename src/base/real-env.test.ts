@@ -9,7 +9,7 @@ describe('real environment', () => {
   beforeEach(() => void vi.useFakeTimers())
   afterEach(() => void vi.useRealTimers())
 
-  it('gives wall time in seconds with a fraction, following the system clock', () => {
+  it('reports wall time in fractional seconds, following the system clock', () => {
     const env = createRealEnv({ log: silentLog })
     vi.setSystemTime(1_234_567_890_123)
     expect(env.clock.wall()).toBe(1_234_567_890.123)
@@ -24,7 +24,7 @@ describe('real environment', () => {
     expect(env.clock.monotonic() - start).toBeCloseTo(250)
   })
 
-  it('runs timers not before their time, unless cancelled', () => {
+  it('never runs a timer early, and does not run a cancelled one', () => {
     const env = createRealEnv({ log: silentLog })
     const ran: string[] = []
     env.timers.after(10.2, () => ran.push('once'))
@@ -37,7 +37,7 @@ describe('real environment', () => {
     expect(ran).toEqual(['tick', 'tick', 'once'])
   })
 
-  it('waits longer than a 32-bit timeout, and can still be cancelled then', () => {
+  it('supports delays beyond the 32-bit timeout limit, and can still cancel them', () => {
     const env = createRealEnv({ log: silentLog })
     const ran: string[] = []
     const days = 24 * 3600 * 1000
@@ -50,7 +50,7 @@ describe('real environment', () => {
     expect(ran).toEqual(['done'])
   })
 
-  it('reports an error in a periodic callback and keeps it going', () => {
+  it('reports an error in a periodic callback and keeps the callback scheduled', () => {
     const errors: unknown[] = []
     const log: LogScope = {
       ...silentLog,
@@ -68,7 +68,7 @@ describe('real environment', () => {
     expect(errors).toEqual([failure, failure, failure])
   })
 
-  it('runs periodic callbacks in the async context they were made in, though they share a timer', () => {
+  it('runs periodic callbacks in the async context that created them, although they share a timer', () => {
     const { timers } = createRealEnv({ log: silentLog, bind: AsyncLocalStorage.bind })
     const span = new AsyncLocalStorage<string>()
     const seen: unknown[] = []
@@ -78,7 +78,7 @@ describe('real environment', () => {
     expect(seen.slice(0, 2)).toEqual(['request', undefined])
   })
 
-  it('makes increasing ulids', () => {
+  it('creates increasing ULIDs', () => {
     const { random } = createRealEnv({ log: silentLog })
     const ids = Array.from({ length: 5000 }, () => random.ulid())
     expect(ids.every(isUlid)).toBe(true)

@@ -16,8 +16,8 @@ async function partsOf(stream: AsyncIterable<number>): Promise<number[]> {
   return parts
 }
 
-describe('a result that comes in parts', () => {
-  it('is read in a loop, then as a whole', async () => {
+describe('a streamed result', () => {
+  it('can be iterated part by part and then awaited as a whole', async () => {
     const { stream, taken } = streamOf()
     const read = partsOf(stream)
     stream.put(1)
@@ -28,7 +28,7 @@ describe('a result that comes in parts', () => {
     expect(taken.at(-1)).toEqual([3, true])
   })
 
-  it('keeps parts for a loop that begins late, and drops them when only the whole is wanted', async () => {
+  it('buffers parts for a loop that starts late, and drops them when only the final result is awaited', async () => {
     const late = streamOf()
     late.stream.put(1)
     late.stream.finish('')
@@ -48,7 +48,7 @@ describe('a result that comes in parts', () => {
     )
   })
 
-  it('ends its source with the loop', async () => {
+  it('cancels its source when the loop exits', async () => {
     const { stream, taken } = streamOf()
     stream.put(1)
     for await (const _ of stream) break
@@ -57,7 +57,7 @@ describe('a result that comes in parts', () => {
     expect(await stream.next()).toEqual({ done: true, value: undefined })
   })
 
-  it('fails the loop once, after the parts that came before', async () => {
+  it('throws once in the loop, after yielding the earlier parts', async () => {
     const { stream } = streamOf()
     stream.put(1)
     stream.fail(new Error('broken'))

@@ -10,7 +10,7 @@ const revoked = () => {
 const cycle: Record<string, unknown> = { reason: 'out of stock' }
 cycle.self = cycle
 
-describe('what was thrown', () => {
+describe('a thrown value', () => {
   class StockError extends Error {}
 
   it.each<[string, unknown, string]>([
@@ -37,7 +37,7 @@ describe('what was thrown', () => {
     ['an object with a text of its own', { toString: () => 'out of stock' }, 'Error: out of stock'],
     ['a list', ['fig', 'pear'], 'Error: ["fig","pear"]'],
     ['a message that is no text', { message: 7 }, 'Error: {"message":7}'],
-  ])('is described in words: %s', (_what, thrown, text) => {
+  ])('is described as text: %s', (_what, thrown, text) => {
     const { message, name } = describeThrown(thrown)
     expect(`${name}: ${message}`).toBe(text)
   })
@@ -55,17 +55,17 @@ describe('what was thrown', () => {
       () => new Proxy({}, { get: never, getPrototypeOf: never, ownKeys: never }),
     ],
   ]
-  it.each(hostile)('never makes its reader fail: %s', (_what, make) => {
+  it.each(hostile)('can be described without throwing: %s', (_what, make) => {
     const thrown = make()
     expect(describeThrown(thrown).message).toBe('a value was thrown that has no text')
     expect(errorFrom(thrown)).toBeInstanceOf(Error)
   })
 
-  it('is cut where it is longer than anybody reads', () => {
+  it('is truncated if its text is very long', () => {
     expect(describeThrown('x'.repeat(1e6)).message).toMatch(/^x{16384}… \(1000000 characters\)$/)
   })
 
-  it('stays itself where an error is wanted and it is one', () => {
+  it('is returned unchanged by errorFrom if it is already an Error', () => {
     const error = new RangeError('out of stock')
     expect(errorFrom(error)).toBe(error)
     expect(errorFrom(bare({ message: 'out of stock' }))).toMatchObject({ message: 'out of stock' })

@@ -6,13 +6,13 @@ const TIME_MS_MAX = 2 ** 48 - 1
 const always = (word: number) => () => word
 
 describe('ULID', () => {
-  it('writes time as the specification does', () => {
+  it('encodes the time according to the specification', () => {
     expect(encodeUlidTime(1469918176385)).toBe('01ARYZ6S41')
     expect(encodeUlidTime(0)).toBe('0000000000')
     expect(encodeUlidTime(TIME_MS_MAX)).toBe('7ZZZZZZZZZ')
   })
 
-  it('gives the time back', () => {
+  it('decodes to the time it was created with', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: TIME_MS_MAX }), (ms) => {
         const ulid = createUlidFactory(always(12345))(ms)
@@ -37,7 +37,7 @@ describe('ULID', () => {
     )
   })
 
-  it('counts up within a millisecond, with carry', () => {
+  it('increments within a millisecond, with carry', () => {
     const next = createUlidFactory(always(0))
     expect(next(0)).toBe('0'.repeat(26))
     for (let i = 1; i < 1024; i++) next(0)
@@ -46,19 +46,19 @@ describe('ULID', () => {
     expect(next(0)).toBe(`${'0'.repeat(21)}10000`)
   })
 
-  it('borrows the next millisecond when the random part overflows', () => {
+  it('moves to the next millisecond when the random part overflows', () => {
     const next = createUlidFactory(always(0xffffffff))
     expect(next(5)).toBe(`0000000005${'Z'.repeat(16)}`)
     expect(next(5)).toBe(`0000000006${'Z'.repeat(16)}`)
   })
 
-  it('uses all 80 bits of chance', () => {
+  it('uses all 80 random bits', () => {
     let word = 0
     const words = [0x3fffffff, 0, 0]
     expect(createUlidFactory(() => words[word++] as number)(0).slice(10)).toBe('ZZZZZZ0000000000')
   })
 
-  it('refuses times that do not fit', () => {
+  it('refuses times that are out of range', () => {
     const next = createUlidFactory(always(0))
     for (const ms of [-1, TIME_MS_MAX + 1, Number.NaN, Number.POSITIVE_INFINITY]) {
       expect(() => next(ms)).toThrow(RangeError)
@@ -67,7 +67,7 @@ describe('ULID', () => {
     expect(decodeUlidTime(next(7.9))).toBe(7)
   })
 
-  it('knows what is not a ULID', () => {
+  it('refuses text that is not a ULID', () => {
     for (const text of [
       '',
       '0'.repeat(25),

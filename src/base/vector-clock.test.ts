@@ -29,11 +29,11 @@ describe('vector clock', () => {
     [{ a: 0, b: 1 }, { b: 1 }, 'concurrent'],
     [{ a: 0 }, { b: 0 }, 'concurrent'],
     [{ a: 0 }, { b: 1 }, 'before'],
-  ])('%j against %j is %s', (a, b, order) => {
+  ])('%j compared with %j is %s', (a, b, order) => {
     expect(compareClocks(a, b)).toBe(order)
   })
 
-  it('tells no entry from one of zero, merges to the maximum, and counts from nothing', () => {
+  it('distinguishes a missing entry from zero, merges to the maximum, and increments a missing entry to 1', () => {
     expect([compareClocks({}, { a: 0 }), compareClocks({ a: 1, b: 1 }, { a: 2 })]).toEqual([
       'before',
       'concurrent',
@@ -52,7 +52,7 @@ describe('vector clock', () => {
     ]).toEqual([false, false, false])
   })
 
-  it('relates the two directions', () => {
+  it('gives consistent results when the operands are swapped', () => {
     const mirrored = { equal: 'equal', before: 'after', after: 'before', concurrent: 'concurrent' }
     fc.assert(
       fc.property(clock, clock, (a, b) => {
@@ -74,7 +74,7 @@ describe('vector clock', () => {
     )
   })
 
-  it('merges to the maximum: associative, commutative, idempotent, with the empty clock neutral', () => {
+  it('merges to the maximum, associatively, commutatively and idempotently, with the empty clock as identity', () => {
     const entries = sortedClockEntries
     fc.assert(
       fc.property(clock, clock, clock, (a, b, c) => {
@@ -94,7 +94,7 @@ describe('vector clock', () => {
     )
   })
 
-  it('keeps zeros it was given and makes none', () => {
+  it('keeps explicit zeros and never adds any', () => {
     expect(mergeClocks({ a: 0 }, { b: 1 })).toEqual({ a: 0, b: 1 })
     expect(mergeClocks({}, { b: 0 })).toEqual({ b: 0 })
     expect(getTimestamp({}, 'a')).toBe(0)
@@ -109,7 +109,7 @@ describe('vector clock', () => {
     expect(a).toEqual({ a: 1 })
   })
 
-  it('refuses what is not a clock', () => {
+  it('refuses invalid clocks', () => {
     expect(() => vectorClock({ a: -1 })).toThrow('Timestamp must be non-negative, got -1')
     expect(() => vectorClock({ a: 1.5 })).toThrow('Timestamp must be an integer, got 1.5')
     expect(() => vectorClock({ '': 1 })).toThrow('Node ID cannot be empty')

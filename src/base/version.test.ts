@@ -21,7 +21,7 @@ describe('version', () => {
     ['  1.2 ', '1.2.0'],
     ['01.002', '1.2.0'],
     ['0', '0.0.0'],
-  ])('%j is %s', (text, canonical) => {
+  ])('%j is normalised to %s', (text, canonical) => {
     expect(formatVersion(parseVersion(text))).toBe(canonical)
   })
 
@@ -40,12 +40,12 @@ describe('version', () => {
     '١',
     '9007199254740993',
     '1\n2',
-  ])('%j is none', (text) => {
+  ])('%j is not a version', (text) => {
     expect(() => parseVersion(text)).toThrow(new InvalidVersionError(text))
     expect(() => parseVersion(text)).toThrow(`Invalid semantic version: ${text}`)
   })
 
-  it('orders as semver does', () => {
+  it('sorts in the same order as semver', () => {
     fc.assert(
       fc.property(version, version, (a, b) => {
         expect(Math.sign(compareVersions(a, b))).toBe(
@@ -74,7 +74,7 @@ describe('version constraint', () => {
     ['>2,>=2', '2.0.0', '1.0.0'],
     ['<3,<=3,<3', '2.9.9', '3.0.0'],
     ['<1,>2', '', '0.0.0 1.5.0 3.0.0'],
-  ])('%j holds for %j and not for %j', (text, inside, outside) => {
+  ])('%j is satisfied by %j but not by %j', (text, inside, outside) => {
     const constraint = parseConstraint(text)
     for (const one of inside.split(' ').filter(Boolean))
       expect(satisfies(parseVersion(one), constraint)).toBe(true)
@@ -92,7 +92,7 @@ describe('version constraint', () => {
     ['>=1 <2', '1 <2'],
     ['>=', ''],
     ['>=1,~2', '~2'],
-  ])('%j is malformed: %j is no version', (text, raw) => {
+  ])('%j is malformed because %j is not a version', (text, raw) => {
     expect(() => parseConstraint(text)).toThrow(new InvalidVersionError(raw))
   })
 
@@ -133,7 +133,7 @@ describe('version constraint', () => {
     )
   })
 
-  it('remembers what it has parsed, within bounds', () => {
+  it('caches a limited number of parsed constraints', () => {
     expect(parseConstraint('>=7.1')).toBe(parseConstraint('>=7.1'))
     const first = parseConstraint('>=7.1')
     for (let i = 0; i < 2000; i++) parseConstraint(`>=8.${i}`)
@@ -142,8 +142,8 @@ describe('version constraint', () => {
   })
 })
 
-describe('accepted and refused texts', () => {
-  it('one to three numbers with an optional v; contradicting terms are refused', () => {
+describe('version syntax', () => {
+  it('accepts one to three numbers with an optional v, and refuses contradictory terms', () => {
     expect(['1', '1.2', 'v1.2.3'].map((text) => formatVersion(parseVersion(text)))).toEqual([
       '1.0.0',
       '1.2.0',
@@ -157,7 +157,7 @@ describe('accepted and refused texts', () => {
     expect(() => parseConstraint('>=2,>=1')).toThrow('Min version would be downgraded')
   })
 
-  it('bounds, exact versions, malformed constraints, and the one that matches everything', () => {
+  it('accepts bounds, exact versions and the empty constraint that matches everything, and refuses malformed constraints', () => {
     const matches = (constraint: string, version: string) =>
       satisfies(parseVersion(version), parseConstraint(constraint))
     expect(

@@ -44,7 +44,7 @@ const short = (root: TraceHop) =>
   )
 
 describe('the timeline of a call', () => {
-  it('gives each node the time by its own clock, and the network the difference between two', () => {
+  it('times each node by its own clock, and attributes the difference between two nodes to the network', () => {
     const path = ['a', 'b', 'c', 'd']
     const remote = [
       hop('b', 'forward', 0, 0.2),
@@ -67,7 +67,7 @@ describe('the timeline of a call', () => {
     ])
   })
 
-  it('shows a node without a report as such, and the network between its neighbours', () => {
+  it('marks a node that sent no report, and shows the network time between its neighbours', () => {
     const remote = [
       hop('b', 'forward', 0, 0.2),
       hop('d', 'execute', 0, 4),
@@ -82,7 +82,7 @@ describe('the timeline of a call', () => {
     ])
   })
 
-  it('has one line for a node of which nothing but the answer is known', () => {
+  it('has a single line for a node that answered but sent no report', () => {
     const root = hop('client', 'call', 0, 20, [], { 'mpreg.target_node': 'ws://a:1' })
     expect(short(root)).toEqual([
       [0, 'client', 'call', '0', 20, null],
@@ -90,7 +90,7 @@ describe('the timeline of a call', () => {
     ])
   })
 
-  it('does not take the time a link took to be made for the network', () => {
+  it('does not count the time to establish a connection as network time', () => {
     const call = hop('a', 'call', 0, 30, [hop('a', 'dial', 1, 20), hop('b', 'execute', 0, 8)], {
       'mpreg.path': ['a', 'b'],
     })
@@ -101,7 +101,7 @@ describe('the timeline of a call', () => {
     ])
   })
 
-  it('knows nothing of when work began on a node that did not pass the answer back', () => {
+  it('shows no start time for a node that did not relay the answer', () => {
     const call = hop('a', 'call', 0, 10, [hop('b', 'forward', 0, 0.2)], {
       'mpreg.path': ['a', 'b'],
     })

@@ -36,15 +36,12 @@ describe('the label of a call', () => {
     ['a path', '@call.amount'],
     ['deep inside', { a: [{ b: '@call' }] }],
     ['spelled with an escape', new RawJson('"\\u0040call"')],
-  ])(
-    'is the id of the request when an argument could be taken for a reference: %s',
-    (_what, arg) => {
-      expect(nameOf(arg)).toBe(U)
-      expect(commandOf(encodeCall(U, 'f', [], { kwargs: { arg } })).name).toBe(U)
-    },
-  )
+  ])('is the request id when an argument could be mistaken for a reference: %s', (_what, arg) => {
+    expect(nameOf(arg)).toBe(U)
+    expect(commandOf(encodeCall(U, 'f', [], { kwargs: { arg } })).name).toBe(U)
+  })
 
-  it('never refers to an argument, whatever that is', () => {
+  it('never matches a string in the arguments, whatever they contain', () => {
     const piece = fc.constantFrom('@call', '@', '.', '"', '\\', '\\u0040call', '\u0000', 'x')
     const string = fc.array(piece, { maxLength: 4 }).map((pieces) => pieces.join(''))
     const value = fc.letrec<{ value: unknown }>((tie) => ({
@@ -69,7 +66,7 @@ describe('the label of a call', () => {
 })
 
 describe('the frame of a call', () => {
-  it('leaves out what the caller leaves at its default', () => {
+  it('omits options that the caller left at their defaults', () => {
     const [plain, full] = [
       commandOf(encodeCall(U, 'f', [1], {})),
       commandOf(

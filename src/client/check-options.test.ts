@@ -8,7 +8,7 @@ import {
   checkPatterns,
 } from './check-options.ts'
 
-describe('what makes no sense is refused before anything is sent', () => {
+describe('invalid options are refused before anything is sent', () => {
   it.each<[string, () => void, string]>([
     [
       'a time that is no number',
@@ -86,7 +86,7 @@ describe('what makes no sense is refused before anything is sent', () => {
     )
   })
 
-  it('and what is left out is its default', () => {
+  it('but undefined options and an infinite timeout are accepted', () => {
     expect(() =>
       checkOptions('call', {
         timeoutMs: undefined,

@@ -195,7 +195,7 @@ function watch<T>(promise: Promise<T>): { value?: T; error?: unknown } {
 }
 
 describe('the heartbeat', () => {
-  it('calls echo after 30 s without a frame, and goes on every 30 to 40 s', async () => {
+  it('calls echo after 30 s without a frame, and then every 30 to 40 s', async () => {
     const server = serverOf(answer)
     const client = await server.connect()
     await server.env.advance(29_999)
@@ -214,7 +214,7 @@ describe('the heartbeat', () => {
     })
   })
 
-  it('is left out while the client is busy', async () => {
+  it('is skipped while the client is busy', async () => {
     const server = serverOf(answer)
     const client = await server.connect()
     for (let second = 0; second < 120; second += 20) {
@@ -225,7 +225,7 @@ describe('the heartbeat', () => {
     expect(functionsIn(server.link)).toEqual(Array(6).fill('work'))
   })
 
-  it('goes on while messages come in: what counts is what the node hears', async () => {
+  it('continues while messages arrive, because only frames sent to the node count as activity', async () => {
     const server = serverOf(answer)
     const client = await server.connect()
     const subscribing = client.subscribe('a', () => {})
@@ -239,7 +239,7 @@ describe('the heartbeat', () => {
     expect(functionsIn(server.link)).toEqual(['echo', 'echo', 'echo'])
   })
 
-  it('survives the 60 s idle close of another implementation, and comes back with its subscriptions', async () => {
+  it('prevents the 60 s idle close of another implementation, and subscriptions are restored after a reconnect', async () => {
     const server = serverOf(answer)
     let cancel = () => {}
     const dropWhenIdle = (link: Link) => {
@@ -267,7 +267,7 @@ describe('the heartbeat', () => {
     expect(client.state).toBe('connected')
   })
 
-  it('gives up a connection on which nothing comes back any more', async () => {
+  it('drops a connection that no longer responds', async () => {
     const server = serverOf(silence)
     const client = await server.connect()
     const call = watch(client.callWith({ timeoutMs: 600_000 }, 'long'))
@@ -282,7 +282,7 @@ describe('the heartbeat', () => {
 })
 
 describe('a request', () => {
-  it('is given up after 35 s, all of them on one timer', async () => {
+  it('times out after 35 s, with one timer shared by all requests', async () => {
     const server = serverOf(silence)
     const client = await server.connect()
     const idleTimers = server.env.pendingTimers
@@ -296,7 +296,7 @@ describe('a request', () => {
     expect(client.stats().pending).toBe(0)
   })
 
-  it('is forgotten when aborted, and its late answer ignored', async () => {
+  it('is discarded when aborted, and its late answer is ignored', async () => {
     const server = serverOf(silence)
     const client = await server.connect()
     const controller = new AbortController()
@@ -314,7 +314,7 @@ describe('a request', () => {
     expect(server.link.frames).toHaveLength(1)
   })
 
-  it('without commands, or with options that are none, rejects instead of throwing', async () => {
+  it('rejects instead of throwing if it has no commands or invalid options', async () => {
     const server = serverOf(answer)
     const client = await server.connect()
     for (const promise of [
@@ -326,7 +326,7 @@ describe('a request', () => {
     expect(server.link.frames).toHaveLength(0)
   })
 
-  it('that can not be encoded rejects instead of throwing', async () => {
+  it('rejects instead of throwing if it cannot be encoded', async () => {
     const client = await serverOf(silence).connect()
     const circular: unknown[] = []
     circular.push(circular)
@@ -339,7 +339,7 @@ describe('a request', () => {
     expect(client.stats().pending).toBe(0)
   })
 
-  it('beyond the limit is refused at once', async () => {
+  it('is refused immediately if too many are pending', async () => {
     const server = serverOf(silence)
     const client = await server.connect({ pendingMax: 3 })
     const calls = Array.from({ length: 3 }, () => watch(client.call('slow')))
@@ -349,7 +349,7 @@ describe('a request', () => {
     for (const call of calls) expect(call.error).toBeInstanceOf(ClientClosedError)
   })
 
-  it('under way rejects when the connection is lost; one made meanwhile waits for the next', async () => {
+  it('rejects if the connection is lost in flight, but waits for the next connection if made while disconnected', async () => {
     const server = serverOf(silence)
     const client = await server.connect()
     const under = watch(client.call('first'))
@@ -364,8 +364,8 @@ describe('a request', () => {
   })
 })
 
-describe('what is asked without a connection', () => {
-  it('was not sent when its time is up, and the error says so', async () => {
+describe('a request made while disconnected', () => {
+  it('is not sent after it times out, and the error says that it was not sent', async () => {
     const server = serverOf(answer)
     const client = await server.connect()
     server.down = true
@@ -389,7 +389,7 @@ describe('what is asked without a connection', () => {
     expect(client.stats()).toMatchObject({ pending: 0, subscriptions: 0 })
   })
 
-  it('is refused at once on request, while subscriptions still come back', async () => {
+  it('is refused immediately with failFast, while subscriptions are still restored', async () => {
     const server = serverOf(answer)
     const client = await server.connect({ failFast: true })
     const subscribing = client.subscribe('a', () => {})
@@ -424,7 +424,7 @@ describe('an answer', () => {
     expect(call.value).toEqual(value)
   })
 
-  it('with an error of no known form says what came', async () => {
+  it('with an error in an unknown format is reported together with its content', async () => {
     const server = serverOf((frame, reply) => reply({ r: null, error: 'kaput', u: frame.u }))
     const client = await server.connect()
     const call = watch(client.call('f'))
@@ -440,7 +440,7 @@ describe('an answer', () => {
     [{ error: 'fabric_route_not_found', command: 'divide' }],
     [{ error: 'fabric_rpc_failed', request_id: 'r' }],
   ])(
-    'that is the failure %o of another node becomes an error, unless the client wants none',
+    'that carries the failure %o from another node becomes an error, unless the client disables that',
     async (failure) => {
       const server = serverOf((frame, reply) =>
         reply({ r: { x: failure }, error: null, u: frame.u }),
@@ -461,7 +461,7 @@ describe('an answer', () => {
     },
   )
 
-  it('that is no JSON object is skipped, and one line is logged for each connection', async () => {
+  it('that is not a JSON object is skipped, with one log line per connection', async () => {
     const server = serverOf(answer)
     const client = await server.connect()
     for (const text of ['{"r":', '7', 'null', '"x"']) server.link.deliver(text)
@@ -478,7 +478,7 @@ describe('an answer', () => {
 })
 
 describe('a callback', () => {
-  it('may fail, at once or later: it is logged, and neither other messages nor the process are harmed', async () => {
+  it('that throws or rejects is logged, and affects neither other messages nor the process', async () => {
     const server = serverOf(acknowledge)
     const failing = async () => {
       throw new Error('later')
@@ -517,7 +517,7 @@ describe('a callback', () => {
     ])
   })
 
-  it('that fails while a subscription ends does not keep its reader waiting', async () => {
+  it('that fails while a subscription is ending does not leave its reader waiting', async () => {
     const server = serverOf(acknowledge)
     const client = await server.connect()
     const onLost = () => {
@@ -533,7 +533,7 @@ describe('a callback', () => {
 })
 
 describe('a publication', () => {
-  it('leaves out headers without a value', async () => {
+  it('omits headers without a value', async () => {
     const server = serverOf(acknowledge)
     const client = await server.connect()
     void client.publish('t', 1, {
@@ -552,7 +552,7 @@ describe('a publication', () => {
   })
 })
 
-describe('publications of one turn', () => {
+describe('publications in the same event loop turn', () => {
   const agree: Script = (frame, reply, link) => {
     if (frame.batches !== true) return answer(frame, reply, link)
     reply({ role: 'pubsub-ack', operation_id: frame.u, success: true, batches: true })
@@ -570,7 +570,7 @@ describe('publications of one turn', () => {
     return { server, client }
   }
 
-  it('travel as a batch once the node has agreed, ahead of a later call', async () => {
+  it('are sent as one batch, before a later call, once the node has agreed to batching', async () => {
     const { client, server } = await agreed()
     const outcomes = publishThree(client)
     void client.call('x')
@@ -581,7 +581,7 @@ describe('publications of one turn', () => {
     expect(client.stats().pending).toBe(0)
   })
 
-  it('travel one by one on the next connection, whose node may know no batches', async () => {
+  it('are sent individually after a reconnect, because the new node may not support batches', async () => {
     const { client, server } = await agreed()
     server.script = acknowledge
     server.link.isDeaf = true
@@ -593,7 +593,7 @@ describe('publications of one turn', () => {
     expect(rolesIn(server.link)).toEqual([...SINGLE_FRAMES, ...SINGLE_FRAMES])
   })
 
-  it('are sent before the client closes, and all fail without their answer', async () => {
+  it('are sent before the client closes, and all reject if no answer arrives', async () => {
     const { client, server } = await agreed()
     const outcomes = publishThree(client)
     await client.close()
@@ -602,7 +602,7 @@ describe('publications of one turn', () => {
     expect(outcomes).toEqual(Array(3).fill({ error: expect.any(ClientClosedError) }))
   })
 
-  it('count one by one against pendingMax', async () => {
+  it('count individually against pendingMax', async () => {
     const { client, server } = await agreed({ pendingMax: 4 })
     publishThree(client)
     await server.env.advance(0)
@@ -617,7 +617,7 @@ describe('publications of one turn', () => {
 })
 
 describe('reconnecting', () => {
-  it('takes growing, jittered delays', async () => {
+  it('uses increasing delays with jitter', async () => {
     const gapsOf = async (seed: number) => {
       const server = serverOf(answer, seed)
       const client = await server.connect()
@@ -684,7 +684,7 @@ describe('reconnecting', () => {
     expect(before).not.toContain(b?.subscription_id)
   })
 
-  it('reaches back no further than the subscription asked for in the first place', async () => {
+  it('requests no older backlog than the subscription originally asked for', async () => {
     const server = serverOf(acknowledge)
     const client = await server.connect()
     await server.env.advance(28_000)
@@ -722,7 +722,7 @@ describe('reconnecting', () => {
     expect(client.stats()).toMatchObject({ subscriptions: 1, pending: 0, reconnects: 2 })
   })
 
-  it('asks again when the node does not acknowledge in time', async () => {
+  it('resubscribes when the node does not acknowledge in time', async () => {
     const server = serverOf(acknowledge)
     const client = await server.connect()
     const subscribing = client.subscribe('a', () => {})
@@ -742,7 +742,7 @@ describe('reconnecting', () => {
     expect(client.stats()).toMatchObject({ subscriptions: 1, pending: 0 })
   })
 
-  it('subscribes before it sends what waited, and even when as much as allowed is waiting', async () => {
+  it('resubscribes before sending queued requests, even when the pending limit is reached', async () => {
     const server = serverOf(answer)
     const client = await server.connect({ pendingMax: 2 })
     const subscribing = client.subscribe('a', () => {})
@@ -761,7 +761,7 @@ describe('reconnecting', () => {
     expect(client.stats()).toMatchObject({ subscriptions: 1, pending: 0 })
   })
 
-  it('subscribes once what was subscribed while disconnected, or as soon as connected', async () => {
+  it('sends a subscription only once if it was made while disconnected or right after connecting', async () => {
     const server = serverOf(acknowledge)
     let onConnected = () => {}
     const client = await server.connect({
@@ -779,7 +779,7 @@ describe('reconnecting', () => {
     expect(client.stats().subscriptions).toBe(2)
   })
 
-  it('to a connection that takes nothing any more leaves everything to the next', async () => {
+  it('defers everything to the next connection if the new one accepts no frames', async () => {
     const server = serverOf(answer)
     const client = await server.connect()
     const subscribing = client.subscribe('a', () => {})
@@ -804,7 +804,7 @@ describe('reconnecting', () => {
     })
   })
 
-  it('lets go of what was unsubscribed meanwhile', async () => {
+  it('does not restore subscriptions that were cancelled in the meantime', async () => {
     const server = serverOf(acknowledge)
     const client = await server.connect()
     const subscribing = client.subscribe('a', () => {})
@@ -822,7 +822,7 @@ describe('reconnecting', () => {
     expect(client.stats()).toMatchObject({ subscriptions: 0, pending: 0 })
   })
 
-  it('notifies the owner of a subscription that the node no longer grants', async () => {
+  it('notifies the owner of a subscription that the node now refuses', async () => {
     const server = serverOf(acknowledge)
     const client = await server.connect()
     const lost: Error[] = []
@@ -847,7 +847,7 @@ describe('reconnecting', () => {
 })
 
 describe('a subscription', () => {
-  it('delivers a message once, however often and on whichever connection it comes', async () => {
+  it('delivers a message once, even if it arrives repeatedly or on another connection', async () => {
     const server = serverOf(acknowledge)
     const client = await server.connect()
     const received: unknown[] = []
@@ -879,7 +879,7 @@ describe('a subscription', () => {
     expect(received).toEqual(['early'])
   })
 
-  it('that is not acknowledged in time is taken back', async () => {
+  it('is cancelled if it is not acknowledged in time', async () => {
     const server = serverOf(silence)
     const client = await server.connect()
     const subscribing = watch(client.subscribe('a', () => {}))
@@ -892,7 +892,7 @@ describe('a subscription', () => {
     expect(client.stats()).toMatchObject({ subscriptions: 0, pending: 0 })
   })
 
-  it('read as an iterator ends at once when its reader stops, even one that is waiting', async () => {
+  it('used as an iterator ends immediately when its reader stops, even during a pending read', async () => {
     const server = serverOf(acknowledge)
     const client = await server.connect()
     const messages = client.messages('a')
@@ -905,8 +905,8 @@ describe('a subscription', () => {
   })
 })
 
-describe('a request for a reply', () => {
-  it('keeps its own time, also when nothing is acknowledged', async () => {
+describe('publishWithReply', () => {
+  it('respects its own timeout, even if the node acknowledges nothing', async () => {
     const server = serverOf(silence)
     const client = await server.connect()
     const reply = watch(client.publishWithReply('ask', 1, { timeoutMs: 500 }))
@@ -921,7 +921,7 @@ describe('a request for a reply', () => {
 })
 
 describe('closing', () => {
-  it('settles everything and leaves no timer', async () => {
+  it('settles all pending requests and leaves no timer', async () => {
     const server = serverOf(acknowledge)
     const lost: Error[] = []
     const client = await server.connect()
@@ -948,7 +948,7 @@ describe('closing', () => {
     await client.close()
   })
 
-  it('also while disconnected, or when the first connection failed', async () => {
+  it('leaves no timer while disconnected, or after the first connection failed', async () => {
     const server = serverOf(answer)
     const client = await server.connect()
     server.down = true
@@ -963,7 +963,7 @@ describe('closing', () => {
     expect(server.env.pendingTimers).toBe(0)
   })
 
-  it('from within a callback is fine', async () => {
+  it('works from within a callback', async () => {
     const server = serverOf(answer)
     const client: Client = await server.connect({
       onState: (state) => void (state === 'disconnected' && client.close()),

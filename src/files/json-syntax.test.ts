@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { findJsonMistake } from './json-syntax.ts'
 
-describe('mistakes in JSON', () => {
+describe('JSON syntax errors', () => {
   it.each([
     ['', 0, 'a value'],
     ['{"a": }', 6, 'a value'],
@@ -18,7 +18,7 @@ describe('mistakes in JSON', () => {
     ['[1}', 2, '"," or "]"'],
     ['{"a": [1', 8, '"," or "]"'],
     ['{} x', 3, 'nothing more'],
-  ])('%j: at %i %s was expected', (text, offset, expected) => {
+  ])('in %j are located at offset %i, where %s was expected', (text, offset, expected) => {
     expect(findJsonMistake(text)).toMatchObject({
       offset,
       what: expect.stringMatching(
@@ -43,19 +43,19 @@ describe('mistakes in JSON', () => {
       'expected a key in double quotes, or "}"; texts and keys stand in plain double quotes',
     ],
     ['{"a": “x”}', 6, 'expected a value; texts and keys stand in plain double quotes'],
-  ])('%j: at %i: %s', (text, offset, what) => {
+  ])('in %j are located at offset %i: %s', (text, offset, what) => {
     expect(findJsonMistake(text)).toMatchObject({ offset, what })
   })
 
-  it('has nothing against equal keys in different objects', () => {
+  it('do not include equal keys in different objects', () => {
     expect(findJsonMistake('{"a": {"a": 1}, "b": [{"a": 1}, {"a": 2}]}')).toBeUndefined()
   })
 
-  it('reads long texts', () => {
+  it('can be searched for in long texts', () => {
     expect(findJsonMistake(JSON.stringify({ a: 'x\n'.repeat(1_000_000) }))).toBeUndefined()
   })
 
-  it('are found exactly where the parser finds one', () => {
+  it('are found in exactly the texts that the parser refuses', () => {
     const piece = fc.constantFrom(
       ...'{}[],:" \n\\u00e1-.eE+',
       '"a"',

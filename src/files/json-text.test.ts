@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { JsonTextError, parseJsonText } from './json-text.ts'
 
 describe('parseJsonText', () => {
-  it('is JSON.parse for what is right', () => {
+  it('behaves like JSON.parse for valid input', () => {
     expect(parseJsonText(' {"a": [1, null, "x"]}\n')).toEqual({ a: [1, null, 'x'] })
   })
 

@@ -46,12 +46,12 @@ describe('a text file', () => {
     expect(await readTextFile(file)).toBe('Zürich\n')
   })
 
-  it('is found behind a link', () => {
+  it('is read through a symbolic link', () => {
     symlinkSync(saved('target', 'text'), join(folder, 'link'))
     expect(readTextFileSync(join(folder, 'link'))).toBe('text')
   })
 
-  it('is refused by name when it is in a code page', async () => {
+  it('is refused with a specific error when it is in a legacy code page', async () => {
     await expectRefusal(
       saved('ansi.txt', Buffer.from('Zürich', 'latin1')),
       'file_encoding',
@@ -59,25 +59,28 @@ describe('a text file', () => {
     )
   })
 
-  it('is refused by name when there is none, or something else', async () => {
+  it('is refused with a specific error when it is missing or is a folder', async () => {
     await expectRefusal(join(folder, 'nowhere'), 'file_missing', 'does not exist')
     await expectRefusal(join(saved('file', ''), 'within'), 'file_missing', 'does not exist')
     await expectRefusal(folder, 'file_unreadable', 'is a folder')
   })
 
-  it('is refused when no such file has this size', async () => {
+  it('is refused when it is implausibly large', async () => {
     const file = saved('large', '')
     truncateSync(file, 65 * 1024 * 1024)
     await expectRefusal(file, 'file_unreadable', 'has 68157440 bytes')
   })
 
-  it.skipIf(lacksProgram('mkfifo'))('can not be a pipe when it is read again', async () => {
-    const pipe = join(folder, 'pipe')
-    execFileSync('mkfifo', [pipe])
-    await expectRefusal(pipe, 'file_unreadable', 'is a pipe', { isReadAgain: true })
-  })
+  it.skipIf(lacksProgram('mkfifo'))(
+    'cannot be a pipe if it has to be read more than once',
+    async () => {
+      const pipe = join(folder, 'pipe')
+      execFileSync('mkfifo', [pipe])
+      await expectRefusal(pipe, 'file_unreadable', 'is a pipe', { isReadAgain: true })
+    },
+  )
 
-  it('names the cause for programs', () => {
+  it('that cannot be read throws a FileError', () => {
     expect(() => readTextFileSync(join(folder, 'nowhere'))).toThrow(FileError)
   })
 })

@@ -28,7 +28,7 @@ describe('access to the monitoring service', () => {
     }
   })
 
-  it('lets anybody on this machine read', () => {
+  it('lets any client on this host read', () => {
     expect(statusOf({}, {})).toBe(200)
     expect(statusOf({}, { method: 'HEAD' })).toBe(200)
   })
@@ -43,12 +43,12 @@ describe('access to the monitoring service', () => {
     'Bearer secret2',
     'Bearer SECRET',
     'Basic secret',
-  ])('does not take %j for the token', (authorization) => {
+  ])('does not accept %j as the token', (authorization) => {
     expect(statusOf({}, { method: 'POST', authorization })).toBe(401)
     expect(statusOf({ host: '0.0.0.0' }, { authorization })).toBe(401)
   })
 
-  it('answers web pages of this machine, of allowed origins, and those that show the token', () => {
+  it('answers web pages from this host, from allowed origins, and those that present the token', () => {
     const page = (origin: string, options: Partial<AccessOptions> = {}) =>
       statusOf(options, { origin })
     expect(
@@ -77,21 +77,21 @@ describe('access to the monitoring service', () => {
     expect(page('https://evil.example', { tokenRequired: false })).toBe(403)
   })
 
-  it('takes the token wherever one is needed', () => {
+  it('accepts the token wherever one is required', () => {
     for (const authorization of ['Bearer secret', 'bearer  secret ']) {
       expect(statusOf({}, { method: 'POST', authorization })).toBe(200)
       expect(statusOf({ host: '10.0.0.1' }, { method: 'DELETE', authorization })).toBe(200)
     }
   })
 
-  it('names a token that the node has, where it asks for one', () => {
+  it('names a token that the node actually has when it asks for one', () => {
     const ask = (token: string | null) =>
       createAccess({ ...local, token, hasHolders: true }).admit({ ...asked, method: 'POST' })
     expect(() => ask('secret')).toThrow("this needs the node's monitoring_token as")
     expect(() => ask(null)).toThrow('this needs a token with the role operator as')
   })
 
-  it('warns of a service for other machines that nobody can read, or everybody', () => {
+  it('warns if a service exposed to other hosts is unreadable or open to everyone', () => {
     const warning = (options: Partial<AccessOptions>) =>
       opennessWarning({ ...local, host: '10.0.0.1', token: null, ...options }, 50_000)
     expect(warning({})).toContain('set monitoring_token')
@@ -101,12 +101,12 @@ describe('access to the monitoring service', () => {
     expect(warning({ host: '127.0.0.1' })).toBeUndefined()
   })
 
-  it('refuses what needs a token while the node has none', () => {
+  it('refuses requests that need a token while the node has none', () => {
     expect(statusOf({ token: null }, { method: 'POST', authorization: 'Bearer ' })).toBe(403)
     expect(statusOf({ token: null, host: '::' }, {})).toBe(403)
   })
 
-  it('lets programs of this machine take notice of an alert while there is no token, and no foreign web page', () => {
+  it('lets local applications, but no foreign web page, acknowledge an alert while there is no token', () => {
     const acknowledge = (request: Partial<AccessRequest>, options: Partial<AccessOptions> = {}) =>
       statusOf({ token: null, ...options }, { method: 'POST', isHarmless: true, ...request })
     expect(acknowledge({})).toBe(200)
@@ -124,11 +124,11 @@ describe('access to the monitoring service', () => {
     expect(acknowledge({ isHarmless: false })).toBe(403)
   })
 
-  it('asks nobody when tokens are switched off', () => {
+  it('requires no token when tokens are disabled', () => {
     expect(statusOf({ tokenRequired: false, host: '0.0.0.0' }, { method: 'POST' })).toBe(200)
   })
 
-  it('answers probes and preflights without one', () => {
+  it('answers probes and preflight requests without a token', () => {
     expect(statusOf({ host: '0.0.0.0' }, { path: '/readyz' })).toBe(200)
     expect(statusOf({ host: '0.0.0.0' }, { method: 'OPTIONS', path: '/alerts/acknowledge' })).toBe(
       200,
@@ -140,7 +140,7 @@ describe('access to the monitoring service', () => {
     'evil.example:50000',
     'localhost.evil.example',
     '127.0.0.1.evil.example',
-  ])('does not answer a page that calls this machine %s', (host) => {
+  ])('refuses a request without a token whose Host header is %s', (host) => {
     expect(statusOf({}, { host })).toBe(403)
     expect(statusOf({}, { host, authorization: 'Bearer secret' })).toBe(200)
   })
@@ -152,17 +152,17 @@ describe('access to the monitoring service', () => {
     '127.0.0.1',
     '[::1]:50000',
     '127.0.0.9:80',
-  ])('knows this machine as %s', (host) => {
+  ])('accepts %s as a name of this host', (host) => {
     expect(statusOf({}, { host })).toBe(200)
   })
 
-  it('does not mind the name beyond loopback, where a page could ask directly', () => {
+  it('does not check the Host header beyond loopback, where a web page could connect directly', () => {
     expect(statusOf({ host: '0.0.0.0', tokenRequired: false }, { host: 'mpreg.example' })).toBe(200)
   })
 })
 
 describe('loopback', () => {
-  it('differs from everything else', () => {
+  it('does not include any other address', () => {
     expect(['localhost', '127.0.0.1', '127.9.9.9', '::1', '[::1]'].map(isLoopbackHost)).toEqual([
       true,
       true,

@@ -44,7 +44,7 @@ function componentsOf(ids: readonly string[], pairs: readonly Pair[]): number {
 }
 
 describe('graph measures', () => {
-  it('agree with the distances of all pairs', () => {
+  it('agree with the all-pairs distances', () => {
     fc.assert(
       fc.property(anyGraph, ({ ids, pairs }) => {
         const measures = measureGraph(ids, pairs)
@@ -63,7 +63,7 @@ describe('graph measures', () => {
     )
   })
 
-  it('name exactly the nodes whose loss leaves more parts than before', () => {
+  it('name exactly the nodes whose removal increases the number of components', () => {
     fc.assert(
       fc.property(anyGraph, ({ ids, pairs }) => {
         const before = componentsOf(ids, pairs)
@@ -102,7 +102,7 @@ describe('graph measures', () => {
     ).toBe(1)
   })
 
-  it('find a triangle fully clustered and a star not at all', () => {
+  it('give a triangle full clustering and a star none', () => {
     expect(
       measureGraph(
         ['a', 'b', 'c'],
@@ -124,7 +124,7 @@ describe('graph measures', () => {
     ).toMatchObject({ clustering: 0, articulationPoints: ['a'] })
   })
 
-  it('say nothing of the diameter of a graph too large to measure, and take no stack for a long chain', () => {
+  it('omit the diameter of a graph that is too large to measure, and do not overflow the stack on a long chain', () => {
     const ids = Array.from({ length: 20_000 }, (_, at) => `n${at}`)
     const chain = ids.slice(1).map((id, at): Pair => [ids[at] as string, id])
     const measures = measureGraph(ids, chain)

@@ -34,7 +34,7 @@ const ring = graph(
 )
 
 describe('topology', () => {
-  it('measures what it shows', () => {
+  it('measures the graph that it shows', () => {
     const body = topologyBody(measured(ring, 7))
     expect(body.summary).toEqual({
       total_nodes: 4,
@@ -48,7 +48,7 @@ describe('topology', () => {
     expect(body.snapshot_timestamp).toBe(7)
   })
 
-  it('says nothing of how the whole hangs together while it sees only part of the links', () => {
+  it('does not analyse overall connectivity while it sees only some of the links', () => {
     const star = measured(
       {
         ...graph(
@@ -81,7 +81,7 @@ describe('topology', () => {
     })
   })
 
-  it('takes a cluster for degraded when one of its nodes is', () => {
+  it('marks a cluster as degraded when one of its nodes is', () => {
     const { nodes } = graph(['a', 'b'], [])
     const ill = nodes.map((node, at) =>
       at === 0 ? node : { ...node, status: 'degraded' as const, health_score: 0.5 },
@@ -92,7 +92,7 @@ describe('topology', () => {
     })
   })
 
-  it('takes for the score of a cluster that of its nodes which have one', () => {
+  it('computes the score of a cluster from those of its nodes that have one', () => {
     const { nodes } = graph(['a', 'b'], [])
     const without = (from: number) =>
       nodes.map((node, at) => (at < from ? node : { ...node, health_score: null }))
@@ -106,7 +106,7 @@ describe('topology', () => {
     })
   })
 
-  it('counts the links that could be spared', () => {
+  it('counts redundant links', () => {
     expect(routingPathsBody(measured(ring, 0))).toMatchObject({
       total_paths: 4,
       redundant_paths: 1,
@@ -114,7 +114,7 @@ describe('topology', () => {
     })
   })
 
-  it('knows no path length when no two nodes are joined, and none is needed for one', () => {
+  it('has no path length when no two nodes are connected, and a length of zero for a single node', () => {
     expect(routingPathsBody(measured(graph(['a', 'b'], []), 0))).toMatchObject({
       average_path_length: null,
       path_efficiency: null,
@@ -125,7 +125,7 @@ describe('topology', () => {
     })
   })
 
-  it('names the node that the rest hangs on', () => {
+  it('names the node that is a single point of failure', () => {
     const analysis = topologyAnalysisBody(
       measured(
         graph(
@@ -143,7 +143,7 @@ describe('topology', () => {
     expect(analysis).toMatchObject({ network_health: 'healthy', topology_score: 60 })
   })
 
-  it('asks for links to a node that has none', () => {
+  it('recommends links to a node that has none', () => {
     const { recommendations } = topologyAnalysisBody(
       measured(graph(['a', 'b', 'alone'], [['a', 'b']]), 0),
     )
@@ -154,7 +154,7 @@ describe('topology', () => {
     expect(linked.recommendations).toEqual([])
   })
 
-  it('calls several nodes without links degraded, and a lone one unavailable', () => {
+  it('reports several nodes without links as degraded, and a single one as unavailable', () => {
     expect(topologyAnalysisBody(measured(graph(['a', 'b'], []), 0))).toMatchObject({
       network_health: 'degraded',
     })

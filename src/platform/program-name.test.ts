@@ -8,11 +8,11 @@ it.each([
   ['/srv/billing/src/main.ts', 'billing'],
   ['/index.js', 'index'],
   [undefined, 'node'],
-])('a program started as %s is called %s', (file, name) => {
+])('an application started as %s is named %s', (file, name) => {
   expect(programOf(file)).toBe(name)
 })
 
-it('a consumer is named by its program, if it says what it is', () => {
+it('a consumer id identifies its application if the application is known', () => {
   const mailer = { program: 'mailer', pid: 4711, host: 'host-3' }
   expect(programIn(consumerId('01MAB7RTXQ8W5N2C4D6F8G0H2J', mailer))).toEqual(mailer)
   expect(programIn(consumerId('01MAB7RTXQ8W5N2C4D6F8G0H2J', undefined))).toBeUndefined()

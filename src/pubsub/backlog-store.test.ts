@@ -6,7 +6,7 @@ import { BacklogStore } from './backlog-store.ts'
 
 const ALL = [{ pattern: '#', exact: false }]
 
-describe('a backlog that is kept', () => {
+describe('a persistent backlog', () => {
   /** Creates a node that can be started several times with the same clock and storage. */
   function createNode() {
     const env = createVirtualEnv({ seed: 1 })
@@ -45,7 +45,7 @@ describe('a backlog that is kept', () => {
     return { env, data, start, entries, characters }
   }
 
-  it('has after a restart what was published before, in order, and goes on from there', async () => {
+  it('restores the published messages in order after a restart, and continues from there', async () => {
     const { env, entries, start } = createNode()
     const first = await start()
     for (const topic of ['a', 'b', 'a']) first.publish(topic)
@@ -63,7 +63,7 @@ describe('a backlog that is kept', () => {
     expect((await start()).seen()).toEqual(['m1', 'm2', 'm3', 'm4', 'm5'])
   })
 
-  it('loses only the last moment when its node is killed', async () => {
+  it('loses only the most recent messages when its node is killed', async () => {
     const { env, start } = createNode()
     const killed = await start()
     for (let i = 0; i < 5; i++) killed.publish('a', 200_000)
@@ -72,7 +72,7 @@ describe('a backlog that is kept', () => {
     expect((await start()).seen()).toEqual(['m1', 'm2', 'm3', 'm4', 'm5'])
   })
 
-  it('has the limits of count, bytes and age after a restart, too; the time between the runs counts', async () => {
+  it('applies its count, size and age limits after a restart, and downtime counts towards the age', async () => {
     const { env, start } = createNode()
     const first = await start()
     for (let i = 0; i < 5; i++) {
@@ -87,7 +87,7 @@ describe('a backlog that is kept', () => {
     expect((await start()).seen(58)).toEqual(['m5'])
   })
 
-  it('takes no more room than its messages need, also beside one that a busy topic leaves behind', async () => {
+  it('uses no more storage than its messages need, even when a busy topic runs beside a quiet one', async () => {
     const { characters, env, start } = createNode()
     const limits = { messagesPerTopicMax: 10 }
     const first = await start(limits)
@@ -104,7 +104,7 @@ describe('a backlog that is kept', () => {
     expect(first.seen()).toHaveLength(11)
   })
 
-  it('has each message once, also when the node was killed while the log was written anew', async () => {
+  it('has each message once, even if the node was killed while the log was being rewritten', async () => {
     const { data, env, start } = createNode()
     const first = await start()
     for (let i = 0; i < 3; i++) {
@@ -120,7 +120,7 @@ describe('a backlog that is kept', () => {
     expect((await start()).seen()).toEqual(['m1', 'm2', 'm3', 'm4'])
   })
 
-  it('goes on without what makes no sense', async () => {
+  it('skips corrupt entries', async () => {
     const { data, env, start } = createNode()
     const first = await start()
     first.publish('a')
@@ -133,7 +133,7 @@ describe('a backlog that is kept', () => {
   })
 
   it.each([0, 1])(
-    'stores what it could not store before, when the storage is back and %i more are published',
+    'stores the messages that it failed to store earlier, once the storage is back and %i more are published',
     async (more) => {
       const { env, start } = createNode()
       const first = await start()
@@ -149,7 +149,7 @@ describe('a backlog that is kept', () => {
     },
   )
 
-  it('tries a full disk every five seconds, not as often as it writes', async () => {
+  it('retries a full disk every five seconds, not on every write', async () => {
     const { env, start } = createNode()
     const { publish, storage } = await start()
     let attempts = 0

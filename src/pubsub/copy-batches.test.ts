@@ -48,16 +48,16 @@ function framesOf(copies: readonly Copy[], takesBatches = true, bytesMax = 2 ** 
 describe('the copies of a batch', () => {
   const three = ['1', '2', '3'].map((id) => copyOf(id))
 
-  it('travel as one frame to a node that takes batches', () => {
+  it('are sent as one frame to a node that supports batches', () => {
     expect(framesOf(three)).toEqual(['1,2,3'])
   })
 
-  it('travel alone to other nodes, and over links for small messages', () => {
+  it('are sent individually to other nodes, and over links with a small message limit', () => {
     expect(framesOf(three, false)).toEqual(['1', '2', '3'])
     expect(framesOf(three, true, 65_536)).toEqual(['1', '2', '3'])
   })
 
-  it('keep their order around a large message, and around one with metadata of its own', () => {
+  it('keep their order around a large message, and around one with its own metadata', () => {
     const large = copyOf('large', 'x'.repeat(40_000))
     const traced = copyOf('traced', '', '{"traceparent":"…"}')
     expect(framesOf([...three, large, ...three, traced, ...three])).toEqual([

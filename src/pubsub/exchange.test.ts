@@ -79,7 +79,7 @@ describe('delivery', () => {
     expect(received).toEqual(['s:m2'])
   })
 
-  it('goes on when a delivery ends subscriptions', () => {
+  it('continues when a delivery removes subscriptions', () => {
     const { exchange, message, owner } = setUp()
     const first = owner('a')
     const second = owner('b')
@@ -96,7 +96,7 @@ describe('delivery', () => {
     expect(exchange.subscriptionCount).toBe(2)
   })
 
-  it('reaches a subscriber once by two patterns, even if it publishes meanwhile', () => {
+  it('reaches a subscriber with two matching patterns once, even if it publishes during delivery', () => {
     const { exchange, message } = setUp()
     const topics: string[] = []
     const relay: Subscriber = {
@@ -117,7 +117,7 @@ describe('delivery', () => {
     expect(topics).toEqual(['t.a', 't.b'])
   })
 
-  it('reaches everybody once when a subscriber publishes what it gets on another topic', () => {
+  it('reaches every subscriber once when one of them republishes on another topic', () => {
     const { exchange, message, owner } = setUp()
     const { received, subscriber } = owner('a')
     const relay: Subscriber = { label: 'r', deliver: () => exchange.publish(message('copy')) }
@@ -132,7 +132,7 @@ describe('delivery', () => {
 })
 
 describe('ownership', () => {
-  it('replaces an id of the same owner with all its patterns', () => {
+  it('lets an owner replace a subscription, including all its patterns, by reusing the id', () => {
     const { exchange, message, owner } = setUp()
     const { received, subscriber } = owner('a')
     exchange.subscribe(subscriber, subscription('s', ['old']))
@@ -142,7 +142,7 @@ describe('ownership', () => {
     expect(received).toEqual(['s:m2'])
   })
 
-  it('refuses an id of another owner, and lets nobody but the owner end it', () => {
+  it('refuses an id that belongs to another owner, and lets only the owner unsubscribe', () => {
     const { exchange, message, owner } = setUp()
     const a = owner('a')
     const b = owner('b')
@@ -158,7 +158,7 @@ describe('ownership', () => {
     expect(exchange.subscribe(b.subscriber, subscription('s', ['t']))).toEqual({ ok: true })
   })
 
-  it('tells observers of every subscription as it comes, is replaced and goes', () => {
+  it('notifies observers when a subscription is added, replaced or removed', () => {
     const { exchange, owner } = setUp()
     const { subscriber } = owner('a')
     const reported: string[] = []
@@ -176,7 +176,7 @@ describe('ownership', () => {
     expect(reported).toEqual(['added 1 a', 'added 1 c', 'added 2 #', 'removed 2 #', 'removed 1 c'])
   })
 
-  it('limits the subscriptions of one owner, and says so', () => {
+  it('limits the subscriptions per owner, and reports the limit', () => {
     const { exchange, owner } = setUp()
     const { subscriber } = owner('a')
     for (const id of ['1', '2', '3'])
@@ -188,7 +188,7 @@ describe('ownership', () => {
     expect(exchange.subscribe(subscriber, subscription('3', ['u'])).ok).toBe(true)
   })
 
-  it('leaves nothing behind when all owners are gone', () => {
+  it('leaves nothing behind when all owners are removed', () => {
     const { exchange, owner } = setUp()
     const { subscriber } = owner('a')
     const before = exchange.snapshot().trie_stats
@@ -211,7 +211,7 @@ describe('limits', () => {
   }
   const segments = (n: number) => Array(n).fill('*').join('.')
 
-  it('refuses more than 100 patterns, saying what to do', () => {
+  it('refuse more than 100 patterns, and say what to do', () => {
     const patterns = Array.from({ length: 101 }, (_, i) => `t.${i}`)
     expect(refusal(patterns.slice(1))).toBeUndefined()
     expect(refusal(patterns)).toBe(
@@ -219,7 +219,7 @@ describe('limits', () => {
     )
   })
 
-  it('refuses a pattern of more than 64 segments or 1024 characters, exact ones too', () => {
+  it('refuse a pattern of more than 64 segments or 1024 characters, even an exact one', () => {
     for (const exact of [false, true]) {
       expect(refusal([segments(64), 'x'.repeat(1024)], exact)).toBeUndefined()
       expect(refusal(['t', segments(65)], exact)).toBe(
@@ -231,7 +231,7 @@ describe('limits', () => {
     }
   })
 
-  it('leaves the subscription as it was when its replacement is refused', () => {
+  it('leave a subscription unchanged when its replacement is refused', () => {
     const { exchange, message, owner } = setUp()
     const { received, subscriber } = owner('a')
     exchange.subscribe(subscriber, subscription('s', ['t']))
@@ -240,7 +240,7 @@ describe('limits', () => {
     expect(received).toEqual(['s:m1'])
   })
 
-  it('come before the rights of the owner, which take time to judge', () => {
+  it("are checked before the owner's rights, which are slower to evaluate", () => {
     const { exchange, owner } = setUp()
     const { subscriber } = owner('a')
     let judged = 0
@@ -256,7 +256,7 @@ describe('limits', () => {
     expect(exchange.subscriptionCount).toBe(0)
   })
 
-  it('names what is wrong with a topic to the publisher', () => {
+  it('tell the publisher what is wrong with a topic', () => {
     expect(topicProblem('')).toBeUndefined()
     expect(topicProblem(segments(64))).toBeUndefined()
     expect(topicProblem('x'.repeat(1024))).toBeUndefined()
@@ -282,7 +282,7 @@ describe('backlog', () => {
     expect(ids(subscription('s', ['t.*'], { backlogSeconds: 0 }))).toEqual([])
   })
 
-  it('counts the age of a message from its arrival, whatever the clock of its publisher says', async () => {
+  it("counts the age of a message from its arrival, regardless of the publisher's clock", async () => {
     const { env, exchange, message } = setUp({ retentionSeconds: 10 })
     const missed = () =>
       exchange
@@ -298,7 +298,7 @@ describe('backlog', () => {
     expect(exchange.snapshot().backlog_stats).toMatchObject({ active_topics: 1, dropped_total: 0 })
   })
 
-  it('replays nothing older than it keeps, however far back a subscriber asks, and whether or not it has been cleared away', async () => {
+  it('never replays expired messages, however far back a subscriber asks, even before they are pruned', async () => {
     const { env, exchange, message, owner } = setUp({ retentionSeconds: 60 })
     exchange.publish(message('t'))
     await env.advance(59_000)
@@ -308,7 +308,7 @@ describe('backlog', () => {
     expect(exchange.backlogFor(owner('a').subscriber, everything)).toEqual([])
   })
 
-  it('forgets expired messages and keeps its counts', async () => {
+  it('drops expired messages and keeps its counts correct', async () => {
     const { env, exchange, message } = setUp({ retentionSeconds: 10 })
     for (let i = 0; i < 63; i++) exchange.publish(message('t'))
     await env.advance(11_000)
@@ -320,7 +320,7 @@ describe('backlog', () => {
     })
   })
 
-  it('holds at most so many messages a topic and so many bytes in all, dropping the oldest', () => {
+  it('limits the messages per topic and the total bytes, dropping the oldest', () => {
     const perTopic = setUp({ messagesPerTopicMax: 2 })
     for (let i = 0; i < 5; i++) perTopic.exchange.publish(perTopic.message('t'))
     expect(
@@ -378,7 +378,7 @@ describe('backlog', () => {
   }
   const everything = [{ pattern: '#', exact: false }]
 
-  it('lets go of what a busy topic drops behind a live message of another', () => {
+  it('frees messages dropped from a busy topic, even behind an older live message of another topic', () => {
     const { backlog, message, ids } = kept()
     backlog.add(message('a'))
     for (let i = 0; i < 60_000; i++) backlog.add(message('b'))
@@ -391,7 +391,7 @@ describe('backlog', () => {
     expect([ids().at(0), ids().at(1), ids().at(-1)]).toEqual(['m1', 'm59902', 'm60001'])
   })
 
-  it('keeps what a list without any cleverness keeps', async () => {
+  it('keeps the same messages as a naive list', async () => {
     const step = fc.record({
       topic: fc.constantFrom('a', 'b', 'c'),
       size: fc.nat(300),
@@ -437,7 +437,7 @@ describe('backlog', () => {
   })
 })
 
-describe('topics with rules of their own', () => {
+describe('topics with their own rules', () => {
   const ruled = (fields: Partial<RuledTopics> = {}): RuledTopics => ({
     prefix: 'own.',
     isKept: (topic) => topic !== 'own.unkept',
@@ -446,7 +446,7 @@ describe('topics with rules of their own', () => {
     ...fields,
   })
 
-  it('show each subscriber what is for it, live and afterwards', () => {
+  it('show each subscriber only the messages meant for it, live and in the backlog', () => {
     const { exchange, message, owner } = setUp(
       {},
       ruled({ shownTo: (sent, { label }) => (label === 'a' ? sent : undefined) }),
@@ -462,7 +462,7 @@ describe('topics with rules of their own', () => {
     expect([missed(a.subscriber), missed(b.subscriber)]).toEqual([['m1', 'm2'], ['m2']])
   })
 
-  it('replace the backlog where they say so', () => {
+  it('can supply their own backlog', () => {
     const kept: Message[] = []
     const { exchange, message } = setUp({}, ruled({ replay: () => kept }))
     exchange.publish(message('own.unkept'))
@@ -474,8 +474,8 @@ describe('topics with rules of their own', () => {
   })
 })
 
-describe('who would get a message', () => {
-  it('ends with its last subscription, exact topics too: each reply has one of its own', () => {
+describe('interest in a topic', () => {
+  it('ends with the last subscription, including for exact topics such as those of replies', () => {
     const { exchange, owner } = setUp()
     const [{ subscriber: one }, { subscriber: other }] = [owner('a'), owner('b')]
     const exact = (id: string) => ({
@@ -490,7 +490,7 @@ describe('who would get a message', () => {
     expect(exchange.isWanted('reply.1')).toBe(false)
   })
 
-  it('is known by exact and by wildcard patterns', () => {
+  it('is detected for exact and wildcard patterns', () => {
     const { exchange, owner } = setUp()
     const { subscriber } = owner('a')
     expect(exchange.isWanted('t.a')).toBe(false)

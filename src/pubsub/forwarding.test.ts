@@ -376,7 +376,7 @@ function envelope(headers: Partial<FabricHeaders>, payload: unknown = {}): Fabri
 }
 
 describe('fabric publish/subscribe', () => {
-  it('withdraws the subscriptions of a lost client from the other nodes at once', () => {
+  it('immediately withdraws the subscriptions of a lost client from the other nodes', () => {
     const bus = fabric()
     const [a, b] = [bus.node('a'), bus.node('b')]
     bus.link(a, b)
@@ -454,7 +454,7 @@ describe('fabric publish/subscribe', () => {
     expect(bus.copies).toBe(2)
   })
 
-  it('delivers to a new subscriber although the message before had none', async () => {
+  it('delivers to a new subscriber although the previous message had none', async () => {
     const bus = fabric()
     const [a, b] = [bus.node('a'), bus.node('b')]
     bus.link(a, b)
@@ -470,7 +470,7 @@ describe('fabric publish/subscribe', () => {
     expect(a.forwarding.snapshot().published).toMatchObject({ no_subscribers: 2, remote_only: 1 })
   })
 
-  it('drops a message that was here before, and passes on none without hops left', () => {
+  it('drops a message that has been here before, and forwards none that has no hops left', () => {
     const bus = fabric()
     const [a, b, c] = ['a', 'b', 'c'].map((name) => bus.node(name)) as [
       TestNode,
@@ -493,7 +493,7 @@ describe('fabric publish/subscribe', () => {
 
 describe('copies', () => {
   it.each([4, 20, 60])(
-    'in a full mesh of %d nodes with subscribers are one for each of the others',
+    'in a full mesh of %d subscribed nodes number one for each other node',
     (count) => {
       const bus = fabric()
       const nodes = Array.from({ length: count }, (_, index) => bus.node(`n${index}`))
@@ -506,7 +506,7 @@ describe('copies', () => {
     },
   )
 
-  it('for a subscriber the sender has not heard of are few, though everybody else has', () => {
+  it('are few for a subscriber that every node but the sender knows about', () => {
     const bus = fabric()
     const nodes = Array.from({ length: 30 }, (_, index) => bus.node(`n${index}`))
     const newcomer = bus.node('newcomer')
@@ -521,7 +521,7 @@ describe('copies', () => {
     expect(bus.copies).toBe(29 + 3)
   })
 
-  it('never go back to where the message came from, nor twice to a node, whatever the links', () => {
+  it('never go back to where the message came from, or twice to a node, in any topology', () => {
     const bus = fabric(3)
     const nodes = Array.from({ length: 12 }, (_, index) =>
       bus.node(`n${index}`, { cluster: `c${index % 3}` }),
@@ -551,7 +551,7 @@ describe('copies', () => {
     expect(bus.copies).toBeLessThanOrEqual(12 * 11 * 1.3)
   })
 
-  it('share one printed frame', () => {
+  it('share one encoded frame', () => {
     const bus = fabric()
     const nodes = ['a', 'b', 'c', 'd'].map((name) => bus.node(name))
     bus.mesh(nodes)
@@ -563,7 +563,7 @@ describe('copies', () => {
     expect(metadata[0]).toMatch(/^\{"pubsub_served":"[\w-]{32}"\}$/)
   })
 
-  it('reach a subscriber that only the receiver knows of', () => {
+  it('reach a subscriber that only the receiving node knows about', () => {
     const bus = fabric()
     const nodes = ['a', 'b', 'c', 'd'].map((name) => bus.node(name)) as [
       TestNode,
@@ -581,7 +581,7 @@ describe('copies', () => {
     expect([b.inbox.length, c.inbox.length, d.inbox.length]).toEqual([1, 1, 2])
   })
 
-  it('reach a subscriber whose link only another has', () => {
+  it('reach a subscriber that only another node has a link to', () => {
     const bus = fabric()
     const nodes = ['a', 'b', 'c'].map((name) => bus.node(name)) as [TestNode, TestNode, TestNode]
     const [a, b, c] = nodes
@@ -594,7 +594,7 @@ describe('copies', () => {
     expect(a.forwarding.snapshot()).toMatchObject({ unreachable: 1, copies_sent: 1 })
   })
 
-  it('to nodes of the Python implementation carry no member they do not know', () => {
+  it('sent to Python nodes carry no field that those nodes do not know', () => {
     const bus = fabric()
     const nodes = [bus.node('a'), bus.node('b', { reference: true }), bus.node('c'), bus.node('d')]
     bus.mesh(nodes)
@@ -608,7 +608,7 @@ describe('copies', () => {
     for (const node of [nodes[0], nodes[2], nodes[3]]) expect(node?.notified).toHaveLength(1)
   })
 
-  it('that flooding brings are suppressed where there is no subscriber, too', () => {
+  it('that arrive by flooding are suppressed even on a node without subscribers', () => {
     const bus = fabric()
     const [r1, r2] = [bus.node('r1', { reference: true }), bus.node('r2', { reference: true })]
     const [ours, far] = [bus.node('ours'), bus.node('far')]
@@ -626,7 +626,7 @@ describe('copies', () => {
     })
   })
 
-  it('keep what is foreign in the metadata', () => {
+  it('preserve unknown fields in the metadata', () => {
     const bus = fabric()
     const nodes = ['b', 'c', 'd'].map((name) => bus.node(name)) as [TestNode, TestNode, TestNode]
     bus.mesh(nodes)
@@ -643,7 +643,7 @@ describe('copies', () => {
   })
 })
 
-describe('suppression of copies', () => {
+describe('duplicate suppression', () => {
   const setUp = () => {
     const bus = fabric()
     const node = bus.node('b')
@@ -674,14 +674,14 @@ describe('suppression of copies', () => {
     ['topic', { topic: 't.x' }],
     ['timestamp', { timestamp: 6 }],
     ['message id', { message_id: 'm2' }],
-  ])('takes another %s for another message', (_what, payload) => {
+  ])('treats a message with a different %s as a new message', (_what, payload) => {
     const { receive } = setUp()
     expect(receive({})).toBe('delivered')
     expect(receive(payload)).toBe('delivered')
     expect(receive(payload)).toBe('duplicate')
   })
 
-  it('knows a copy again that comes back by way of another cluster', () => {
+  it('recognises a copy that returns through another cluster', () => {
     const { receive } = setUp()
     expect(receive({})).toBe('delivered')
     expect(receive({}, { source_cluster: 'other' })).toBe('duplicate')
@@ -695,7 +695,7 @@ describe('suppression of copies', () => {
     expect(receive({ message_id: `${long}1` })).toBe('duplicate')
   })
 
-  it('does not concern what is published here', () => {
+  it('does not apply to messages published locally', () => {
     const { node, receive } = setUp()
     receive({})
     node.publish('t', 1)
@@ -704,7 +704,7 @@ describe('suppression of copies', () => {
   })
 })
 
-describe('a payload that is no message', () => {
+describe('a malformed message payload', () => {
   it.each([
     '{}',
     '[]',
@@ -723,7 +723,7 @@ describe('a payload that is no message', () => {
     expect(warnings[0]).toContain('message skipped from=ws://a:1 reason=')
   })
 
-  it('is completed when it lacks what may be absent', () => {
+  it('is filled in when only optional fields are missing', () => {
     const bus = fabric()
     const [b, c] = [bus.node('b'), bus.node('c')]
     bus.link(b, c)
@@ -764,7 +764,7 @@ describe('replies', () => {
     bus.settle()
   }
 
-  it('find their way before the news of the subscription that awaits them', () => {
+  it('are routed before the announcement of the subscription that awaits them arrives', () => {
     const bus = fabric()
     const [a, b] = [bus.node('a'), bus.node('b')]
     bus.link(a, b)
@@ -777,7 +777,7 @@ describe('replies', () => {
     expect(a.notified).toEqual(['reply:"pong"'])
   })
 
-  it('take the way the request came', () => {
+  it('follow the path of the request in reverse', () => {
     const bus = fabric()
     const [a, b, c] = ['a', 'b', 'c'].map((name) => bus.node(name, { cluster: name })) as [
       TestNode,
@@ -808,7 +808,7 @@ describe('replies', () => {
     expect(a.notified).toHaveLength(2)
   })
 
-  it('do not go to a cluster that may get no messages', () => {
+  it('do not go to a cluster that is not allowed to receive messages', () => {
     const bus = fabric()
     const a = bus.node('a', { cluster: 'a' })
     const b = bus.node('b', { cluster: 'b', allows: (cluster) => cluster === 'b' })
@@ -848,18 +848,21 @@ describe('replies', () => {
     ['as long as a topic may be', `r.${'x'.repeat(1022)}`, 1],
     ['longer than a topic may be', `r.${'x'.repeat(1023)}`, 0],
     ['of too many segments', 'r'.repeat(65).split('').join('.'), 0],
-  ])('on a topic %s: remembered %#', (_, reply_to, remembered) => {
-    const bus = fabric()
-    const [a, b] = [bus.node('a'), bus.node('b')]
-    bus.link(a, b)
-    b.subscribe('ping', 'ping')
-    a.publish('ping', 1, { reply_to })
-    bus.settle()
-    expect(b.inbox).toHaveLength(1)
-    expect(b.forwarding.snapshot().reply_routes).toBe(remembered)
-  })
+  ])(
+    'on a topic %s get a reply route only if the topic is valid (case %#)',
+    (_, reply_to, remembered) => {
+      const bus = fabric()
+      const [a, b] = [bus.node('a'), bus.node('b')]
+      bus.link(a, b)
+      b.subscribe('ping', 'ping')
+      a.publish('ping', 1, { reply_to })
+      bus.settle()
+      expect(b.inbox).toHaveLength(1)
+      expect(b.forwarding.snapshot().reply_routes).toBe(remembered)
+    },
+  )
 
-  it('that nobody awaits any more are forgotten when others are expected', async () => {
+  it('have their expired routes removed when new replies are expected', async () => {
     const bus = fabric()
     const [a, b] = [bus.node('a'), bus.node('b')]
     bus.link(a, b)
@@ -875,7 +878,7 @@ describe('replies', () => {
     expect(b.forwarding.snapshot().reply_routes).toBe(1)
   })
 
-  it('are expected on so many topics at most, the latest', () => {
+  it('are expected on a limited number of topics, the most recent ones', () => {
     const bus = fabric()
     const b = bus.node('b')
     for (let i = 0; i < 10_001; i++)
@@ -890,7 +893,7 @@ describe('replies', () => {
     ])
   })
 
-  it('on topics with subscribers of their own need no way back', () => {
+  it('on topics with their own subscribers need no reply route', () => {
     const bus = fabric()
     const nodes = ['a', 'b', 'c'].map((name) => bus.node(name)) as [TestNode, TestNode, TestNode]
     bus.mesh(nodes)
@@ -906,7 +909,7 @@ describe('replies', () => {
 })
 
 describe('explainTopic', () => {
-  it('says who gets a message, by which way, and why others do not', () => {
+  it('reports which nodes get a message, by which route, and why others do not', () => {
     const bus = fabric()
     const a = bus.node('a', { cluster: 'a', allows: (cluster) => cluster !== 'closed' })
     const near = bus.node('near', { cluster: 'a' })
@@ -959,7 +962,7 @@ describe('a subscriber without a link', () => {
     return { bus, a, b, c, dials }
   }
 
-  it('gets its messages over the link that is made for the first, in order', async () => {
+  it('gets its messages in order over the link that is dialed for the first one', async () => {
     const { bus, a, c, dials } = withoutLink()
     expect(a.forwarding.explainTopic('orders.eu').nodes[0]).toMatchObject({
       node_id: c.id,
@@ -988,7 +991,7 @@ describe('a subscriber without a link', () => {
     })
   })
 
-  it('gets them through a neighbour when no link can be made, once', async () => {
+  it('gets its messages once, through a neighbour, when no link can be made', async () => {
     const { bus, a, b, c, dials } = withoutLink()
     b.subscribe('t', 'orders.#')
     a.routes.set(c.id, b.id)
@@ -1004,7 +1007,7 @@ describe('a subscriber without a link', () => {
     expect(c.inbox).toHaveLength(1)
   })
 
-  it('whose link breaks as its message leaves is counted, and no copy is taken for sent', async () => {
+  it('whose link breaks during sending is counted as a failed copy, not as a sent one', async () => {
     const { bus, a, b, c, dials } = withoutLink()
     a.publish('orders.eu', 1)
     dials[0]?.(true)
@@ -1019,7 +1022,7 @@ describe('a subscriber without a link', () => {
     expect(b.inbox).toEqual([])
   })
 
-  it('that nothing leads to is counted', async () => {
+  it('that has no route is counted as unreachable', async () => {
     const { a, dials } = withoutLink()
     a.publish('orders.eu', 1)
     dials[0]?.(false)
@@ -1032,8 +1035,8 @@ describe('a subscriber without a link', () => {
   })
 })
 
-describe('plans', () => {
-  it('are kept for a second and for so many topics, whatever is published', async () => {
+describe('forwarding plans', () => {
+  it('are cached for a second and for a limited number of topics, whatever is published', async () => {
     const bus = fabric()
     const a = bus.node('a')
     for (let i = 0; i < 4_096; i++) a.publish(`t.${i}`, 1)

@@ -40,7 +40,7 @@ function createNode(kept: readonly Message[] = []) {
 }
 
 describe('the backlog of other nodes', () => {
-  it('is shown to nodes of the same cluster only', () => {
+  it('is shared only with nodes of the same cluster', () => {
     const { backlog, sent } = createNode([message('1')])
     const question = { id: 'q', patterns: subscription.patterns, seconds: 60 }
     backlog.receive('far', question)
@@ -49,7 +49,7 @@ describe('the backlog of other nodes', () => {
     expect(sent).toMatchObject([{ to: 'near', payload: { messages: [message('1').text] } }])
   })
 
-  it('comes as soon as all have answered, also if an answer is malformed', async () => {
+  it('is returned as soon as all nodes have answered, even if an answer is malformed', async () => {
     const { backlog, sent } = createNode()
     const answer = backlog.ask(subscription)
     const id = sent[0]?.payload.id
@@ -58,7 +58,7 @@ describe('the backlog of other nodes', () => {
     expect((await answer)?.map(({ messageId }) => messageId)).toEqual(['1', '2'])
   })
 
-  it('takes limited memory, however many subscriptions ask at once', async () => {
+  it('uses limited memory, however many subscriptions request it at once', async () => {
     const { backlog, sent } = createNode()
     const large = message('1', 'x'.repeat(200)).text
     const answers = Array.from({ length: 4 }, () => backlog.ask(subscription))

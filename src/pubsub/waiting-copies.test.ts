@@ -16,7 +16,7 @@ function waitingCopies(detour?: string) {
 }
 
 describe('copies for a node without a link', () => {
-  it('wait for one dial, and leave in the order they came', async () => {
+  it('wait for a single dial, and are released in arrival order', async () => {
     const { waiting, dials, released } = waitingCopies()
     for (const copy of [1, 2, 3]) waiting.add('b', copy)
     waiting.add('c', 4)

@@ -5,8 +5,8 @@ import { differsByNature } from './shown-settings.ts'
 
 const settingsOf = (input: Parameters<typeof resolveSettings>[0]) => resolveSettings(input).settings
 
-describe('settings that were read again', () => {
-  it('are taken up where a running node can, and named where it needs a restart', () => {
+describe('reloaded settings', () => {
+  it('are applied if a running node can do so, and listed if they need a restart', () => {
     const running = settingsOf({ port: 7400, logLevel: 'INFO', fabricRouteTags: ['fast'] })
     const wanted = settingsOf({ port: 7500, logLevel: 'DEBUG', fabricRouteTags: ['slow'] })
     expect(changedSettings(running, wanted)).toEqual({
@@ -16,7 +16,7 @@ describe('settings that were read again', () => {
     })
   })
 
-  it('are no change where they say the same', () => {
+  it('count as unchanged if they have the same values', () => {
     const input = { peers: ['ws://10.0.0.1:7400'], persistenceConfig: { mode: 'sqlite' } } as const
     expect(changedSettings(settingsOf(input), settingsOf(input))).toEqual({
       routing: {},
@@ -26,7 +26,7 @@ describe('settings that were read again', () => {
   })
 })
 
-it('tells what each node has for itself from what a cluster should have alike', () => {
+it('are classified as either specific to each node or expected to match across a cluster', () => {
   expect(
     ['port', 'name', 'persistence_config.data_dir', 'tls_key_file', 'advertised_urls'].filter(
       (name) => !differsByNature(name),

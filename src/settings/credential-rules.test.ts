@@ -6,7 +6,7 @@ import type { SettingsInput } from './schema.ts'
 const warnings = (input: SettingsInput) => resolveSettings(input).warnings
 
 describe('credentials', () => {
-  it('of clients that admit nodes too are worth a warning', () => {
+  it('for clients cause a warning if they also admit nodes', () => {
     expect(warnings({ authTokens: { app: 'T' } })).toEqual([
       'authTokens: admits nodes as well as clients: give nodes credentials of their own in peerAuthTokens. Until then, a function that reads caller.credential or caller.identity answers 403 to calls that another node forwards',
     ])
@@ -18,7 +18,7 @@ describe('credentials', () => {
     ).toEqual(['peerAuthTokens.fabric: admits clients too: whoever has it may join as a node'])
   })
 
-  it('with listed rights admit no node, and are worth no warning', () => {
+  it('with listed rights admit no node, and cause no warning', () => {
     const pages = { authTokens: { pages: 'T' }, tokenRights: { pages: { call: ['price'] } } }
     const admitsNodes = (key: string) => [expect.stringContaining(`${key}: admits nodes`)]
 
@@ -33,7 +33,7 @@ describe('credentials', () => {
     )
   })
 
-  it('of a tenant can not be one of a node', () => {
+  it('of a tenant cannot also be those of a node', () => {
     const tenants = {
       discoveryTenantMode: true,
       discoveryTenantCredentials: [{ tenantId: 'acme', token: 'N' }],
@@ -43,7 +43,7 @@ describe('credentials', () => {
     )
   })
 
-  it('that no header can carry are refused for nodes, and shown in the URL by clients', () => {
+  it('that no header can carry are refused for nodes, and cause a warning for clients, which send them in the URL', () => {
     for (const token of ['two words', 'ключ', 'a\nb']) {
       const fault = 'has a blank or a character that no Authorization header can carry'
       expect(() => resolveSettings({ peerAuthTokens: { app: token } })).toThrow(
@@ -56,39 +56,39 @@ describe('credentials', () => {
     }
   })
 
-  it('do not include the blanks around them', () => {
+  it('are trimmed of surrounding whitespace', () => {
     expect(() => resolveSettings({ monitoringToken: ' ' })).toThrow(
       'monitoringToken: must not be blank',
     )
     expect(resolveSettings({ monitoringToken: ' T ' }).settings.monitoringToken).toBe('T')
   })
 
-  it('that this node lacks are named where nodes need one', () => {
+  it('cause a warning if nodes need one and this node has none', () => {
     expect(warnings({ peerAuthTokens: { fabric: 'N' } })).toEqual([
       expect.stringContaining('this one has none to show to others'),
     ])
   })
 })
 
-describe('rights of tokens', () => {
+describe('token rights', () => {
   const pages = { call: ['shop.*'] }
   const peers = { peerAuthTokens: { fabric: 'N' }, peerAuthToken: 'N' }
 
-  it('are nothing where a list is left out', () => {
+  it('allow nothing for a list that is omitted', () => {
     const { settings } = resolveSettings({ authTokens: { pages: 'T' }, tokenRights: { pages } })
     expect(settings.tokenRights).toEqual({
       pages: { ...pages, publish: [], subscribe: [], role: null },
     })
   })
 
-  it('have wildcards that can match', () => {
+  it('may contain only wildcards that can match', () => {
     for (const list of ['publish', 'subscribe'])
       expect(() => resolveSettings({ tokenRights: { pages: { [list]: ['orders.eu*'] } } })).toThrow(
         '"orders.eu*" has a wildcard inside a word',
       )
   })
 
-  it('that limit nobody are named, unless their token may be elsewhere', () => {
+  it('that apply to no token cause a warning, unless the token may be defined elsewhere', () => {
     const limitsNobody = expect.stringContaining('tokenRights.page: limits nobody')
     const authTokens = { pages: 'T' }
     expect(warnings({ ...peers, authTokens, tokenRights: { page: pages } })).toEqual([limitsNobody])
@@ -101,8 +101,8 @@ describe('rights of tokens', () => {
   })
 })
 
-describe('roles of tokens', () => {
-  it('limit nothing in the fabric', () => {
+describe('token roles', () => {
+  it('do not restrict fabric access', () => {
     const { settings } = resolveSettings({
       tokenRights: {
         anna: { role: 'operator' },
@@ -113,7 +113,7 @@ describe('roles of tokens', () => {
     expect(Object.keys(fabricLimits(settings.tokenRights))).toEqual(['pages', 'none'])
   })
 
-  it('warn of empty lists beside them, which would allow nothing without a role', () => {
+  it('cause a warning when combined with empty lists, which would allow nothing without a role', () => {
     const warned = (right: object) =>
       warnings({
         peerAuthTokens: { fabric: 'N' },
@@ -128,7 +128,7 @@ describe('roles of tokens', () => {
       expect(warned(right)).toEqual([])
   })
 
-  it('are for tokens of this cluster', () => {
+  it('can be given only to tokens of this cluster', () => {
     for (const name of ['unproved', 'emea/pages'])
       expect(() => resolveSettings({ tokenRights: { [name]: { role: 'reader' } } })).toThrow(
         `tokenRights.${name}: can have no role`,
@@ -136,13 +136,13 @@ describe('roles of tokens', () => {
   })
 })
 
-it('TLS of the monitoring service needs a certificate', () => {
+it('TLS for the monitoring service requires a certificate', () => {
   expect(() => resolveSettings({ monitoringTls: true })).toThrow(
     'monitoringTls: needs a certificate: set tlsCertFile',
   )
 })
 
-describe('a guard that is off although it is set', () => {
+describe('a protection that is configured but has no effect', () => {
   it.each<[string, SettingsInput]>([
     ['discoveryPolicyRules: have no effect', { discoveryPolicyRules: [{ namespace: 'bank' }] }],
     [
@@ -163,7 +163,7 @@ describe('a guard that is off although it is set', () => {
       'discoveryRateLimitRequestsPerMinute: -5 is read as 0',
       { discoveryRateLimitRequestsPerMinute: -5 },
     ],
-  ])('is a warning: %s', (text, input) => {
+  ])('causes a warning: %s', (text, input) => {
     expect(warnings(input)).toEqual([expect.stringContaining(text)])
   })
 })

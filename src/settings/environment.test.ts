@@ -32,7 +32,7 @@ function failure(environment: Record<string, string>, path?: string): SettingsEr
 }
 
 describe('settings from the environment', () => {
-  it('have a variable each, and none has that of another or of a command', () => {
+  it('each have their own variable, which collides with no other setting and no CLI variable', () => {
     const names = settingVariables().map(({ name }) => name)
     expect(new Set(names).size).toBe(names.length)
     expect(names).toEqual(
@@ -46,7 +46,7 @@ describe('settings from the environment', () => {
       expect(names).not.toContain(taken)
   })
 
-  it('have a form for each kind of value', () => {
+  it('have a syntax for each kind of value', () => {
     const environment = {
       MPREG_PORT: '9001',
       MPREG_GOSSIP_INTERVAL: ' 0.5\n',
@@ -81,7 +81,7 @@ describe('settings from the environment', () => {
     expect(resolveSettings(forCode).settings).toMatchObject(expected)
   })
 
-  it('win over the file, and options win over them; each setting shows where it is from', () => {
+  it('override the file and are overridden by options, and each setting shows its source', () => {
     const path = file(
       '[mpreg]\nport = 1\nname = "from the file"\ncluster_id = "a"\n\n[mpreg.persistence_config]\nmode = "sqlite"\ndata_dir = "state"\n',
     )
@@ -113,7 +113,7 @@ describe('settings from the environment', () => {
     expect(operated.givenApart).toEqual(new Set(['port', 'name', 'persistence_config']))
   })
 
-  it('are refused by the name of their variable, together with what is wrong in the file', () => {
+  it('are refused under the name of their variable, together with any errors in the file', () => {
     const environment = {
       MPREG_PORT: 'abc',
       MPREG_MONITORING_ENABLED: 'yes',
@@ -144,7 +144,7 @@ describe('settings from the environment', () => {
     )
   })
 
-  it('that are mistyped get a warning, and variables that mean something else get none', () => {
+  it('cause a warning if they are misspelt, but unrelated variables do not', () => {
     const { settings, warnings } = operatorSettings({
       environment: {
         MPREG_PROT: '1',
@@ -176,7 +176,7 @@ describe('defaults from the environment', () => {
     MPREG_DEFAULTS__PERSISTENCE_CONFIG__DATA_DIR: '/state',
   }
 
-  it('give way to a file, and that to a variable without the prefix', () => {
+  it('are overridden by a file, which is overridden by a variable without the defaults prefix', () => {
     const path = file('port = 1\nname = "oak"')
     const { givenApart, settings, show } = operatorSettings({
       environment: { ...environment, MPREG_NAME: 'elm' },
@@ -189,7 +189,7 @@ describe('defaults from the environment', () => {
     )
   })
 
-  it('fill no table that a file switches off', () => {
+  it('do not fill in a table that a file disables', () => {
     const path = file('[persistence_config]\nmode = "off"')
     const { settings, warnings } = operatorSettings({ environment, file: path })
     expect([settings.persistenceConfig, warnings]).toEqual([null, []])
@@ -211,7 +211,7 @@ describe('defaults from the environment', () => {
       expect(settingsOf(partial).persistenceConfig?.dataDir).toBe(resolve('/state'))
   })
 
-  it('hold without a file, and for programs', () => {
+  it('apply without a file, and to applications', () => {
     expect(operatorSettings({ environment }).settings).toMatchObject({ port: 7400, name: 'image' })
     expect(settingsFromEnvironment({ ...environment, MPREG_PORT: '1' })).toMatchObject({
       ...{ port: 1, name: 'image' },

@@ -55,7 +55,7 @@ data_dir = "state"
 `
 
 describe('settings from a file', () => {
-  it('JSON and TOML with [mpreg] load', () => {
+  it('load from JSON, and from TOML with an [mpreg] table', () => {
     const expected = {
       host: '127.0.0.1',
       port: null,
@@ -90,15 +90,15 @@ describe('settings from a file', () => {
     expect(load('UPPER.TOML', complete).settings).toEqual(settings)
   })
 
-  it('resources="gpu" becomes {gpu}', () => {
+  it('turn resources="gpu" into a list with one item', () => {
     expect(load('resources.toml', 'resources = "gpu"').settings.resources).toEqual(['gpu'])
   })
 
-  it('dns_zones="Mpreg." becomes [mpreg]', () => {
+  it('turn dns_zones="Mpreg." into [mpreg]', () => {
     expect(load('zones.toml', 'dns_zones = "Mpreg."').settings.dnsZones).toEqual(['mpreg'])
   })
 
-  it('extension .txt is an error, which names those that will do', () => {
+  it('are refused for the extension .txt, with an error that lists the supported extensions', () => {
     const remedy = 'the name of a settings file ends in .toml or .json'
     expect(failure('settings.txt', '').message).toBe(
       `Unsupported settings file extension: .txt; ${remedy}`,
@@ -108,19 +108,19 @@ describe('settings from a file', () => {
     )
   })
 
-  it('discovery_summary_export_scope="Cluster" becomes zone', () => {
+  it('turn discovery_summary_export_scope="Cluster" into zone', () => {
     expect(
       load('scope.toml', 'discovery_summary_export_scope = "Cluster"').settings
         .discoverySummaryExportScope,
     ).toBe('zone')
   })
 
-  it('max ttl 0 with min 0.2 become both 1', () => {
+  it('turn a maximum TTL of 0 and a minimum of 0.2 into 1 each', () => {
     const { settings } = load('ttl.toml', 'dns_min_ttl_seconds = 0.2\ndns_max_ttl_seconds = 0')
     expect([settings.dnsMinTtlSeconds, settings.dnsMaxTtlSeconds]).toEqual([1, 1])
   })
 
-  it('persistence_config.mode="disk" is an error', () => {
+  it('are refused for persistence_config.mode="disk"', () => {
     const error = failure('disk.toml', 'persistence_config.mode = "disk"')
     expect(error).toMatchObject({ code: 'settings_bad_value', key: 'persistence_config.mode' })
     expect(error.message).toMatch(
@@ -128,14 +128,14 @@ describe('settings from a file', () => {
     )
   })
 
-  it('says that a directory has no effect where nothing is kept in it', () => {
+  it('cause a warning if a data directory is set but the storage mode does not use it', () => {
     const { warnings } = load('nowhere.toml', '[persistence_config]\ndata_dir = "state"\n')
     expect(warnings.join()).toMatch(
       /persistence_config\.data_dir: has no effect: only mode "sqlite" keeps state in a directory/,
     )
   })
 
-  it('names the place of a PostgreSQL that is missing or none, and never shows its password', () => {
+  it('name the key of a missing or invalid PostgreSQL URL, and never show its password', () => {
     const key = 'persistence_config.postgres_url'
     expect(failure('none.toml', 'persistence_config.mode = "postgres"')).toMatchObject({
       code: 'settings_missing_key',
@@ -150,7 +150,7 @@ describe('settings from a file', () => {
     expect(error.message).not.toContain('hush')
   })
 
-  it('has lists that are written as one text taken apart at the commas', () => {
+  it('are split at the commas if a list is written as one string', () => {
     const { settings, warnings } = load(
       'commas.toml',
       'resources = "cpu, gpu"\nnode_tags = ["a,b"]\npeers = "ws://a:1,ws://b:2"\nfederation_config.allowed_foreign_cluster_ids = "beta, gamma"',
@@ -164,13 +164,13 @@ describe('settings from a file', () => {
     expect(warnings.join()).toContain('node_tags[0]: "a,b" is one item')
   })
 
-  it('is read as UTF-16 and as Windows writes it', () => {
+  it('can be read as UTF-16 and in the formats that Windows writes', () => {
     const path = join(directory, 'windows.toml')
     writeFileSync(path, Buffer.from('\ufeff[mpreg]\r\nname = "Zürich" # edge\r\n', 'utf16le'))
     expect(loadSettings(path).settings.name).toBe('Zürich')
   })
 
-  it('has times in seconds: milliseconds would never come', () => {
+  it('take timestamps in seconds, and refuse values that look like milliseconds', () => {
     const keys = {
       clusters: { a: { keys: [{ public_key: 'cd'.repeat(32), expires_at: 1_796_083_200_000 }] } },
     }
@@ -181,14 +181,14 @@ describe('settings from a file', () => {
     )
   })
 
-  it('has cluster ids that every node takes', () => {
+  it('allow only cluster ids that every node accepts', () => {
     expect(failure('blank.toml', 'cluster_id = "my cluster"')).toMatchObject({
       code: 'settings_bad_value',
       key: 'cluster_id',
     })
   })
 
-  it('has its federation read into the structure', () => {
+  it('have their federation table parsed into a structure', () => {
     const { settings } = load(
       'federation.toml',
       `
@@ -222,7 +222,7 @@ describe('settings from a file', () => {
     })
   })
 
-  it('is warned of bridges that lead nowhere because no mode was chosen', () => {
+  it('cause a warning about bridges that have no effect because no mode was chosen', () => {
     const { warnings } = load(
       'isolated.toml',
       '[federation_config]\nallowed_foreign_cluster_ids = ["bergen"]\n',
@@ -230,7 +230,7 @@ describe('settings from a file', () => {
     expect(warnings.join()).toMatch(/federation_config.*no effect under "strict_isolation"/)
   })
 
-  it('is refused when its federation demands what nothing would enforce', () => {
+  it('are refused if the federation table requires something that nothing would enforce', () => {
     const { problems } = failure(
       'demands.toml',
       `
@@ -251,7 +251,7 @@ describe('settings from a file', () => {
     ])
   })
 
-  it('has route and area policies read into structures', () => {
+  it('have their route and area policies parsed into structures', () => {
     const { settings } = load(
       'routes.json',
       JSON.stringify({
@@ -331,7 +331,7 @@ describe('settings from a file', () => {
 })
 
 describe('a settings file with mistakes', () => {
-  it('gets all of them reported together, each with its key', () => {
+  it('has all of them reported together, each with its key', () => {
     const error = failure(
       'many.toml',
       `
@@ -394,7 +394,7 @@ describe('a settings file with mistakes', () => {
     )
   })
 
-  it('is refused when it is not an object, is not there, or can not be parsed', () => {
+  it('is refused when it is not an object, is missing, or cannot be parsed', () => {
     expect(failure('list.json', '[]')).toMatchObject({ code: 'settings_wrong_type', key: '' })
     expect(failure('table.json', '{"mpreg": 5}')).toMatchObject({
       code: 'settings_wrong_type',
@@ -411,7 +411,7 @@ describe('a settings file with mistakes', () => {
     )
   })
 
-  it('can not hold code', () => {
+  it('cannot contain settings that only code can supply', () => {
     expect(failure('callback.json', '{"on_port_assigned": "print"}')).toMatchObject({
       code: 'settings_code_only',
       key: 'on_port_assigned',
@@ -421,7 +421,7 @@ describe('a settings file with mistakes', () => {
     })
   })
 
-  it('never has a secret quoted', () => {
+  it('never has a secret quoted in the error', () => {
     const error = failure(
       'secret.json',
       JSON.stringify({
@@ -435,7 +435,7 @@ describe('a settings file with mistakes', () => {
   })
 
   it.each(['[mprge]', '[MPREG]', '[mpeg]'])(
-    'names the table that was meant where the only one is misspelt: %s',
+    'gets a suggestion if its only table is misspelt: %s',
     (header) => {
       expect(failure('table.toml', `${header}\nport = 1`).message).toMatch(
         /: unknown table, did you mean "mpreg"\? \(line 1\)$/,
@@ -443,7 +443,7 @@ describe('a settings file with mistakes', () => {
     },
   )
 
-  it('never has a secret quoted that stands where a structure belongs, or beside a mistake of syntax', () => {
+  it('never has a secret quoted, even in place of a structure or next to a syntax error', () => {
     const misplaced = {
       fabric_route_signer: 'hunter2',
       auth_tokens: 'hunter2',
@@ -467,7 +467,7 @@ describe('a settings file with mistakes', () => {
     }
   })
 
-  it('can not smuggle in prototypes', () => {
+  it('cannot inject prototypes', () => {
     expect(failure('proto.json', '{"__proto__": {"host": "evil"}}')).toMatchObject({
       code: 'settings_unknown_key',
     })
@@ -485,18 +485,18 @@ describe('a settings file with mistakes', () => {
     ['security.auth_tokens', '[security.auth_tokens]\nops = "s3cret"'],
     ['tls-cert-file', '[tls-cert-file]'],
     ['Mpreg', '[Mpreg]\nport = 1'],
-  ])('is refused when %s stands beside the table mpreg, where it has no effect', (key, table) => {
+  ])('is refused when %s is outside the mpreg table, where it has no effect', (key, table) => {
     expect(failure('beside.toml', `[mpreg]\nport = 1\n${table}`).problems).toEqual([
       expect.objectContaining({ code: 'settings_unknown_key', key, line: 3 }),
     ])
   })
 
-  it('is refused when a setting stands above the table mpreg, or when only the name of the table is wrong', () => {
+  it('is refused when a setting comes before the mpreg table, or when only the name of the table is wrong', () => {
     expect(failure('above.toml', 'host = "0.0.0.0"\n[mpreg]\nport = 1').key).toBe('host')
     expect(failure('table.toml', '[mpregg]\nport = 1').key).toBe('mpregg')
   })
 
-  it('may hold tables of other programs, which are named in one warning', () => {
+  it('may contain tables of other applications, which are listed in one warning', () => {
     const path = written(
       'shared.toml',
       'title = "x"\n[mpreg]\nport = 1\n[nats]\nport = 4222\n[http.server]\nhost = "a"',
@@ -508,7 +508,7 @@ describe('a settings file with mistakes', () => {
     ])
   })
 
-  it('is refused when settings have become tokens, because they follow the table of tokens', () => {
+  it('is refused when settings are mistaken for tokens because they follow the token table', () => {
     const error = failure('swallowed.toml', '[auth_tokens]\nops = "s3cret"\nlog_level = "DEBUG"')
     expect(error).toMatchObject({ code: 'settings_bad_value', key: 'auth_tokens.log_level' })
     expect(load('meant.toml', '[auth_tokens]\npeers = "s3cret"').warnings.join()).toContain(
@@ -516,7 +516,7 @@ describe('a settings file with mistakes', () => {
     )
   })
 
-  it('is warned when it has no settings at all', () => {
+  it('causes a warning when it has no settings at all', () => {
     expect(load('empty.toml', '# port = 1\n').warnings.join()).toContain('has no settings')
   })
 })

@@ -14,8 +14,8 @@ const federation = (more: object) => ({
   federationConfig: { federationMode: 'explicit_bridging' as const, ...more },
 })
 
-describe('a star in a list', () => {
-  it('is a pattern where names are guarded', () => {
+describe('a * in a list', () => {
+  it('is a wildcard in lists that allow or block names', () => {
     const policy = {
       blockedFunctionsCrossFederation: ['queue_*'],
       allowedFunctionsCrossFederation: ['shop.*'],
@@ -26,7 +26,7 @@ describe('a star in a list', () => {
     expect(problems({ fabricRoutePolicy: { denyTags: ['secret-*'] } })).toBe('accepted')
   })
 
-  it('is refused, with its place, where it would match nothing', () => {
+  it('is refused, with its location, where it would match nothing', () => {
     expect(problems(federation({ explicitBridges: [{ remoteClusterId: 'beta-*' }] }))).toContain(
       'explicitBridges[0].remoteClusterId: "beta-*" has a wildcard',
     )
@@ -41,7 +41,7 @@ describe('a star in a list', () => {
     )
   })
 
-  it('at the end of a namespace says what a namespace means anyway', () => {
+  it('at the end of a namespace is dropped, because a namespace already covers the names below it', () => {
     const { settings } = resolveSettings({
       discoveryResolverNamespaces: ['bank.*', 'shop'],
       discoverySummaryExportNamespaces: ['shop', '*'],

@@ -4,8 +4,8 @@ import { givenByOptions, problemsOfOptions, serverStartOptions } from './options
 import type { SettingsError } from './report.ts'
 import { resolveSettings } from './resolve.ts'
 
-describe('options of server start', () => {
-  it('are all there', () => {
+describe('the options of server start', () => {
+  it('include every expected flag', () => {
     const flags = serverStartOptions().map(({ flags }) => flags.split(' ')[0])
     expect(flags.toSorted()).toEqual(
       [
@@ -45,7 +45,7 @@ describe('options of server start', () => {
     )
   })
 
-  it('know what can be repeated and what can be chosen', () => {
+  it('declare whether they can be repeated and which choices they have', () => {
     const options = serverStartOptions()
     expect(
       options.filter(({ repeatable }) => repeatable).map(({ attribute }) => attribute),
@@ -77,13 +77,13 @@ describe('options of server start', () => {
     })
   })
 
-  it('that were not given leave the defaults, with persistence off', () => {
+  it('that are omitted leave the defaults, with persistence off', () => {
     const { settings, warnings } = operatorSettings({}, { subsystems: new Set() })
     expect(settings).toEqual(resolveSettings({ name: 'MPREG Server' }).settings)
     expect(warnings).toEqual(['this version has no node; without effect: name'])
   })
 
-  it('with a text where a number belongs are refused by name', () => {
+  it('are refused by name if they have text instead of a number', () => {
     try {
       operatorSettings({ options: givenByOptions({ port: 'abc', resource: ['cpu', ' '] }) })
       expect.unreachable()

@@ -16,7 +16,7 @@ function placed(content: string): ResolvedSettings {
 }
 
 describe('paths in a settings file', () => {
-  it('begin at its folder, wherever the node is started', () => {
+  it('are relative to its folder, wherever the node is started', () => {
     const { settings, warnings } = placed(`
       auth_token_file = "tokens"
       fabric_route_key_file = "/etc/keys.json"
@@ -33,7 +33,7 @@ describe('paths in a settings file', () => {
     expect(warnings.join()).not.toContain('current folder')
   })
 
-  it('may begin at the home of the user', () => {
+  it("may start at the user's home directory", () => {
     expect(
       placed('persistence_config.data_dir = "~/state"').settings.persistenceConfig?.dataDir,
     ).toBe(join(homedir(), 'state'))
@@ -42,7 +42,7 @@ describe('paths in a settings file', () => {
     )
   })
 
-  it('stay with what only the current folder has, and say so', () => {
+  it('fall back to the current folder, with a warning, if they exist only there', () => {
     const state = mkdtempSync(join(process.cwd(), 'node_modules/.paths-'))
     try {
       const name = relative(process.cwd(), state)

@@ -45,7 +45,7 @@ expectTypeOf<{
 expectTypeOf<{ port: string }>().not.toExtend<SettingsInput>()
 
 describe('settings from code', () => {
-  it('have the defaults where nothing is given, also as undefined or null', () => {
+  it('use the defaults for values that are omitted, undefined or null', () => {
     const defaults = settingsOf({})
     expect(defaults).toMatchObject({
       host: '127.0.0.1',
@@ -67,7 +67,7 @@ describe('settings from code', () => {
     expect(resolveSettings().settings).toEqual(defaults)
   })
 
-  it('can be given again as they came out', () => {
+  it('can be passed in again after they have been resolved', () => {
     const settings = settingsOf({
       clusterId: 'oslo',
       resources: ['gpu'],
@@ -77,7 +77,7 @@ describe('settings from code', () => {
     expect(settingsOf(settings)).toEqual(settings)
   })
 
-  it('may have the names of wire records in camelCase too, at every level', () => {
+  it('may also use camelCase for the fields of wire records, at every level', () => {
     const { settings } = resolveSettings({
       discoveryPolicyRules: [
         { namespace: 'a', visibilityTenants: ['t'], cutoverWindows: [{ startsAt: 1 }] },
@@ -129,7 +129,7 @@ describe('settings from code', () => {
     expect(problemsOf('x')).toEqual([': expected an object of settings, got the string "x"'])
   })
 
-  it('are never converted', () => {
+  it('are never coerced to another type', () => {
     expect(
       problemsOf({
         port: '8080',
@@ -157,7 +157,7 @@ describe('normalisation', () => {
     })
   })
 
-  it('takes one item for a list of one, everywhere', () => {
+  it('accepts a single item in place of any list', () => {
     const lists = Object.entries(settingFields).filter(
       ([, { kind }]) => kind.repeatable === true && kind.fields === undefined,
     )
@@ -173,7 +173,7 @@ describe('normalisation', () => {
     ).toEqual([{ tenantId: 't1', token: 'tok', scheme: 'bearer' }])
   })
 
-  it('cleans scopes and zones', () => {
+  it('cleans up scopes and zones', () => {
     expect(
       settingsOf({ discoverySummaryExportScope: '' as never }).discoverySummaryExportScope,
     ).toBeNull()
@@ -204,14 +204,14 @@ describe('normalisation', () => {
     ]).toEqual([0, 0, 0])
   })
 
-  it('trims the tenant header; a blank one is none', () => {
+  it('trims the tenant header, and treats a blank one as unset', () => {
     expect(settingsOf({ discoveryTenantHeader: ' X-Tenant ' }).discoveryTenantHeader).toBe(
       'x-tenant',
     )
     expect(settingsOf({ discoveryTenantHeader: ' ' }).discoveryTenantHeader).toBeNull()
   })
 
-  it('takes an unknown link-state or spec mode for the default one, with a warning', () => {
+  it('falls back to the default for an unknown link-state or spec mode, with a warning', () => {
     const { settings, warnings } = resolveSettings({
       fabricLinkStateMode: 'Prefer' as never,
       rpcSpecGossipMode: ' FULL ' as never,
@@ -222,7 +222,7 @@ describe('normalisation', () => {
     ])
   })
 
-  it('reads the log level in any case', () => {
+  it('reads the log level case-insensitively', () => {
     expect(settingsOf({ logLevel: 'debug' as never }).logLevel).toBe('DEBUG')
   })
 
@@ -232,14 +232,14 @@ describe('normalisation', () => {
     ).toBeNull()
   })
 
-  it('lets the key provider be called once a second at most', () => {
+  it('limits key provider refreshes to once a second', () => {
     expect(
       settingsOf({ fabricRouteKeyRefreshIntervalSeconds: 0.1 })
         .fabricRouteKeyRefreshIntervalSeconds,
     ).toBe(1)
   })
 
-  it('takes a function for a key provider', () => {
+  it('accepts a function as a key provider', () => {
     const refresh = () => {}
     const { fabricRouteKeyProvider } = settingsOf({ fabricRouteKeyProvider: refresh })
     expect(fabricRouteKeyProvider?.refresh).toBe(refresh)
@@ -250,7 +250,7 @@ describe('normalisation', () => {
 })
 
 describe('rules across settings', () => {
-  it('refuse a secure listener without certificate, and half a certificate', () => {
+  it('refuse a secure listener without a certificate, and a certificate or key without the other', () => {
     expect(problemsOf({ listen: ['ws://0.0.0.0:1', 'tcps://0.0.0.0:2'] })).toEqual([
       'listen: "tcps://0.0.0.0:2" needs a certificate: set tlsCertFile and tlsKeyFile',
     ])
@@ -271,7 +271,7 @@ describe('rules across settings', () => {
     ).toEqual(['federationConfig: Bridge cannot connect cluster to itself: "oslo"'])
   })
 
-  it('accept all clusters with hubs, unless they say which', () => {
+  it('admit all clusters when hubs are configured, unless the settings say which', () => {
     const fabricHubs = ['ws://hub-1:7400']
     const modeOf = (input: SettingsInput) =>
       resolveSettings(input).settings.federationConfig.federationMode
@@ -289,7 +289,7 @@ describe('rules across settings', () => {
     ])
   })
 
-  it('warn about a federation that is written for another cluster', () => {
+  it('warn about a federation configuration that is written for another cluster', () => {
     expect(
       resolveSettings({ clusterId: 'oslo', federationConfig: { localClusterId: 'moss' } }).warnings,
     ).toEqual(['federationConfig: its local cluster "moss" is not the cluster of the node, "oslo"'])
@@ -303,7 +303,7 @@ describe('rules across settings', () => {
     ])
   })
 
-  it('warn once for each subsystem that is not there, naming what was changed', () => {
+  it('warn once for each missing subsystem, naming the settings that have no effect', () => {
     const subsystems = new Set(['node', 'logging', 'federation', 'pubsub'] as const)
     const input: SettingsInput = {
       clusterId: 'oslo',
@@ -319,8 +319,8 @@ describe('rules across settings', () => {
   })
 })
 
-describe('the settings shown to people', () => {
-  it('have the keys of a file, masked secrets and no functions', () => {
+describe('displayed settings', () => {
+  it('use the keys of a settings file, mask secrets and omit functions', () => {
     const settings = settingsOf({
       authTokens: { ci: 'hunter2' },
       peerApiKey: 'hunter2',
@@ -341,7 +341,7 @@ describe('the settings shown to people', () => {
     expect(Object.keys(shown)).not.toContain('on_port_assigned')
   })
 
-  it('have URLs without what may be a password or a token', () => {
+  it('mask anything in a URL that may be a password or a token', () => {
     const shown = settingsDocument(
       settingsOf({
         peers: ['ws://ada:hunter2@10.0.0.1:7400', 'ws://10.0.0.2:7400'],
@@ -354,7 +354,7 @@ describe('the settings shown to people', () => {
     })
   })
 
-  it('have a collector without what may be a key, and no password in its URL', () => {
+  it("mask anything that may be a collector's key, and never show a password in its URL", () => {
     const shown = settingsDocument(
       settingsOf({ otlpEndpoint: 'http://collector:4318/v1/traces?key=hunter2' }),
     )
@@ -372,7 +372,7 @@ describe('the schema', () => {
     expect(new Set(keys).size).toBe(keys.length)
   })
 
-  it('has defaults that its own checks accept and keep', () => {
+  it('has defaults that its own checks accept unchanged', () => {
     const place = new Place('code')
     forEachField(settingFields, (key, { kind, default: value, required }) => {
       if (required || (value === null && kind.nullable !== true)) return
@@ -381,7 +381,7 @@ describe('the schema', () => {
     expect(place.problems).toEqual([])
   })
 
-  it('has keys that survive the way to the file and back, and a help line for each', () => {
+  it('has keys that survive a round trip through the file format, and a help line for each', () => {
     forEachField(settingFields, (key, { help }) => {
       expect(
         isObject({ [key]: 1 }) && (camelCase(snakeCase(key)) === key || snakeCase(key) === key),

@@ -101,7 +101,7 @@ function messages(text: string, options?: RoutingSettingsOptions): string[] {
 }
 
 describe('routing settings from a document', () => {
-  it('are those that were given, and read the same as in the settings of a node', () => {
+  it('contain what was given, and are parsed in the same way as the settings of a node', () => {
     const { settings, warnings } = readRoutingSettings(JSON.stringify(everything, null, 2), 'json')
     expect(warnings).toEqual([])
     expect(Object.keys(settings)).toHaveLength(Object.keys(everything).length)
@@ -153,7 +153,7 @@ describe('routing settings from a document', () => {
     ])
   })
 
-  it('come back the same from what is shown of them, secrets aside', () => {
+  it('can be read back from their displayed form, apart from secrets', () => {
     const { settings } = readRoutingSettings(JSON.stringify(everything), 'json')
     const shown = settingsDocument(resolveSettings(settings).settings)
     expect(JSON.stringify(shown)).not.toContain(PRIVATE)
@@ -166,7 +166,7 @@ describe('routing settings from a document', () => {
     expect(again.settings).toEqual(settings)
   })
 
-  it('leave out what is not mentioned, and clear what is null or listed to be cleared', () => {
+  it('omit what is not mentioned, and clear what is null or listed under clear', () => {
     expect(readRoutingSettings('{}', 'json').settings).toEqual({})
     const nulls = readRoutingSettings(
       '{"fabric_route_policy": null, "fabric_route_tags": null, "fabric_route_signer": null}',
@@ -184,7 +184,7 @@ describe('routing settings from a document', () => {
     expect(cleared.settings).toEqual(nulls.settings)
   })
 
-  it('may stand in the settings file of the node, whose other settings are left alone', () => {
+  it("may be in the node's settings file, whose other settings are left alone", () => {
     const { settings, warnings } = readRoutingSettings(
       'port = 1\nhost = "a"\nfabric_route_tags = ["x"]',
       'toml',
@@ -195,7 +195,7 @@ describe('routing settings from a document', () => {
     ])
   })
 
-  it('of the node itself is warned of only where it has changed', () => {
+  it("warn about the node's other settings only if those have changed", () => {
     const federation = {
       federation_mode: 'explicit_bridging',
       explicit_bridges: [{ remote_cluster_id: 'moss' }],
@@ -223,7 +223,7 @@ describe('routing settings from a document', () => {
 })
 
 describe('routing settings with mistakes', () => {
-  it('are refused whole: what, where and in which line', () => {
+  it('are refused entirely, with each problem, its key and its line', () => {
     const text = `fabric_route_tags = ["gold"]
 
 [fabric_route_policy]
@@ -266,7 +266,7 @@ cost = 1`
     ])
   })
 
-  it('are refused in JSON with the line too', () => {
+  it('are refused with the line number in JSON too', () => {
     const text = JSON.stringify(
       { fabric_route_policy: { max_hops: 6, deny_tag: ['lab'] } },
       null,
@@ -286,7 +286,7 @@ cost = 1`
     expect(failure('[]', 'json').message).toBe('expected an object of settings, got a list')
   })
 
-  it('never have a private key quoted', () => {
+  it('never have a private key quoted in the error', () => {
     for (const signer of [
       PRIVATE,
       { private_key: PRIVATE.slice(1) },
@@ -299,7 +299,7 @@ cost = 1`
     }
   })
 
-  it('get a hint what they meant', () => {
+  it('get a hint about what was probably meant', () => {
     expect(messages('fabric_route_polcy = 1')).toEqual([
       'fabric_route_polcy: unknown setting, did you mean "fabric_route_policy"? (line 1)',
     ])
@@ -316,7 +316,7 @@ describe('the areas of a policy', () => {
   const policy = (body: string) =>
     `[fabric_link_state_area_policy]\nlocal_areas = ["metro", "core"]\n${body}`
 
-  it('must not be above themselves', () => {
+  it('must not be their own ancestors', () => {
     const at = 'fabric_link_state_area_policy.area_hierarchy'
     expect(messages(policy('area_hierarchy.metro = "metro"'))).toEqual([
       `${at}.metro: is above itself: metro < metro (one of these parents must go) (line 3)`,
@@ -341,7 +341,7 @@ describe('the areas of a policy', () => {
     ).toHaveProperty('fabricLinkStateAreaPolicy')
   })
 
-  it('must exist where a filter names them', () => {
+  it('must exist if a filter names them', () => {
     expect(messages(policy('area_neighbor_filters.metor = ["oslo"]'))).toEqual([
       'fabric_link_state_area_policy.area_neighbor_filters.metor: there is no area "metor", did you mean "metro"? (areas: core, metro) (line 3)',
     ])
@@ -364,13 +364,13 @@ describe('the areas of a policy', () => {
     ['the hierarchy', 'area_hierarchy.metro = "x"', {}],
     ['the default', 'default_area = "x"', {}],
     ['the node', '', { running: resolveSettings({ fabricLinkStateArea: 'x' }).settings }],
-  ])('exist when %s has them', (_name, body, options) => {
+  ])('count as existing when %s names them', (_name, body, options) => {
     expect(() =>
       readRoutingSettings(policy(`${body}\narea_neighbor_filters.x = ["oslo"]`), 'toml', options),
     ).not.toThrow()
   })
 
-  it('may be that of the document', () => {
+  it('may include the area that the document sets for the node', () => {
     expect(() =>
       readRoutingSettings(
         `fabric_link_state_area = "x"\n${policy('area_neighbor_filters.x = ["oslo"]')}`,
@@ -379,7 +379,7 @@ describe('the areas of a policy', () => {
     ).not.toThrow()
   })
 
-  it('are summarised by one filter for each pair, and not into themselves', () => {
+  it('have at most one summary filter per pair, and none from an area to itself', () => {
     const filter = (source: string, target: string) =>
       `[[fabric_link_state_area_policy.summary_filters]]\nsource_area = "${source}"\ntarget_area = "${target}"\n`
     const at = 'fabric_link_state_area_policy.summary_filters'
@@ -429,12 +429,12 @@ describe('registered keys', () => {
     expect(failure(registry(oslo), 'json').message).toBe(message)
   })
 
-  it('may have a primary by the id that follows from its key', () => {
+  it('may name their primary by the id derived from its key', () => {
     const oslo = { primary_key_id: 'route_key_56475aa75463474c', keys: [{ public_key: PUBLIC }] }
     expect(() => readRoutingSettings(registry(oslo), 'json')).not.toThrow()
   })
 
-  it('are read from a file of their own', () => {
+  it('can be read from a separate file', () => {
     const document = everything.fabric_route_key_registry
     expect(readRouteKeys(JSON.stringify(document))).toEqual(document)
     expect(() =>
@@ -449,11 +449,11 @@ describe('registered keys', () => {
   })
 })
 
-describe('settings that do not do what they seem to', () => {
+describe('misleading settings', () => {
   const warningsOf = (input: Parameters<typeof resolveSettings>[0]) =>
     resolveSettings(input).warnings
 
-  it('are pointed out', () => {
+  it('cause a warning', () => {
     expect(
       warningsOf({
         fabricRouteSecurityConfig: { requireSignatures: true, allowEmbeddedKeys: false },
@@ -475,7 +475,7 @@ describe('settings that do not do what they seem to', () => {
     )
   })
 
-  it('do not include the defaults, which pin the keys of the operator', () => {
+  it("do not include the defaults, which pin the operator's keys", () => {
     const { settings, warnings } = resolveSettings()
     expect(warnings).toEqual([])
     expect(settings satisfies Settings).toMatchObject({

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { parseSettings } from './document.ts'
 import type { SettingsError } from './report.ts'
 
-describe('a mistake of syntax in a TOML file', () => {
+describe('a syntax error in a TOML file', () => {
   it.each([
     ['a key that stands twice', 'port = 1\nport = 2', '"port" is there twice (line 2, column 1)'],
     [

@@ -4,24 +4,24 @@ import { describe, expect, it } from 'vitest'
 import type { Path } from './report.ts'
 import { locateInJson, locateInToml } from './value-positions.ts'
 
-describe('lines of a JSON document', () => {
-  it('are those of the values', () => {
+describe('line numbers in a JSON document', () => {
+  it('point to the values', () => {
     const line = locateInJson('{\n "a": 1,\n "b": {\n  "c": [\n   1,\n   {"d\\"e": 2}\n  ]\n }\n}')
     expect(
       [['a'], ['b'], ['b', 'c'], ['b', 'c', 0], ['b', 'c', 1], ['b', 'c', 1, 'd"e']].map(line),
     ).toEqual([2, 3, 4, 5, 6, 6])
   })
 
-  it('are those of what is around a value that is not there', () => {
+  it('point to the enclosing value if a value is missing', () => {
     const line = locateInJson('{\n "a": {\n  "b": 1\n }\n}')
     expect([['a', 'x'], ['a', 'b', 'c'], ['x'], []].map(line)).toEqual([2, 3, undefined, undefined])
   })
 
-  it('are those of the last one where a name stands twice', () => {
+  it('point to the last occurrence of a duplicate key', () => {
     expect(locateInJson('{\n"a": 1,\n"a": 2}')(['a'])).toBe(3)
   })
 
-  it('agree with how a document was printed', () => {
+  it('agree with how the document was printed', () => {
     const document = fc.dictionary(fc.string(), fc.jsonValue({ maxDepth: 3 }), { minKeys: 1 })
     fc.assert(
       fc.property(document, (value) => {
@@ -39,7 +39,7 @@ describe('lines of a JSON document', () => {
   })
 })
 
-describe('lines of a TOML document', () => {
+describe('line numbers in a TOML document', () => {
   it.each<[Path, number]>([
     [['top'], 2],
     [['dotted', 'name'], 3],
@@ -56,7 +56,7 @@ describe('lines of a TOML document', () => {
     [['rows', 1, 'n'], 20],
     [['rows', 1, 'sub', 'z'], 22],
     [['rows', 1, 'absent'], 19],
-  ])('%j is in line %i', (path, expected) => {
+  ])('locate %j in line %i', (path, expected) => {
     const text = `# [comment]
 top = 1 # a = 2
 dotted.name = "x = [1]"
@@ -83,7 +83,7 @@ z = 3`
     expect(locateInToml(text)(path)).toBe(expected)
   })
 
-  it('agree with how a document was printed', () => {
+  it('agree with how the document was printed', () => {
     const scalar = fc.oneof(fc.string(), fc.integer(), fc.boolean())
     const table = fc.dictionary(
       fc.string(),
@@ -110,7 +110,7 @@ z = 3`
     )
   })
 
-  it('end, whatever the text is', () => {
+  it('are computed in finite time for any text', () => {
     const piece = fc.constantFrom(
       '[',
       ']',

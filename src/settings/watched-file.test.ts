@@ -8,7 +8,7 @@ const directory = mkdtempSync(join(tmpdir(), 'mpreg-watched-'))
 afterAll(() => rmSync(directory, { recursive: true }))
 
 describe('a watched file', () => {
-  it('has another version when it was written or replaced, and else the same', () => {
+  it('changes its version only when it is written or replaced', () => {
     const path = join(directory, 'keys.json')
     writeFileSync(path, 'one')
     const file = watchedFile(path)
@@ -22,7 +22,7 @@ describe('a watched file', () => {
     expect([file.version() === second, file.read()]).toEqual([false, 'three'])
   })
 
-  it('that is not there is an error', () => {
+  it('that does not exist is an error', () => {
     const file = watchedFile(join(directory, 'absent'))
     expect(() => file.version()).toThrow(/ENOENT/)
     expect(() => file.read()).toThrow('does not exist')

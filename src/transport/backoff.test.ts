@@ -11,7 +11,7 @@ describe('backoff', () => {
     [6, 15_000],
     [7, 15_000],
     [5000, 15_000],
-  ])('after %i failures waits %i ms at least', (failures, expected) => {
+  ])('after %i failures waits at least %i ms', (failures, expected) => {
     expect(backoffMs(failures, 0)).toBe(expected)
   })
 
@@ -19,7 +19,10 @@ describe('backoff', () => {
     [0, 1000],
     [0.5, 1500],
     [0.999, 1999],
-  ])('spreads over the upper half: chance %f of 2 s gives %i ms', (chance, expected) => {
-    expect(backoffMs(2, chance)).toBe(expected)
-  })
+  ])(
+    'jitters over the upper half of the delay: a random value of %f turns 2 s into %i ms',
+    (chance, expected) => {
+      expect(backoffMs(2, chance)).toBe(expected)
+    },
+  )
 })

@@ -10,7 +10,7 @@ function failing(times: number) {
 }
 
 describe('circuit breaker', () => {
-  it('reports each change of state, with how often it failed', async () => {
+  it('reports each state change with the number of failures', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const lines: string[] = []
     const log: LogScope = {
@@ -54,7 +54,7 @@ describe('circuit breaker', () => {
     expect(breaker.state).toBe('closed')
   })
 
-  it('tries again after the time that was set, the first time too', async () => {
+  it('tries again after the configured time, including the first time', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const breaker = new CircuitBreaker(env.clock, {
       failureThreshold: 1,
@@ -67,13 +67,13 @@ describe('circuit breaker', () => {
     expect(breaker.mayExecute()).toBe(true)
   })
 
-  it('a success while open closes it at once', () => {
+  it('closes immediately on a success while it is open', () => {
     const { breaker } = failing(5)
     breaker.onSuccess()
     expect(breaker.state).toBe('closed')
   })
 
-  it('a failure while half open opens it again', async () => {
+  it('opens again on a failure while it is half open', async () => {
     const { env, breaker } = failing(5)
     await env.advance(60_001)
     breaker.mayExecute()
@@ -95,7 +95,7 @@ describe('circuit breaker', () => {
     expect(breaker.state).toBe('closed')
   })
 
-  it('forgets everything on a fresh connection', () => {
+  it('is reset by a new connection', () => {
     const { breaker } = failing(5)
     breaker.reset()
     expect(breaker.mayExecute()).toBe(true)

@@ -4,7 +4,7 @@ import { ConnectionHealth, EndpointHealth, healthScore } from './health.ts'
 import { latencyShare, steadiness } from './latency-rating.ts'
 
 describe('health score', () => {
-  it('8 successes at 10 ms and 2 failures at 100 ms score between 0.5 and 1, at 80 % success', () => {
+  it('is between 0.5 and 1 for 8 successes at 10 ms and 2 failures at 100 ms, an 80 % success rate', () => {
     const health = new ConnectionHealth(createVirtualEnv({ seed: 1 }).clock)
     for (let i = 0; i < 8; i++) health.record(true, 10)
     for (let i = 0; i < 2; i++) health.record(false, 100)
@@ -15,7 +15,7 @@ describe('health score', () => {
     expect(health.averageLatencyMs()).toBe(28)
   })
 
-  it('is 1 for a connection nobody has used', () => {
+  it('is 1 for an unused connection', () => {
     expect(new ConnectionHealth(createVirtualEnv({ seed: 1 }).clock).score()).toBe(1)
   })
 
@@ -27,7 +27,7 @@ describe('health score', () => {
     [[50], 0.15],
     [[199], 0.15],
     [[200], 0.05],
-  ])('gives latencies %j the share %f', (latencies, share) => {
+  ])('scores the latencies %j as %f', (latencies, share) => {
     expect(latencyShare(latencies)).toBe(share)
   })
 
@@ -48,7 +48,7 @@ describe('health score', () => {
     )
   })
 
-  it('forgives old failures after five minutes, and caches for five seconds', async () => {
+  it('ignores failures older than five minutes, and is cached for five seconds', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const health = new ConnectionHealth(env.clock)
     for (let i = 0; i < 5; i++) health.record(true, 1)
@@ -62,7 +62,7 @@ describe('health score', () => {
 })
 
 describe('endpoint health', () => {
-  it('sums up its connections and forgets those that are gone', () => {
+  it('aggregates its connections and drops those that have closed', () => {
     const env = createVirtualEnv({ seed: 1 })
     const endpoint = new EndpointHealth(env.clock, 'ws://a:1')
     expect(endpoint.snapshot()).toMatchObject({

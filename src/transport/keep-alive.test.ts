@@ -13,7 +13,7 @@ function subject() {
 }
 
 describe('keep-alive', () => {
-  it('watches any number of connections with one timer, and none with none', async () => {
+  it('uses one timer for any number of connections, and no timer when there are none', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const keepAlive = new KeepAlive(env)
     expect(env.pendingTimers).toBe(0)
@@ -34,7 +34,7 @@ describe('keep-alive', () => {
     expect(new Set(due).size).toBeGreaterThan(90)
   })
 
-  it('sweeps as often as the shortest period needs', async () => {
+  it('sweeps as often as the shortest period requires', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const keepAlive = new KeepAlive(env)
     const fast = { ...subject(), pongTimeoutMs: 40 }
@@ -44,7 +44,7 @@ describe('keep-alive', () => {
     expect(fast.sweeps).toHaveLength(10)
   })
 
-  it('does not count time this process stood still', async () => {
+  it('does not count time during which this process was frozen', async () => {
     const env = createVirtualEnv({ seed: 1 })
     let skewMs = 0
     const clock = { wall: env.clock.wall, monotonic: () => env.clock.monotonic() + skewMs }

@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { dialingProgram, programHeader } from './program-header.ts'
 
-describe('the program that a client names when it connects', () => {
-  it('arrives as it was given, whatever characters are in its names', () => {
+describe('the application name that a client sends when it connects', () => {
+  it('arrives unchanged, whatever characters it contains', () => {
     const name = fc.string({ minLength: 1, maxLength: 30, unit: 'grapheme' })
     fc.assert(
       fc.property(name, fc.nat(), name, (program, pid, host) => {
@@ -21,7 +21,7 @@ describe('the program that a client names when it connects', () => {
   })
 
   it.each([undefined, '', 'mailer', 'mailer/x@host', 'mailer/1@%E0%A4%A'])(
-    'is not known from the header %j',
+    'is unknown for the header %j',
     (value) => {
       const headers: Record<string, string> =
         value === undefined ? {} : { 'x-mpreg-program': value }

@@ -45,7 +45,7 @@ function expectGrowingDelays(waits: readonly { readonly atMs: number }[]): void 
 }
 
 describe('reconnector', () => {
-  it('tries again with growing, jittered delays until somebody listens', async () => {
+  it('retries with increasing, jittered delays until the server is listening', async () => {
     const { env, listen, link, waits, texts } = setUp()
     link.start()
     await env.advance(20_000)
@@ -57,7 +57,7 @@ describe('reconnector', () => {
     expect(texts).toEqual(['welcome 1'])
   })
 
-  it('comes back after a loss; a connection that lived starts from the shortest delay', async () => {
+  it('reconnects after a loss, starting from the shortest delay if the connection was stable', async () => {
     const { env, listen, link, accepted, waits, closes, texts } = setUp()
     await listen()
     link.start()
@@ -69,7 +69,7 @@ describe('reconnector', () => {
     expect(texts).toEqual(['welcome 1', 'welcome 2'])
   })
 
-  it('does not hammer a server that drops every newcomer', async () => {
+  it('does not hammer a server that drops every new connection', async () => {
     const { env, listen, link, accepted, waits } = setUp()
     await listen()
     link.start()
@@ -84,7 +84,7 @@ describe('reconnector', () => {
   it.each([
     ['waits', false],
     ['is connected', true],
-  ])('dials no more when it is stopped while it %s', async (_, isListening) => {
+  ])('stops dialing when it is stopped while it %s', async (_, isListening) => {
     const { accepted, env, listen, link } = setUp()
     if (isListening) await listen()
     link.start()

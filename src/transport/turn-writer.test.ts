@@ -59,7 +59,7 @@ async function busyTurn(writer: TurnWriter, sink: Sink): Promise<string[]> {
 }
 
 describe('turn writer', () => {
-  it('sends the first message of a turn at once, the rest together after the promise continuations of that turn', async () => {
+  it("sends the first message of a turn immediately, and the rest together after that turn's promise continuations", async () => {
     const sink = new Sink()
     const writer = new TurnWriter(sink, lengthFraming)
     const early = await busyTurn(writer, sink)
@@ -72,7 +72,7 @@ describe('turn writer', () => {
     ])
   })
 
-  it('puts a whole turn into one write when the turn before was busy, too', async () => {
+  it('puts a whole turn into one write when the previous turn was also busy', async () => {
     const sink = new Sink()
     const writer = new TurnWriter(sink, lengthFraming)
     await busyTurn(writer, sink)
@@ -98,7 +98,7 @@ describe('turn writer', () => {
     expect(sink.texts()).toEqual(['a', 'b'])
   })
 
-  it('hands over a long turn in pieces, so that the other side can begin', async () => {
+  it('writes a long turn in pieces, so that the receiver can start early', async () => {
     const sink = new Sink()
     const writer = new TurnWriter(sink, lengthFraming)
     const text = 'x'.repeat(1000)
@@ -110,7 +110,7 @@ describe('turn writer', () => {
     expect(sink.writes.length).toBeLessThan(130)
   })
 
-  it('gathers full batches for a socket that is behind', async () => {
+  it('collects full batches for a socket that is backed up', async () => {
     const sink = new Sink()
     sink.busy = true
     const writer = new TurnWriter(sink, lengthFraming)
@@ -131,7 +131,7 @@ describe('turn writer', () => {
     expect(sink.texts()).toEqual(texts)
   })
 
-  it('never touches bytes a busy socket still holds', async () => {
+  it('never modifies bytes that a busy socket still holds', async () => {
     const sink = new Sink()
     sink.busy = true
     const writer = new TurnWriter(sink, lengthFraming)
@@ -150,7 +150,7 @@ describe('turn writer', () => {
     expect(sink.texts()).toEqual(texts)
   })
 
-  it('counts what waits', async () => {
+  it('counts buffered bytes', async () => {
     const sink = new Sink()
     sink.busy = true
     const writer = new TurnWriter(sink, lengthFraming)

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { isWildcardHost, parseDialUrl, withoutQuery } from './url.ts'
 
 describe('URLs to dial', () => {
-  it('take the scheme in any case', () => {
+  it('accept the scheme in upper or lower case', () => {
     expect(parseDialUrl('WS://Host:1/x?y')).toMatchObject({ scheme: 'ws', host: 'host', port: 1 })
     expect(parseDialUrl('tcpS://[::1]:2')).toMatchObject({ scheme: 'tcps', host: '::1', port: 2 })
     expect(parseDialUrl('wss://host').port).toBe(443)
@@ -38,11 +38,11 @@ describe('URLs to dial', () => {
 
 describe('an address', () => {
   it.each(['0.0.0.0', '::', '[::]', '', '*', '0:0:0:0:0:0:0:0'])(
-    'that means every interface can not be dialled: %j',
+    'that stands for all interfaces cannot be dialled: %j',
     (host) => expect(isWildcardHost(host)).toBe(true),
   )
 
-  it.each(['10.0.0.0', '::1'])('of one interface can: %s', (host) =>
+  it.each(['10.0.0.0', '::1'])('of a single interface can be dialled: %s', (host) =>
     expect(isWildcardHost(host)).toBe(false),
   )
 })

@@ -18,12 +18,12 @@ function reached(file: URL, seen = new Set<string>()): Set<string> {
 const packages = (entry: string) =>
   [...reached(new URL(entry, import.meta.url))].filter((name) => !name.startsWith('file:'))
 
-describe("the browser's part of wire", () => {
-  it('reaches no validator and nothing of Node.js', () => {
+describe('the browser entry point of wire', () => {
+  it('imports no validator and no Node.js module', () => {
     expect(packages('./browser.ts')).toEqual([])
   })
 
-  it('is separated from the whole by the same walk', () => {
+  it('differs from the full entry point, in which the same check finds the validator', () => {
     expect(packages('./index.ts')).toContain('typebox')
   })
 })

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest'
 import { FrameError } from './errors.ts'
 import { parseFrame } from './frame.ts'
 
-describe('the first look at a frame', () => {
-  it('hands over the parsed object', () => {
+describe('parsing a frame', () => {
+  it('returns the parsed object', () => {
     expect(parseFrame(' {"role":"rpc","u":"q1"}\n')).toEqual({ role: 'rpc', u: 'q1' })
   })
 
@@ -14,12 +14,12 @@ describe('the first look at a frame', () => {
     },
   )
 
-  it('says so in one line that repeats nothing of the frame', () => {
+  it('reports invalid JSON in one line that quotes nothing from the frame', () => {
     expect(() => parseFrame('{"token":"secret"\n')).toThrow(/^the frame is not JSON$/)
   })
 
   it.each(['[]', '[{"role":"rpc"}]', 'null', '7', '"rpc"', 'true'])(
-    'refuses %s, which is no object',
+    'refuses %s, which is not an object',
     (text) => {
       expect(() => parseFrame(text)).toThrow(/^the frame is not a JSON object$/)
     },

@@ -35,7 +35,7 @@ describe('a traceparent', () => {
     expect(context !== undefined).toBe(isOne)
   })
 
-  it('can stand in JSON as it is, whatever it was', () => {
+  it('can be embedded in JSON without escaping, whatever the input was', () => {
     fc.assert(
       fc.property(fc.string(), (more) => {
         const context = traceContextOf({ traceparent: `${PARENT.replace('00', '01')}-${more}` })
@@ -45,14 +45,14 @@ describe('a traceparent', () => {
     )
   })
 
-  it('says whether its trace is recorded', () => {
+  it('says whether its trace is sampled', () => {
     expect(isSampled(CONTEXT)).toBe(true)
     expect(isSampled({ ...CONTEXT, traceparent: PARENT.replace(/01$/, '02') })).toBe(false)
   })
 })
 
 describe('the trace context of a request frame', () => {
-  it('is read back as it was written, and never fails a request', () => {
+  it('survives a round trip, and never makes a request fail', () => {
     const text = encodeRpcRequest('u', [{ name: 'a', fun: 'f' }], undefined, {
       ...CONTEXT,
       tracestate: 'x="1"',
@@ -68,7 +68,7 @@ describe('the trace context of a request frame', () => {
     expect(decodeRpcRequest(JSON.parse(odd), odd).trace).toBeUndefined()
   })
 
-  it('is not there without a trace', () => {
+  it('is omitted when there is no trace', () => {
     expect(encodeRpcRequest('u', [{ name: 'a', fun: 'f' }])).toBe(
       '{"role":"rpc","cmds":[{"name":"a","fun":"f"}],"u":"u"}',
     )
@@ -76,7 +76,7 @@ describe('the trace context of a request frame', () => {
 })
 
 describe('the trace context of a publication', () => {
-  it('stands among the headers of its message, which stay as they are', () => {
+  it('is read from the headers of its message, which stay unchanged', () => {
     const headers = `{"traceparent":"${PARENT}","n":1.0}`
     const text = `{"role":"pubsub-publish","message":{"topic":"t","payload":1,"timestamp":1.5,"message_id":"m","publisher":"p","headers":${headers}},"u":"1"}`
     const { message } = decodePublish(JSON.parse(text), text)
@@ -88,7 +88,7 @@ describe('the trace context of a publication', () => {
 describe('the trace context in metadata', () => {
   const others = fc.dictionary(fc.string(), fc.jsonValue(), { maxKeys: 5 })
 
-  it('is read back as it was written, and leaves all other members as they were', () => {
+  it('survives a round trip, and leaves all other members unchanged', () => {
     fc.assert(
       fc.property(others, fc.boolean(), (members, hasHops) => {
         const context = {
@@ -111,7 +111,7 @@ describe('the trace context in metadata', () => {
     )
   })
 
-  it('keeps numbers of others as they are spelt', () => {
+  it('keeps the numbers in other members as written', () => {
     const written = withTraceContext(
       new RawJson('{"deadline_ms": 30.0,"big":18446744073709551615}'),
       CONTEXT,
@@ -121,14 +121,14 @@ describe('the trace context in metadata', () => {
     )
   })
 
-  it('is none where the metadata are no JSON, or only look as if they had one', () => {
+  it('is absent if the metadata is not JSON, or only appears to contain one', () => {
     expect(traceContextIn(new RawJson('{"traceparent":'))).toBeUndefined()
     expect(traceContextIn(new RawJson('{"x":"traceparent"}'))).toBeUndefined()
     expect(traceHopsIn(new RawJson('{"trace_hops":[1,]}'))).toBeUndefined()
     expect(traceHopsIn(new RawJson('{"trace_hops":7}'))).toBeUndefined()
   })
 
-  it('drops reports that have grown beyond all measure, not the message', () => {
+  it('drops oversized hop reports, but not the message', () => {
     const metadata = new RawJson(
       `{"traceparent":"${PARENT}","trace_hops":["${'x'.repeat(70_000)}"]}`,
     )
@@ -136,8 +136,8 @@ describe('the trace context in metadata', () => {
   })
 })
 
-describe('the reports in an answer', () => {
-  it('are one more member at its end', () => {
+describe('the hop reports in an answer', () => {
+  it('are appended as one more member', () => {
     expect(answerWithHops('{"r":{"a":1.0},"error":null,"u":"1"}', '[{"node":"x"}]')).toBe(
       '{"r":{"a":1.0},"error":null,"u":"1","trace":[{"node":"x"}]}',
     )
@@ -150,12 +150,12 @@ describe('the traced calls of a bundle', () => {
     { call: 7, command: 'a "quoted" name', metadata: new RawJson('{"trace_hops":[]}') },
   ]
 
-  it('are those that were put there', () => {
+  it('survive a round trip', () => {
     expect(bundledTracesIn(metadataOfTraces(traces), 8)).toEqual(traces)
     expect(bundledTracesIn(metadataOfTraces(traces.slice(0, 1)), 8)).toEqual(traces.slice(0, 1))
   })
 
-  it('are the same whatever the layout', () => {
+  it('are read the same regardless of whitespace', () => {
     const plain = metadataOfTraces([
       { call: 3, command: 'add', metadata: new RawJson(`{"traceparent":"${PARENT}"}`) },
       { call: 5, command: 'sub', metadata: new RawJson(`{"traceparent":"${PARENT}"}`) },
@@ -176,7 +176,7 @@ describe('the traced calls of a bundle', () => {
     [
       `{"traces":[${Array.from({ length: 9 }, () => '{"call":0,"command":"x","metadata":{}}').join()}]}`,
     ],
-  ])('are none in %s', (text) => {
+  ])('are absent in %s', (text) => {
     expect(bundledTracesIn(new RawJson(text), 8)).toEqual([])
   })
 })

@@ -43,7 +43,7 @@ const allowing = (id: string): SettingsInput['federationConfig'] => ({
 
 describe('nodes of one cluster', () => {
   it.skipIf(isSkipped(dnsRegistry))(
-    'start alone where the DNS lists only those that run, keep asking, and merge',
+    'start alone when the DNS lists only running nodes, keep querying it, and merge',
     async () => {
       const { config, list } = await opened(dnsRegistry)
       const peers = [`dns+srv://_mpreg._tcp.shop.test?server=127.0.0.1:${config.resolverPort}`]
@@ -79,7 +79,7 @@ describe('nodes of one cluster', () => {
 })
 
 describe('clusters', () => {
-  it('that register themselves and allow each other are linked, and say where they found each other', async () => {
+  it('link up when they register themselves and allow each other, and report where they found each other', async () => {
     const { config, consul } = await opened(consulRegistry)
     const autoDiscovery = {
       backends: [{ ...config, register: true } as const],
@@ -133,7 +133,7 @@ describe('clusters', () => {
     expect(listed()).toEqual(['alpha'])
   })
 
-  it('that were found and are refused are named by the doctor, with whose rule it is', async () => {
+  it("are reported by the doctor when they are discovered but refused, along with which side's rule refused them", async () => {
     const { config, list } = await opened(fileRegistry)
     const strict = await started({ clusterId: 'strict' })
     await list([portOf(strict)])

@@ -71,7 +71,7 @@ const kinds: readonly (readonly [string, () => Promise<Registry>])[] = [
 
 describe.each(kinds)('%s as a source', (_, open) => {
   it.skipIf(isSkipped(open))(
-    'control plane, better 36: lists what is there, also after it was away, and keeps its last list meanwhile',
+    'control plane, better 36: lists the current entries, keeps its last list during an outage, and recovers afterwards',
     async () => {
       const registry = await opened(open)
       await registry.list([7401, 7402])
@@ -99,7 +99,7 @@ describe.each(kinds)('%s as a source', (_, open) => {
   // DNS and etcd are skipped: resolvers do not pass on malformed DNS replies, and the real etcd
   // always answers correctly.
   it.skipIf(open === dnsRegistry || open === etcdRegistry)(
-    'that answers nonsense is counted and logged once',
+    'counts malformed answers and logs them once',
     async () => {
       const registry = await opened(open)
       await registry.list([7401])
@@ -114,8 +114,8 @@ describe.each(kinds)('%s as a source', (_, open) => {
   )
 })
 
-describe('answers that come in parts', () => {
-  it('of Kubernetes are put together, also when a page was forgotten in between', async () => {
+describe('answers that arrive in several parts', () => {
+  it('are assembled from Kubernetes pages, even if a page expires in between', async () => {
     const { config, kubernetes, list } = await opened(kubernetesRegistry)
     await list([1, 2, 3, 4, 5])
     const { lists } = finding(config)
@@ -127,7 +127,7 @@ describe('answers that come in parts', () => {
     expect(kubernetes().lists).toBeGreaterThan(1)
   })
 
-  it('of Kubernetes leave out what is not ready', async () => {
+  it('omit Kubernetes endpoints that are not ready', async () => {
     const { config, kubernetes } = await opened(kubernetesRegistry)
     const ready = (isReady: boolean) => ({
       addresses: ['127.0.0.1'],
@@ -142,7 +142,7 @@ describe('answers that come in parts', () => {
   })
 
   it.skipIf(isSkipped(etcdRegistry))(
-    'of etcd are used without the entries that are no clusters',
+    'skip etcd entries that do not describe a cluster',
     async () => {
       const { config, list, put } = await opened(etcdRegistry)
       await list([7401])
@@ -157,7 +157,7 @@ describe('answers that come in parts', () => {
     },
   )
 
-  it.skipIf(isSkipped(etcdRegistry))('of etcd are read page after page', async () => {
+  it.skipIf(isSkipped(etcdRegistry))('are read from etcd page by page', async () => {
     const { config, list } = await opened(etcdRegistry)
     const ports = Array.from({ length: 450 }, (_, index) => 1000 + index)
     await list(ports)
@@ -165,7 +165,7 @@ describe('answers that come in parts', () => {
   })
 
   it.skipIf(isSkipped(dnsRegistry)).each([false, true])(
-    'of the DNS are asked for over TCP where they do not fit (from the start: %s)',
+    'are requested from the DNS over TCP if they are too large for UDP (TCP from the start: %s)',
     async (useTcp) => {
       const { config, list } = await opened(() => dnsRegistry({ useTcp }))
       const ports = Array.from({ length: 100 }, (_, index) => 1000 + index)
@@ -175,8 +175,8 @@ describe('answers that come in parts', () => {
   )
 })
 
-describe('a name server that answers for one family of addresses only', () => {
-  it('is used for that one', async () => {
+describe('a name server that answers for only one address family', () => {
+  it('is still used for that family', async () => {
     const server = createSocket('udp4')
     ends.push(() => server.close())
     server.on('message', (message, { address, port }) => {
@@ -201,8 +201,8 @@ describe('a name server that answers for one family of addresses only', () => {
   })
 })
 
-describe.skipIf(isSkipped(dnsRegistry))('the DNS', () => {
-  it('is asked at a server that has a name, and believed when it has no such service (RFC 2782)', async () => {
+describe.skipIf(isSkipped(dnsRegistry))('the DNS source', () => {
+  it('queries a server given by host name, and accepts its answer that the service does not exist (RFC 2782)', async () => {
     const { config, list } = await opened(dnsRegistry)
     await list([7401])
     await finding({ ...config, resolverHost: 'localhost' }).lists(7401)
@@ -213,7 +213,7 @@ describe.skipIf(isSkipped(dnsRegistry))('the DNS', () => {
 })
 
 describe.skipIf(isSkipped(etcdRegistry))('etcd with access control', () => {
-  it('admits a user again after its tokens have ended, and says who is not admitted', async () => {
+  it('authenticates a user again after its tokens have expired, and names a user that is rejected', async () => {
     const registry = await opened(etcdRegistry)
     await registry.secure('s3cret')
     const { signal } = new AbortController()
@@ -233,7 +233,7 @@ describe.skipIf(isSkipped(etcdRegistry))('etcd with access control', () => {
 })
 
 describe('Consul', () => {
-  it('is asked to wait for changes, and asked anew when its index falls', async () => {
+  it('is watched with blocking queries, and queried from scratch when its index goes backwards', async () => {
     const { config, consul, list } = await opened(consulRegistry)
     await list([7401])
     const { lists, status } = finding({ ...config, discoveryInterval: 600 })
@@ -252,7 +252,7 @@ describe('Consul', () => {
 })
 
 describe('a registration', () => {
-  it('at a server with a list succeeds with each status of success (RFC 9110, 15.3)', async () => {
+  it('with an HTTP registry succeeds on every success status (RFC 9110, 15.3)', async () => {
     const statuses = [201, 202, 204, 404, 500]
     const server = createServer((request, response) => {
       request.resume()
@@ -284,7 +284,7 @@ describe('a registration', () => {
     ['etcd', etcdRegistry],
   ] as const
   it.each(registries.filter(([, open]) => !isSkipped(open)))(
-    'in %s is that of one node, until it withdraws or is gone',
+    'in %s belongs to one node until that node withdraws it or goes down',
     async (_, open) => {
       const { config } = await opened<Registry>(open)
       const source = () => openSource({ ...config, registrationTtl: 1 }, sourceIo)

@@ -42,9 +42,9 @@ async function bundle(names = '*') {
   return output[0]
 }
 
-describe('the bundle for pages', () => {
+describe('the browser bundle', () => {
   it.each(Object.entries(LIMITS))(
-    'needs nothing of Node.js, carries no validators, and is small: %s',
+    'has no Node.js dependencies, includes no validators, and is small: %s',
     async (what, limits) => {
       const { code, imports, dynamicImports, moduleIds } = await bundle(limits.names)
       expect([...imports, ...dynamicImports]).toEqual([])
@@ -62,7 +62,7 @@ describe('the bundle for pages', () => {
   )
 })
 
-describe.skipIf(skipBrowser)('in a page', () => {
+describe.skipIf(skipBrowser)('in a browser', () => {
   let browser: Browser
   let site: Server
   let page: Page
@@ -104,7 +104,7 @@ describe.skipIf(skipBrowser)('in a page', () => {
     site?.close()
   })
 
-  it('calls, runs graphs, and gets typed errors', async () => {
+  it('calls functions, runs dependency graphs, and gets typed errors', async () => {
     const outcome = await page.evaluate(async (url) => {
       const { CommandNotFoundError, connect } = globalThis.mpreg
       const client = await connect(url)
@@ -150,7 +150,7 @@ describe.skipIf(skipBrowser)('in a page', () => {
     expect(payloads).toEqual(['before', { n: 1 }])
   })
 
-  it('comes back with its subscriptions when the node is restarted', async () => {
+  it('reconnects and restores its subscriptions when the node restarts', async () => {
     await page.evaluate(async (url) => {
       const states: string[] = []
       const received: unknown[] = []
@@ -186,7 +186,7 @@ describe.skipIf(skipBrowser)('in a page', () => {
     })
   })
 
-  it('shows its token, and is refused without', async () => {
+  it('sends its token, and is refused without one', async () => {
     const guarded = await startNode({ authTokens: { page: 'a token with spaces & more' } })
     try {
       const outcome = await page.evaluate(async (url) => {
@@ -206,7 +206,7 @@ describe.skipIf(skipBrowser)('in a page', () => {
     }
   })
 
-  it('says what a page can not do', async () => {
+  it('explains what a browser cannot do', async () => {
     const messages = await page.evaluate(async () => {
       const message = (error: Error) => error.message
       const { connect } = globalThis.mpreg

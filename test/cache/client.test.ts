@@ -29,7 +29,7 @@ describe('client.cache', () => {
     await node.stop()
   })
 
-  it('stores, reads, lists and removes values, which the node itself has too', async () => {
+  it("stores, reads, lists and removes values in the node's own cache", async () => {
     const { cache } = client
     expect(await cache.get('session:42')).toBeUndefined()
     await cache.put('session:42', { user: 'Ada' }, { ttlSeconds: 60, tags: ['web'] })
@@ -46,7 +46,7 @@ describe('client.cache', () => {
     expect(await cache.invalidate('session')).toBe(1)
   })
 
-  it('keeps the order of what is asked in one turn', async () => {
+  it('keeps the order of operations issued in the same event loop turn', async () => {
     const { cache } = client
     const before = cache.put('turn:a', 1)
     const [first, second, gone] = [
@@ -63,7 +63,7 @@ describe('client.cache', () => {
     ])
   })
 
-  it('changes values only as they were expected', async () => {
+  it('applies conditional changes only if the current value is the expected one', async () => {
     const { cache } = client
     expect([
       await cache.putIfAbsent('lock:a', 'me', { ttlSeconds: 60 }),
@@ -76,7 +76,7 @@ describe('client.cache', () => {
     expect(await cache.extend('lock:a', 60)).toBe(false)
   })
 
-  it('keeps tags and dependencies of values that it changes', async () => {
+  it('keeps the tags and dependencies of the values that it changes', async () => {
     const { cache } = client
     const isThere = async (key: string) => (await cache.get(key)) !== undefined
     await cache.put('rate:usd', 1)
@@ -146,7 +146,7 @@ describe('client.cache', () => {
     )
   })
 
-  it('refuses what can not be cached, before or after it was sent', async () => {
+  it('rejects what cannot be cached, either in the client or at the node', async () => {
     const { cache } = client
     await expect(cache.put('nowhere', 1)).rejects.toThrow(InvalidOptionError)
     await expect(cache.put('a:b', null)).rejects.toThrow('delete the entry instead')
@@ -158,7 +158,7 @@ describe('client.cache', () => {
     await expect(cache.get('a:b', { consistency: 'strong' })).rejects.toThrow('cache_members')
   })
 
-  it('says how a node gets a cache, and a client of a cluster finds one that has it', async () => {
+  it('explains how to enable the cache on a node without one, while a cluster client finds a node that has one', async () => {
     const without = await createNode({ ...settings, peers: [node.url] })
     await without.start()
     const other = await connect(without.url)

@@ -13,7 +13,7 @@ describe.each([
   ['with cache_members', { ...settings, cacheMembers }],
   ['without cache_members', settings],
 ])('an entry that clients of three nodes change, %s', (_name, given) => {
-  it('has one winner, loses nothing, and shows each client what it has done', async () => {
+  it('has one winner, loses no update, and lets each client read its own writes', async () => {
     using fabric = await createTestFabric({ nodes: 3, seed: 1, settings: given })
     await fabric.until(() => fabric.converged(), 10_000)
     const caches = await Promise.all(
@@ -48,7 +48,7 @@ describe.each([
   })
 })
 
-describe('while the node that decides about an entry is away', () => {
+describe('while the node that decides on an entry is unreachable', () => {
   const away = async (given: object) => {
     const fabric = await createTestFabric({ nodes: 3, seed: 1, settings: given })
     await fabric.until(() => fabric.converged(), 10_000)
@@ -66,7 +66,7 @@ describe('while the node that decides about an entry is away', () => {
     return { fabric, added: await addToAll() }
   }
 
-  it('nobody else changes it if cache_members names that node', async () => {
+  it('no other node changes the entry if cache_members lists the unreachable node', async () => {
     const { added, fabric } = await away({ ...settings, cacheMembers })
     using _ = fabric
     const refused = added.filter((one) => one !== 2)
@@ -77,7 +77,7 @@ describe('while the node that decides about an entry is away', () => {
     expect(await fabric.settle(cache.get(latest, { consistency: 'strong' }))).toBe(2)
   })
 
-  it('another one goes on with what is left of it without cache_members', async () => {
+  it('another node continues from the remaining copies if cache_members is not set', async () => {
     const { added, fabric } = await away(settings)
     using _ = fabric
     expect(new Set(added)).toEqual(new Set([2]))

@@ -4,8 +4,8 @@ import { createTestFabric } from '../../src/testing.ts'
 
 const settings = { gossipInterval: 0.5, enableDefaultCache: true, cacheCapacityMb: 8 }
 
-describe('events of the caches of a fabric', () => {
-  it('reach subscribers of all nodes once, whichever node decides about the entry', async () => {
+describe('cache events in a fabric', () => {
+  it('reach the subscribers on all nodes once, whichever node decides on the entry', async () => {
     const cacheMembers = [0, 1, 2].map((index) => `ws://n${index}:7000`)
     using fabric = await createTestFabric({
       nodes: 3,
@@ -39,7 +39,7 @@ describe('events of the caches of a fabric', () => {
     )
   })
 
-  it('invalidate entries of other clusters, where these allow it', async () => {
+  it('invalidate entries in other clusters if those clusters allow it', async () => {
     const inClusters = (index: number) => ({
       ...settings,
       clusterId: `c${index}`,

@@ -75,7 +75,7 @@ describe('a missing value that 1,000 callers on ten nodes ask for', () => {
     }
   })
 
-  it('is not kept if another node invalidates it while it is loaded', async () => {
+  it('is not cached if another node invalidates it while it is being loaded', async () => {
     await using fabric = await createSocketFabric({
       nodes: 2,
       settings: { enableDefaultCache: true, cacheCapacityMb: 8 },
@@ -105,7 +105,7 @@ describe('a missing value that 1,000 callers on ten nodes ask for', () => {
 })
 
 describe('a value that changes at one node while another one loads it', () => {
-  it('is loaded again for who asks later, and never kept as it was before', async () => {
+  it('is loaded again for later callers, and the old value is never cached', async () => {
     using fabric = await createTestFabric({
       nodes: 3,
       seed: 1,

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { type Call, createNode, type Node } from '../../src/index.ts'
 import { createSocketFabric } from '../../src/testing.ts'
 
-describe('a function whose results are kept', () => {
+describe('a function with cached results', () => {
   it('runs once for equal arguments, however they are passed and whichever node runs it', async () => {
     const runs: string[] = []
     const price = (item: string, options: unknown = null) => {
@@ -37,7 +37,7 @@ describe('a function whose results are kept', () => {
     expect(runs).toEqual(['pear', 'pear', 'plum'])
   })
 
-  it('asks who may call before it looks, and what a result depends on', async () => {
+  it('authorizes the caller before the cache lookup, and requires a cache key if the result can depend on the caller', async () => {
     const node = await createNode({
       host: '127.0.0.1',
       port: 0,

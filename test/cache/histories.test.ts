@@ -15,15 +15,15 @@ const operation = (
   endMs,
 })
 
-describe('histories of a cluster of caches', () => {
+describe('histories of a cache cluster', () => {
   it.each([1, 2, 3, 4, 5, 6])(
-    'have an order, and end with equal copies (seed %i)',
+    'are linearizable and end with identical replicas (seed %i)',
     async (seed) => {
       expect(await faultsOf({ seed })).toEqual([])
     },
   )
 
-  it('show a home that believes copies of others after its restart', async () => {
+  it('expose a home node that trusts the copies of other nodes after its restart', async () => {
     const found: string[] = []
     // One of the first seeds exposes the fault. If the order of events changes, a later seed will.
     for (let seed = 13; seed <= 200 && found.length === 0; seed++)
@@ -31,7 +31,7 @@ describe('histories of a cluster of caches', () => {
     expect(found[0]).toMatch(/^the strong operations on .* have no order$/)
   })
 
-  it('are judged by when operations began and ended', () => {
+  it('are checked against the start and end times of their operations', () => {
     const written = [operation('write', 'a', 0, 1), operation('write', 'b', 2, 3)]
     expect(keysOutOfOrder([...written, operation('read', 'b', 4, 5)])).toEqual([])
     expect(keysOutOfOrder([...written, operation('read', 'a', 4, 5)])).toEqual(['k'])

@@ -9,11 +9,11 @@ describe.each([
   ['two hours', 2 * HOUR],
   ['a day', 24 * HOUR],
   ['a year', 365 * 24 * HOUR],
-])('the time to live of an entry, if a clock is set by %s', (_name, seconds) => {
+])('the time to live of an entry when a clock is changed by %s', (_name, seconds) => {
   it.each([
     ['ahead', seconds],
     ['back', -seconds],
-  ])('is as long as ever (%s)', async (_direction, jump) => {
+  ])('is unaffected (%s)', async (_direction, jump) => {
     const caches = simulateCaches({ nodes: 2, members: () => [] })
     const { time } = caches
     const [set, other] = [caches.node(0).cache, caches.node(1).cache]

@@ -37,7 +37,7 @@ const ask = async (members: string) =>
 const EURUSD = '"key":{"namespace":"fx","identifier":"eurusd"}'
 
 describe('requests to the cache', () => {
-  it('get, put and get again, a value that is missing, an unknown operation', async () => {
+  it('handle get, put, a repeated get, a missing value and an unknown operation', async () => {
     const miss = await ask(`"operation":"get",${EURUSD}`)
     expect(miss).toMatchObject({ role: 'cache-response', u: 'r1', version: '2.0', status: 'miss' })
     expect(miss).not.toHaveProperty('error_message')
@@ -68,7 +68,7 @@ describe('requests to the cache', () => {
     })
   })
 
-  it('lists, counts, deletes and invalidates', async () => {
+  it('list, count, delete and invalidate entries', async () => {
     await ask(`"operation":"get",${EURUSD}`)
     await ask(`"operation":"put",${EURUSD},"value":1.1`)
     await ask(`"operation":"get",${EURUSD}`)
@@ -96,7 +96,7 @@ describe('requests to the cache', () => {
     })
   })
 
-  it('sends the bare value to who wants no metadata, from the same entries', async () => {
+  it('return the bare value of the same entries if the client wants no metadata', async () => {
     const short = '"options":{"include_metadata":false}'
     expect(await answerTo(`"operation":"get",${EURUSD},${short}`)).toBe(
       `{"role":"cache-response","u":"r${asked}","status":"miss"}`,
@@ -107,7 +107,7 @@ describe('requests to the cache', () => {
     )
   })
 
-  it('reads and stores many values in one frame, and answers later what takes longer', async () => {
+  it('read and store many values in one frame, with separate later replies for slower operations', async () => {
     const many = await answerTo(
       '"operation":"many","requests":[["fx:a",[1.0]],"fx:a",["fx:b","x",60],"fx:none","bad",["fx:a",null],"fx:"]',
     )
@@ -145,7 +145,7 @@ describe('requests to the cache', () => {
     })
   })
 
-  it('says what is wrong with a request, and goes on', async () => {
+  it('get an explanation if they are invalid, and later requests still work', async () => {
     await ask(`"operation":"put",${EURUSD},"value":1.1`)
     expect(await ask('"operation":"get"')).toMatchObject({
       error_message: expect.stringContaining('the namespace of a cache key must be'),

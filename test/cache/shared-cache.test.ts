@@ -7,7 +7,7 @@ const key = { namespace: 'quotes', identifier: 'eurusd' }
 const settings = { gossipInterval: 0.5, enableDefaultCache: true, cacheCapacityMb: 8 }
 
 describe('the caches of a fabric', () => {
-  it('find one another, and show a change of one in all', async () => {
+  it('find one another, and all show a change that is made in one', async () => {
     using fabric = await createTestFabric({ nodes: 4, seed: 1, settings })
     await fabric.until(() => fabric.converged(), 10_000)
     const caches = [0, 1, 2, 3].map((index) => fabric.node(index).cache)
@@ -23,7 +23,7 @@ describe('the caches of a fabric', () => {
     expect(await readAll()).toEqual(Array(4).fill(undefined))
   })
 
-  it('decide about strong operations at one node each', async () => {
+  it('have a single node decide each strong operation', async () => {
     const cacheMembers = [0, 1, 2].map((index) => `ws://n${index}:7000`)
     using fabric = await createTestFabric({
       nodes: 3,

@@ -33,7 +33,7 @@ async function restart(): Promise<NonNullable<Node['cache']>> {
   return node.cache
 }
 
-it('has its entries after a restart, and not what was deleted', async () => {
+it('keeps its entries across a restart, and deleted entries stay deleted', async () => {
   const key = (identifier: string) => ({ namespace: 'n', identifier })
   const before = await restart()
   for (const identifier of ['a', 'b', 'c'])

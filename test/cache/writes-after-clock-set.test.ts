@@ -8,7 +8,7 @@ describe.each([
   ['two hours', 2 * HOUR],
   ['a day', 24 * HOUR],
   ['a year', 365 * 24 * HOUR],
-])('what is written after a clock was %s ahead', (_name, seconds) => {
+])('a write after a clock was %s ahead', (_name, seconds) => {
   async function written() {
     const caches = simulateCaches({ nodes: 5, members: () => [] })
     const { time } = caches
@@ -27,7 +27,7 @@ describe.each([
     return { caches, time, settled, readAll, other: holdsNothing.cache }
   }
 
-  it('wins at every node, though its writer has not seen what was there', async () => {
+  it('wins on every node, even if the writer has not seen the previous value', async () => {
     const { other, readAll, settled, time } = await written()
     await settled(other.put('n:a', 'later'))
     expect(await readAll('n:a')).toEqual(Array(5).fill('later'))
@@ -35,20 +35,20 @@ describe.each([
     expect(await readAll('n:a')).toEqual(Array(5).fill('later'))
   })
 
-  it('wins also much later', async () => {
+  it('also wins much later', async () => {
     const { other, readAll, settled, time } = await written()
     await time.advance(1.75 * HOUR * 1000)
     await settled(other.put('n:a', 'later'))
     expect(await readAll('n:a')).toEqual(Array(5).fill('later'))
   })
 
-  it('is invalidated with all that is older', async () => {
+  it('is invalidated together with all older writes', async () => {
     const { other, readAll, settled } = await written()
     await settled(other.invalidate('n'))
     expect(await readAll('n:a')).toEqual(Array(5).fill(undefined))
   })
 
-  it('is found by nodes that were out of reach', async () => {
+  it('reaches nodes that were unreachable at the time', async () => {
     const { caches, readAll, settled, time } = await written()
     await settled(caches.node(0).cache.put('n:b', 'before'))
     await readAll('n:b')

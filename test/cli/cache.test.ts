@@ -20,7 +20,7 @@ afterAll(() => Promise.all([node.stop(), bare.stop()]))
 const cache = (...args: string[]) => mpreg(['cache', ...args], { MPREG_URL: node.url })
 
 describe('mpreg cache', () => {
-  it('is short for people, complete as JSON, and keeps numbers as they were written', async () => {
+  it('prints short output for people and complete output as JSON, and keeps numbers as they were written', async () => {
     expect(await cache('put', 'fx:eurusd', '{"bid":1.0}', '--ttl', '60')).toMatchObject({
       code: 0,
       stdout: 'Stored fx:eurusd for 60 s.\n',
@@ -39,7 +39,7 @@ describe('mpreg cache', () => {
     })
   })
 
-  it('says what to do when there is no entry, no such key, or no cache', async () => {
+  it('says what to do if the entry is missing, the key is invalid, or the node has no cache', async () => {
     expect(await cache('get', 'fx:none')).toMatchObject({
       code: 1,
       stderr: 'There is no fx:none.\nmpreg explain cache fx:none shows why.\n',

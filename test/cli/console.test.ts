@@ -64,7 +64,7 @@ describe('a script', () => {
     )
   })
 
-  it('changes something, says which record it has, and takes it back with no', async () => {
+  it('makes a change, prints its audit record, and undoes it with "no"', async () => {
     const isPaused = async () =>
       (await run('show catalog queues name mails', '--format', 'json')).stdout.includes(
         '"paused": true',
@@ -97,7 +97,7 @@ describe('a script', () => {
     }
   })
 
-  it('lets a component log more for a time', async () => {
+  it('turns on debug logging for a component for a limited time', async () => {
     const on = await run('debug fabric.gossip on; show queue mails | json')
     expect(on).toMatchObject({
       code: 0,
@@ -108,7 +108,7 @@ describe('a script', () => {
     expect((await oak.json('/log')).body.log.debug_scopes).toEqual([])
   })
 
-  it('knows what a system of your own shows, explains and lets operators do', async () => {
+  it('supports the views, explanations and operator actions of a custom system', async () => {
     oak.node.system(sharedCounter)?.add('visits', 3)
     expect((await run('show catalog counters; explain counter visits')).stdout).toMatch(
       /visits.* 3 [\s\S]*counter visits/,
@@ -118,7 +118,7 @@ describe('a script', () => {
     expect(oak.node.system(sharedCounter)?.value('visits')).toBe(0)
   })
 
-  it('does not lose anything for good unless it says --yes', async () => {
+  it('makes no irreversible change without --yes', async () => {
     expect(await run('config queue mails purge')).toMatchObject({
       code: 2,
       stderr: expect.stringMatching(/Nothing was changed yet.*--yes/),
@@ -130,7 +130,7 @@ describe('a script', () => {
     expect(await run('config queue mails purge --yes')).toMatchObject({ code: 0 })
   })
 
-  it('ends with the first command that fails, and says why by its exit code', async () => {
+  it('stops at the first command that fails, and reports the cause in its exit code', async () => {
     const [port] = await freePorts(1)
     const nobody = ['--url', `http://127.0.0.1:${port}`]
     const codeOf = async (commands: string, ...args: readonly string[]) =>
@@ -142,7 +142,7 @@ describe('a script', () => {
     expect((await run('ping nobody; show version')).stdout).toBe('')
   })
 
-  it('may not change anything with a token that only reads, and the attempt is on record', async () => {
+  it('cannot change anything with a read-only token, and the attempt appears in the audit log', async () => {
     const reader = await mpreg(['console', '--url', oak.url, '-c', 'config node oak drain on'], {
       MPREG_MONITORING_TOKEN: READ_TOKEN,
     })
@@ -154,7 +154,7 @@ describe('a script', () => {
     })
   })
 
-  it('selects lines, and counts them', async () => {
+  it('filters and counts lines', async () => {
     expect((await run('show catalog queues | include "name=mails"')).stdout).toMatch(
       /^queues name=mails [^\n]+\n$/,
     )
@@ -162,12 +162,12 @@ describe('a script', () => {
     expect(await run('show nodes | include (')).toMatchObject({ code: 2 })
   })
 
-  it('takes beginnings of words, but no beginning of an action that nobody has seen before', async () => {
+  it('accepts abbreviated words, but not abbreviated actions', async () => {
     expect((await run('sh ver | c')).stdout).toBe('1\n')
     expect(await run('config queue mails pau')).toMatchObject({ code: 2 })
   })
 
-  it('says what can follow, and what was meant', async () => {
+  it('lists the words that can follow, and suggests corrections', async () => {
     expect((await run('show h?')).stdout).toMatch(/^ {2}health /)
     expect((await run('config node oak log ?')).stdout).toMatch(/minutes= +How long/)
     expect((await run('show heatlh')).stderr).toContain("Did you mean 'health'?")
@@ -175,7 +175,7 @@ describe('a script', () => {
     expect((await run('show node')).stderr).toContain('a node')
   })
 
-  it('comes by standard input, too, with comments', async () => {
+  it('can also be read from standard input, and may contain comments', async () => {
     const console = spawn(
       process.execPath,
       [fileURLToPath(new URL('../../bin/mpreg', import.meta.url)), 'console', '--url', oak.url],
@@ -232,7 +232,7 @@ describe('at a terminal', () => {
 
   const [CTRL_C, CTRL_D, UP, TAB] = ['\x03', '\x04', '\x1b[A', '\t']
 
-  it('completes words and live names, helps at any point, and remembers lines', async () => {
+  it('completes keywords and live names, offers help at any point, and keeps a history', async () => {
     const person = sitDown(true)
     await person.type('sho', /sho/)
     await person.type(TAB, /w /)
@@ -247,7 +247,7 @@ describe('at a terminal', () => {
     expect(await person.ended).toBe(0)
   })
 
-  it('ends a command by Ctrl-C, and goes on', async () => {
+  it('interrupts a command on Ctrl-C, and keeps running', async () => {
     const client = new MonitorClient({ url: oak.url, token: TOKEN, timeoutMs: 30_000 })
     const lines: string[] = []
     const console = new Console({
@@ -264,7 +264,7 @@ describe('at a terminal', () => {
     expect(await console.run('show version')).toBe(0)
   })
 
-  it('has modes with prompts of their own, and asks before a change', async () => {
+  it('has modes with their own prompts, and asks for confirmation before a change', async () => {
     const person = sitDown(false)
     await person.type('configure\r', /mpreg\(config\)# /)
     await person.type('queue mails pause\r', /mpreg\(config\)# /)

@@ -26,7 +26,7 @@ describe('mpreg demo', () => {
     expect(stdout).toMatch(/ -> /)
   })
 
-  it('names the systems there are to somebody who asks for another', async () => {
+  it('lists the available systems when given an unknown one', async () => {
     const { code, stderr } = await mpreg(['demo', 'tier1', 'queues'])
     expect({ code, stderr }).toMatchObject({
       code: 2,

@@ -52,7 +52,7 @@ function file(name: string, content: unknown): string {
 }
 
 // The tests run in order because the node counts the queries it gets and records who sent them.
-describe('mpreg discovery, asking a node', { shuffle: false }, () => {
+describe('mpreg discovery against a real node', { shuffle: false }, () => {
   it('lists what is announced', async () => {
     expect(await answer('query', '--function-name', 'svc.secret.key')).toMatchObject({
       entry_type: 'functions',
@@ -63,7 +63,7 @@ describe('mpreg discovery, asking a node', { shuffle: false }, () => {
     })
   })
 
-  it('tells of a function where a namespace was asked for, and of a scope that nothing reaches', async () => {
+  it('gives a hint if the namespace is really a function name, or if nothing is announced in the scope', async () => {
     const nothing = async (...words: string[]) => {
       const { code, stderr, stdout } = await run('query', ...words)
       expect({ code, items: (JSON.parse(stdout) as { items: unknown }).items }).toEqual({
@@ -82,7 +82,7 @@ describe('mpreg discovery, asking a node', { shuffle: false }, () => {
     )
   })
 
-  it('refuses scopes and page tokens that are none, and fails where nothing was read anew', async () => {
+  it('rejects invalid scopes and page tokens, and fails if a resync reloaded nothing', async () => {
     for (const command of ['query', 'summary', 'cluster-map', 'watch']) {
       expect(await run(command, '--scope', 'galaxy')).toMatchObject({
         code: 2,
@@ -104,7 +104,7 @@ describe('mpreg discovery, asking a node', { shuffle: false }, () => {
     )
   })
 
-  it('checks rules, and tells what is wrong with them', async () => {
+  it('validates rules and reports their errors', async () => {
     expect(
       await answer('policy', 'validate', file('good.json', { rules: { namespace: 'a' } })),
     ).toMatchObject({ valid: true })
@@ -123,7 +123,7 @@ describe('mpreg discovery, asking a node', { shuffle: false }, () => {
     )
   })
 
-  it('does not take a slip of the pen for rules that are to be removed', async () => {
+  it('does not mistake a typo for a request to remove all rules', async () => {
     const apply = async (content: unknown) =>
       (await run('policy', 'apply', file('slip.json', content), ...ADMIN)).stderr
     const at = path.join(folder, 'slip.json')
@@ -149,7 +149,7 @@ describe('mpreg discovery, asking a node', { shuffle: false }, () => {
     ])
   })
 
-  it('changes them with the token of the admin, and shows what that does', async () => {
+  it('changes the rules with the admin token, and shows their effect', async () => {
     const rules = file('rules.json', {
       enabled: true,
       rules: [{ namespace: 'svc.secret', visibility: ['ash'] }],
@@ -201,7 +201,7 @@ describe('mpreg discovery, asking a node', { shuffle: false }, () => {
     })
   })
 
-  it('does the same as `client namespace-policy`, of one rule too, and under switches of the command line', async () => {
+  it('is also available as `client namespace-policy`, which accepts a single rule and command-line switches', async () => {
     const client = (...words: string[]) => mpreg(['client', ...words], { MPREG_URL: node.url })
     const rules = ['--rules-file', file('one.json', { namespace: 'svc.one' })]
     const valid = await client('namespace-policy', 'validate', ...rules)

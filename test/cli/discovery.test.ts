@@ -62,7 +62,7 @@ async function question(...words: string[]): Promise<unknown> {
 }
 
 describe('mpreg discovery', () => {
-  it('cluster-map shows the nodes that are known, filtered and by pages', async () => {
+  it('cluster-map shows the known nodes, with filters and pagination', async () => {
     const { code, stdout } = await mpreg(
       ['discovery', 'cluster-map', '--capability', 'rpc', '--limit', '5'],
       { MPREG_URL: node.url },
@@ -76,7 +76,7 @@ describe('mpreg discovery', () => {
     expect(JSON.parse(none.stdout)).toMatchObject({ nodes: [] })
   })
 
-  it('query asks for entries of a type with every filter there is', async () => {
+  it('query requests the entries of one type and supports every filter', async () => {
     expect(await question('query')).toEqual({ entry_type: 'functions' })
     const filters = [
       '--capability',
@@ -105,7 +105,7 @@ describe('mpreg discovery', () => {
     ).toBe(2)
   })
 
-  it('summary asks for the ways in as soon as something about them is asked', async () => {
+  it('summary requests ingress URLs whenever an ingress option is given', async () => {
     expect(await question('summary')).toEqual(null)
     expect(
       await question(
@@ -127,12 +127,12 @@ describe('mpreg discovery', () => {
     expect(await question('summary', '--no-include-ingress', '--ingress-limit', '2')).toEqual(null)
   })
 
-  it('access-audit and resync ask what they are named after', async () => {
+  it('access-audit and resync send the corresponding requests', async () => {
     expect(await question('access-audit', '--limit', '3')).toEqual({ limit: 3 })
     expect(await question('resync')).toEqual(null)
   })
 
-  it('watch prints what is published on the topic of the answer and below it', async () => {
+  it('watch prints what is published on the topic that the node returns, and on its subtopics', async () => {
     const watching = mpreg(['discovery', 'watch', '--summary', '--count', '2', '--url', asked.url])
     const publishing = setInterval(() => {
       asked.publish('summary.changes', { round: 'top' })
@@ -153,13 +153,13 @@ describe('mpreg discovery', () => {
       })
   })
 
-  it('watch ends after its time', async () => {
+  it('watch ends after the given duration', async () => {
     expect(
       await mpreg(['discovery', 'watch', '--duration', '0.2', '--url', asked.url]),
     ).toMatchObject({ code: 0, stderr: '' })
   })
 
-  it('shows the refusal of a node that has no such part and the next command, and fails', async () => {
+  it("fails on a node without the feature, and shows the node's error and the command to try next", async () => {
     for (const [command, fun] of [
       ['summary', 'summary_query'],
       ['query', 'catalog_query'],
@@ -175,7 +175,7 @@ describe('mpreg discovery', () => {
     }
   })
 
-  it('summary, resync and cache-stats tell of what the node has', async () => {
+  it('summary, resync and cache-stats report the state of the node', async () => {
     const ask = async (...words: string[]) => {
       const { code, stderr, stdout } = await mpreg(['discovery', ...words])
       expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
@@ -229,7 +229,7 @@ describe('mpreg discovery', () => {
     })
   })
 
-  it('status, lag and reports tell what was exported, and when', async () => {
+  it('status, lag and reports show what was exported, and when', async () => {
     const env = { MPREG_MONITORING_URL: node.monitoringUrl ?? '' }
     const [status, lag, exportLag, health, none] = await Promise.all([
       mpreg(['discovery', 'status'], env),
@@ -272,7 +272,7 @@ describe('mpreg discovery', () => {
     expect(none.stdout).toMatch(/Summary Export Lag \(s\) +│ \d/)
   })
 
-  it('is told where to ask', async () => {
+  it('requires the URL of a node', async () => {
     expect(await mpreg(['discovery', 'summary'])).toMatchObject({
       code: 2,
       stderr: expect.stringContaining('Error: Provide --url or set MPREG_URL'),

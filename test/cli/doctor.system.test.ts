@@ -65,8 +65,8 @@ const problem = (code: string, severity: string, node: string) => ({
   acknowledged: null,
 })
 
-describe('mpreg doctor, of a fabric with tokens', () => {
-  it('has a verdict with the token of one node: what the others report to that node counts', async () => {
+describe('mpreg doctor on a fabric with tokens', () => {
+  it('reaches a verdict with the token of one node, using what the other nodes report to that node', async () => {
     const { url } = await startFabric({}, 'secret')
     expect(await mpreg(['doctor', '--url', url, '--token-file', tokenFile])).toEqual({
       code: 0,
@@ -82,7 +82,7 @@ describe('mpreg doctor, of a fabric with tokens', () => {
     ).toBe('Nodes examined: 2.\n')
   })
 
-  it('asks for the token where it is missing or refused, and calls that no fault', async () => {
+  it('asks for the token if it is missing or rejected, and does not report that as a fault', async () => {
     const { url } = await startFabric({}, 'secret')
     const without = await mpreg(['doctor', '--url', url])
     expect(without).toMatchObject({ code: 2, stdout: '' })
@@ -99,7 +99,7 @@ describe('mpreg doctor, of a fabric with tokens', () => {
   })
 })
 
-describe('mpreg doctor, of a node that does not answer', () => {
+describe('mpreg doctor on a node that does not answer', () => {
   const silent = async (): Promise<string> => {
     const service = await startFakeMonitoring({ '/diagnosis': () => {} })
     services.push(service)
@@ -108,7 +108,7 @@ describe('mpreg doctor, of a node that does not answer', () => {
   const ask = async (url: string, registry: string) =>
     mpreg(['doctor', '--timeout', '3', '--url', url], { MPREG_REGISTRY: registry })
 
-  it('names a registered node that can be asked in its place', async () => {
+  it('suggests a registered node to query instead', async () => {
     const registry = join(directory, 'registry.json')
     const cluster = {
       ...{ cluster_id: 'eu', cluster_name: 'EU', region: 'eu', server_url: 'ws://127.0.0.1:7000' },
@@ -123,13 +123,13 @@ describe('mpreg doctor, of a node that does not answer', () => {
     expect(stderr).toContain('No node has answered')
   })
 
-  it('prints no command that would ask the same node, where it knows no other', async () => {
+  it('suggests no command that would query the same node if it knows no other node', async () => {
     const { stderr, stdout } = await ask(await silent(), join(directory, 'none.json'))
     expect(stdout).not.toContain('$ mpreg')
     expect(stderr).toContain('Name another node of the fabric with --url')
   })
 
-  it('asks the others that are named', async () => {
+  it('queries the other nodes that were given', async () => {
     const { url } = await startFabric({})
     const { code, stderr, stdout } = await mpreg([
       ...['doctor', '--url', 'ws://127.0.0.1:1', '--url', url],
@@ -139,8 +139,8 @@ describe('mpreg doctor, of a node that does not answer', () => {
   })
 })
 
-describe('mpreg doctor, beside the dashboard', () => {
-  it('lists the same problems in the same order, with the names of nodes', async () => {
+describe('mpreg doctor compared with the dashboard', () => {
+  it('lists the same problems in the same order, with node names', async () => {
     const problems = [
       problem('peer_vanished', 'critical', 'ws://b:1'),
       problem('clock_skewed', 'warning', 'ws://a:1'),
@@ -171,7 +171,7 @@ describe('mpreg doctor, beside the dashboard', () => {
     expect(byEnvironment.stdout).toContain('  $ mpreg explain peer ws://b:1\n')
   })
 
-  it('does not say "healthy" before the node has heard the others', async () => {
+  it('does not say "healthy" before the node has heard from the other nodes', async () => {
     const health = { ...HEALTH, nodes_pending: 1 }
     const old = await startFabric({ health })
     // For a node that has been up for a while, the facts collected from all nodes are enough for

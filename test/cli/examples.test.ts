@@ -94,8 +94,8 @@ const words = wordsOf(shown.map(([, example]) => example))
 
 // The tests run in order because an example may need a queue, an entry or a file that an earlier
 // example created.
-describe('the examples of the command line', { shuffle: false }, () => {
-  it('are there for every command, and for no other', async () => {
+describe('the command-line examples', { shuffle: false }, () => {
+  it('exist for every command, and only for existing commands', async () => {
     const { stdout } = await mpreg(['completion', 'fish'])
     const places = [
       ...new Set(
@@ -111,7 +111,7 @@ describe('the examples of the command line', { shuffle: false }, () => {
     )
   })
 
-  it('belong to commands that the reference has, too', () => {
+  it('belong to commands that the reference also documents', () => {
     const reference = readFileSync(path.join(root, 'docs', 'reference/cli.md'), 'utf8')
     const groups = new Set([...examples.keys()].map((name) => name.split(' ', 1)[0] ?? ''))
     expect(
@@ -120,7 +120,7 @@ describe('the examples of the command line', { shuffle: false }, () => {
   })
 
   it.each(shown.map(([name], index) => [name, words[index] ?? []] as const))(
-    'run as they stand: %s',
+    'run as written: %s',
     async (name, typed) => {
       const { code, said } = await run(typed)
       const failure = MAY_FAIL.get(name)

@@ -45,7 +45,7 @@ function tell(service: FakeMonitoring, diagnosis: unknown): void {
 const url = (index: number) => fabric[index]?.url ?? ''
 
 describe('mpreg doctor', () => {
-  it('walks from one node to all, and says exactly "healthy" of a healthy fabric', async () => {
+  it('discovers all nodes from one, and prints exactly "healthy" for a healthy fabric', async () => {
     expect(await mpreg(['doctor', '--url', url(0)])).toEqual({
       code: 0,
       stdout: 'healthy\n',
@@ -65,7 +65,7 @@ describe('mpreg doctor', () => {
     })
   })
 
-  it('says of a Python node that it is one, and how it feels', async () => {
+  it('identifies a Python node and reports its health', async () => {
     const service = await startFakeMonitoring()
     const { stdout } = await mpreg(['doctor', '--url', service.url])
     const top = await mpreg(['top', '--once', '--url', service.url])
@@ -80,7 +80,7 @@ describe('mpreg doctor', () => {
     expect(top.stdout).not.toContain('does not answer')
   })
 
-  it('finds a node that does not answer, and says what shows more', async () => {
+  it('finds a node that does not answer, and suggests how to investigate', async () => {
     const service = await startFakeMonitoring()
     tell(
       service,
@@ -110,7 +110,7 @@ describe('mpreg doctor', () => {
     await service.close()
   })
 
-  it('does not call nodes healthy that it could not examine', async () => {
+  it('does not report nodes as healthy if it could not examine them', async () => {
     const service = await startFakeMonitoring()
     const self = { node_id: 'ws://a', monitoring_url: service.url }
     const facts = healthyFacts(self, [{ node_id: 'ws://b', monitoring_url: null }])
@@ -151,7 +151,7 @@ describe('mpreg doctor', () => {
     await service.close()
   })
 
-  it('does not take a node for another one whose service has the same address on its own machine', async () => {
+  it('does not confuse two nodes whose monitoring services have the same address on different hosts', async () => {
     const service = await startFakeMonitoring()
     const there = { node_id: 'ws://there', monitoring_url: service.url }
     tell(service, healthyFacts({ node_id: 'ws://here', monitoring_url: service.url }, [there]))
@@ -162,7 +162,7 @@ describe('mpreg doctor', () => {
     await service.close()
   })
 
-  it('has one finding for a node that others know, and whose service was named and gives no answer', async () => {
+  it('reports one finding for a node that its peers know and whose monitoring URL was given but does not answer', async () => {
     const closed = await startFakeMonitoring({ '/diagnosis': { status: 503, body: {} } })
     const service = await startFakeMonitoring()
     const odd = { node_id: 'ws://odd', monitoring_url: 'file:///odd' }
@@ -196,7 +196,7 @@ describe('mpreg doctor', () => {
     await Promise.all([closed.close(), service.close()])
   })
 
-  it('tells a node that answers nothing from one that is not there', async () => {
+  it('distinguishes a node that accepts connections but never answers from one that is down', async () => {
     const silent = await startFakeMonitoring({ '/diagnosis': () => {} })
     const { stdout } = await mpreg([
       'doctor',
@@ -214,7 +214,7 @@ describe('mpreg doctor', () => {
     await silent.close()
   })
 
-  it('asks a node again that did not answer in time, before it says that it stands still', async () => {
+  it('retries a node that timed out before reporting it as frozen', async () => {
     const diagnosis = healthyFacts({ node_id: 'ws://a', monitoring_url: 'http://127.0.0.1:9' }, [])
     let asked = 0
     const late = await startFakeMonitoring({
@@ -230,7 +230,7 @@ describe('mpreg doctor', () => {
     await late.close()
   })
 
-  it('looks again before it says of a node that lives for others that its monitoring is closed', async () => {
+  it('checks again before reporting that monitoring is unreachable on a node that its peers see as alive', async () => {
     const service = await startFakeMonitoring()
     const facts = healthyFacts({ node_id: 'ws://a', monitoring_url: service.url }, [
       { node_id: 'ws://b', monitoring_url: 'http://127.0.0.1:9' },
@@ -243,7 +243,7 @@ describe('mpreg doctor', () => {
     await service.close()
   })
 
-  it('counts what failed as long ago as --since says', async () => {
+  it('counts only failures within the period given by --since', async () => {
     const service = await startFakeMonitoring()
     const facts = healthyFacts({ node_id: 'ws://a', monitoring_url: service.url }, [])
     const ago = facts.wall_clock - 20
@@ -266,7 +266,7 @@ describe('mpreg doctor', () => {
     await service.close()
   })
 
-  it('calls a fabric healthy in which something was asked for once in vain, and names it all the same', async () => {
+  it('calls a fabric healthy after a single call to an unknown function, but still mentions the call', async () => {
     const service = await startFakeMonitoring()
     const facts = healthyFacts({ node_id: 'ws://a', monitoring_url: service.url }, [])
     const now = facts.wall_clock
@@ -305,7 +305,7 @@ describe('mpreg doctor', () => {
     await service.close()
   })
 
-  it('has a finding, not a crash, where nobody or somebody else answers', async () => {
+  it('reports a finding instead of crashing if nothing answers or a different service answers', async () => {
     expect(await mpreg(['doctor', '--url', 'http://127.0.0.1:9'])).toMatchObject({
       code: 1,
       stdout: expect.stringContaining('127.0.0.1:9'),
@@ -320,7 +320,7 @@ describe('mpreg doctor', () => {
     await older.close()
   })
 
-  it('has a finding, not a crash, where one node of several tells strange things of itself', async () => {
+  it('reports a finding instead of crashing if one of several nodes returns malformed facts', async () => {
     const strange = await startFakeMonitoring()
     const service = await startFakeMonitoring()
     const healthy = healthyFacts({ node_id: 'ws://strange', monitoring_url: strange.url }, [])
@@ -346,7 +346,7 @@ describe('mpreg doctor', () => {
     await Promise.all([strange.close(), service.close()])
   })
 
-  it('shows a token to the nodes it was given for, and to others only on request', async () => {
+  it('sends a token only to the nodes that it was given for, and to other nodes only on request', async () => {
     const other = await startFakeMonitoring({}, 'secret')
     const named = await startFakeMonitoring({}, 'secret')
     tell(other, healthyFacts({ node_id: 'ws://b', monitoring_url: other.url }, []))
@@ -367,7 +367,7 @@ describe('mpreg doctor', () => {
     await Promise.all([other.close(), named.close()])
   })
 
-  it('names peers of which no monitoring service is known', async () => {
+  it('lists peers that have no known monitoring service', async () => {
     const service = await startFakeMonitoring()
     tell(
       service,
@@ -383,7 +383,7 @@ describe('mpreg doctor', () => {
 })
 
 describe('mpreg top', () => {
-  it('prints one picture of all nodes, without escape sequences', async () => {
+  it('prints one snapshot of all nodes, without escape sequences', async () => {
     const { code, stdout } = await mpreg(['top', '--once', '--url', url(0)], { COLUMNS: '140' })
     expect(code).toBe(0)
     expect(stdout).not.toContain('\x1b')
@@ -398,7 +398,7 @@ describe('mpreg top', () => {
     expect(lines).toHaveLength(7)
   })
 
-  it('asks a large fabric a few questions at a time', async () => {
+  it('limits the number of concurrent requests to a large fabric', async () => {
     let open = 0
     let most = 0
     const slow = (_request: IncomingMessage, response: ServerResponse) => {
@@ -431,7 +431,7 @@ describe('mpreg top', () => {
     await Promise.all(services.map((service) => service.close()))
   })
 
-  it('needs a terminal for a live picture, and a node for any', async () => {
+  it('needs a terminal for the live view, and a reachable node for any view', async () => {
     expect(await mpreg(['top', '--url', url(0)])).toMatchObject({
       code: 2,
       stderr: expect.stringContaining('--once'),
@@ -444,7 +444,7 @@ describe('mpreg top', () => {
 })
 
 describe('mpreg debug bundle', () => {
-  it('puts every answer into one archive, with sums in the manifest', async () => {
+  it('puts every response into one archive, with checksums in the manifest', async () => {
     const archive = join(directory, 'bundle.tar.gz')
     const service = await startFakeMonitoring({
       '/debug/profile': { body: { nodes: [] } },
@@ -496,7 +496,7 @@ describe('mpreg debug bundle', () => {
     await service.close()
   })
 
-  it('is written without what was refused, says what that is, why and what to do, and fails', async () => {
+  it('writes the archive without the refused parts, reports which they are, why and what to do, and fails', async () => {
     const service = await startFakeMonitoring({
       '/debug/profile': {
         status: 401,
@@ -533,7 +533,7 @@ describe('mpreg debug bundle', () => {
     await Promise.all([service.close(), guarded.close()])
   })
 
-  it('keeps nodes and answers apart whose names differ only in what a file name can not hold', async () => {
+  it('keeps nodes and responses apart if their names differ only in characters that file names cannot contain', async () => {
     const clusters = ['a b', 'a+b']
     const service = await startFakeMonitoring({
       '/x_y/health/clusters': {
@@ -570,7 +570,7 @@ describe('mpreg debug bundle', () => {
     await service.close()
   })
 
-  it('leaves no archive behind when it could not be made', async () => {
+  it('leaves no archive behind if creating it fails', async () => {
     const archive = join(directory, 'none', 'bundle.tar.gz')
     expect(await mpreg(['debug', 'bundle', '--url', url(0), '--out', archive])).toMatchObject({
       code: 1,
@@ -584,7 +584,7 @@ describe('mpreg debug bundle', () => {
     expect(readdirSync(directory).filter((name) => name === 'failed.tar.gz.part')).toEqual([])
   })
 
-  it('takes all nodes that can be reached, on request', async () => {
+  it('includes all reachable nodes on request', async () => {
     const archive = join(directory, 'all.tar.gz')
     const { stdout } = await mpreg(['debug', 'bundle', '--all', '--url', url(0), '--out', archive])
     expect(stdout).toContain('of 3 nodes')
@@ -628,7 +628,7 @@ describe('mpreg completion', () => {
     ).toEqual(['--detail'])
   })
 
-  it('has scripts for zsh and fish, and for nothing else', async () => {
+  it('also has scripts for zsh and fish, and rejects other shells', async () => {
     expect((await mpreg(['completion', 'zsh'])).stdout).toMatch(
       /^#compdef mpreg\n[\s\S]*' monitor status'\) commands=\(\); options=\(/,
     )

@@ -121,7 +121,7 @@ function expectHarmless({ stderr, stdout }: Finished): void {
   }
 }
 
-describe('text from elsewhere', () => {
+describe('untrusted text', () => {
   it.each([
     ['doctor'],
     ['top', '--once'],
@@ -135,7 +135,7 @@ describe('text from elsewhere', () => {
     ['monitor', 'log-lines'],
     ['monitor', 'health-watch', '--count', '1'],
     ['report', 'namespace-health'],
-  ])('is harmless in every form that `%s %s %s` prints', async (...words) => {
+  ])('is harmless in every format that `%s %s %s` prints', async (...words) => {
     const forms =
       words[0] === 'top' ? [[]] : ['table', 'compact', 'json'].map((format) => ['--format', format])
     for (const form of forms) {
@@ -150,7 +150,7 @@ describe('text from elsewhere', () => {
     }
   })
 
-  it('is harmless as the error and the result of a call, and in its trace', async () => {
+  it('is harmless in the error, the result and the trace of a call', async () => {
     for (const fun of ['fails', 'answers']) {
       for (const command of [
         ['client', 'call', fun],
@@ -163,7 +163,7 @@ describe('text from elsewhere', () => {
     }
   })
 
-  it('is harmless as a word of the command line that is wrong', async () => {
+  it('is harmless as an invalid command-line argument', async () => {
     for (const words of [
       [HOSTILE],
       ['doctor', `--${HOSTILE}`],
@@ -177,7 +177,7 @@ describe('text from elsewhere', () => {
     }
   })
 
-  it('is the exact value for a program that reads the JSON', async () => {
+  it('is preserved exactly in JSON output', async () => {
     expect(
       JSON.parse((await mpreg(['client', 'call', 'answers', '--url', node.url])).stdout),
     ).toEqual({ [HOSTILE]: HOSTILE })
@@ -188,14 +188,14 @@ describe('text from elsewhere', () => {
     })
   })
 
-  it('leaves out commands that would do something else when pasted', async () => {
+  it('suppresses suggested commands that would do something else when pasted', async () => {
     const { stdout } = await mpreg(['explain', 'function', 'x', '--url', service.url])
     expect(stdout).not.toMatch(/^\$/m)
   })
 })
 
-describe('a standard output on a full disk', () => {
-  it.skipIf(!existsSync('/dev/full'))('is named on standard error', () => {
+describe('standard output on a full disk', () => {
+  it.skipIf(!existsSync('/dev/full'))('is reported on standard error', () => {
     const full = openSync('/dev/full', 'w')
     const { status, stderr } = spawnSync(process.execPath, [`${root}/bin/mpreg`, '--help'], {
       stdio: ['ignore', full, 'pipe'],

@@ -32,7 +32,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true })
 })
 
-it('mpreg lock uses the first node that answers, and names all when none does', async () => {
+it('mpreg lock uses the first node that answers, and lists all nodes if none does', async () => {
   const away = (await freePorts(2)).map((one) => `ws://127.0.0.1:${one}`)
   const here = `ws://127.0.0.1:${port}`
   const words = ['lock', 'hourly', '--', 'echo', 'locked']
@@ -51,7 +51,7 @@ it('mpreg lock uses the first node that answers, and names all when none does', 
   })
 })
 
-it('mpreg lock says what keeps its command from running', async () => {
+it('mpreg lock explains why its command cannot be run', async () => {
   const script = path.join(folder, 'clean-up.sh')
   writeFileSync(script, '#!/bin/sh\n', { mode: 0o644 })
   const problems = [
@@ -83,7 +83,7 @@ it('mpreg kv prints numbers as they were written', async () => {
   }
 })
 
-it('commands that wait go on while the node restarts', async () => {
+it('long-running commands continue while the node restarts', async () => {
   const end = path.join(folder, 'end')
   const script = `echo begun; until test -e ${end}; do sleep 0.1; done; echo done`
   const locked = startMpreg(['lock', 'nightly', '--lease', '60', '--', 'sh', '-c', script], {
@@ -114,7 +114,7 @@ it('commands that wait go on while the node restarts', async () => {
   await (await node.coordination?.lock('nightly', { timeoutMs: 5_000 }))?.release()
 })
 
-describe('the command of mpreg lock ends with all that it has started', () => {
+describe("mpreg lock ends its command and all of the command's child processes", () => {
   /** A script whose background process prints a line unless it is killed first. */
   const scriptIgnoring = (signal: string) =>
     `(trap '' ${signal}; sleep 60; echo left behind) & echo begun; wait`
@@ -123,7 +123,7 @@ describe('the command of mpreg lock ends with all that it has started', () => {
       MPREG_URL: `ws://127.0.0.1:${port}`,
     })
 
-  it.each(['SIGHUP', 'SIGQUIT'] as const)('when it gets %s', async (signal) => {
+  it.each(['SIGHUP', 'SIGQUIT'] as const)('when it receives %s', async (signal) => {
     const locked = lock(signal, signal.slice(3))
     await locked.printed(/begun/)
     locked.process.kill(signal)
@@ -132,7 +132,7 @@ describe('the command of mpreg lock ends with all that it has started', () => {
     await (await node.coordination?.lock(signal, { timeoutMs: 0 }))?.release()
   })
 
-  it('when the lock is lost, also if it ignores SIGTERM', async () => {
+  it('when the lock is lost, even if the command ignores SIGTERM', async () => {
     const locked = lock('lost', 'TERM')
     await locked.printed(/begun/)
     const client = await connect(node.url)

@@ -93,7 +93,7 @@ describe('mpreg monitor alerts', () => {
     )
   })
 
-  it('says what the doctor says of an alert at the same moment', async () => {
+  it('shows how the doctor currently assesses each alert', async () => {
     const now = failing.timestamp + 90
     const listed = { ...failing, alert_id: 'listed', problem_id: 'alert_active-1-2' }
     const ending = { ...failing, alert_id: 'ending', problem_id: null }
@@ -120,7 +120,7 @@ describe('mpreg monitor alerts', () => {
     expect(others).toHaveLength(2)
   })
 
-  it('has the same for programs', async () => {
+  it('offers the same data in machine-readable formats', async () => {
     expect(JSON.parse((await monitor('alerts', '--format', 'json')).stdout)).toEqual({
       alerts: [slow, failing],
     })
@@ -132,7 +132,7 @@ describe('mpreg monitor alerts', () => {
     )
   })
 
-  it('says that nothing fires', async () => {
+  it('says so if no alert is firing', async () => {
     const quiet = await startFakeMonitoring()
     expect(await mpreg(['monitor', 'alerts', '--url', quiet.url])).toEqual({
       code: 0,
@@ -157,7 +157,7 @@ describe('mpreg monitor acknowledge', () => {
     })
   })
 
-  it('names the alerts there are when there is none of this id', async () => {
+  it('lists the existing alerts if the given id is unknown', async () => {
     const { code, stderr } = await monitor('acknowledge', 'nope')
     expect(code).toBe(1)
     expect(stderr).toMatch(/answered 404: alert not found\.\n$/)

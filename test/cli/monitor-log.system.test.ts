@@ -26,7 +26,7 @@ afterAll(async () => {
 })
 
 describe('mpreg monitor log', () => {
-  it('shows and changes level and scopes while the node runs, with the token', async () => {
+  it('shows and changes the log level and scopes of a running node, with the token', async () => {
     const json = ['--format', 'json', ...at]
     const shown = await mpreg(['monitor', 'log', ...json])
     expect(JSON.parse(shown.stdout)).toMatchObject({
@@ -79,7 +79,7 @@ describe('mpreg monitor log', () => {
     expect(await mpreg(['monitor', 'log', '--level', 'loud', ...at])).toMatchObject({ code: 2 })
   })
 
-  it('changes the log for a time', async () => {
+  it('changes the log settings for a limited time', async () => {
     const options = ['--format', 'json', '--token', TOKEN, ...at]
     const log = async (...words: readonly string[]) =>
       mpreg(['monitor', 'log', ...words, ...options])
@@ -97,7 +97,7 @@ describe('mpreg monitor log', () => {
     await log('--level', before.level)
   })
 
-  it('is short unless all is asked for', async () => {
+  it('prints a summary unless --all is given', async () => {
     const short = await mpreg(['monitor', 'log', ...at])
     expect(short).toMatchObject({ code: 0, stderr: '--all shows the rest.\n' })
     expect(short.stdout).toMatch(/│ log\.level +│ \w+ +│/)
@@ -107,8 +107,8 @@ describe('mpreg monitor log', () => {
   })
 })
 
-describe('mpreg debug bundle of a running node', () => {
-  it('holds the latest log lines and a processor profile', async () => {
+describe('mpreg debug bundle on a running node', () => {
+  it('contains the latest log lines and a CPU profile', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'mpreg-bundle-'))
     onTestFinished(() => rmSync(directory, { recursive: true, force: true }))
     const archive = join(directory, 'bundle.tar.gz')
@@ -143,7 +143,7 @@ describe('mpreg debug bundle of a running node', () => {
 })
 
 describe('Ctrl-C', () => {
-  it('aborts a command that waits for an answer, and leaves no half of an archive behind', async () => {
+  it('aborts a command that is waiting for a reply, and leaves no partial archive behind', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'mpreg-aborted-'))
     onTestFinished(() => rmSync(directory, { recursive: true, force: true }))
     const asked = Promise.withResolvers<void>()

@@ -117,12 +117,12 @@ describe('mpreg monitor', () => {
     expect(stdout).toMatch(/^\{\n {2}"status": "ok",\n/)
   })
 
-  it('passes avoided clusters on', async () => {
+  it('passes the clusters to avoid on to the node', async () => {
     await monitor('route-trace', '-d', 'far', '-a', 'one', '--avoid', 'two')
     expect(service.asked).toContain('/routing/trace?destination=far&avoid=one%2Ctwo')
   })
 
-  it('status shows what matters of four endpoints, and fails without a URL', async () => {
+  it('status summarizes four endpoints, and fails without a URL', async () => {
     const { code, stdout } = await monitor('status')
     expect(code).toBe(0)
     expect(stdout).toMatch(/MPREG Monitoring Status/)
@@ -150,7 +150,7 @@ describe('mpreg monitor', () => {
     )
   })
 
-  it('status names each dead node the asked one knows of, with the reason and when it was last seen', async () => {
+  it('status lists each dead node that the queried node knows of, with the reason and when it was last seen', async () => {
     const peers = ['ws://alive', 'ws://dead', 'ws://gone'].map((node_id) => ({
       node_id,
       monitoring_url: null,
@@ -209,19 +209,19 @@ describe('mpreg monitor', () => {
     await node.close()
   })
 
-  it('status of one cluster leaves the count of clusters out', async () => {
+  it('status for one cluster omits the number of clusters', async () => {
     const { stdout } = await monitor('status', '--cluster', 'golden')
     expect(stdout).toMatch(/Health .*healthy \(cluster=golden\)/)
     expect(stdout).not.toContain('Clusters')
   })
 
-  it('takes its URL from the environment, with or without a slash at the end', async () => {
+  it('takes its URL from the environment, with or without a trailing slash', async () => {
     const { code } = await mpreg(['monitor', 'health'], { MPREG_MONITORING_URL: `${service.url}/` })
     expect(code).toBe(0)
     expect(service.asked.at(-1)).not.toContain('//')
   })
 
-  it('prints an error answer and fails', async () => {
+  it('prints an error response and fails', async () => {
     const unknown = await monitor('health', '--cluster', 'nope')
     expect(unknown).toMatchObject({
       code: 1,
@@ -231,7 +231,7 @@ describe('mpreg monitor', () => {
     expect(await monitor('metrics', '--system', 'cache')).toMatchObject({ code: 1 })
   })
 
-  it('says which URL can not be reached and what to do', async () => {
+  it('says which URL is unreachable and what to do', async () => {
     const refused = await mpreg(['monitor', 'health', '--url', 'http://127.0.0.1:1'])
     expect(refused).toMatchObject({ code: 1, stdout: '' })
     expect(refused.stderr).toMatch(
@@ -250,7 +250,7 @@ describe('mpreg monitor', () => {
     })
   })
 
-  it('does not claim that a change was not made where the node has not answered', async () => {
+  it('does not claim that a change failed if the node did not answer', async () => {
     const dying = await startFakeMonitoring({
       '/mgmt/v1/audit/1/revert': (_request, response) => response.destroy(),
     })
@@ -260,7 +260,7 @@ describe('mpreg monitor', () => {
     expect(stderr).toContain('Whether the change was made is not known: mpreg audit list')
   })
 
-  it('waits no longer than told', async () => {
+  it('gives up after the given timeout', async () => {
     const silent = await startFakeMonitoring({ '/health/summary': () => {} })
     const { code, stderr } = await mpreg([
       'monitor',
@@ -277,7 +277,7 @@ describe('mpreg monitor', () => {
     await silent.close()
   })
 
-  it('shows a token from the command line, a file or the environment', async () => {
+  it('sends a token taken from the command line, a file or the environment', async () => {
     const file = join(directory, 'token')
     writeFileSync(file, 'open-sesame\n')
     const words = ['monitor', 'health', '--url', guarded.url]
@@ -305,14 +305,14 @@ describe('mpreg monitor', () => {
     )
   })
 
-  it('has no escape sequence in what is not a terminal', async () => {
+  it('prints no escape sequences if the output is not a terminal', async () => {
     const { stdout } = await monitor('status')
     expect(stdout).not.toContain('\x1b')
   })
 })
 
-describe('a watch', () => {
-  it('looks so many times, with headings out of the way', async () => {
+describe('a watch command', () => {
+  it('polls the given number of times, and prints no headings in the compact format', async () => {
     const { code, stderr, stdout } = await monitor(
       'dns-watch',
       '--interval',
@@ -345,7 +345,7 @@ describe('a watch', () => {
     ['persistence-watch', 'Persistence Snapshots'],
     ['status-watch', 'Fabric Status Monitor'],
   ])(
-    '%s has its heading once and bare where nobody looks at a terminal',
+    '%s prints its heading once and undecorated if the output is not a terminal',
     async (command, title) => {
       const { stderr, stdout } = await monitor(
         command,
@@ -362,7 +362,7 @@ describe('a watch', () => {
     },
   )
 
-  it('goes on after a look that failed', async () => {
+  it('continues after a failed poll', async () => {
     const flaky = await startFakeMonitoring()
     const running = startMpreg([
       'monitor',
@@ -394,7 +394,7 @@ describe('a watch', () => {
 })
 
 describe('mpreg explain', () => {
-  it('says what was chosen, why, and why nothing else was', async () => {
+  it('says what was chosen, why, and why the alternatives were not', async () => {
     const { code, stdout } = await mpreg(['explain', 'function', 'add', '--url', service.url])
     expect(code).toBe(0)
     expect(stdout).toBe(
@@ -416,7 +416,7 @@ describe('mpreg explain', () => {
     expect(service.asked).toContain('/explain/function?name=add')
   })
 
-  it('puts the verdict on a peer first, and under it what it is based on, the latest event last', async () => {
+  it('prints the verdict on a peer first, followed by the evidence with the latest event last', async () => {
     const { code, stdout } = await mpreg(['explain', 'peer', 'ws://b', '--url', service.url])
     expect(code).toBe(0)
     expect(stdout.replace(/\d{4}-\d\d-\d\d \d\d:\d\d:\d\d/, 'THEN')).toBe(
@@ -435,7 +435,7 @@ describe('mpreg explain', () => {
     )
   })
 
-  it('fails for what the node does not know', async () => {
+  it('fails for a subject that the node does not know', async () => {
     expect(await mpreg(['explain', 'topic', 'a.b', '--url', service.url])).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('no such topic'),
@@ -445,7 +445,7 @@ describe('mpreg explain', () => {
   it.each([
     ['explain', 'queue', 'orders'],
     ['monitor', 'log-lines'],
-  ])('says that a Python node does not have it: %s %s', async (...words) => {
+  ])('says that a Python node does not support the command: %s %s', async (...words) => {
     expect(await mpreg([...words, '--url', service.url])).toMatchObject({
       code: 1,
       stdout: '',
@@ -455,7 +455,7 @@ describe('mpreg explain', () => {
 })
 
 describe('mpreg discovery and report', () => {
-  it('puts four parts of discovery together', async () => {
+  it('combines the four discovery endpoints', async () => {
     const { stdout } = await mpreg(['discovery', 'status', '--url', service.url])
     expect(JSON.parse(stdout)).toEqual({
       summary: recordedBody('discovery_summary'),
@@ -469,7 +469,7 @@ describe('mpreg discovery and report', () => {
     [['lag'], 'discovery_lag'],
     [['cache-stats'], 'discovery_cache'],
     [['policy', 'status'], 'discovery_policy'],
-  ])('shows %j alone', async (words, recording) => {
+  ])('shows %j on its own', async (words, recording) => {
     const { stdout } = await mpreg(['discovery', ...words, '--url', service.url])
     expect(JSON.parse(stdout)).toEqual(recordedBody(recording))
   })
@@ -484,7 +484,7 @@ describe('mpreg discovery and report', () => {
     )
   })
 
-  it('sorts, filters and cuts namespaces', async () => {
+  it('sorts, filters and limits the list of namespaces', async () => {
     const { stdout } = await mpreg([
       'report',
       'namespace-health',

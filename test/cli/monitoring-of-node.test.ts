@@ -38,8 +38,8 @@ async function examined(
   return nodes.map(({ node_id }) => node_id)
 }
 
-describe('with MPREG_URL alone', () => {
-  it('the node says where its monitoring is', async () => {
+describe('with only MPREG_URL set', () => {
+  it('the node reports the URL of its monitoring service', async () => {
     expect(await examined([], { MPREG_URL: node.url })).toEqual([node.url])
     expect(await mpreg(['monitor', 'health'], { MPREG_URL: node.url })).toMatchObject({
       code: 0,
@@ -47,7 +47,7 @@ describe('with MPREG_URL alone', () => {
     })
   })
 
-  it('a node without monitoring, and one that is not there, are named with what to do', async () => {
+  it('a node that has no monitoring or is unreachable is reported, with advice', async () => {
     const without = await mpreg(['doctor'], { MPREG_URL: bare.url })
     expect(without).toMatchObject({
       code: 1,
@@ -67,7 +67,7 @@ describe('with MPREG_URL alone', () => {
     })
   })
 
-  it('a node may be named by its own URL in --url, too', async () => {
+  it('--url also accepts the URL of the node itself', async () => {
     expect(await examined(['--url', node.url])).toEqual([node.url])
     expect(await mpreg(['monitor', 'dns', '--url', node.url])).toMatchObject({
       code: 0,
@@ -78,7 +78,7 @@ describe('with MPREG_URL alone', () => {
     )
   })
 
-  it('another URL counts more', async () => {
+  it('an explicit --url takes precedence', async () => {
     expect(
       await examined(['--url', node.monitoringUrl ?? ''], { MPREG_URL: 'ws://127.0.0.1:1' }),
     ).toEqual([node.url])

@@ -57,8 +57,8 @@ const file = (name: string, text: string): string => {
   return path
 }
 
-describe('what is in the way of a command', () => {
-  it('is not called missing where a settings file can not be looked at', async () => {
+describe('a problem that blocks a command', () => {
+  it('is not reported as a missing file if the settings file is unreadable', async () => {
     const circle = join(directory, 'circle.toml')
     symlinkSync(circle, circle)
     const { code, stderr } = await mpreg(['server', 'start-config', circle])
@@ -68,7 +68,7 @@ describe('what is in the way of a command', () => {
     })
   })
 
-  it('is named where a node demands a credential, with the options that show one', async () => {
+  it('is reported with the options for passing a credential if the node requires one', async () => {
     const guarded = await createNode({
       monitoringEnabled: false,
       logLevel: 'CRITICAL',
@@ -88,7 +88,7 @@ describe('what is in the way of a command', () => {
 })
 
 describe('mpreg server', () => {
-  it('prints its endpoints, answers at both, and ends well on SIGTERM', async () => {
+  it('prints its endpoints, answers on both, and exits cleanly on SIGTERM', async () => {
     const server = startMpreg(['server', 'start'])
     const [, monitoring = ''] = await server.printed(/^MPREG_MONITORING_URL=(.*)$/m)
     const [, url = ''] = await server.printed(/^MPREG_URL=(.*)$/m)
@@ -106,7 +106,7 @@ describe('mpreg server', () => {
     expect(await server.finished).toMatchObject({ code: 0 })
   })
 
-  it('takes settings from a file, logs as told, and ends well on SIGINT', async () => {
+  it('reads settings from a file, logs at the given level, and exits cleanly on SIGINT', async () => {
     const settings = file(
       'node.toml',
       '[mpreg]\nname = "from a file"\ncluster_id = "edge"\nlog_level = "error"\nresources = "gpu"\n',
@@ -124,7 +124,7 @@ describe('mpreg server', () => {
     expect(stderr, 'the command line wins over the file').toContain('| DEBUG    |')
   })
 
-  it('ends at once on a second signal', async () => {
+  it('exits immediately on a second signal', async () => {
     const exit = vi.spyOn(process, 'exit').mockReturnValue(undefined as never)
     const node = { start: async () => {}, stop: () => new Promise(() => {}) }
     const { started } = runUntilSignal(node as unknown as Node)
@@ -138,7 +138,7 @@ describe('mpreg server', () => {
     process.off('SIGINT', signal).off('SIGTERM', signal)
   })
 
-  it('that is told to stop while it starts finishes the one before the other', async () => {
+  it('finishes starting before it stops if a signal arrives during startup', async () => {
     const starting = Promise.withResolvers<void>()
     const stop = vi.fn(async () => {})
     const { stopped, stopping } = runUntilSignal({
@@ -153,7 +153,7 @@ describe('mpreg server', () => {
     expect(stop).toHaveBeenCalledOnce()
   })
 
-  it('names unknown settings and wrong values in one line', async () => {
+  it('reports unknown settings and invalid values in one line', async () => {
     const wrong = await mpreg([
       'server',
       'start-config',
@@ -173,14 +173,14 @@ describe('mpreg server', () => {
     expect(taken.stderr).not.toContain('    at ')
   })
 
-  it('does not start where the monitoring port it was given is in use', async () => {
+  it('does not start if the given monitoring port is in use', async () => {
     const { port } = new URL(node.url)
     const taken = await mpreg(['server', 'start', '--port', '0', '--monitoring-port', port])
     expect(taken).toMatchObject({ code: 1, stdout: '' })
     expect(taken.stderr.trim().split('\n').at(-1)).toMatch(new RegExp(`^Error: .*port ${port}`))
   })
 
-  it('says in one line why its storage can not be opened', async () => {
+  it('says in one line why its storage cannot be opened', async () => {
     const refused = await mpreg([
       'server',
       'start',
@@ -196,7 +196,7 @@ describe('mpreg server', () => {
   })
 
   it.runIf(existsSync('/dev/full'))(
-    'runs on when its output can not be written, and says so once',
+    'keeps running if its output cannot be written, and reports that once',
     async () => {
       const full = openSync('/dev/full', 'w')
       const server = spawn(process.execPath, [executable, 'server', 'start', '--port', '0'], {
@@ -228,7 +228,7 @@ describe('mpreg server', () => {
 })
 
 describe('mpreg', () => {
-  it('version, usage errors and an unreachable node have their texts and exit codes', async () => {
+  it('prints the right text and exit code for the version, usage errors and an unreachable node', async () => {
     expect(await mpreg(['--version'])).toEqual({
       code: 0,
       stdout: `mpreg, version ${version}\n`,
@@ -288,17 +288,17 @@ describe('mpreg', () => {
       ['client', 'call', 'f', '--url', 'localhost:10000'],
       "'localhost:10000' is not the URL of a node",
     ],
-  ])('answers %j with exit code 2 and how the command is used', async (args, text) => {
+  ])('answers %j with exit code 2 and a usage message', async (args, text) => {
     const { code, stderr, stdout } = await mpreg(args)
     expect(code).toBe(2)
     expect(text === '' ? stdout + stderr : stderr).toContain(text === '' ? 'Usage: mpreg' : text)
   })
 })
 
-describe('decoration', () => {
+describe('decorated output', () => {
   afterEach(() => vi.unstubAllEnvs())
 
-  it('is for terminals, and not where NO_COLOR is set', () => {
+  it('is used only on terminals, and not if NO_COLOR is set', () => {
     vi.stubEnv('NO_COLOR', '').stubEnv('TERM', 'xterm')
     expect(isDecorated({ isTTY: true })).toBe(true)
     expect(isDecorated({})).toBe(false)
@@ -310,7 +310,7 @@ describe('decoration', () => {
 describe('mpreg client', () => {
   const client = (...args: string[]) => mpreg(['client', ...args], { MPREG_URL: node.url })
 
-  it('prints the result as JSON, every lexeme kept, and nothing else', async () => {
+  it('prints only the result, as JSON with numbers exactly as written', async () => {
     expect(await client('call', 'echo', '{"k":[1,null]}')).toEqual({
       code: 0,
       stdout: '{\n  "k": [\n    1,\n    null\n  ]\n}\n',
@@ -321,14 +321,14 @@ describe('mpreg client', () => {
     ).toBe('[\n  1.0,\n  18446744073709551615,\n  "plain text",\n  {}\n]\n')
   })
 
-  it('passes keyword arguments, resources and versions on', async () => {
+  it('passes on keyword arguments, resources and versions', async () => {
     expect((await client('call', 'add', '1', '--kwarg', 'b=2')).stdout).toBe('3\n')
     expect(
       (await client('call', 'gpu', '--locs', 'gpu-0', '--version-constraint', '>=2')).stdout,
     ).toBe('"ran"\n')
   })
 
-  it('explains a function that was not found', async () => {
+  it('explains why a function was not found', async () => {
     const { code, stderr, stdout } = await client('call', 'gpu', '--locs', 'tpu')
     expect({ code, stdout }).toEqual({ code: 1, stdout: '' })
     expect(stderr).toBe(
@@ -342,7 +342,7 @@ describe('mpreg client', () => {
     )
   })
 
-  it('prints a failure of the function with its code, without a stack', async () => {
+  it('prints the error of a function with its code and without a stack trace', async () => {
     expect(await client('call', 'boom')).toEqual({
       code: 1,
       stdout: '',
@@ -350,14 +350,14 @@ describe('mpreg client', () => {
     })
   })
 
-  it('takes the failure a node relays from another one for a failure', async () => {
+  it('treats a failure that a node relays from another node as a failure', async () => {
     const { code, stderr, stdout } = await client('call', 'relayed')
     expect({ code, stdout }).toEqual({ code: 1, stdout: '' })
     expect(stderr).toMatch(/^Error 1003: RPC execution failed\n\{\n {2}"error": "out of paper",/)
     expect(stderr).toContain('"copies": 18446744073709551615\n')
   })
 
-  it('waits no longer than told', async () => {
+  it('gives up after the given timeout', async () => {
     const { code, stdout } = await client('call', 'forever', '--timeout', '0.2')
     expect({ code, stdout }).toEqual({
       code: 1,
@@ -413,7 +413,7 @@ describe('mpreg client', () => {
     expect(await running.finished).toMatchObject({ code: 1, stderr: 'Aborted!\n' })
   })
 
-  it('ends quietly when nobody reads on', async () => {
+  it('exits quietly when the reader of its output closes the pipe', async () => {
     node.publish('unread', 1)
     const running = startMpreg([
       'client',
@@ -432,7 +432,7 @@ describe('mpreg client', () => {
 })
 
 describe('npm start', () => {
-  it('prints where its first node is, and ends well in the middle of its tour', async () => {
+  it('prints the URL of its first node, and exits cleanly if stopped in the middle of the tour', async () => {
     const folder = mkdtempSync(join(directory, 'tour-'))
     const tour = startProgram(
       fileURLToPath(new URL('../../src/cli/start.ts', import.meta.url)),

@@ -9,10 +9,10 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { createNode, type Node, type NodeQueues } from '../../src/node/index.ts'
 import { endLeftovers, mpreg, startMpreg } from '../support/run-mpreg.ts'
 
-describe('a message nobody has answered for', () => {
+describe('a message whose send got no reply', () => {
   afterEach(endLeftovers)
 
-  it('is said to be of unknown fate, and is there once when it is sent again under its id', async () => {
+  it('is reported with an unknown outcome, and is stored once if it is sent again with the same id', async () => {
     const keeper = startMpreg([
       'server',
       'start',
@@ -59,7 +59,7 @@ describe('a message nobody has answered for', () => {
 describe('a queue whose node was killed', () => {
   afterEach(endLeftovers)
 
-  it('is listed as away, is made again by force only, and can be merged', async () => {
+  it('is listed as away, can be recreated only by force, and can be merged', async () => {
     const options = ['--host', '127.0.0.1', '--port', '0', '--enable-queue', '--no-monitoring']
     const keeper = startMpreg(['server', 'start', ...options])
     const [, url = ''] = await keeper.printed(/MPREG_URL=(\S+)/)
@@ -99,7 +99,7 @@ describe('a queue whose node was killed', () => {
   })
 })
 
-describe('a message whose reader has gone', () => {
+describe('a message whose output reader has exited', () => {
   it('is not acknowledged', async () => {
     const node = await createNode({
       host: '127.0.0.1',
@@ -127,7 +127,7 @@ describe('a message whose reader has gone', () => {
 })
 
 describe('a message acknowledged too late', () => {
-  it('is named, and the command fails: it comes again', async () => {
+  it('is reported and makes the command fail, because it will be redelivered', async () => {
     const node = await createNode({
       host: '127.0.0.1',
       port: 0,
@@ -158,7 +158,7 @@ describe('a message acknowledged too late', () => {
 })
 
 describe('the list of queues', () => {
-  it('shows how full the queues of all nodes are in a table that fits a terminal, and has everything as JSON', async () => {
+  it('shows how full the queues on all nodes are in a table that fits a terminal, and full details as JSON', async () => {
     const node = await createNode({ port: 0, enableDefaultQueue: true, logLevel: 'CRITICAL' })
     await node.start()
     const queues = node.queues as NodeQueues
@@ -185,7 +185,7 @@ describe('the list of queues', () => {
 })
 
 describe('purging a queue', () => {
-  it('needs a yes, and reports how many messages it removed', async () => {
+  it('needs confirmation, and reports how many messages it removed', async () => {
     const node = await createNode({
       host: '127.0.0.1',
       port: 0,
@@ -209,7 +209,7 @@ describe('purging a queue', () => {
 })
 
 describe('a recurring message', () => {
-  it('is scheduled, shown with its next time and ended from the command line, and survives its node', async () => {
+  it('can be scheduled, listed with its next run and unscheduled from the command line, and survives a node restart', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'mpreg-schedules-'))
     const settings = {
       host: '127.0.0.1',
@@ -259,7 +259,7 @@ describe('a recurring message', () => {
 })
 
 describe('a message that a cluster does not agree to', () => {
-  it('is explained by its id', async () => {
+  it('can be explained by its id', async () => {
     const node = await createNode({
       host: '127.0.0.1',
       port: 0,

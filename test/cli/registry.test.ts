@@ -50,8 +50,8 @@ const file = (name: string, value: unknown): string => {
 
 const nowhere = ['ws://127.0.0.1:9', 'ws://127.0.0.1:9'] as const
 
-describe('the registry of clusters', () => {
-  it('discover prints a JSON array; a registered cluster is there for the next process; an unknown one can not be unregistered', async () => {
+describe('the cluster registry', () => {
+  it('discover prints a JSON array, a registered cluster persists across processes, and an unknown one cannot be unregistered', async () => {
     const config = file('discover.json', {
       clusters: [
         {
@@ -98,7 +98,7 @@ describe('the registry of clusters', () => {
     expect((await run('topology')).stdout).toBe('No clusters registered\n')
   })
 
-  it('refuses a cluster that is not there, or is another one', async () => {
+  it('rejects a cluster that is unreachable or has a different id', async () => {
     const { run } = withRegistry()
     expect(await run('register', 'away', 'A', 'eu', ...nowhere)).toMatchObject({
       code: 1,
@@ -119,7 +119,7 @@ describe('the registry of clusters', () => {
     })
   })
 
-  it('loses no change of commands that run at the same time', async () => {
+  it('loses no changes when commands run concurrently', async () => {
     const { file: registry } = withRegistry()
     const ids = ['c0', 'c1', 'c2']
     const env = { MPREG_REGISTRY: registry }
@@ -144,7 +144,7 @@ describe('the registry of clusters', () => {
     expect(existsSync(`${registry}.lock`)).toBe(false)
   })
 
-  it('keeps all that commit 988a5b6 has written, when it is read and when it is changed', async () => {
+  it('preserves everything in a file written by commit 988a5b6, both on reading and on updating it', async () => {
     const { file: registry, run } = withRegistry()
     mkdirSync(join(registry, '..'))
     const written = readFileSync(
@@ -165,7 +165,7 @@ describe('the registry of clusters', () => {
     expect(others).toEqual(clusters)
   })
 
-  it('leaves a file alone that it does not understand', async () => {
+  it('does not modify a file that it does not understand', async () => {
     const { file: registry, run } = withRegistry()
     mkdirSync(join(registry, '..'))
     writeFileSync(registry, '{"version":2,"clusters":{}}')
@@ -176,7 +176,7 @@ describe('the registry of clusters', () => {
     expect(readFileSync(registry, 'utf8')).toBe('{"version":2,"clusters":{}}')
   })
 
-  it('is found by XDG rules where nothing else is said', async () => {
+  it('is located by the XDG rules by default', async () => {
     const home = join(directory, 'xdg')
     await mpreg(['register', 'a', 'a', 'eu', ...nowhere, '--no-verify'], {
       XDG_CONFIG_HOME: home,
@@ -185,7 +185,7 @@ describe('the registry of clusters', () => {
     expect(existsSync(join(home, 'mpreg', 'registry.json'))).toBe(true)
   })
 
-  it('is emptied only after a yes', async () => {
+  it('is cleared only after confirmation', async () => {
     const { run } = withRegistry()
     await run('register', 'a', 'a', 'eu', ...nowhere, '--no-verify')
     expect(await run('cleanup')).toMatchObject({ code: 0, stdout: 'Cleanup cancelled\n' })
@@ -198,7 +198,7 @@ describe('the registry of clusters', () => {
 })
 
 describe('the health of registered clusters', () => {
-  it('is what their servers and monitoring services say at this moment', async () => {
+  it('is what their servers and monitoring services currently report', async () => {
     const { run } = withRegistry()
     await run('register', 'real', 'Real', 'eu', node.url, node.url, '--monitoring-url', service.url)
     await run('register', 'gone', 'Gone', 'eu', ...nowhere, '--no-verify')
@@ -252,7 +252,7 @@ describe('the health of registered clusters', () => {
     expect(metrics.gone).toMatchObject({ status: 'error' })
   })
 
-  it('is watched where no monitoring URL is given', async () => {
+  it('is what health-watch shows if no monitoring URL is given', async () => {
     const { run } = withRegistry()
     await run('register', 'gone', 'Gone', 'eu', ...nowhere, '--no-verify')
     const watched = await run('monitor', 'health-watch', '-i', '0.05', '--count', '1')
@@ -263,7 +263,7 @@ describe('the health of registered clusters', () => {
     })
   })
 
-  it('of no clusters is an empty object', async () => {
+  it('is an empty object if there are no clusters', async () => {
     const { run } = withRegistry()
     expect(await run('health', '--format', 'json')).toEqual({
       code: 0,
@@ -310,7 +310,7 @@ describe('a federation configuration', () => {
   })
 
   it.each(['generate-config', 'auto-discovery generate', 'config template basic'])(
-    'is not written over another by %s, unless that is asked for',
+    'is not written over an existing file by %s, unless requested',
     async (command) => {
       const words = command.split(' ')
       const existing = file(`existing-${words.join('-')}.json`, { mine: true })
@@ -325,7 +325,7 @@ describe('a federation configuration', () => {
     },
   )
 
-  it('with placeholders left in it is valid as a template, and can not be deployed, nor is it ready to be', async () => {
+  it('that still contains placeholders is valid as a template, but cannot be deployed and fails a dry run', async () => {
     const generated = join(directory, 'unfilled.json')
     await mpreg(['generate-config', generated])
     expect(await mpreg(['validate-config', generated])).toMatchObject({
@@ -360,7 +360,7 @@ describe('a federation configuration', () => {
     })
   })
 
-  it('that is deployed has each cluster that is there registered', async () => {
+  it('registers each reachable cluster when it is deployed', async () => {
     const { run } = withRegistry()
     const cluster = (id: string, url: string) => ({
       cluster_id: id,
@@ -418,8 +418,8 @@ describe('a federation configuration', () => {
   })
 })
 
-describe('discovery of clusters', () => {
-  it('asks its back ends, skips those that fail, and takes each id once', async () => {
+describe('cluster discovery', () => {
+  it('queries its back ends, skips those that fail, and lists each id once', async () => {
     const instance = (id: string, status: string) => ({
       Node: { Address: '10.0.0.9' },
       Service: { ID: id, Address: '', Port: 10_000, Meta: { region: 'asia' } },
@@ -497,7 +497,7 @@ describe('discovery of clusters', () => {
     ])
   })
 
-  it('finds no clusters without saying so among the results', async () => {
+  it('reports that it found no clusters on standard error, not among the results', async () => {
     const config = file('nothing.json', { auto_discovery: { enabled: false }, clusters: [] })
     const { stderr, stdout } = await mpreg(['discover', '-c', config, '-o', 'json'])
     expect(stdout).toBe('[]\n')

@@ -18,7 +18,7 @@ afterAll(() => {
 })
 
 describe('npm start', () => {
-  it('shows a node around, leaves it up to be tried, and ends well', async () => {
+  it('gives a tour of a node, leaves it running for experiments, and exits cleanly', async () => {
     const states = () => readdirSync(folder).filter((name) => name.startsWith('mpreg-tour-'))
     const tour = startProgram(
       fileURLToPath(new URL('../../src/cli/start.ts', import.meta.url)),

@@ -41,7 +41,7 @@ async function startNoNode(directory: string): Promise<TourNodes & AsyncDisposab
   }
 }
 
-it('npm start shows a node around, and loses two of them on the way', async () => {
+it('npm start gives a tour of a node, during which two nodes are lost', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'mpreg-tour-'))
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }))
   await using nodes = await startNoNode(directory)

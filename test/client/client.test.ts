@@ -64,13 +64,13 @@ async function open<F = Functions>(options: Partial<ClientOptions> = {}): Promis
 describe.each(['ws', 'tcp'])('over %s', (protocol) => {
   const url = () => node.endpoints.find((endpoint) => endpoint.startsWith(`${protocol}:`)) as string
 
-  it('calls, by position and by name', async () => {
+  it('calls functions with positional and named arguments', async () => {
     const client = await open({ url: url() })
     expect(await client.call('add', 1, 2)).toBe(3)
     expect(await client.callWith({ kwargs: { b: 5 } }, 'add', 1)).toBe(6)
   })
 
-  it('leaves nothing on the signal of a caller, however its calls end', async () => {
+  it("leaves no listener on the caller's abort signal, however its calls end", async () => {
     const client = await open({ url: url() })
     const controller = new AbortController()
     const { signal } = controller
@@ -104,7 +104,7 @@ describe.each(['ws', 'tcp'])('over %s', (protocol) => {
     expect(full.executionSummary).toMatchObject({ total_levels: 2 })
   })
 
-  it('takes a subscription without a limit for its backlog, and one to an empty topic', async () => {
+  it('accepts a subscription with an unlimited backlog, and one to an empty topic name', async () => {
     const client = await open({ url: node.url })
     await client.publish('endless', 'before')
     const first = Promise.withResolvers<unknown>()
@@ -114,7 +114,7 @@ describe.each(['ws', 'tcp'])('over %s', (protocol) => {
     await (await client.subscribe('', () => {})).unsubscribe()
   })
 
-  it('delivers messages, live and from the backlog, once each', async () => {
+  it('delivers each message once, whether live or from the backlog', async () => {
     const client = await open({ url: url() })
     const topic = `t.${protocol}.a`
     await client.publish(topic, 0)
@@ -136,7 +136,7 @@ describe.each(['ws', 'tcp'])('over %s', (protocol) => {
 })
 
 describe('typed calls', () => {
-  it('complete and check names, arguments and results', async () => {
+  it('autocomplete and type-check names, arguments and results', async () => {
     const client = await open<Shop>()
     expectTypeOf(client.call<'add'>).parameters.toEqualTypeOf<['add', number, number]>()
     const sum = await client.call('add', 1, 2)
@@ -155,7 +155,7 @@ describe('typed calls', () => {
 })
 
 describe('values', () => {
-  it('keep every digit of an integer, and raw results every lexeme', async () => {
+  it('keep every digit of an integer, and raw results keep their exact JSON text', async () => {
     const client = await open()
     expect(await client.call('echo', 18446744073709551615n)).toBe(18446744073709551615n)
     expect((await client.callRaw({}, 'echo', 1)).text).toBe('1')
@@ -168,7 +168,7 @@ describe('values', () => {
 })
 
 describe('failures', () => {
-  it('carry code, message, details and the explanation', async () => {
+  it('include the code, message, details and explanation', async () => {
     const client = await open()
     const error = await client.call('ad', 1).catch((e: unknown) => e)
     expect(error).toBeInstanceOf(CommandNotFoundError)
@@ -185,7 +185,7 @@ describe('failures', () => {
     })
   })
 
-  it('on another node come as a value, or as an error on request', async () => {
+  it('on another node are returned as a value or thrown as an error, depending on raiseRemoteFailures', async () => {
     expect(await (await open({ raiseRemoteFailures: false })).call('remote_failure')).toMatchObject(
       { error_type: 'ZeroDivisionError' },
     )
@@ -197,7 +197,7 @@ describe('failures', () => {
     })
   })
 
-  it('by time, by abort and by overload each have their class', async () => {
+  it('caused by a timeout, an abort or overload each have their own class', async () => {
     const client = await open()
     await expect(client.callWith({ timeoutMs: 30 }, 'sleep', 500)).rejects.toThrow(
       RequestTimeoutError,
@@ -220,7 +220,7 @@ describe('failures', () => {
     expect(client.stats().pending).toBe(0)
   })
 
-  it('limit how much may be pending', async () => {
+  it('include calls beyond the limit on pending requests', async () => {
     const client = await open({ pendingMax: 2 })
     const calls = Array.from({ length: 3 }, () => client.call('sleep', 20))
     const outcomes = await Promise.allSettled(calls)
@@ -231,12 +231,12 @@ describe('failures', () => {
     ])
   })
 
-  it('of the first connection reject, with one line', async () => {
+  it('of the first connection reject with a one-line message', async () => {
     await expect(connect('ws://127.0.0.1:9')).rejects.toThrow(/ECONNREFUSED/)
     await expect(connect('gopher://x')).rejects.toThrow('Unsupported transport protocol: gopher')
   })
 
-  it('of options beside the URL are found like those of others', async () => {
+  it('caused by invalid options are also detected if the options follow the URL', async () => {
     for (const dial of [connect, connectInBrowser]) {
       const connecting = Reflect.apply(dial, undefined, ['gopher://x', { timeoutMs: -1 }])
       await expect(connecting).rejects.toThrow('timeoutMs')
@@ -245,7 +245,7 @@ describe('failures', () => {
     }
   })
 
-  it('of a closed client say so', async () => {
+  it('of a closed client say that it is closed', async () => {
     const client = await open()
     const running = client.call('sleep', 1000)
     await client.close()
@@ -256,7 +256,7 @@ describe('failures', () => {
 })
 
 describe('topics', () => {
-  it('iterate, dropping the oldest when nobody takes them', async () => {
+  it('can be iterated, and drop the oldest messages if the loop falls behind', async () => {
     const client = await open()
     const messages = client.messages('it.*', { queueMax: 2 })
     const first = messages.next()
@@ -272,7 +272,7 @@ describe('topics', () => {
     expect(client.stats().subscriptions).toBe(0)
   })
 
-  it('answer a request for a reply', async () => {
+  it('support request and reply', async () => {
     const client = await open()
     await client.subscribe(
       'ask',
@@ -346,8 +346,8 @@ const ack = (frame: Record<string, unknown>, success = true, error: string | nul
   u: `ack_${String(frame.u)}`,
 })
 
-describe('a connection that is lost', () => {
-  it('comes back with its subscriptions under fresh ids; calls under way reject, later ones wait', async () => {
+describe('a lost connection', () => {
+  it('is restored with its subscriptions under new ids, while calls in flight reject and later calls wait', async () => {
     const server = await scripted((frame, reply) => {
       if (frame.role === 'pubsub-subscribe') {
         reply(ack(frame))
@@ -393,7 +393,7 @@ describe('a connection that is lost', () => {
     await server.down()
   })
 
-  it('ends the client when reconnecting is off', async () => {
+  it('closes the client if reconnecting is off', async () => {
     const server = await scripted(() => {})
     const client = await open({ url: server.url(), reconnect: false })
     const call = client.call('x')
@@ -403,8 +403,8 @@ describe('a connection that is lost', () => {
   })
 })
 
-describe('a strange server', () => {
-  it('is survived: noise, unknown answers, refused operations, answers with a role', async () => {
+describe('a misbehaving server', () => {
+  it('does not break the client with noise, unknown replies, refused operations or replies with a role', async () => {
     const server = await scripted((frame, reply) => {
       reply([1, 2])
       reply({ r: 1, u: 'nobody' })

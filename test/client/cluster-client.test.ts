@@ -102,7 +102,7 @@ const failure = (promise: Promise<unknown>): Promise<unknown> =>
   promise.catch((error: unknown) => error)
 
 describe('a cluster client', () => {
-  it('calls like the client of one node, types included', async () => {
+  it('makes calls like a single-node client, including typed calls', async () => {
     const { node } = await start('a')
     const client = await open<Api>({ seeds: node.url })
     const sum = await client.call('add', 1, 2)
@@ -119,7 +119,7 @@ describe('a cluster client', () => {
     expect(await client.untyped.call('echo', 'x')).toBe('x')
   })
 
-  it('goes on with another node when the one in use stops', async () => {
+  it('fails over to another node when the current one stops', async () => {
     const [a, b] = [await start('a'), await start('b')]
     const client = await open({ seeds: [a.node.url, b.node.url] })
     expect(await client.call('where')).toBe('a')
@@ -130,7 +130,7 @@ describe('a cluster client', () => {
     })
   })
 
-  it('begins with the second seed when the first is down', async () => {
+  it('starts with the second seed if the first is down', async () => {
     const [a, b] = [await start('a'), await start('b')]
     await a.node.stop()
     const client = await open({ seeds: [a.node.url, b.node.url] })
@@ -155,7 +155,7 @@ describe('a cluster client', () => {
     expect(client.explainEndpoints().map(({ url }) => url)).toEqual([b.node.url, a.node.url])
   })
 
-  it('does not run a function again that raised, or whose connection broke', async () => {
+  it('does not retry a function that threw or whose connection broke', async () => {
     const doors = await Promise.all([createDoor(), createDoor()])
     const [a, b] = await Promise.all(
       doors.map(({ url }, index) => start(`${index}`, { advertisedUrls: [url] })),
@@ -179,7 +179,7 @@ describe('a cluster client', () => {
     expect(await repeated).toBe('1')
   })
 
-  it('runs an idempotent function again', async () => {
+  it('retries an idempotent function', async () => {
     const door = await createDoor()
     const [a, b] = [await start('a', { advertisedUrls: [door.url] }), await start('b')]
     door.leadTo(a.node)
@@ -193,7 +193,7 @@ describe('a cluster client', () => {
     expect(client.stats()).toMatchObject({ repeated: 1, resultsUnknown: 0 })
   })
 
-  it('does not begin a result again of which its caller has read a part', async () => {
+  it('does not restart a streamed result that the caller has partly read', async () => {
     const door = await createDoor()
     const [a, b] = [await start('a', { advertisedUrls: [door.url] }), await start('b')]
     door.leadTo(a.node)
@@ -232,7 +232,7 @@ describe('a cluster client', () => {
     expect(b.node.snapshot().pubsub.active_subscriptions).toBe(0)
   })
 
-  it('asks and replies', async () => {
+  it('supports request and reply', async () => {
     const { node } = await start('a')
     const client = await open({ seeds: node.url })
     await client.subscribe('greet', async ({ headers, payload }) =>
@@ -246,7 +246,7 @@ describe('a cluster client', () => {
     }
   })
 
-  it('brings its credentials to every node', async () => {
+  it('sends its credentials to every node', async () => {
     const settings = { authTokens: { ci: 'secret' } }
     const [a, b] = [await start('a', settings), await start('b', settings)]
     const seeds = [a.node.url, b.node.url]
@@ -262,8 +262,8 @@ describe('a cluster client', () => {
   })
 })
 
-describe('a function of which only summaries tell', () => {
-  it('is called in the cluster they name, by the ways in that go with them', async () => {
+describe('a function that is known only from summaries', () => {
+  it('is called in the cluster that they name, through the ingress URLs that they list', async () => {
     const bridged = (clusterId: string, other: string): SettingsInput => ({
       clusterId,
       gossipInterval: 0.2,

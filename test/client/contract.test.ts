@@ -34,14 +34,14 @@ const settings = { enableDefaultQueue: true } as const
 
 const failure = (promise: Promise<unknown>): Promise<unknown> => promise.catch((error) => error)
 
-describe.each(Object.entries(ORDERS))('a contract of %s', (_, schema) => {
+describe.each(Object.entries(ORDERS))('a contract written with %s', (_, schema) => {
   const contract = defineContract({
     functions: { count: { params: [schema] } },
     topics: { 'orders.*': schema },
     queues: { invoices: schema },
   })
 
-  it('refuses wrong arguments, messages and events, and names the field', async () => {
+  it('rejects invalid arguments, messages and events, and names the field', async () => {
     using fabric = await createTestFabric({ nodes: 2, seed: 1, settings, contract })
     let calls = 0
     fabric.register(1, 'count', (order) => order.items.length + calls++)
@@ -68,7 +68,7 @@ describe.each(Object.entries(ORDERS))('a contract of %s', (_, schema) => {
     expect(fabric.node(0).queues.depth()).toBe(0)
   })
 
-  it('makes a dead letter of an invalid message at once, and retries other failures', async () => {
+  it('dead-letters an invalid message immediately, and retries other failures', async () => {
     using fabric = await createTestFabric({ nodes: 1, seed: 1, settings, contract })
     const node = fabric.node(0)
     node.queues.create('invoices', { maxRetries: 1 })
@@ -85,7 +85,7 @@ describe.each(Object.entries(ORDERS))('a contract of %s', (_, schema) => {
 })
 
 describe('a contract', () => {
-  it('gives receivers what the schemas make of a value, once', async () => {
+  it('gives receivers the output of the schemas, transformed exactly once', async () => {
     const doubled = z.number().transform((number) => number * 2)
     const contract = defineContract({
       functions: { add: { params: [doubled, z.number().default(100)] } },
@@ -112,7 +112,7 @@ describe('a contract', () => {
     await expect(cluster.publish('numbers', 'two' as never)).rejects.toThrow(SchemaError)
   })
 
-  it('keeps events in order while a schema takes its time, and skips invalid ones', async () => {
+  it('keeps events in order while a slow schema validates them, and skips invalid ones', async () => {
     const gate = Promise.withResolvers<void>()
     const slow = z.number().refine(async (number) => {
       if (number === 1) await gate.promise
@@ -137,7 +137,7 @@ describe('a contract', () => {
     )
   })
 
-  it('guards subscribers and consumers against programs that do not have it', async () => {
+  it('protects subscribers and consumers from applications that do not use it', async () => {
     const contract = defineContract({
       topics: { numbers: z.number() },
       queues: { sums: z.number() },
@@ -166,19 +166,19 @@ describe('a contract', () => {
     [{ queues: { mails: { to: 'string' } } }, "queue 'mails' needs 'payload'"],
     [{ topics: { 'ord*': z.number() } }, 'stand for whole words'],
     [{ topics: { orders: null } }, "topic 'orders' needs a Standard Schema"],
-  ])('says what is wrong with it: %#', (given, problem) => {
+  ])('explains why it is invalid: %#', (given, problem) => {
     expect(() => defineContract(given as never)).toThrow(InvalidOptionError)
     expect(() => defineContract(given as never)).toThrow(problem)
   })
 
-  it('is refused among the settings of a node, with the place where it belongs', async () => {
+  it('is rejected as part of the settings of a node, with a hint on where to pass it', async () => {
     const creating = createNode({ contract: defineContract({}) } as never)
     await expect(creating).rejects.toThrow('write createNode(settings, { contract })')
   })
 })
 
 describe('schemas as the params of a function', () => {
-  it('check its arguments, and other nodes get their JSON Schema', async () => {
+  it('validate its arguments, and reach other nodes as JSON Schema', async () => {
     using fabric = await createTestFabric({ nodes: 2, seed: 1 })
     fabric.register(1, 'greet', (name: string) => `Hello, ${name}`, {
       params: { name: z.string().min(2), times: type('number | undefined') },

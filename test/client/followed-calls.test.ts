@@ -96,19 +96,19 @@ describe.each([
 ])('a function on %s', (_where, at) => {
   const client = (): Client => clients[at] as Client
 
-  it('sends what it yields in order, and then what it returns', async () => {
+  it('streams the values that it yields in order, and then its return value', async () => {
     const stream = client().stream('rows', 1_000)
     const read = await partsOf(stream)
     expect(read).toEqual(Array.from({ length: 1_000 }, (_, no) => ({ no })))
     expect(await stream.result).toBe('1000 rows')
   })
 
-  it('gives a plain call its result, or the list of what it yields', async () => {
+  it('returns its result to a plain call, or the list of the values that it yields', async () => {
     expect(await client().call('rows', 3)).toBe('3 rows')
     expect(await client().call('list', 3)).toEqual([0, 1, 2])
   })
 
-  it('waits for a slow loop, and ends with it', async () => {
+  it('pauses for a slow reading loop, and stops when the loop ends', async () => {
     const { ended } = endless
     const stream = client().streamWith({ partsMax: 10 }, 'endless')
     expect(await stream.next()).toEqual({ done: false, value: 0 })
@@ -122,7 +122,7 @@ describe.each([
     )
   })
 
-  it('ends when its client has gone', async () => {
+  it('stops when its client disconnects', async () => {
     const { ended } = endless
     const leaving = await connect(nodes[at]?.url as string)
     await leaving.stream('endless').next()
@@ -130,7 +130,7 @@ describe.each([
     await vi.waitFor(() => expect(endless.ended).toBe(ended + 1))
   })
 
-  it('fails the loop after what it has yielded', async () => {
+  it('delivers what it has yielded before its error fails the loop', async () => {
     const read: unknown[] = []
     await expect(async () => {
       for await (const part of client().stream('broken')) read.push(part)
@@ -138,14 +138,14 @@ describe.each([
     expect(read).toEqual([1])
   })
 
-  it('can report instead of yielding, and say how far it is', async () => {
+  it('can report parts instead of yielding them, and can report its progress', async () => {
     const progress: unknown[] = []
     const stream = client().streamWith({ onProgress: (news) => progress.push(news) }, 'sort')
     expect(await partsOf(stream)).toEqual([PART])
     expect([await stream.result, progress]).toEqual(['sorted', [{ percent: 40, step: 'sorting' }]])
   })
 
-  it('waits for a message on a topic, and gets what the caller refers to', async () => {
+  it('waits for a message on a topic, and receives the fields that the caller refers to', async () => {
     const waiting = client().callWith(
       { waitFor: { paid: { topic: 'payments.*', where: { order: 17 } } } },
       'add',
@@ -157,7 +157,7 @@ describe.each([
     expect(await waiting).toBe(21)
   })
 
-  it('waits for a message of a queue, which goes back if the call fails', async () => {
+  it('waits for a queue message, which returns to the queue if the call fails', async () => {
     await client().send('jobs', { no: 41 })
     const waitFor = { job: { queue: 'jobs' } }
     await expect(client().callWith({ waitFor }, 'broken')).rejects.toThrow('out of rows')
@@ -191,7 +191,7 @@ describe.each([
     expect(await Promise.all([fresh, high])).toEqual([3, 3])
   })
 
-  it('waits for the result of another call, before or after that has ended', async () => {
+  it('waits for the result of another call, whether or not that call has already finished', async () => {
     const id = `sum-${at}`
     const before = client().callWith({ waitFor: { sum: { request: id } } }, 'add', 'sum', 1)
     expect(await client().callWith({ id }, 'add', 20, 1)).toBe(21)
@@ -201,7 +201,7 @@ describe.each([
     ]).toEqual([22, 23])
   })
 
-  it('rpc defect 14: does not run if what it waits for does not come in time, and the error says what came instead', async () => {
+  it('rpc defect 14: does not run if its wait times out, and the error says what arrived instead', async () => {
     const waitFor = { paid: { topic: `payments.${at}`, where: { order: 17 } } }
     const late = client().callWith({ waitFor, timeoutMs: 200 }, 'add', 'paid.amount', 1)
     await client().publish(`payments.${at}`, { order: 18 })
@@ -217,7 +217,7 @@ describe.each([
   })
 })
 
-it('a call that waits goes on when its node restarts, and misses nothing', async () => {
+it('a waiting call continues when its node restarts, and misses nothing', async () => {
   const [port] = await freePorts(1)
   const run = async () => {
     const node = await start({ name: 'restarted', port })
@@ -239,7 +239,7 @@ it('a call that waits goes on when its node restarts, and misses nothing', async
 describe('commands of a request', () => {
   const client = (): Client => clients[0] as Client
 
-  it('wait only for what the caller names for them, and for results they refer to', async () => {
+  it('wait only for the conditions that the caller sets for them, and for the results that they refer to', async () => {
     const started: string[] = []
     nodes[0]?.register('note', (name: string, value: unknown) => {
       started.push(name)
@@ -262,12 +262,12 @@ describe('commands of a request', () => {
     expect(started).toEqual(['1', '2', 'late'])
   })
 
-  it('of ordinary calls get their arguments as they are', async () => {
+  it('receive their arguments unchanged in ordinary calls', async () => {
     const words = ['queue_result', 'topic.message', 'cache_x.data', 'paid.amount']
     expect(await client().call('echos', ...words)).toEqual(words)
   })
 
-  it('are explained while they wait, and report on topics if they have an id', async () => {
+  it('can be explained while they wait, and publish their progress on topics if they have an id', async () => {
     const events: string[] = []
     const subscription = await client().subscribe(
       'mpreg.rpc.request.slow.#',
@@ -310,7 +310,7 @@ describe('commands of a request', () => {
     [{ paid: { topic: 'a', queue: 'b' } }, 'waits.0 must have one of topic, queue, cache, request'],
     [{ paid: { queue: 'jobs', where: { a: 1 } } }, 'waits.0.where is for topics and the cache'],
     [{ paid: { queue: 'nowhere' } }, 'nowhere'],
-  ])('can not wait for %j', async (waitFor, problem) => {
+  ])('cannot wait for %j', async (waitFor, problem) => {
     await expect(client().callWith({ waitFor: waitFor as never }, 'add', 1, 1)).rejects.toThrow(
       problem,
     )
@@ -334,7 +334,7 @@ it('are counted', async () => {
   expect(numbers).toMatch(/^mpreg_commands_followed 0$/m)
 })
 
-it('a program that runs a node reads its functions the same way', async () => {
+it('an application that embeds a node streams from its functions in the same way', async () => {
   const stream = nodes[1]?.commands.streamWith<number>(
     { waitFor: { rows: { topic: 'rows' } } },
     'list',
@@ -344,7 +344,7 @@ it('a program that runs a node reads its functions the same way', async () => {
   expect(await partsOf(stream as AsyncIterable<number>)).toEqual([0, 1, 2])
 })
 
-it('a part that is too large for the way to its client ends the call', async () => {
+it('a part that is too large for the route to its client ends the call', async () => {
   const [far] = nodes as [Node]
   far.register('large', async function* () {
     for (;;) yield 'x'.repeat(50_000)
@@ -360,7 +360,7 @@ it('a part that is too large for the way to its client ends the call', async () 
   await expect(partsOf(client.stream('large'))).rejects.toThrow('yield smaller ones')
 })
 
-it('a callback for progress that throws does not disturb the call', async () => {
+it('a progress callback that throws does not affect the call', async () => {
   const toConsole = vi.spyOn(console, 'error').mockImplementation(() => {})
   const onProgress = () => {
     throw new Error('no window to show it in')

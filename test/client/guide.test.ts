@@ -76,7 +76,7 @@ beforeAll(async () => {
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 describe.each(guides)('the samples of $guide', ({ guide, samples }) => {
-  it.for(samples.slice(1))('prints what it says: $title', ({ file, output }) => {
+  it.for(samples.slice(1))('print what the guide says: $title', ({ file, output }) => {
     expect(output).not.toBe('')
     expect(outputs[placeOf(guide, file)]).toBe(output)
   })

@@ -69,7 +69,7 @@ async function withDial(options: Omit<FabricOptions, 'seed'>) {
 }
 
 describe('presence', () => {
-  it('lists the members on all nodes as soon as they have joined, and no plain subscriber', async () => {
+  it('lists members on all nodes as soon as they have joined, but not plain subscribers', async () => {
     using fabric = await started({ nodes: 3 })
     const [first, second] = [await fabric.client(0), await fabric.client(1)]
     fabric.node(2).subscribe(ROOM, ignore, { presence: 'bot' })
@@ -83,7 +83,7 @@ describe('presence', () => {
     expect(await names(fabric, second)).toEqual(['bot'])
   })
 
-  it('delivers messages to a member, and no presence to subscribers', async () => {
+  it('delivers messages to members, and sends no presence events to subscribers', async () => {
     using fabric = await started({ nodes: 2 })
     const client = await fabric.client(0)
     const got: string[] = []
@@ -148,7 +148,7 @@ describe('presence', () => {
   })
 
   it.each(['crash', 'stop'] as const)(
-    'removes the members of a node after its %s, and has them back with their ids after a reconnect',
+    'removes the members of a node after its %s, and restores them with the same ids after a reconnect',
     async (end) => {
       using fabric = await started({ nodes: 3 })
       await join(fabric, await fabric.client(1), 'eva')
@@ -165,7 +165,7 @@ describe('presence', () => {
     },
   )
 
-  it('shows each side of a partition its own members, and all once it has healed', async () => {
+  it('shows each side of a partition its own members, and all members once the partition has healed', async () => {
     using fabric = await started({ nodes: 3 })
     await join(fabric, await fabric.client(0), 'eva')
     await join(fabric, await fabric.client(2), 'max')
@@ -181,7 +181,7 @@ describe('presence', () => {
     expect(far.lines).toEqual(['present eva,max', 'leave eva', 'join eva'])
   })
 
-  it('reports the difference to a watcher that has reconnected', async () => {
+  it('reports what has changed to a watcher that reconnects', async () => {
     using fabric = await started({ nodes: 2 })
     const client = await fabric.client(0)
     await join(fabric, client, 'eva')
@@ -216,14 +216,14 @@ describe('presence', () => {
   })
 })
 
-describe('rights to presence', () => {
+describe('presence permissions', () => {
   const tokens = {
     authTokens: { pages: 'public', services: 'secret' },
     tokenRights: { pages: { subscribe: ['room.*'] } },
   }
   const proved = { ...tokens, peerAuthToken: 'n', peerAuthTokens: { fabric: 'n' } }
 
-  it('need only the right to subscribe, and a member has the name of its token', async () => {
+  it('require only the right to subscribe, and a member is identified by the name of its token', async () => {
     using world = await withDial({ nodes: 2, settings: proved })
     const { fabric, next } = world
     next.authToken = 'public'
@@ -239,7 +239,7 @@ describe('rights to presence', () => {
     await expect(join(fabric, page, 'eva', 'staff')).rejects.toThrow(refusal)
   })
 
-  it('do not come from publishing what looks like a report', async () => {
+  it('cannot be gained by publishing a forged presence report', async () => {
     using fabric = await started({ nodes: 2 })
     const client = await fabric.client(0)
     const { lines } = await watch(fabric, await fabric.client(1))
@@ -253,7 +253,7 @@ describe('rights to presence', () => {
     expect(lines).toEqual(['present'])
   })
 
-  it('show no name from a node that has not proved to be one', async () => {
+  it('hide identities that an unauthenticated node reports', async () => {
     using world = await withDial({ nodes: 2, settings: { ...tokens, peerAuthToken: 'secret' } })
     const { fabric, next } = world
     next.authToken = 'public'
@@ -268,8 +268,8 @@ describe('rights to presence', () => {
   })
 })
 
-describe('limits of presence', () => {
-  it('refuse patterns, and data that is too large or too deep', async () => {
+describe('presence limits', () => {
+  it('reject patterns, and data that is too large or too deeply nested', async () => {
     using fabric = await started({ nodes: 1 })
     const client = await fabric.client(0)
     const node = fabric.node(0)
@@ -284,7 +284,7 @@ describe('limits of presence', () => {
     expect(await names(fabric, client)).toEqual([])
   })
 
-  it('refuse a watch at a node that has stopped', async () => {
+  it('reject a watch on a node that has stopped', async () => {
     using fabric = await started({ nodes: 1 })
     const node = fabric.node(0)
     await fabric.settle(node.stop())
@@ -292,7 +292,7 @@ describe('limits of presence', () => {
     await expect(watch(fabric, node)).rejects.toThrow('the node has stopped')
   })
 
-  it('refuse a member of a full topic, a watch too many, and a list that no message holds', async () => {
+  it('reject joining a full topic, too many watches, and a member list too large for one message', async () => {
     const settings = {
       pubsubSubscriptionsPerConnectionMax: 1,
       clientMessageBytesMax: 65_536,

@@ -47,7 +47,7 @@ async function rolesFor(node: Node, offer: object): Promise<string[]> {
 }
 
 describe('many publications at once', () => {
-  it('reach a subscriber that offers batches in one, after a first that does not wait', async () => {
+  it('reach a subscriber that supports batches as one immediate message followed by one batch', async () => {
     expect(await rolesFor(await startNode(), { batches: true })).toEqual([
       'pubsub-notification',
       'pubsub-notification-batch',
@@ -58,7 +58,7 @@ describe('many publications at once', () => {
     expect(await rolesFor(await startNode(), {})).toEqual(Array(4).fill('pubsub-notification'))
   })
 
-  it('arrive whole and in order over all subscriptions, before their acknowledgement', async () => {
+  it('arrive complete and in order across all subscriptions, before they are acknowledged', async () => {
     const client = await busyClient(await startNode())
     const received: Message[] = []
     for (const pattern of ['a.*', 'b.*'])
@@ -91,7 +91,7 @@ describe('many publications at once', () => {
     expect(received).toEqual({ a: [0, 2], b: [1, 3] })
   })
 
-  it('are refused one by one', async () => {
+  it('are refused individually', async () => {
     const client = await busyClient(await startNode())
     const outcomes = await Promise.allSettled(
       ['a', '.'.repeat(64), 'b'].map((topic) => client.publish(topic, 1)),
@@ -103,7 +103,7 @@ describe('many publications at once', () => {
     ])
   })
 
-  it('do not suffer from one whose raw JSON is invalid', async () => {
+  it('are not affected by one publication with invalid raw JSON', async () => {
     const node = await startNode()
     const client = await busyClient(node)
     const received: unknown[] = []
@@ -127,7 +127,7 @@ describe('many publications at once', () => {
     expect(client.stats().messagesReceived).toBe(2)
   })
 
-  it('pass a node that takes only small messages', async () => {
+  it('get through a node that accepts only small messages', async () => {
     const client = await busyClient(await startNode(2048))
     await Promise.all(Array.from({ length: 20 }, () => client.publish('a', 'x'.repeat(1000))))
     expect(client.stats().reconnects).toBe(0)

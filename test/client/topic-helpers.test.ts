@@ -23,8 +23,8 @@ afterAll(async () => {
   await node.stop()
 })
 
-describe('helpers for topics', () => {
-  it('hear logs, count messages and publish them again once, even those they forward themselves', async () => {
+describe('topic helpers', () => {
+  it('subscribe to logs, count messages, and forward each message once without looping on their own output', async () => {
     const logs: Message[] = []
     const forwarded = Promise.withResolvers<Message>()
     await subscribeToLogs(client, (message) => logs.push(message))

@@ -62,7 +62,7 @@ describe('an interface of functions, topics and queues', () => {
     expect((await fabric.call(0, 'prices.quote', 'fig', 2)).toFixed(0)).toBe('6')
   })
 
-  it('rejects wrong names and payloads', () => {
+  it('rejects invalid names and payloads', () => {
     expectTypeOf(async (url: string, room: string) => {
       const node = await createNode<Shop>({ enableDefaultQueue: true, port: 0 })
       const client = await connect<Shop>(url)
@@ -120,7 +120,7 @@ describe('an interface of functions, topics and queues', () => {
     }).toBeFunction()
   })
 
-  it('leaves other uses as they are', () => {
+  it('does not affect other uses', () => {
     expectTypeOf(async (url: string, shop: TypedNode<Shop>, typed: TypedClient<Shop>) => {
       type Flat = { add(a: number, b: number): number; queues(): string[] }
       expectTypeOf(await connect<Flat>(url)).toEqualTypeOf<Client<Flat>>()
@@ -135,7 +135,7 @@ describe('an interface of functions, topics and queues', () => {
     }).toBeFunction()
   })
 
-  it('follows from a contract, with what senders give apart from what receivers get', () => {
+  it('is derived from a contract, with separate types for senders and receivers', () => {
     const contract = defineContract({
       functions: { add: { params: [z.number(), z.number().default(1)], returns: z.number() } },
       topics: { 'clock.*': z.iso.datetime().transform((text) => new Date(text)) },
@@ -168,7 +168,7 @@ describe('an interface of functions, topics and queues', () => {
 })
 
 describe('the nodes of a test fabric', () => {
-  it('have the systems that the settings switch on', () => {
+  it('have the systems that the settings enable', () => {
     expectTypeOf(async () => {
       const settings = { enableDefaultQueue: true, logLevel: 'ERROR' } as const
       const fabric = await createTestFabric({ nodes: 1, seed: 1, settings })

@@ -16,7 +16,7 @@ const HOUR = 3_600
 const DAY = 24 * HOUR
 const YEAR = 365 * DAY
 
-describe('a node with storage whose clock is set', () => {
+describe('a node with storage whose clock is changed', () => {
   let directory: string
   let url: string
   let child: ChildProcess
@@ -85,7 +85,7 @@ describe('a node with storage whose clock is set', () => {
     ['a year ahead', YEAR],
     ['a year back', -YEAR],
     ['right at last', 0],
-  ])('%s: all goes on, also after a restart', async (_, given) => {
+  ])('%s: everything keeps working, also after a restart', async (_, given) => {
     let ticks = 0
     const ticking = Promise.withResolvers<void>()
     const lease = await client.coordination.lock(`nightly ${given}`, { leaseSeconds: 3 })

@@ -18,7 +18,7 @@ const STEPS = SIZES.flatMap(([name, seconds]) => [
   { title: `${name} back`, seconds: -seconds },
 ])
 
-describe('a node whose clock is set', () => {
+describe('a node whose clock is changed', () => {
   let fabric: TestFabric
   let node: Node
   let client: Client
@@ -39,7 +39,7 @@ describe('a node whose clock is set', () => {
   let jumps = 0
   const nowMs = () => fabric.env(0).clock.monotonic()
 
-  it.each(STEPS)('by $title does everything at its time', async ({ seconds, title }) => {
+  it.each(STEPS)('by $title still does everything on time', async ({ seconds, title }) => {
     const { queues } = node as Node & { readonly queues: NonNullable<Node['queues']> }
     const startMs = nowMs()
     const toMinute = Math.round(60 - (fabric.env(0).clock.wall() % 60))
@@ -118,8 +118,8 @@ describe('a node whose clock is set', () => {
   })
 })
 
-describe('a node that starts again after its clock was set back', () => {
-  it('is known to all others, with what it offers', async () => {
+describe('a node that restarts after its clock was set back', () => {
+  it('is known to all other nodes, along with its functions', async () => {
     using fabric = await createTestFabric({ nodes: 3, seed: 1 })
     for (const index of [0, 1, 2]) fabric.register(index, `at.${index}`, () => index)
     await fabric.until(() => fabric.converged(), 30_000)
@@ -134,27 +134,30 @@ describe('a node that starts again after its clock was set back', () => {
   })
 })
 
-describe('members of a coordination group whose clocks are set', () => {
-  it.each(STEPS)('by $title keep a lock as long as its lease', async ({ seconds }) => {
-    const group = new SimulatedGroup({ seed: 1 })
-    await group.advance(5_000)
-    const acquire = async (holder: string) => {
-      const request = { ask: 'acquire', name: 'nightly', holder, holders: 1, info: '' } as const
-      const answer = group
-        .leader()
-        ?.leading?.answer({ ...request, leaseMs: 10_000, waitMs: 0 }, 400)
-      await group.advance(500)
-      return ((await answer) as { readonly token: number }).token > 0
-    }
-    expect(await acquire('first')).toBe(true)
-    group.time.shiftWall(seconds)
-    await group.advance(8_000)
-    expect(await acquire('second')).toBe(false)
-    expect(await acquire('first')).toBe(true)
-    await group.advance(8_000)
-    expect(await acquire('second')).toBe(false)
-    await group.advance(3_000)
-    expect(await acquire('second')).toBe(true)
-    expect(group.faults).toEqual([])
-  })
+describe('members of a coordination group whose clocks are changed', () => {
+  it.each(STEPS)(
+    'by $title hold a lock for exactly the duration of its lease',
+    async ({ seconds }) => {
+      const group = new SimulatedGroup({ seed: 1 })
+      await group.advance(5_000)
+      const acquire = async (holder: string) => {
+        const request = { ask: 'acquire', name: 'nightly', holder, holders: 1, info: '' } as const
+        const answer = group
+          .leader()
+          ?.leading?.answer({ ...request, leaseMs: 10_000, waitMs: 0 }, 400)
+        await group.advance(500)
+        return ((await answer) as { readonly token: number }).token > 0
+      }
+      expect(await acquire('first')).toBe(true)
+      group.time.shiftWall(seconds)
+      await group.advance(8_000)
+      expect(await acquire('second')).toBe(false)
+      expect(await acquire('first')).toBe(true)
+      await group.advance(8_000)
+      expect(await acquire('second')).toBe(false)
+      await group.advance(3_000)
+      expect(await acquire('second')).toBe(true)
+      expect(group.faults).toEqual([])
+    },
+  )
 })

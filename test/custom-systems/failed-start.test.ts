@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { createNode, type SystemDefinition } from '../../src/index.ts'
 
-it('ends a system after it has started, also when another one could not', async () => {
+it('stops a system only after it has finished starting, even if another system failed to start', async () => {
   const steps: string[] = []
   const restored = Promise.withResolvers<void>()
   const slow: SystemDefinition = {

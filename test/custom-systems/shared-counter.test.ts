@@ -62,7 +62,7 @@ const counterCommand: TopCommand = {
 }
 
 // The tests run in order because the later ones inspect what the first one counts.
-describe('a system of the user', { shuffle: false }, () => {
+describe('a custom system', { shuffle: false }, () => {
   let a: MonitoredNode
   let b: MonitoredNode
   const counters = ({ node }: MonitoredNode) => node.system(sharedCounter) as Counters
@@ -86,7 +86,7 @@ describe('a system of the user', { shuffle: false }, () => {
     rmSync(directory, { recursive: true })
   })
 
-  it('offers its interface, a function and a role of frames, and shares what it counts by the catalog', async () => {
+  it('provides its API, a function and a frame role, and shares its counts through the catalog', async () => {
     counters(a).add('visits')
     expect(await b.node.call('counter_add', 'visits', 2)).toBeGreaterThanOrEqual(2)
     const session = await openSession(b.node.url)
@@ -98,7 +98,7 @@ describe('a system of the user', { shuffle: false }, () => {
     )
   })
 
-  it('runs as an example, which prints what two nodes count together', async () => {
+  it('runs as an example that prints the combined count of two nodes', async () => {
     const example = join(root, 'examples', 'shared-counter.ts')
     const { code, stderr, stdout } = await startProgram(example).finished
     expect({ code, stderr, stdout }).toEqual({
@@ -108,7 +108,7 @@ describe('a system of the user', { shuffle: false }, () => {
     })
   })
 
-  it('has its log scope, its metric, and its place among the systems of the node', async () => {
+  it('has its own log scope and metric, and is listed among the systems of the node', async () => {
     expect(lines.join('\n')).toMatch(/mpreg\.counter:.* counted name=visits by=1/)
     expect((await a.json('/log')).body.log).toMatchObject({
       known_scopes: expect.arrayContaining(['counter']),
@@ -134,7 +134,7 @@ describe('a system of the user', { shuffle: false }, () => {
     })
   })
 
-  it('has a page of the dashboard, with the counters of all nodes', async () => {
+  it('has a dashboard page with the counters of all nodes', async () => {
     const { systems } = (await a.json('/mgmt/v1/systems')).body
     expect(systems).toContainEqual(
       expect.objectContaining({ name: 'counter', path: 'counters', in_use: true }),
@@ -151,7 +151,7 @@ describe('a system of the user', { shuffle: false }, () => {
     )
   })
 
-  it('explains itself by the command line, which learns of it from the node', async () => {
+  it('can be explained on the command line, which learns about it from the node', async () => {
     const { code, stdout } = await mpreg(['explain', 'counter', 'visits', '--url', a.url])
     expect([code, stdout]).toEqual([
       0,
@@ -164,7 +164,7 @@ describe('a system of the user', { shuffle: false }, () => {
     ])
   })
 
-  it('has what it counted again after a restart of its node', async () => {
+  it('restores its counts after its node restarts', async () => {
     const persistenceConfig = { mode: 'sqlite', dataDir: directory } as const
     const run = async (visits: number) => {
       const { node, stop } = await startMonitored({ name: 'c', persistenceConfig }, () => {}, {
@@ -177,14 +177,14 @@ describe('a system of the user', { shuffle: false }, () => {
     expect([await run(2), await run(3)]).toEqual([2, 5])
   })
 
-  it('is judged by a rule that the doctor is handed', () => {
+  it('is checked by a custom doctor rule', () => {
     counters(b).add('clicks', 1_000_000)
     const findings = diagnose([a.node.diagnosis(), b.node.diagnosis()], [], {}, [counterDoctor])
     const found = findings.filter(({ code }) => code === 'counter_high')
     expect(found.map(({ node, subject }) => [node, subject])).toEqual([[b.node.url, 'clicks']])
   })
 
-  it('appears in what nodes do, in their charts and among the problems of the fabric', async () => {
+  it('appears in the activity and charts of nodes, and among the problems of the fabric', async () => {
     const judgedCounter = { ...sharedCounter, doctor: counterDoctor }
     const judged = await startMonitored({ name: 'd' }, () => {}, { systems: [judgedCounter] })
     judged.node.system(judgedCounter)?.add('steps', 1_000_000)
@@ -211,7 +211,7 @@ describe('a system of the user', { shuffle: false }, () => {
     await judged.stop()
   })
 
-  it('is acted on by operators, without more than the declaration', async () => {
+  it('supports operator actions just by declaring them', async () => {
     const settings = { name: 'e', mgmtEnabled: true, monitoringToken: 'operators-only' }
     const managed = await startMonitored(settings, () => {}, { systems: [sharedCounter] })
     counters(managed).add('steps', 7)
@@ -230,7 +230,7 @@ describe('a system of the user', { shuffle: false }, () => {
     await managed.stop()
   })
 
-  it('has a command as soon as that stands in the table', async () => {
+  it('gets a CLI command once that is added to the command table', async () => {
     const table = [...topCommands, counterCommand]
     const program = new Command('mpreg')
     const whole = () => Promise.resolve(program)
@@ -260,7 +260,7 @@ describe('a system of the user', { shuffle: false }, () => {
       /'queue purge' is an action of another part/,
     ],
     ['no way to create it', { name: 'lazy' } as never, /needs a name .* and a function create/],
-  ])('is refused with %s', async (_what, definition, message) => {
+  ])('is rejected if it has %s', async (_what, definition, message) => {
     await expect(createNode({}, { systems: [definition] })).rejects.toThrow(message)
   })
 })

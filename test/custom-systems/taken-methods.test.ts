@@ -28,7 +28,7 @@ function unboundIn(value: unknown, path: string, seen = new Set<unknown>()): str
   ]
 }
 
-it('a system may take methods out of all that it gets from the node', async () => {
+it('a system may destructure methods from everything that it receives from the node', async () => {
   const unbound: string[] = []
   const taking: SystemDefinition = {
     name: 'taking',

@@ -13,9 +13,9 @@ import { testWatching } from './watching-tests.ts'
 
 describe.skipIf(skipBrowser)('the dashboard', () => {
   const at = looking()
-  describe('of a fabric', () => testPages(at))
+  describe('for a fabric', () => testPages(at))
   describe('on any screen', () => testScreens(at))
-  describe('while somebody looks', () => testWatching(at))
+  describe('while a user is watching', () => testWatching(at))
   describe('for operators', () => testActing(at))
-  describe('of a running node', () => testRealNodes(at))
+  describe('for a running node', () => testRealNodes(at))
 })

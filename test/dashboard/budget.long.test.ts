@@ -72,7 +72,7 @@ async function scrolled(page: Page): Promise<Frames> {
   return { median, p95 }
 }
 
-describe.skipIf(skipBrowser)('the dashboard of 2,000 nodes', () => {
+describe.skipIf(skipBrowser)('the dashboard with 2,000 nodes', () => {
   let browser: Browser
   let model: ModelServer
 
@@ -86,7 +86,7 @@ describe.skipIf(skipBrowser)('the dashboard of 2,000 nodes', () => {
     await model?.stop()
   })
 
-  it('is usable within a second, and loads little', async ({ annotate }) => {
+  it('is usable within a second, and downloads little data', async ({ annotate }) => {
     const times: number[] = []
     let bytes = 0
     for (let i = 0; i < TRIES; i++) {
@@ -108,7 +108,7 @@ describe.skipIf(skipBrowser)('the dashboard of 2,000 nodes', () => {
     expect(median).toBeLessThan(USABLE_MS_MAX)
   })
 
-  it('costs its node little to list all nodes', async ({ annotate }) => {
+  it('lists all nodes at little cost to the serving node', async ({ annotate }) => {
     const { url } = await runMonitor({}, serving(modelViews(2_000).views))
     const rounds: number[] = []
     let bytes = 0
@@ -134,7 +134,7 @@ describe.skipIf(skipBrowser)('the dashboard of 2,000 nodes', () => {
     expect(least).toBeLessThan(NODES_CPU_MS_MAX)
   })
 
-  it('costs its node less than 1 % of a processor while it is open', async ({ annotate }) => {
+  it('costs its node less than 1 % of a CPU while it is open', async ({ annotate }) => {
     const node = startProgram(fileURLToPath(new URL('./model-node.ts', import.meta.url)))
     const [url] = await node.printed(/http:\S+/)
     /**
@@ -187,7 +187,7 @@ describe.skipIf(skipBrowser)('the dashboard of 2,000 nodes', () => {
     await leave()
   })
 
-  it('needs no more memory after an hour of numbers', async ({ annotate }) => {
+  it('uses no more memory after an hour of metric updates', async ({ annotate }) => {
     const { leave, page } = await visit(browser, `${model.url}nodes`)
     await page.locator('.long tbody tr').first().waitFor()
     const session = await page.context().newCDPSession(page)

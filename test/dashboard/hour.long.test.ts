@@ -19,9 +19,9 @@ const ASKED = [
   '/metrics/timeline?scope=fabric&metric=calls_per_second',
 ]
 
-it('a node needs no more memory after a page was open for an hour', { timeout: 600_000 }, async ({
-  annotate,
-}) => {
+it('a node uses no more memory after the dashboard has been open for an hour', {
+  timeout: 600_000,
+}, async ({ annotate }) => {
   setFlagsFromString('--expose_gc')
   const collect = runInNewContext('gc') as () => void
   const env = createTimeLapse(SPEED)

@@ -61,7 +61,7 @@ class Person {
   }
 }
 
-describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
+describe.skipIf(skipBrowser)('the dashboard for a new user', () => {
   const at = looking()
   const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-needs-'))
   let desk: MonitoredNode
@@ -147,7 +147,7 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
   const inDialog = (page: Page, name: string) =>
     page.getByRole('dialog').getByRole('button', { name, exact: true })
 
-  it('shows why messages died, and sends them back', async ({ annotate }) => {
+  it('shows why messages were dead-lettered, and redrives them', async ({ annotate }) => {
     await fill('mails', 0, ['SMTP 550 mailbox unavailable', 'SMTP 550 mailbox unavailable'])
     const [page, person] = await arrive()
     await person.click(link(page, 'Queues'))
@@ -161,7 +161,7 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
     await annotate(`dead letters: ${person.effort()}`)
   })
 
-  it('takes a node out of service, and lets it work again', async ({ annotate }) => {
+  it('drains a node, and undrains it', async ({ annotate }) => {
     const [page, person] = await arrive()
     await person.click(node(page))
     await person.click(button(page, 'Drain…'))
@@ -188,7 +188,7 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
     await annotate(`pause and resume: ${person.effort()}`)
   })
 
-  it('shows who is connected, and disconnects him', async ({ annotate }) => {
+  it('shows the connected clients, and disconnects one', async ({ annotate }) => {
     await fill('orders', 1)
     mailer.consume('orders', () => new Promise(() => {}), { onError: () => {} })
     const [page, person] = await arrive()
@@ -225,7 +225,9 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
     await annotate(`purge: ${again.effort()}`)
   })
 
-  it('lets a node log more for ten minutes, and shows its lines', async ({ annotate }) => {
+  it('turns on debug logging on a node for ten minutes, and shows its log', async ({
+    annotate,
+  }) => {
     const [page, person] = await arrive()
     await person.click(node(page))
     await person.click(button(page, 'Change the log…'))
@@ -237,7 +239,7 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
     await page.getByText('The node logs lines from CRITICAL on.').waitFor()
   })
 
-  it('gives somebody a token, and revokes it', async ({ annotate }) => {
+  it('issues a token, and revokes it', async ({ annotate }) => {
     const [page, person] = await arrive()
     await person.click(link(page, 'Tokens'))
     await person.type(page.getByLabel('New token for'), 'anna')
@@ -253,7 +255,7 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
     await annotate(`token: ${person.effort()}`)
   })
 
-  it('takes back a change', async ({ annotate }) => {
+  it('undoes a change', async ({ annotate }) => {
     await fill('stock', 0)
     await said('act', 'queue', 'pause', 'stock', '--yes', '--reason', 'a new consumer')
     const [page, person] = await arrive()
@@ -266,7 +268,7 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
     await annotate(`take back a change: ${person.effort()}`)
   })
 
-  it('acknowledges a problem with a note and an end', async ({ annotate }) => {
+  it('acknowledges a problem with a note and an expiry', async ({ annotate }) => {
     for (let time = 0; time < 3; time++) await mailer.call('price.of').catch(() => {})
     const [page, person] = await arrive()
     const problem = page.locator('.problem', { hasText: 'price.of' })
@@ -281,7 +283,7 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
     await annotate(`acknowledge: ${person.effort()}`)
   })
 
-  it('silences planned work', async ({ annotate }) => {
+  it('silences a node for planned maintenance', async ({ annotate }) => {
     const [page, person] = await arrive()
     await person.click(node(page))
     await person.click(button(page, 'Silence this node…'))
@@ -295,7 +297,7 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
     await annotate(`silence: ${person.effort()}`)
   })
 
-  it('shows the settings of a node, reads them again, and says what differs', async ({
+  it('shows the settings of a node, reloads them, and reports the differences', async ({
     annotate,
   }) => {
     writeSettings({ fabric_route_tags: ['fast'], cache_region: 'eu' })
@@ -312,7 +314,7 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
     await annotate(`settings: ${person.effort()}`)
   })
 
-  it('can be done with keys alone', async ({ annotate }) => {
+  it('can be operated with the keyboard alone', async ({ annotate }) => {
     const [page, person] = await arrive()
     await person.press('n')
     await page.getByRole('heading', { name: 'Nodes' }).waitFor()
@@ -334,7 +336,7 @@ describe.skipIf(skipBrowser)('somebody new at the dashboard', () => {
     await annotate(`drain and undrain with keys: ${person.effort()}`)
   })
 
-  it('does the same by the command that a dialog shows', async () => {
+  it('shows in each dialog a command that does the same', async () => {
     await fill('hints', 2, ['timeout'])
     await fill('notes', 0)
     const { page } = visitor

@@ -4,8 +4,8 @@ import { layOut } from '../../ui/src/map/layout.ts'
 import { alike, gist } from '../../ui/src/parts/alike.ts'
 import { amount, clock, duration, megabytes, named, percent, wordAt } from '../../ui/src/words.ts'
 
-describe('numbers and names of the dashboard', () => {
-  it('tells what is unknown, nothing, and next to nothing apart', () => {
+describe('formatting of numbers and names in the dashboard', () => {
+  it('distinguishes unknown, zero and nearly zero', () => {
     expect([null, 0, 0.01, 0.3, 29, 1_204.4].map(amount)).toEqual([
       '–',
       '0',
@@ -18,7 +18,7 @@ describe('numbers and names of the dashboard', () => {
     expect([null, 0, 36_864, 3_000_000].map(megabytes)).toEqual(['–', '0', '< 1', '3'])
   })
 
-  it('names the day only where it is another one', () => {
+  it('shows the day only if it is not today', () => {
     const now = new Date(2027, 0, 14, 3, 12).getTime() / 1000
     expect(clock(now - 1_860, now)).toBe('02:41')
     expect(clock(now - 6 * 3_600, now)).toBe('Wed 21:12')
@@ -31,7 +31,7 @@ describe('numbers and names of the dashboard', () => {
     ])
   })
 
-  it('finds a name as a whole word only', () => {
+  it('finds a name only as a whole word', () => {
     const text = 'Node us-pay-1 of cluster us has lost us/payments, and shop.us is gone: us.'
     expect(wordAt(text, 'us')).toBe(text.indexOf('us has'))
     expect(wordAt(text, 'us', text.indexOf('us has') + 1)).toBe(text.lastIndexOf('us.'))
@@ -41,7 +41,7 @@ describe('numbers and names of the dashboard', () => {
     expect(wordAt('anything', '')).toBe(-1)
   })
 
-  it('takes texts for equal that differ in counts and names only', () => {
+  it('groups texts that differ only in counts and names', () => {
     const texts = ['n1 was refused 3 times', 'n2 was refused 12 times', 'n1 was slow']
     const rows = alike(texts, (text) => gist(text, ['n1', 'n2']))
     expect(rows.map(({ all, latest }) => [latest, all.length])).toEqual([
@@ -50,7 +50,7 @@ describe('numbers and names of the dashboard', () => {
     ])
   })
 
-  it('shows control characters of names, and cuts long ones between characters', () => {
+  it('escapes control characters in names, and truncates long names at a character boundary', () => {
     expect(named('a\u202eb\nc')).toBe('a\\u202eb\\u000ac')
     expect(named(`${'x'.repeat(78)}😀😀`)).toBe(`${'x'.repeat(78)}…`)
   })
@@ -71,7 +71,7 @@ describe('the map', () => {
     expect(order).toEqual(['alpha', 'beta', 'gamma'])
   })
 
-  it('makes one block of clusters that hang on the same hubs alone', () => {
+  it('groups clusters that are linked only to the same hubs into one block', () => {
     const sites = Array.from({ length: 30 }, (_, i) => `site-${i}`)
     const links = sites.map((site) => [site, 'hub'] as const)
     const { blocks, cells } = layOut({

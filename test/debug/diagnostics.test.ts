@@ -54,7 +54,7 @@ const diagnosed = (lines: readonly string[]) =>
   lines.flatMap((line) => parseDiagnosticLine(line) ?? [])
 
 describe('diagnostic lines', { concurrent: true }, () => {
-  it('show why a seed can not be reached', async () => {
+  it('show why a seed is unreachable', async () => {
     const lines = diagnosed(
       await logOf(
         { MPREG_DEBUG_PEER_DIAL: '1' },
@@ -76,7 +76,7 @@ describe('diagnostic lines', { concurrent: true }, () => {
     expect(report.failure_classes).toEqual({ connect_refused: report.connect_failures })
   })
 
-  it('come once a second from the discovery loop, and never without a switch', async () => {
+  it('come from the discovery loop once a second, and only if they are enabled', async () => {
     const lines = diagnosed(
       await logOf({ MPREG_DEBUG_DISCOVERY_LOOP: '1' }, {}, having('[DIAG_DISCOVERY_LOOP]', 3)),
     )
@@ -88,7 +88,7 @@ describe('diagnostic lines', { concurrent: true }, () => {
     expect((await logOf({}, {}, atOnce)).filter((line) => line.includes('[DIAG_'))).toEqual([])
   })
 
-  it('are switched on by a word that means yes, or by a scope', async () => {
+  it('are enabled by an environment variable set to a word such as "yes", or by a debug scope', async () => {
     const channels = async (...how: Parameters<typeof logOf>) =>
       [...new Set(diagnosed(await logOf(...how)).map(({ channel }) => channel))].sort()
     const [yes, zero, scope] = await Promise.all([

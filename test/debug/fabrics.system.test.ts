@@ -56,7 +56,7 @@ describe('nodes find one another', { concurrent: true }, () => {
     )
   })
 
-  it('the ten that know least are listed', async () => {
+  it('and the ten that know the fewest peers are listed', async () => {
     using fabric = await createTestFabric({ nodes: 12, seed: 1 })
     const states = fabric.live.flatMap((index) => fabric.node(index).debugSnapshot() ?? [])
     expect(states).toHaveLength(12)
@@ -68,7 +68,7 @@ describe('nodes find one another', { concurrent: true }, () => {
       expect(missing).toHaveLength(10)
   })
 
-  it.each(shapes)('joined one after another as %s', (shape) => {
+  it.each(shapes)('when joined one after another as %s', (shape) => {
     const { nodes, seeds } = layout(shape, 10)
     const reached = new Set([0])
     for (let index = 1; index < nodes; index++)
@@ -76,7 +76,7 @@ describe('nodes find one another', { concurrent: true }, () => {
     expect(reached.size).toBe(nodes)
   })
 
-  it('arranged as a ring', async () => {
+  it('when arranged as a ring', async () => {
     const found = await useTool(topologyProbe, {
       topology: 'RING',
       nodes: 4,
@@ -98,13 +98,13 @@ describe('nodes find one another', { concurrent: true }, () => {
     ])
   })
 
-  it('or there is no verdict, if none can start', async () => {
+  it('or there is no verdict if no node can start', async () => {
     await expect(useTool(topologyProbe, { nodes: 4, logLevel: 'LOUD' })).rejects.toThrow(
       /^no node can start: logLevel: /,
     )
   })
 
-  it('a new function is known to all of five', async () => {
+  it('and all five learn of a new function', async () => {
     const { exitCode, report } = await useTool(spreadProbe, {
       sizes: '5',
       extendedPropagationTimeoutSeconds: 200,
@@ -119,7 +119,7 @@ describe('nodes find one another', { concurrent: true }, () => {
     expect(result?.success_at_70_seconds).toBeLessThanOrEqual(result?.success_at_100_seconds ?? 0)
   })
 
-  it('in three tiers, also after coordinators have failed', async () => {
+  it('in three tiers, even after coordinators have failed', async () => {
     const patience = { propagationDurationSeconds: 120, postFaultDurationSeconds: 120 }
     const sweep = {
       ...patience,
@@ -158,7 +158,7 @@ describe('nodes that leave', { concurrent: true }, () => {
     sampleIntervalSeconds: 0.05,
   }
 
-  it('vanish from every view', async () => {
+  it('disappear from the view of every node', async () => {
     const { exitCode, report } = await traceChurn(churn, quietly, (fabric, index) =>
       fabric.stop(index),
     )
@@ -172,7 +172,7 @@ describe('nodes that leave', { concurrent: true }, () => {
     })
   })
 
-  it('are named when their goodbye is lost', async () => {
+  it('are reported if their goodbye is lost', async () => {
     const { exitCode, lines, report } = await traceChurn(
       { ...churn, timeoutSeconds: 0.1 },
       quietly,
@@ -185,7 +185,7 @@ describe('nodes that leave', { concurrent: true }, () => {
     expect(lines[0]).toMatch(/^no goodbye of ws:\S+ reached ws:/)
   })
 
-  it('are welcome at once as a new process', async () => {
+  it('are readmitted at once as a new process', async () => {
     const { exitCode, report } = await useTool(goodbyeReentry, {
       newInstance: true,
       observeSeconds: 60,
@@ -199,7 +199,7 @@ describe('nodes that leave', { concurrent: true }, () => {
   })
 })
 
-describe('questions about services', { concurrent: true }, () => {
+describe('service discovery queries', { concurrent: true }, () => {
   it('are answered under load', async () => {
     const { exitCode, report } = await useTool(discoveryLoad, { duration: 0.3, featureNodes: 1 })
     const rows = [
@@ -241,7 +241,7 @@ describe('the fabric lab', () => {
   })
 })
 
-it('Ctrl-C stops the nodes of a tool, and gives back their ports', {
+it('Ctrl-C stops the nodes of a tool, and releases their ports', {
   concurrent: true,
 }, async () => {
   const locksIn = () =>
@@ -274,7 +274,7 @@ it('Ctrl-C stops the nodes of a tool, and gives back their ports', {
 })
 
 // This test runs alone because it inspects everything that this process has open.
-it('names what nodes leave open when they stop', async () => {
+it('reports the resources that nodes leave open when they stop', async () => {
   const servers: Server[] = []
   const prepare = () => void servers.push(createServer().listen(0, '127.0.0.1'))
   const { exitCode, lines } = await leaks({

@@ -78,7 +78,7 @@ const contents: Record<string, fc.Arbitrary<string>> = {
 }
 
 describe('lines of the diagnostic channels', () => {
-  it('every format is read without loss, whatever the order of its fields', () => {
+  it('are parsed without loss in every format, whatever the order of the fields', () => {
     const lines = fc.constantFrom(...formats).chain(([channel, words, fields]) => {
       const kinds = fields.split(' ').map((field) => field.split(':') as [string, string])
       const free = kinds.filter(([, kind]) => kind !== 'text')
@@ -114,7 +114,7 @@ describe('lines of the diagnostic channels', () => {
     )
   })
 
-  it('are read as Python nodes write them: names with blanks, lists of Python, colours', () => {
+  it('are parsed as Python nodes write them, with spaces in names, Python lists and colours', () => {
     const line = `\u001b[31m${HEAD}[DIAG_SUMMARY_INGRESS] node=ws://a:1 name=My first node action=ingress_lookup_end urls=['ws://a:1', 'ws://b:2'] limit=None\u001b[0m`
     expect(Object.fromEntries(parseDiagnosticLine(line)?.fields ?? [])).toEqual({
       node: 'ws://a:1',
@@ -125,7 +125,7 @@ describe('lines of the diagnostic channels', () => {
     })
   })
 
-  it('are read from a log in JSON', () => {
+  it('are parsed from a JSON log', () => {
     const record = {
       time: '2026-01-31T08:05:07.042Z',
       level: 'INFO',
@@ -151,7 +151,7 @@ function reported<Report>(
 }
 
 describe('rounds of the dial scheduler', () => {
-  it('many due, none dialled and enough connections is saturation; with one dialled it is not', () => {
+  it('count as saturated if many peers are due, none is dialled and there are enough connections, but not if one is dialled', () => {
     const saturation = (line: string) =>
       reported(createDialSaturation({ minTargets: 20, topNodes: 10 }), line)
     expect(saturation(loop('due=9 selected=0 parallelism=2'))).toMatchObject({
@@ -167,7 +167,7 @@ describe('rounds of the dial scheduler', () => {
     })
   })
 
-  it('few dialled of many is starvation, no parallel dials is pressure, and others do not count', () => {
+  it('count as starved if few of many due peers are dialled, and as constrained without parallel dials, while other rounds are ignored', () => {
     const pressure = (line: string, selection = {}) =>
       reported(
         createDialPressure({ namePrefix: 'AutoDiscover-Node-', minTargets: 10, ...selection }),
@@ -187,7 +187,7 @@ describe('rounds of the dial scheduler', () => {
   })
 })
 
-it('dials are classed by their error, and the nodes that know least come first', () => {
+it('have their dials classified by error, and list the nodes that know the fewest peers first', () => {
   const failure = (error: string, elapsed = '0.010') =>
     `[DIAG_CONN] connect_failure url=ws://b:2 attempt=1/4 timeout=1.000s elapsed=${elapsed}s error=${error}`
   const discovery = (node: string, known: number) =>
@@ -220,7 +220,7 @@ it('dials are classed by their error, and the nodes that know least come first',
 })
 
 describe('a log', () => {
-  it('is read line by line, whatever its line ends and its encoding, and a line without end takes no memory', async () => {
+  it('is read line by line with any line endings and encoding, and an overlong line is truncated to save memory', async () => {
     const lines = ['first', 'größer', '', 'x'.repeat(3_000_000), 'last']
     const files = {
       'unix.log': lines.join('\n'),
@@ -241,7 +241,7 @@ describe('a log', () => {
     'analyze-peer-dial-diag',
     'peer-dial-saturation-report',
     'pytest-log-digest',
-  ])('that is missing is named, and there is no verdict: %s', async (tool) => {
+  ])('that is missing is reported, and there is no verdict: %s', async (tool) => {
     expect(await mpreg(['debug', tool, '--log', 'none.log'])).toEqual({
       code: 2,
       stdout: '',
@@ -264,7 +264,7 @@ describe('a log', () => {
     },
   )
 
-  it('gives lines, the verdict alone, or a report with the machine it was made on', async () => {
+  it('can be summarized as lines, as the verdict alone, or as a report that describes the machine', async () => {
     const log = join(folder, 'loops.log')
     writeFileSync(log, `${loop('due=9 selected=0 parallelism=2')}\n`)
     const report = (...words: string[]) =>

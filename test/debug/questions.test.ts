@@ -80,7 +80,7 @@ const rows = [...page.matchAll(/^\| ([^|]+\?) \| (.+) \|$/gm)].map(
 )
 
 describe('an operator asks the fabric', () => {
-  it('what the page answers, and nothing else', () => {
+  it('exactly the questions that the guide answers', () => {
     expect(rows.map(({ question }) => question)).toEqual(Object.keys(answers))
   })
 

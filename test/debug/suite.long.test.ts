@@ -22,7 +22,7 @@ afterAll(() => {
 })
 
 describe('the evidence harness', () => {
-  it('names an unknown test, and counts it as failed', async () => {
+  it('reports an unknown test, and counts it as failed', async () => {
     const test = `${RUNS}/mixed.case.ts::a suite::pases`
     const plan = planOf({ output_dir: folder, runner_args: runnerArgs, tests: [test] })
     const { exitCode, report } = await gatherEvidence(plan, quietly)
@@ -38,7 +38,7 @@ describe('the evidence harness', () => {
     expect(lines).toContain(`${test},pass=0,fail=1,timeout=0`)
   })
 
-  it('Ctrl-C ends the tests too', async () => {
+  it('also stops the tests on Ctrl-C', async () => {
     // Other test runs may be active on the same machine.
     const mark = `TEST_MARK=${folder}/interrupted`
     const marked = () =>

@@ -58,7 +58,7 @@ const marked = (name: string) =>
   processTable().filter(({ pid }) => environmentOf(pid).includes(mark(name)))
 
 describe('the evidence harness', { concurrent: true }, () => {
-  it('repeats each test in a process of its own, and keeps a log of each run', async () => {
+  it('repeats each test in its own process, and keeps a log of each run', async () => {
     const { exitCode, report } = await gather({ tests: [`./${MIXED}::passes`], repeat_count: 2 })
     expect(exitCode).toBe(0)
     expect(report).toMatchObject({
@@ -76,7 +76,7 @@ describe('the evidence harness', { concurrent: true }, () => {
     expect(readFileSync(runs[0]?.log_path ?? '', 'utf8')).toMatch(/\n# exit_code: 0\n$/)
   })
 
-  it('ends a run that takes too long, with all its processes', async () => {
+  it('kills a run that takes too long, with all its processes', async () => {
     const { exitCode, report } = await gather({
       tests: [`${RUNS}/sleeps.case.ts`],
       timeout_seconds: 2,
@@ -92,7 +92,7 @@ describe('the evidence harness', { concurrent: true }, () => {
     expect(marked('slow')).toEqual([])
   })
 
-  it('says what is wrong with its arguments', async () => {
+  it('explains what is wrong with its arguments', async () => {
     const harness = (flags: Readonly<Record<string, unknown>>) => useTool(evidenceHarness, flags)
     const good = manifest({ tests: ['a.test.ts'] })
     await expect(harness({ manifest: good, repeat: 2 })).rejects.toThrow(
@@ -112,7 +112,7 @@ describe('the evidence harness', { concurrent: true }, () => {
     })
   })
 
-  it('names the test of a batch that failed, stops there, and the matrix counts it alone', async () => {
+  it('names the failed test of a batch and stops there, and the matrix counts only that test as failed', async () => {
     // The older key names are still accepted.
     const older = { repeat: 2, timeout: 100, pytest_args: runnerArgs }
     const file = manifest({
@@ -142,7 +142,7 @@ describe('the evidence harness', { concurrent: true }, () => {
     ])
   })
 
-  it('finds the port that a test leaves open, and the process', async () => {
+  it('finds a port that a test leaves open, and the process that holds it', async () => {
     const tests = [`${RUNS}/leak.case.ts`, `${RUNS}/orphan.case.ts`]
     const { report } = await gather({ tests, run_mode: 'batch', find_leaks: true })
     expect(report).toMatchObject({
@@ -158,7 +158,7 @@ describe('the evidence harness', { concurrent: true }, () => {
     for (const test of tests) expect(matrix.lines).toContain(`${test},pass=0,fail=1,timeout=0`)
   })
 
-  it('ends what a tool started that ran in a test', async () => {
+  it('kills the processes left behind by a tool that ran inside a test', async () => {
     const tool = `import { ProcessGroup } from '${import.meta.resolve('../../src/debug/suite/process-group.ts')}'
       new ProcessGroup([process.execPath, '-e', 'setInterval(() => {}, 1000)'], '${join(folder, 'inner.log')}')
       process.exit()`
@@ -187,7 +187,7 @@ describe('the stall watchdog', { concurrent: true }, () => {
     return watchForStall(plan, { ...limits, outputDir: folder, stallSeconds }, quietly)
   }
 
-  it('names the function that blocks, and ends the run', async () => {
+  it('names the blocking function, and ends the run', async () => {
     // Until the test has begun, any silence comes from Vitest, which can be slow to start.
     let found = await watch('blocked.case.ts', 2)
     for (const seconds of [10, 60])
@@ -203,21 +203,21 @@ describe('the stall watchdog', { concurrent: true }, () => {
     expect(marked('blocked.case.ts')).toEqual([])
   })
 
-  it('ends with the verdict of tests that end', async () => {
+  it('exits with the verdict of the tests if they finish', async () => {
     expect(await watch('mixed.case.ts', 60)).toMatchObject({
       exitCode: 1,
       report: { stalled: false, exit_code: 1, stall_capture: null },
     })
   })
 
-  it('runs all tests at once only', async () => {
+  it('supports only the batch run mode', async () => {
     const file = manifest({ tests: ['a'], run_mode: 'single' })
     await expect(use(stallWatchdog, { manifest: file })).rejects.toThrow('"batch"')
   })
 })
 
 describe('the digest of a log', { concurrent: true }, () => {
-  it('lists failures, errors and the summary, and is the same each time', async () => {
+  it('lists failures, errors and the summary, and is deterministic', async () => {
     const log = join(folder, 'vitest.log')
     const lines = [
       '\u001b[31m FAIL \u001b[39m |unit| test/a.test.ts > a suite > one',
@@ -247,7 +247,7 @@ describe('the digest of a log', { concurrent: true }, () => {
     expect(await digest()).toBe(text)
   })
 
-  it('reads pytest too', async () => {
+  it('also reads pytest output', async () => {
     const log = join(folder, 'pytest.log')
     writeFileSync(
       log,
@@ -260,10 +260,10 @@ describe('the digest of a log', { concurrent: true }, () => {
   })
 })
 
-describe('the audit of the order', { concurrent: true }, () => {
+describe('the test order audit', { concurrent: true }, () => {
   const files = (...names: string[]) => names.map((name) => `${RUNS}/${name}.case.ts`)
 
-  it('lists tests that are there, or pass, in one order only', async () => {
+  it('lists tests that exist or pass in only one order', async () => {
     const { exitCode, report } = await use(orderAudit, {
       file: files('first', 'second'),
       execute: 0,
@@ -286,14 +286,14 @@ describe('the audit of the order', { concurrent: true }, () => {
     })
   })
 
-  it('has no verdict on a file that can not be loaded', async () => {
+  it('gives no verdict for a file that cannot be loaded', async () => {
     await expect(use(orderAudit, { file: files('mixed', 'broken') })).rejects.toThrow(
       /broken\.case\.ts: this file can not be loaded/,
     )
   })
 })
 
-it('a misspelt test in a manifest is named', { concurrent: true }, async () => {
+it('a misspelt test in a manifest is reported', { concurrent: true }, async () => {
   const file = manifest({ tests: [`${MIXED}::passes`, `${MIXED}::pases`], runner_args: runnerArgs })
   const { exitCode, lines, report } = await use(manifestCheck, { manifest: file })
   expect({ exitCode, report }).toMatchObject({

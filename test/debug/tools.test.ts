@@ -9,7 +9,7 @@ import { mpreg, startProgram } from '../support/run-mpreg.ts'
 const folder = path.join(root, 'tools/debug')
 
 describe('the tools of the debug suite', () => {
-  it('are also programs in tools/debug, under the names of the guide', async () => {
+  it('are also available as scripts in tools/debug, under the names used in the guide', async () => {
     const programs = readdirSync(folder).filter(
       (name) => !name.includes('.') && statSync(path.join(folder, name)).isFile(),
     )
@@ -40,7 +40,7 @@ describe('the tools of the debug suite', () => {
     },
   )
 
-  it('name a manifest that is missing', async () => {
+  it('report a missing manifest', async () => {
     const { code, stderr, stdout } = await mpreg([
       'debug',
       'vitest-evidence-harness',

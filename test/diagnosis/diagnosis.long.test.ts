@@ -9,7 +9,7 @@ const SEEDS = 440
 /** The share is 98 % in fabrics of up to 20 nodes, which account for nine out of ten faults. */
 const FIRST_SHARE_MIN = 0.9
 
-it('names the true cause first in most of 440 fabrics', { timeout: 3_600_000 }, async () => {
+it('ranks the true cause first in most of 440 fabrics', { timeout: 3_600_000 }, async () => {
   const answers: Answer[] = []
   const seeds = Array.from({ length: SEEDS }, (_, i) => ({ seed: i + 1 }))
   await runSeeds(seeds, (answer) => answers.push(answer))

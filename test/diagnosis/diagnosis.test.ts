@@ -15,13 +15,13 @@ async function complaintsAbout(seed: number, kind: Kind): Promise<readonly strin
 
 describe('a node of a fabric under load', () => {
   it.each(['node_killed', 'disk_full'] as const)(
-    'names the cause first, and as over after the repair: %s',
+    'ranks the cause first, and reports it as resolved after the repair: %s',
     async (kind) => {
       expect(await complaintsAbout(1, kind)).toEqual([])
     },
   )
 
-  it('lists no problem while all nodes are upgraded one after the other', async () => {
+  it('reports no problem during a rolling upgrade', async () => {
     expect(await complaintsAbout(2, 'rolling_upgrade')).toEqual([])
   })
 })

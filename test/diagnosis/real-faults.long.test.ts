@@ -8,14 +8,14 @@ import { skipBrowser, startChromium } from '../support/chromium.ts'
 import { lineOf, tryFault } from './real-faults.ts'
 import { REAL_FAULTS } from './real-rows.ts'
 
-describe.skipIf(skipBrowser)('doctor and dashboard, beside real processes', () => {
+describe.skipIf(skipBrowser)('the doctor and the dashboard with real processes', () => {
   let browser: Browser
   beforeAll(async () => {
     browser = await startChromium()
   })
   afterAll(() => browser.close())
 
-  it.each(REAL_FAULTS)('name: $name', { timeout: 900_000 }, async (row) => {
+  it.each(REAL_FAULTS)('identify the fault: $name', { timeout: 900_000 }, async (row) => {
     const result = await tryFault(row, browser)
     const said = lineOf(result)
     expect(result.doctor.seconds, said).toBeDefined()

@@ -3,7 +3,7 @@ import { flooded } from './flood.ts'
 
 const MIB = 1024 * 1024
 
-it('100,000 unreadable datagrams and 1,000 messages of 64 KB neither stay in memory nor hold up others', async () => {
+it('100,000 malformed datagrams and 1,000 messages of 64 KB neither stay in memory nor delay other queries', async () => {
   const { grownBytes, latenciesMs, unreadable } = await flooded(100_000, 1_000)
   const p99 = latenciesMs[Math.floor(latenciesMs.length * 0.99)]
   console.log(

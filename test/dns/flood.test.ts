@@ -3,7 +3,7 @@ import { flooded } from './flood.ts'
 
 const MIB = 1024 * 1024
 
-it('a gateway that gets nonsense counts it, keeps none of it, and goes on', async () => {
+it('a gateway counts malformed queries, keeps none of them in memory, and keeps working', async () => {
   const { grownBytes, latenciesMs, unreadable } = await flooded(5_000, 20)
   expect(unreadable).toBeGreaterThan(4_000)
   expect(grownBytes).toBeLessThan(5 * MIB)

@@ -74,7 +74,7 @@ describe('the DNS gateway', () => {
     await expect(ask('echo.mpreg', 'nope')).rejects.toThrow('Unsupported qtype: NOPE')
   })
 
-  it('cuts what does not fit into a datagram, and sends all of it over TCP', async () => {
+  it('truncates an answer that does not fit into a datagram, and sends it in full over TCP', async () => {
     const [message, tcp] = await Promise.all([
       sentRaw({ port: ports.udp, name: 'texts.market.mpreg', type: 'TXT' }),
       ask('texts.market.mpreg', 'TXT', true),
@@ -87,7 +87,7 @@ describe('the DNS gateway', () => {
     expect(metrics.tcp_queries).toBeGreaterThan(0)
   })
 
-  it('counts what it was asked and what it answered', async () => {
+  it('counts its queries and answers', async () => {
     const read = async () => (await node.get('/metrics/prometheus')).text()
     const numberOf = (text: string, series: string) =>
       Number(new RegExp(`^${series.replace(/[{}]/g, '\\$&')} (\\d+)$`, 'm').exec(text)?.[1])
@@ -105,7 +105,7 @@ describe('the DNS gateway', () => {
     )
   })
 
-  it('takes free ports and reports them', async () => {
+  it('picks free ports and reports them', async () => {
     expect(await status()).toMatchObject({
       enabled: true,
       status: 'running',
@@ -116,7 +116,7 @@ describe('the DNS gateway', () => {
     expect(ports.udp).toBeGreaterThan(0)
   })
 
-  it('denies no name that has others below it, and says how long nothing is nothing', async () => {
+  it('returns no NXDOMAIN for a name that has names below it, and advertises a negative-caching TTL', async () => {
     for (const above of [
       'mpreg',
       'eu.mpreg',
@@ -132,7 +132,7 @@ describe('the DNS gateway', () => {
     ])
   })
 
-  it('is understood by the resolver of this platform, which sees targets in changing order', async () => {
+  it('works with the resolver of Node.js, which sees the targets in varying order', async () => {
     await node.node.callWith(
       {
         kwargs: {
@@ -158,7 +158,7 @@ describe('the DNS gateway', () => {
     expect(await resolver.resolveSrv('_svc._tcp.many.ops.mpreg')).toHaveLength(3)
   })
 
-  it('answers several questions of a connection, and ends one that sends nonsense', async () => {
+  it('answers several queries on one connection, and closes a connection that sends garbage', async () => {
     const question = Buffer.from(
       '123401000001000000000000046d616e79036f7073056d707265670000010001',
       'hex',
@@ -175,7 +175,7 @@ describe('the DNS gateway', () => {
     expect(received.length).toBe(2 * length)
   })
 
-  it('gives no answer to what is no question, and goes on', async () => {
+  it('ignores messages that are not queries, and keeps working', async () => {
     const before = (await status()).metrics.error_responses
     const socket = createSocket('udp4')
     for (const message of ['000102', 'ff', '12340100000100000000000003'])

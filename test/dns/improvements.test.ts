@@ -46,11 +46,11 @@ beforeAll(async () => {
 })
 
 describe('the DNS gateway', () => {
-  it('rpc improvement 28: needs no ports to start', () => {
+  it('rpc improvement 28: starts without configured ports', () => {
     expect(gateway.port).toBeGreaterThan(0)
   })
 
-  it('rpc improvement 29: splits long texts', async () => {
+  it('rpc improvement 29: splits long TXT records', async () => {
     const { tcp_port: port } = (await gateway.node.json('/dns/metrics')).body.dns_gateway
     // The full answer does not fit into a datagram.
     const { answers } = await resolveDns('feed.market.mpreg', 'TXT', {
@@ -62,7 +62,7 @@ describe('the DNS gateway', () => {
     expect(answers.some(({ rdata }) => rdata.replace(/[^x]/g, '').length === 600)).toBe(true)
   })
 
-  it('rpc improvement 30: refuses who asks too much, takes larger datagrams, and says how long nothing is nothing', async () => {
+  it('rpc improvement 30: rate-limits clients, supports larger datagrams, and advertises a negative-caching TTL', async () => {
     const strict = await gatewayOf({ dnsClientQuestionsPerSecondMax: 1 })
     const codes = await Promise.all(
       Array.from({ length: 5 }, async () => (await ask(strict, 'nope.mpreg')).rcode),
@@ -89,12 +89,12 @@ describe('the DNS gateway', () => {
     ])
   })
 
-  it('rpc improvement 31: finds names with capitals, and functions whose namespace was given', async () => {
+  it('rpc improvement 31: finds names that contain capitals, and functions with an explicit namespace', async () => {
     expect((await ask(gateway, 'FEED.market.MPREG')).answers).toHaveLength(1)
     expect((await ask(gateway, '_mpreg._tcp.price.shop.eu.mpreg', 'SRV')).answers).toHaveLength(1)
   })
 
-  it('answers what the discovery of a node in resolver mode answers', async () => {
+  it('gives the same answers as discovery on a node in resolver mode', async () => {
     const resolver = await gatewayOf({
       discoveryResolverMode: true,
       discoveryResolverNamespaces: ['shop'],

@@ -44,7 +44,7 @@ function canRun(): boolean {
 const isPossible = canRun()
 
 it.skipIf(!isPossible)(
-  'getent follows a service that moves by a drain, and by the end of its node',
+  'getent follows a service that moves because its node is drained or goes down',
   async () => {
     const folder = mkdtempSync(join(tmpdir(), 'mpreg-unbound-'))
     const running: ChildProcess[] = []

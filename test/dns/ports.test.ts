@@ -37,7 +37,7 @@ function takeNextNumberForTcp(): number[] {
 }
 
 describe('the ports of the DNS gateway', () => {
-  it('have one number, also where the first free UDP port is in use for TCP', async () => {
+  it('share one number, even if the first free UDP port is in use for TCP', async () => {
     const taken = takeNextNumberForTcp()
     const { udp, tcp } = await openBoth({ udp: 0, tcp: 0 })
     expect(tcp).toBe(udp)
@@ -45,7 +45,7 @@ describe('the ports of the DNS gateway', () => {
     expect(taken).not.toContain(udp)
   })
 
-  it('name the setting of a port that is taken', async () => {
+  it('produce an error that names the setting if one is already in use', async () => {
     const { udp, tcp } = await openBoth({ udp: 0, tcp: 0 })
     await expect(openBoth({ udp, tcp: 0 })).rejects.toThrow(/over UDP.*dns_udp_port/)
     await expect(openBoth({ udp: 0, tcp })).rejects.toThrow(/over TCP.*dns_tcp_port/)

@@ -33,7 +33,7 @@ const listed = async (node: Node, namespace: string): Promise<readonly Record<st
   ).items
 
 describe('services', () => {
-  it('are there again after a restart, and gone when they are removed', async () => {
+  it('survive a restart, and are gone once they are removed', async () => {
     const dataDir = mkdtempSync(path.join(tmpdir(), 'mpreg-services-'))
     ends.push(() => rmSync(dataDir, { recursive: true, force: true }))
     const settings: SettingsInput = {
@@ -92,12 +92,12 @@ describe('services', () => {
       { name: 'a', port: 1, targets: ['x'], scope: 'planet' },
       /Unsupported discovery scope: planet/,
     ],
-  ])('rpc improvement 32: are refused when something is wrong: %j', async (fields, message) => {
+  ])('rpc improvement 32: are rejected if they are invalid: %j', async (fields, message) => {
     const node = await start()
     await expect(node.callWith({ kwargs: fields }, 'dns_register')).rejects.toThrow(message)
   })
 
-  it('of a program stay when another one has taken the place of theirs', async () => {
+  it('stay registered when an older registration that they replaced is removed', async () => {
     const node = await start()
     const init = { name: 'web', namespace: 'shop', port: 80, check: false as const }
     const first = node.services.register(init)
@@ -106,7 +106,7 @@ describe('services', () => {
     expect(node.services.list()).toMatchObject([{ service: { name: 'web', tags: ['new'] } }])
   })
 
-  it('of a program are found by other nodes while they answer', async () => {
+  it('of an application are found by other nodes as long as they pass their health check', async () => {
     let server: Server | undefined
     const listen = (port: number) =>
       new Promise<Server>((resolve) => {

@@ -44,7 +44,7 @@ beforeAll(async () => {
 afterAll(() => node?.stop())
 
 describe('the DNS gateway', () => {
-  it('refuses names of others without authority, so that a resolver asks the next server (RFC 1035, 4.1.1)', async () => {
+  it('refuses names outside its zone without claiming authority, so that a resolver tries the next server (RFC 1035, 4.1.1)', async () => {
     const refused = decode(await ask({ name: 'example.com' }))
     expect([refused.flag_aa, refused.flag_ra]).toEqual([false, false])
     expect(codeOf(await ask({ name: 'example.com' }))).toBe(5)
@@ -52,19 +52,19 @@ describe('the DNS gateway', () => {
     expect([own.flag_aa, own.flag_ra]).toEqual([true, false])
   })
 
-  it('denies no name above those of addresses (RFC 8020)', async () => {
+  it('returns no NXDOMAIN for the ancestors of address names (RFC 8020)', async () => {
     const [srv] = (await resolve('_svc._tcp.two.ops.mpreg', 'SRV')).answers
     const target = srv?.rdata.split(' ').at(-1) ?? ''
     expect((await resolve(target.slice(0, -1), 'A')).answers).toHaveLength(1)
     expect((await resolve('host.mpreg', 'A')).rcode).toBe('NOERROR')
   })
 
-  it('gives records of one name and type one life (RFC 2181, 5.2)', async () => {
+  it('gives records of the same name and type the same TTL (RFC 2181, 5.2)', async () => {
     const { answers } = await resolve('two.ops.mpreg', 'A')
     expect(answers.map(({ ttl }) => ttl)).toEqual([5, 5])
   })
 
-  it('names what it does not know: versions of EDNS, operations, classes', async () => {
+  it('returns the right error for unsupported EDNS versions, opcodes and classes', async () => {
     const version = await ask({ udpBytesMax: 1_232, ednsVersion: 1 })
     const [option] = decode(version).additionals ?? []
     expect([codeOf(version), option]).toMatchObject([0, { extendedRcode: 1, ednsVersion: 0 }])
@@ -75,7 +75,7 @@ describe('the DNS gateway', () => {
 
   // Only Linux routes all of 127.0.0.0/8 to the loopback interface.
   it.runIf(process.platform === 'linux')(
-    'answers from the address that was asked, also where it comes later (RFC 2181, 4.1)',
+    'replies from the address that was queried, even if that address was added later (RFC 2181, 4.1)',
     async () => {
       const answer = encode({ type: 'response', id: 1 })
       const addresses = ['127.0.0.1', '127.0.0.2']
@@ -96,7 +96,7 @@ describe('the DNS gateway', () => {
     },
   )
 
-  it('begins without an address that the machine can not use yet', async () => {
+  it('starts without an address that the host cannot use yet', async () => {
     // The link-local address is scoped to the loopback interface, which does not have it.
     const addresses = () => ['fe80::1%lo', '127.0.0.1']
     const answer = encode({ type: 'response', id: 1 })
@@ -108,7 +108,7 @@ describe('the DNS gateway', () => {
     }
   })
 
-  it('leaves no socket behind when it closes while an address is new', async () => {
+  it('leaks no socket if it closes while a new address is being bound', async () => {
     const addresses = ['127.0.0.1']
     const options = { host: '0.0.0.0', addresses: () => addresses, reply: () => undefined }
     const datagrams = await Datagrams.open(0, options)
@@ -121,8 +121,8 @@ describe('the DNS gateway', () => {
   })
 })
 
-describe('the client of the DNS', () => {
-  it('gets all records, also those that do not fit into a datagram (RFC 2181, 9)', async () => {
+describe('the DNS client', () => {
+  it('gets all records, even those that do not fit into a datagram (RFC 2181, 9)', async () => {
     const { answers } = await resolve('many.ops.mpreg', 'A')
     expect(answers).toHaveLength(60)
     // This answer is too large even for the bigger datagrams of EDNS.

@@ -20,7 +20,7 @@ afterAll(async () => {
   await fabric?.close()
 })
 
-it('mpreg doctor names a version constraint that nobody satisfies, until somebody does', async ({
+it('mpreg doctor reports a version constraint that no node satisfies, until one does', async ({
   annotate,
 }) => {
   await using client = await connect(fabric.node('front').url)

@@ -39,8 +39,8 @@ function plainWords(line: string): string[] {
   return (plain === -1 ? words : words.slice(0, plain)).slice(0, 3)
 }
 
-describe('the pages for operators', () => {
-  it('show commands that exist, with options they have', async () => {
+describe('the operator guides', () => {
+  it('show only commands and options that exist', async () => {
     expect(commands.length).toBeGreaterThan(10)
     const help = new Map<string, Promise<string>>()
     for (const line of commands) {

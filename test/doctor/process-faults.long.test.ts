@@ -67,8 +67,8 @@ const reconnectsOf = (links: readonly PeerFacts[]): number[] =>
   links.map(({ link }) => link?.reconnects_10m ?? 0)
 const sum = (counts: readonly number[]): number => counts.reduce((total, count) => total + count, 0)
 
-describe('mpreg doctor, of processes and links', () => {
-  it('names a process that was killed, until it is started again', async ({ annotate }) => {
+describe('mpreg doctor on faults of processes and links', () => {
+  it('reports a killed process until it is restarted', async ({ annotate }) => {
     const found = await prove(fabric, {
       async inject() {
         const now = performance.now()
@@ -84,7 +84,7 @@ describe('mpreg doctor, of processes and links', () => {
     await annotate(found)
   })
 
-  it('names a process that was stopped, and does not take it for one that ended', async ({
+  it('reports a suspended process, and does not mistake it for one that has exited', async ({
     annotate,
   }) => {
     const found = await prove(fabric, {
@@ -103,7 +103,7 @@ describe('mpreg doctor, of processes and links', () => {
     await annotate(found)
   })
 
-  it('names a function that blocks the event loop, also where its next command leads', async ({
+  it('reports a function that blocks the event loop, as does the follow-up command that it suggests', async ({
     annotate,
   }) => {
     let isBlocking = true
@@ -135,7 +135,7 @@ describe('mpreg doctor, of processes and links', () => {
     await annotate(found)
   })
 
-  it('names a clock that is 10 minutes off', async ({ annotate }) => {
+  it('reports a clock that is 10 minutes off', async ({ annotate }) => {
     const found = await prove(fabric, {
       async inject() {
         await fabric.restart('shop', { clockSeconds: 600 })
@@ -150,7 +150,7 @@ describe('mpreg doctor, of processes and links', () => {
     await annotate(found)
   })
 
-  it('names a subscriber that does not read', async ({ annotate }) => {
+  it('reports a subscriber that does not read', async ({ annotate }) => {
     const { url } = fabric.node('till')
     const subscriber = startMpreg(['client', 'subscribe', 'slow.#', '--url', url])
     const found = await prove(fabric, {
@@ -177,7 +177,7 @@ describe('mpreg doctor, of processes and links', () => {
     await annotate(found)
   })
 
-  it('names a node whose links keep breaking', async ({ annotate }) => {
+  it('reports a node whose links keep breaking', async ({ annotate }) => {
     const found = await prove(fabric, {
       async inject() {
         const whole = (more: (reconnects: number[]) => boolean) =>
@@ -210,7 +210,7 @@ describe('mpreg doctor, of processes and links', () => {
 
   // This test comes last because the neighbours remember the restarts, and would report them along
   // with the next fault of the same node.
-  it('names a process that is killed and started again and again', async ({ annotate }) => {
+  it('reports a process that is killed and restarted repeatedly', async ({ annotate }) => {
     const found = await prove(fabric, {
       async inject() {
         for (let kills = 0; kills < 3; kills++) {

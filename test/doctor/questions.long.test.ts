@@ -79,7 +79,7 @@ describe('an operator asks', { concurrent: true }, () => {
     expect((await node.finished).code).toBe(0)
   })
 
-  it('is this node, is this cluster healthy?', async () => {
+  it('is this node healthy, and is this cluster?', async () => {
     expect((await ask('front', 'monitor', 'status')).stdout).toMatch(/Health +│ healthy score=/)
     const { health_summary: summary } = await told(ask('front', 'monitor', 'health', '--summary'))
     expect(summary).toMatchObject({
@@ -119,7 +119,7 @@ describe('an operator asks', { concurrent: true }, () => {
     expect(findings).toContainEqual(expect.objectContaining(failure))
   })
 
-  it('was that I who mistyped, or is something wrong?', async () => {
+  it('did I mistype, or is something wrong?', async () => {
     expect(await call('depot', 'at.betta')).toMatchObject({ code: 1 })
     const { stdout } = await mpreg(['doctor', '--url', monitoring('lab'), '--format', 'json'])
     const { findings } = JSON.parse(stdout)
@@ -177,7 +177,7 @@ describe('an operator asks', { concurrent: true }, () => {
     expect((await ask('front', 'top', '--once')).stdout).toMatch(/nodes 5 {2}clusters 3/)
   })
 
-  it('how did it change over the last hours?', async () => {
+  it('how has the load changed over the last hours?', async () => {
     const series = await eventually(
       () => get('front', '/metrics/timeseries?metric=health_score'),
       ({ body }) => body.data_points > 0,
@@ -255,7 +255,7 @@ describe('an operator asks', { concurrent: true }, () => {
     expect((await ask('front', 'report', 'namespace-health')).stdout).toContain('Namespace')
   })
 
-  it('who provides a function?', async () => {
+  it('which nodes provide a function?', async () => {
     const { explanation } = await told(
       ask('front', 'explain', 'function', 'at.gamma', '--format', 'json'),
     )
@@ -324,7 +324,7 @@ describe('an operator asks', { concurrent: true }, () => {
     )
   })
 
-  it('are there loops, ends of the hop budget, refused signatures?', async () => {
+  it('are there loops, exhausted hop budgets or rejected signatures?', async () => {
     const text = await (await fetch(`${monitoring('front')}/metrics/prometheus`)).text()
     expect(text).toMatch(/^mpreg_rpc_loops_total 0$/m)
     expect(text).toMatch(/^mpreg_rpc_hop_budget_exhausted_total 0$/m)
@@ -371,7 +371,7 @@ describe('an operator asks', { concurrent: true }, () => {
     expect((await told(ask('front', 'monitor', 'dns'))).dns_gateway).toEqual({ enabled: false })
   })
 
-  it('who hears of a topic?', async () => {
+  it('which nodes receive a topic?', async () => {
     const subscriber = startMpreg([
       'client',
       'subscribe',
@@ -420,7 +420,7 @@ describe('an operator asks', { concurrent: true }, () => {
     )
   })
 
-  it('what does the node write to its log, and may I see more of it?', async () => {
+  it('what does the node log, and can I make it log more?', async () => {
     const change = (headers: Record<string, string>) =>
       get('shop', '/log', {
         method: 'POST',

@@ -48,8 +48,8 @@ async function keepAsking(at: OperatorNode, fun: string, options: CallOptions): 
 }
 let stopAsking: () => Promise<void>
 
-describe('mpreg doctor, of what does not fit together', () => {
-  it('names a version constraint that nobody satisfies, until somebody does', async ({
+describe('mpreg doctor on mismatched requests and settings', () => {
+  it('reports a version constraint that no node satisfies, until one does', async ({
     annotate,
   }) => {
     const found = await prove(fabric, {
@@ -71,7 +71,7 @@ describe('mpreg doctor, of what does not fit together', () => {
     await annotate(found)
   })
 
-  it('names a policy that keeps other clusters from a function', async ({ annotate }) => {
+  it('reports a policy that blocks a function for other clusters', async ({ annotate }) => {
     const found = await prove(fabric, {
       async inject() {
         const policy = { security_policy: { blocked_functions_cross_federation: ['at.gamma'] } }
@@ -98,7 +98,7 @@ describe('mpreg doctor, of what does not fit together', () => {
     await annotate(found)
   })
 
-  it('names a hop budget that is too small', async ({ annotate }) => {
+  it('reports a hop budget that is too small', async ({ annotate }) => {
     const found = await prove(fabric, {
       async inject() {
         await fabric.restart('shop', { settings: { fabric_routing_max_hops: 1 } })
@@ -114,7 +114,7 @@ describe('mpreg doctor, of what does not fit together', () => {
     await annotate(found)
   })
 
-  it('names a route key that has expired, until there is a new one', async ({ annotate }) => {
+  it('reports an expired route key until it is replaced', async ({ annotate }) => {
     const found = await prove(fabric, {
       async inject() {
         fabric.reload('till', {
@@ -132,7 +132,7 @@ describe('mpreg doctor, of what does not fit together', () => {
     await annotate(found)
   })
 
-  it('names a resource that no function offers, until one does', async ({ annotate }) => {
+  it('reports a resource that no function offers, until one does', async ({ annotate }) => {
     const found = await prove(fabric, {
       async inject() {
         const now = performance.now()

@@ -29,7 +29,7 @@ async function join(browser: Browser, url: string, name: string): Promise<Page> 
 const listOn = (page: Page, id: 'members' | 'log') =>
   expect.poll(() => page.locator(`#${id} li`).allTextContents(), PATIENCE)
 
-describe('the chat of the examples', () => {
+describe('the chat example', () => {
   it.skipIf(skipBrowser)(
     'shows members and messages in a browser, also after a restart',
     async () => {
@@ -59,7 +59,7 @@ describe('the chat of the examples', () => {
     },
   )
 
-  it('lets the token of its pages use nothing but the rooms', async () => {
+  it('restricts its browser token to the chat rooms', async () => {
     const { url } = await startChat()
     await using page = await connect({ url: `ws${url.slice(4)}mpreg`, authToken: 'public' })
 

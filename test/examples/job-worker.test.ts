@@ -5,7 +5,7 @@ import { endLeftovers, startProgram } from '../support/run-mpreg.ts'
 
 afterAll(() => endLeftovers())
 
-it('the worker of the example reports progress, returns a result, and ends a cancelled job', async () => {
+it('the example worker reports progress, returns a result, and stops a cancelled job', async () => {
   const example = startProgram(path.join(root, 'examples', 'job-worker.ts'))
 
   const lines = [

@@ -82,7 +82,7 @@ afterAll(async () => {
 })
 
 describe('the shop', () => {
-  it('starts as three processes, whose leader fills the stock', async () => {
+  it('starts as three processes, and the leader fills the stock', async () => {
     await Promise.all(NAMES.map(start))
     await allJoined()
     await expect.poll(() => query('SELECT name FROM items WHERE stock > 0')).toHaveLength(2)
@@ -95,14 +95,14 @@ describe('the shop', () => {
     await expect.poll(prices).toEqual(Array(3).fill({ item: 'fig', cents: 80 }))
   })
 
-  it('retries an invoice that fails', async () => {
+  it('retries a failed invoice', async () => {
     const { id } = await order('oak', 'pear')
     const invoice = () => query(`SELECT cents, attempt FROM invoices WHERE order_id = '${id}'`)
     await expect.poll(invoice).toEqual([{ cents: 240, attempt: 2 }])
   })
 
   it.skipIf(skipBrowser)(
-    'shows an order of another process on its page, and has the dashboard on the same port',
+    'shows an order from another process on its web page, and serves the dashboard on the same port',
     async () => {
       await using browser = await startChromium()
       const page = await browser.newPage()
@@ -113,7 +113,7 @@ describe('the shop', () => {
     },
   )
 
-  it('lets the token of pages follow the orders, and nothing else', async () => {
+  it('lets the browser token follow the orders, and nothing else', async () => {
     const url = urlOf('oak', '/mpreg').replace('http', 'ws')
     await using page = await connect({ url, authToken: 'public' })
     await page.subscribe('orders.created', () => {})
@@ -139,7 +139,7 @@ describe('the shop', () => {
     await expect(connect(url)).rejects.toMatchObject({ code: 'ACCESS_DENIED' })
   })
 
-  it('takes orders through a rolling restart, invoices each once, and runs each scheduled job once', async () => {
+  it('takes orders during a rolling restart, invoices each once, and runs each scheduled job once', async () => {
     const inService = new Set<Name>(NAMES)
     const accepted: string[] = []
     const failures: string[] = []

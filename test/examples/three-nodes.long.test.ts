@@ -6,7 +6,7 @@ import { endLeftovers, startProgram } from '../support/run-mpreg.ts'
 
 afterAll(() => endLeftovers())
 
-it('the three nodes of the example lose no call and no setting to two kills', async () => {
+it('the three-node example loses no call and no setting when nodes are killed twice', async () => {
   const ports = (await freePorts(3)).map(String)
 
   const example = startProgram(path.join(root, 'examples', 'three-nodes.ts'), ports)

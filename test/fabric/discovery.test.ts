@@ -59,7 +59,7 @@ const following = {
 const wide = { scope: 'global' } as const
 
 describe('summaries between nodes', () => {
-  it('reach those who follow their scope, without the functions every node has', async () => {
+  it('reach the nodes that follow their scope, and omit built-in functions', async () => {
     const fabric = await fabricOf(2, (index) =>
       index === 0 ? { ...exporting, cacheRegion: 'eu' } : following,
     )
@@ -82,7 +82,7 @@ describe('summaries between nodes', () => {
     expect(await services(fabric, 1, { scope: 'region' })).toEqual([])
   })
 
-  it('reach whoever watches one namespace in every round, on whatever node', async () => {
+  it('reach watchers of a namespace in every round, on any node', async () => {
     const fabric = await fabricOf(2, (index) => (index === 0 ? exporting : {}))
     fabric.register(0, 'svc.market.quote', () => 1)
     await fabric.advance(3_000)
@@ -94,7 +94,7 @@ describe('summaries between nodes', () => {
     expect(heard).toHaveLength(10)
   })
 
-  it('are taken back with what they tell of', async () => {
+  it('are withdrawn when their function is unregistered', async () => {
     const fabric = await fabricOf(2, (index) => (index === 0 ? exporting : following))
     fabric.register(0, 'svc.market.quote', () => 1)
     fabric.register(0, 'svc.market.stay', () => 1)
@@ -105,7 +105,7 @@ describe('summaries between nodes', () => {
     expect(await services(fabric, 1, wide)).toEqual(['svc.market.stay'])
   })
 
-  it('carry the round trips this node measures, in steps', async () => {
+  it('include the round-trip times that this node measures, as latency bands', async () => {
     const fabric = await fabricOf(2, (index) => (index === 0 ? exporting : {}))
     fabric.register(1, 'svc.far', () => 1)
     await fabric.advance(30_000)
@@ -117,7 +117,7 @@ describe('summaries between nodes', () => {
     expect(low).toBeLessThanOrEqual(high)
   })
 
-  it('are held down, and late subscribers get the last ones at once', async () => {
+  it('respect the hold-down time, and late subscribers get the latest ones at once', async () => {
     const fabric = await fabricOf(1, () => ({
       ...exporting,
       discoverySummaryExportHoldDownSeconds: 1,
@@ -141,7 +141,7 @@ describe('summaries between nodes', () => {
     expect(fabric.nowMs - before).toBeLessThan(150)
   })
 
-  it('leave in a cutover window, and go when it closes', async () => {
+  it('are exported during a cutover window, and withdrawn when it closes', async () => {
     const fabric = await fabricOf(2, (index) => (index === 0 ? exporting : following))
     fabric.register(0, 'svc.market.quote', () => 1)
     const wall = () => fabric.env(0).clock.wall()
@@ -178,7 +178,7 @@ describe('summaries between nodes', () => {
     expect(await services(fabric, 1, wide)).toEqual([])
   })
 
-  it('go from cluster to cluster, each under the name of its own', async () => {
+  it('cross clusters, each labelled with its source cluster', async () => {
     const { fabric, members } = await createFederation({
       nodes: { oak: 2, elm: 2 },
       bridges: [['oak', 'elm']],
@@ -210,7 +210,7 @@ describe('summaries between nodes', () => {
     }
   })
 
-  it('name the ways in, as far as nodes are visible', async () => {
+  it('list the ingress URLs of visible nodes only', async () => {
     const fabric = await fabricOf(1, () => ({}))
     fabric.register(0, 'svc.market.quote', () => 1)
     await fabric.advance(100)
@@ -227,7 +227,7 @@ describe('summaries between nodes', () => {
 })
 
 describe('a resolver', () => {
-  it('learns of functions on other nodes through deltas alone, and reads all anew when told to', async () => {
+  it('learns of functions on other nodes from deltas alone, and reloads everything on a resync', async () => {
     const fabric = await fabricOf(3, (index) =>
       index === 0 ? { discoveryResolverMode: true, discoveryResolverSeedOnStart: false } : {},
     )
@@ -257,7 +257,7 @@ describe('a resolver', () => {
     expect(await services(fabric, 0, {})).toEqual(['svc.one'])
   })
 
-  it('answers from kept answers: stale ones while it works out new ones, empty ones too', async () => {
+  it('answers from its cache, serves stale answers while it refreshes them, and caches empty answers', async () => {
     const fabric = await fabricOf(2, (index) =>
       index === 0
         ? {
@@ -298,7 +298,7 @@ describe('a resolver', () => {
     expect((await ask(fabric, 0, 'catalog_query', functions)).items).toEqual([])
   })
 
-  it('keeps an answer for whom it was worked out', async () => {
+  it('caches an answer only for the viewer that it was computed for', async () => {
     const fabric = await fabricOf(1, () => ({
       discoveryResolverMode: true,
       discoveryTenantMode: true,
@@ -324,7 +324,7 @@ describe('a resolver', () => {
     })
   })
 
-  it('is not there unless it is asked for', async () => {
+  it('is disabled by default', async () => {
     const fabric = await fabricOf(1, () => ({}))
     expect(await ask(fabric, 0, 'resolver_cache_stats')).toMatchObject({
       enabled: false,
@@ -338,8 +338,8 @@ describe('a resolver', () => {
   })
 })
 
-describe('the stream of deltas', () => {
-  it('brings changes of all nodes to whoever subscribes, and nothing of the subscribing', async () => {
+describe('the delta stream', () => {
+  it('delivers the changes of all nodes to subscribers, and does not report the subscriptions themselves', async () => {
     const fabric = await fabricOf(2, () => ({}))
     await fabric.advance(5_000)
     const { topic } = await ask(fabric, 0, 'catalog_watch', { namespace: 'svc' })
@@ -357,7 +357,7 @@ describe('the stream of deltas', () => {
     })
   })
 
-  it('shows each subscriber what it may see, and names no topic of what it may not', async () => {
+  it('shows each subscriber only what it may see, and reveals no topic of hidden entries', async () => {
     const rules = [{ namespace: 'svc.secret', visibility: ['vault'] }]
     const fabric = await fabricOf(1, () => ({
       ...exporting,
@@ -386,7 +386,7 @@ describe('the stream of deltas', () => {
     })
   })
 
-  it('lists no hidden queue, and shows a queue no more than a client of its cluster, whatever is routed to it', async () => {
+  it('lists no hidden queue, and shows a queue only what a client of its cluster may see, whatever is routed to it', async () => {
     const rules = [{ namespace: 'svc.secret', visibility: ['vault'] }]
     const fabric = await fabricOf(1, () => ({
       enableDefaultQueue: true,

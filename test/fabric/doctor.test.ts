@@ -51,7 +51,7 @@ describe('the doctor', () => {
   })
 
   it.each([false, true])(
-    'names a node that vanished within 10 s, until it is back (without a trace: %s)',
+    'reports a vanished node within 10 s, until it is back (without a trace: %s)',
     async (silent) => {
       const federation = await healthyFabric()
       federation.fabric.crash(3, { silent })
@@ -68,7 +68,7 @@ describe('the doctor', () => {
     },
   )
 
-  it('finds nothing when a node leaves in good order, and when it comes back, also again and again', async () => {
+  it('finds nothing when a node leaves gracefully and comes back, even repeatedly', async () => {
     const federation = await healthyFabric()
     await federation.fabric.stop(3)
     for (let second = 0; second < 20; second++) {
@@ -87,7 +87,7 @@ describe('the doctor', () => {
     expect(findings(federation)).toEqual([])
   })
 
-  it('names a link that flaps, once for both its ends', async () => {
+  it('reports a flapping link once for both of its ends', async () => {
     const federation = await healthyFabric()
     for (let flap = 0; flap < 3; flap++) {
       federation.fabric.flap(0, 1)
@@ -98,7 +98,7 @@ describe('the doctor', () => {
     ])
   })
 
-  it('names a node that crashes and is started again and again, once for all who see it', async () => {
+  it('reports a node that keeps crashing and restarting, once for all nodes that see it', async () => {
     const federation = await healthyFabric()
     const { fabric } = federation
     const crashes = async (times: number) => {
@@ -129,7 +129,7 @@ describe('the doctor', () => {
     })
   })
 
-  it('finds nothing while all nodes are upgraded one after the other', async () => {
+  it('finds nothing during a rolling upgrade', async () => {
     const federation = await healthyFabric()
     const { fabric } = federation
     for (const index of [4, 3, 2, 1, 0]) {
@@ -144,7 +144,7 @@ describe('the doctor', () => {
     }
   })
 
-  it('names a node that something keeps stopping and starting, with a goodbye each time', async () => {
+  it('reports a node that keeps being stopped and started, even with a goodbye each time', async () => {
     const federation = await healthyFabric()
     const { fabric } = federation
     for (let time = 0; time < 7; time++) {
@@ -160,7 +160,7 @@ describe('the doctor', () => {
     expect(found[0]?.summary).toMatch(/said goodbye and returned \d times/)
   })
 
-  it('counts how long a frozen node is gone from now, though it left in good order before', async () => {
+  it('counts the absence of a frozen node from the freeze, not from its earlier graceful departure', async () => {
     const federation = await healthyFabric()
     const { fabric } = federation
     await fabric.stop(3)
@@ -177,7 +177,7 @@ describe('the doctor', () => {
     expect(Number(/not answered for (\d+) s/.exec(found?.summary ?? '')?.[1])).toBeLessThan(30)
   })
 
-  it('names a version constraint nobody satisfies', async () => {
+  it('reports a version constraint that no node satisfies', async () => {
     const federation = await healthyFabric()
     const { fabric } = federation
     const node = fabric.node(0)
@@ -193,7 +193,7 @@ describe('the doctor', () => {
     })
   })
 
-  it('names a resource no function offers', async () => {
+  it('reports a resource that no function offers', async () => {
     const federation = await healthyFabric()
     const { fabric } = federation
     await fabric.settle(
@@ -207,7 +207,7 @@ describe('the doctor', () => {
     ])
   })
 
-  it('names a route key that has expired', async () => {
+  it('reports an expired route key', async () => {
     const crypto = createEd25519()
     const seeds: Record<string, string> = {
       alpha: '11'.repeat(32),
@@ -255,7 +255,7 @@ describe('the doctor', () => {
     ])
   })
 
-  it('names a hop budget that is too small', async () => {
+  it('reports a hop budget that is too small', async () => {
     const federation = await healthyFabric({ settings: { fabricRoutingMaxHops: 1 } })
     await federation.callFrom(0, 'gamma')
     const found = findings(federation)
@@ -266,7 +266,7 @@ describe('the doctor', () => {
     expect(found[0]?.remedy).toContain('at least')
   })
 
-  it('names a policy that keeps a function out', async () => {
+  it('reports a policy that blocks a function', async () => {
     const federation = await healthyFabric({
       settingsOf: (cluster) =>
         cluster === 'alpha'
@@ -287,7 +287,7 @@ describe('the doctor', () => {
     ])
   })
 
-  it('names a policy that keeps a cluster out', async () => {
+  it('reports a policy that blocks a cluster', async () => {
     const federation = await createFederation({
       ...FIVE,
       settingsOf: (cluster) =>
@@ -308,7 +308,7 @@ describe('the doctor', () => {
     ])
   })
 
-  it('names a client that does not read, while messages wait for it and after it was cut off', async () => {
+  it('reports a client that does not read, both while messages queue up for it and after it is disconnected', async () => {
     const federation = await healthyFabric({ settings: { sendBufferBytesMax: 20_000_000 } })
     const { fabric } = federation
     const client = await fabric.client(1)
@@ -334,7 +334,7 @@ describe('the doctor', () => {
     ])
   })
 
-  it('names a client that stops reading while it gets what it has missed', async () => {
+  it('reports a client that stops reading while it catches up on missed messages', async () => {
     const federation = await healthyFabric({ settings: { sendBufferBytesMax: 4_000_000 } })
     const { fabric } = federation
     const client = await fabric.client(1)
@@ -363,7 +363,7 @@ describe('the doctor', () => {
     ])
   })
 
-  it('names an event loop that stood still', async () => {
+  it('reports a stalled event loop', async () => {
     const federation = await healthyFabric()
     federation.fabric.stall(2, 4_000)
     await federation.fabric.advance(10_000)
@@ -372,7 +372,7 @@ describe('the doctor', () => {
     ])
   })
 
-  it('names a clock that is 10 minutes off', async () => {
+  it('reports a clock that is 10 minutes off', async () => {
     const federation = await healthyFabric()
     federation.fabric.skew(1, 600)
     await federation.fabric.advance(8_000)
@@ -386,7 +386,7 @@ describe('the doctor', () => {
     ])
   })
 
-  it('blames a long stall, not the node the others lost through it', async () => {
+  it('reports a long stall as the cause, not the resulting loss of the node', async () => {
     const federation = await healthyFabric()
     federation.fabric.stall(2, 25_000)
     await federation.fabric.advance(40_000)
@@ -395,7 +395,7 @@ describe('the doctor', () => {
     ])
   })
 
-  it('names a node that does not answer while it stands still', async () => {
+  it('reports a node that does not answer because it is frozen', async () => {
     const federation = await healthyFabric()
     const { fabric } = federation
     fabric.stall(2, 20_000)
@@ -414,7 +414,7 @@ describe('the doctor', () => {
     ])
   })
 
-  it('makes the loss of a whole cluster in the middle one fault, with what follows from it', async () => {
+  it('reports the loss of a whole transit cluster as one fault, with its consequences', async () => {
     const federation = await healthyFabric({ nodes: { alpha: 2, beta: 1, gamma: 2 } })
     federation.fabric.crash(2)
     await federation.fabric.advance(8_000)
@@ -425,7 +425,7 @@ describe('the doctor', () => {
     expect(found[0]?.evidence.some((line) => line.startsWith('hence: '))).toBe(true)
   })
 
-  it('names a configured peer that is not there', async () => {
+  it('reports a configured peer that is unreachable', async () => {
     const fabric = await createTestFabric({
       nodes: 2,
       seed: 1,
@@ -456,7 +456,7 @@ describe('the doctor', () => {
 })
 
 describe('the monitoring URL of a node', () => {
-  it('is told to its peers, and remembered when it is gone', async () => {
+  it('is sent to its peers, which remember it after the node is gone', async () => {
     const { fabric } = await healthyFabric()
     fabric.node(3).announceMonitoring('http://n3:8000')
     const known = () =>

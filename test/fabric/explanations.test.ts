@@ -21,7 +21,7 @@ async function known(fabric: TestFabric, name: string): Promise<void> {
 }
 
 describe('explaining a function', () => {
-  it('names the node that runs it, and why it and not the other', async () => {
+  it('names the node that runs it, and why that node was chosen over the other', async () => {
     const fabric = await cluster(3)
     fabric.register(1, 'where', () => 1, { version: '1.0.0' })
     fabric.register(2, 'where', () => 2, { version: '2.0.0' })
@@ -50,7 +50,7 @@ describe('explaining a function', () => {
     })
   })
 
-  it('says of a command about the node that is asked that no other runs it, as the call finds', async () => {
+  it('says that a node-local command is not forwarded to another node, and the call agrees', async () => {
     const fabric = await cluster(2)
     fabric.register(1, 'cache_at_home', () => [])
     await known(fabric, 'cache_at_home')
@@ -100,7 +100,7 @@ describe('explaining a function', () => {
     }
   })
 
-  it('mentions that the node which is chosen has refused such calls of late, as the error of the call does', async () => {
+  it('mentions that the chosen node has recently refused such calls, as the error of the call does', async () => {
     const { callFrom, fabric, routed } = await createFederation({
       nodes: { alpha: 1, beta: 1, gamma: 1 },
       bridges: [
@@ -149,7 +149,7 @@ describe('explaining a function', () => {
     expect(explained().reason).toBe('1.0.0 on ws://n2:7000: the only one that qualifies')
   })
 
-  it('says since when only of calls that were made: a question nobody has asked has no beginning', async () => {
+  it('gives a start time only if such calls were actually made', async () => {
     const fabric = await cluster(2)
     fabric.register(1, 'train', () => 1, { version: '1.2.0' })
     await known(fabric, 'train')
@@ -174,7 +174,7 @@ describe('explaining a function', () => {
     expect(since('>=3.0.0')).toBeGreaterThan(called + 5)
   })
 
-  it('tells a malformed constraint from one nobody satisfies', async () => {
+  it('distinguishes a malformed constraint from one that no node satisfies', async () => {
     const fabric = await cluster(1)
     expect(fabric.node(0).explain.function('echo', { version_constraint: '>=' })).toMatchObject({
       verdict: 'invalid_constraint',
@@ -182,7 +182,7 @@ describe('explaining a function', () => {
     })
   })
 
-  it('says since when a function is gone, and does not suggest that very name', async () => {
+  it('says since when a function has been gone, and does not suggest the same name', async () => {
     const fabric = await cluster(2)
     fabric.register(1, 'price', () => 1)
     await known(fabric, 'price')
@@ -197,7 +197,7 @@ describe('explaining a function', () => {
     expect(explained.reason).not.toContain('did you mean')
   })
 
-  it('calls a function gone from the moment the lease of its dead node ends, whoever clears it away and when', async () => {
+  it('reports a function as gone as soon as the lease of its dead node expires, however and whenever it is cleaned up', async () => {
     const fabric = await cluster(2)
     fabric.register(1, 'price', () => 1)
     await known(fabric, 'price')
@@ -212,7 +212,7 @@ describe('explaining a function', () => {
     expect([...verdicts]).toEqual(['runs_there', 'no_candidate_qualifies', 'gone'])
   })
 
-  it('suggests the nearest name for one that was never there', async () => {
+  it('suggests the closest name for a function that never existed', async () => {
     const fabric = await cluster(2)
     fabric.register(1, 'price', () => 1)
     await known(fabric, 'price')
@@ -227,7 +227,7 @@ describe('explaining a function', () => {
     })
   })
 
-  it('says that the only node that has it is dead', async () => {
+  it('says that its only provider is dead', async () => {
     const fabric = await cluster(3)
     fabric.register(1, 'price', () => 1)
     await known(fabric, 'price')
@@ -239,7 +239,7 @@ describe('explaining a function', () => {
     })
   })
 
-  it('says that the way to its cluster is too long', async () => {
+  it('says that the route to its cluster is too long', async () => {
     const { fabric } = await createFederation({
       nodes: { alpha: 1, beta: 1, gamma: 1 },
       bridges: [
@@ -276,7 +276,7 @@ describe('explaining a function', () => {
 })
 
 describe('explaining a route', () => {
-  it('to a cluster nobody ever announced says so, names those there are, and what to ask next', async () => {
+  it('says that a cluster was never announced, lists the known clusters, and suggests a next command', async () => {
     const { fabric, routed } = await createFederation({
       nodes: { alpha: 1, beta: 1, gamma: 1 },
       bridges: [
@@ -305,7 +305,7 @@ describe('explaining a route', () => {
     expect(fabric.node(0).explain.route('gamma').verdict).toBe('routed')
   })
 
-  it('says of a node whose clock is more than a minute behind that announcements are refused as dated ahead', async () => {
+  it('says that a node whose clock is more than a minute behind rejects announcements as dated in the future', async () => {
     const bridges = [
       ['alpha', 'beta'],
       ['beta', 'gamma'],
@@ -325,7 +325,7 @@ describe('explaining a route', () => {
     expect(codes).toContain('future_timestamp')
   })
 
-  it('does not call a cluster unknown whose only node has left the way out', async () => {
+  it('reports no route, rather than an unknown cluster, after the only node of a cluster has crashed', async () => {
     const { fabric, routed } = await createFederation({
       nodes: { alpha: 1, beta: 1 },
       bridges: [['alpha', 'beta']],
@@ -361,7 +361,7 @@ describe('explaining a peer', () => {
     expect(fabric.node(0).explain.peer('ws://n0:7000').verdict).toBe('self')
   })
 
-  it('guesses who is meant by a misspelt id, and says of a name that nodes go by ids, and which there are', async () => {
+  it('suggests a correction for a misspelt id, and for a name explains that nodes are addressed by id and lists them', async () => {
     const fabric = await cluster(3)
     const { explain, settings } = fabric.node(0)
     expect(explain.peer('n1:7000')).toMatchObject({
@@ -382,7 +382,7 @@ describe('explaining a peer', () => {
     })
   })
 
-  it('puts what holds now before what has happened, the latest last', async () => {
+  it('lists the current state before past events, with the latest event last', async () => {
     const fabric = await cluster(3)
     const evidence = () => fabric.node(0).explain.peer('ws://n2:7000').evidence ?? []
     expect(evidence().filter(({ at }) => at === null)).toEqual([
@@ -423,7 +423,7 @@ describe('explaining a peer', () => {
 })
 
 describe('explaining a topic', () => {
-  it('names who gets a message, and who has no subscription', async () => {
+  it('lists the nodes that receive a message, and those without a subscription', async () => {
     const fabric = await cluster(3)
     const topic = () => fabric.node(0).explain.topic('news.today')
     expect(topic()).toMatchObject({ kind: 'topic', verdict: 'no_subscribers' })

@@ -23,7 +23,7 @@ const peersOf = (fabric: TestFabric, index: number) =>
 const PARTIAL_MESH = 26
 
 describe('a fabric', () => {
-  it('what is registered on one end of a line is callable on the other within 1.5 s', async () => {
+  it('makes a function registered at one end of a line callable at the other within 1.5 s', async () => {
     const fabric = await fabricOf(3, gossiping(0.2))
     await fabric.advance(1_000)
     fabric.cut(0, 2)
@@ -38,7 +38,7 @@ describe('a fabric', () => {
     expect(known, `after ${fabric.nowMs - started} ms`).toBe(true)
   })
 
-  it('one that says goodbye is gone within 1 s, and its next process is welcome at once', async () => {
+  it('removes a node that says goodbye within 1 s, and readmits its next process at once', async () => {
     const fabric = await fabricOf(2, gossiping(0.5))
     fabric.register(1, 'second', () => 2)
     expect(await fabric.until(() => fabric.converged(), 5_000)).toBe(true)
@@ -50,7 +50,7 @@ describe('a fabric', () => {
     expect(await fabric.call(0, 'second')).toBe(2)
   })
 
-  it('a crashed peer of three leaves the lists within the time its age allows', async () => {
+  it('removes one crashed peer of three from the peer lists within the expected time', async () => {
     const fabric = await fabricOf(3, gossiping(0.5))
     expect(await fabric.until(() => fabric.converged(), 5_000)).toBe(true)
     fabric.crash(2)
@@ -66,7 +66,7 @@ describe('a fabric', () => {
     expect(peersOf(fabric, 0)).toEqual([fabric.url(1)])
   })
 
-  it('knows the round trip of a link at both of its ends', async () => {
+  it('knows the round-trip time of a link at both of its ends', async () => {
     const fabric = await fabricOf(2, { ...gossiping(0.5), network: { conditions: { latency: 5 } } })
     const roundTrip = (index: number) => {
       const [peer] = fabric.node(index).diagnosis().peers
@@ -80,7 +80,7 @@ describe('a fabric', () => {
     ])
   })
 
-  it('a star of twelve, two gone and two new, settles within 8 s', async () => {
+  it('settles within 8 s when two nodes leave a star of twelve and two join', async () => {
     const fabric = await fabricOf(14, { ...gossiping(0.3), start: false })
     for (let i = 0; i < 12; i++) await fabric.start(i)
     expect(await fabric.until(() => peersOf(fabric, 0).length === 11, 8_000)).toBe(true)
@@ -96,7 +96,7 @@ describe('a fabric', () => {
     ).toBe(true)
   })
 
-  it('fifteen that know only the hub all know each other within 8 s', async () => {
+  it('introduces fifteen nodes that know only the hub to each other within 8 s', async () => {
     const fabric = await fabricOf(15, gossiping(0.5))
     expect(
       await fabric.until(
@@ -108,7 +108,7 @@ describe('a fabric', () => {
       expect(fabric.node(index).snapshot().fabric?.peers.directory.nodes).toBe(15)
   })
 
-  it('with a life of 4 s everything is still known after 20 quiet seconds', async () => {
+  it('still knows everything after 20 idle seconds with a catalog TTL of 4 s', async () => {
     const fabric = await fabricOf(4, {
       settings: { gossipInterval: 0.5, fabricCatalogTtlSeconds: 4 },
     })
@@ -118,7 +118,7 @@ describe('a fabric', () => {
     for (const index of fabric.live) expect(peersOf(fabric, index)).toHaveLength(3)
   })
 
-  it('what a function on another node throws is the value of its command, and an error to the caller', async () => {
+  it('returns what a remote function throws as the value of its command, and as an error to the caller', async () => {
     const fabric = await fabricOf(2)
     fabric.register(1, 'boom', () => {
       throw new TypeError('bad 1')
@@ -142,7 +142,7 @@ describe('a fabric', () => {
     }
   })
 
-  it('a graph ends with what a function of it on another node throws: no other function gets that for a result', async () => {
+  it('fails a graph if one of its remote functions throws, and does not pass the error to other functions as a result', async () => {
     const fabric = await fabricOf(2)
     fabric.register(1, 'price', () => {
       throw Object.assign(new Error('out of stock'), { code: 'E_STOCK' })
@@ -161,7 +161,7 @@ describe('a fabric', () => {
     expect(totals).toEqual([])
   })
 
-  it('a chain over two nodes leaves a record for each level', async () => {
+  it('records each level of a chain of calls across two nodes', async () => {
     const fabric = await fabricOf(2)
     fabric.register(1, 'inc', (n: number) => n + 1)
     expect(await fabric.until(() => fabric.converged(), 10_000)).toBe(true)
@@ -181,7 +181,7 @@ describe('a fabric', () => {
     expect(executionSummary?.total_levels).toBe(3)
   })
 
-  it('a command that was not found is found as soon as the function is known', async () => {
+  it('finds a previously missing command as soon as the function is known', async () => {
     const fabric = await fabricOf(2, gossiping(0.5))
     expect(await fabric.until(() => fabric.converged(), 5_000)).toBe(true)
     await expect(fabric.call(0, 'soon')).rejects.toThrow(/Command not found/)
@@ -195,14 +195,14 @@ describe('a fabric', () => {
     expect(await fabric.call(0, 'soon')).toBe('now')
   })
 
-  it('arguments and results keep their digits over a hop', async () => {
+  it('keeps every digit of arguments and results across a hop', async () => {
     const fabric = await fabricOf(2)
     fabric.register(1, 'same', (value: unknown) => value, { raw: true, params: { value: 'Any' } })
     expect(await fabric.until(() => fabric.converged(), 10_000)).toBe(true)
     expect(await fabric.call(0, 'same', 18446744073709551615n)).toBe(18446744073709551615n)
   })
 
-  it('a call whose node dies is answered once, with an error that says the outcome is unknown', async () => {
+  it('answers a call whose node dies once, with an error that says the outcome is unknown', async () => {
     const fabric = await fabricOf(3, gossiping(0.5))
     fabric.register(
       2,
@@ -219,7 +219,7 @@ describe('a fabric', () => {
     })
   })
 
-  it('in a mesh of four each subscriber gets a message once', async () => {
+  it('delivers a message once to each subscriber in a mesh of four', async () => {
     const fabric = await fabricOf(4)
     const got = [0, 0, 0, 0]
     for (let i = 0; i < 4; i++) {
@@ -234,7 +234,7 @@ describe('a fabric', () => {
     expect(got).toEqual([1, 1, 1, 1])
   })
 
-  it('a topic nobody wanted reaches who subscribes later', async () => {
+  it('delivers a topic that had no subscribers to a client that subscribes later', async () => {
     const fabric = await fabricOf(2, gossiping(0.5))
     expect(await fabric.until(() => fabric.converged(), 5_000)).toBe(true)
     fabric.node(0).publish('late.topic', 1)
@@ -247,7 +247,7 @@ describe('a fabric', () => {
     expect(got).toHaveLength(1)
   })
 
-  it('a client that is gone takes its subscriptions out of every catalog', async () => {
+  it('removes the subscriptions of a disconnected client from every catalog', async () => {
     const fabric = await fabricOf(3, gossiping(0.5))
     const client = await fabric.client(0)
     await fabric.settle(client.subscribe('gone.#', () => {}))
@@ -263,7 +263,7 @@ describe('a fabric', () => {
     expect(await fabric.until(() => knownAt().length === 0, 3_000)).toBe(true)
   })
 
-  it('heals after a partition longer than anything lives', async () => {
+  it('heals after a partition that outlasts every TTL', async () => {
     const fabric = await fabricOf(6, {
       settings: { gossipInterval: 0.5, fabricCatalogTtlSeconds: 10 },
     })
@@ -281,7 +281,7 @@ describe('a fabric', () => {
     expect(await fabric.call(0, 'own.f4')).toBe(4)
   })
 
-  it('in a partial mesh, who was cut off is listed by all again', async () => {
+  it('lists a node that was cut off on all nodes of a partial mesh again', async () => {
     const fabric = await fabricOf(PARTIAL_MESH, gossiping(1))
     expect(await fabric.until(() => fabric.converged(), 30_000, 500)).toBe(true)
     fabric.partition([1, 2, 3, 4, 5, 6])
@@ -294,7 +294,7 @@ describe('a fabric', () => {
     ).toBe(true)
   })
 
-  it('in a partial mesh, a goodbye is known to all, and a later joiner never lists who left', async () => {
+  it('spreads a goodbye to all nodes of a partial mesh, and a node that joins later never lists the departed node', async () => {
     const fabric = await fabricOf(PARTIAL_MESH + 1, { ...gossiping(1), start: false })
     for (let i = 0; i < PARTIAL_MESH; i++) await fabric.start(i)
     expect(await fabric.until(() => fabric.converged(), 30_000, 500)).toBe(true)
@@ -313,7 +313,7 @@ describe('a fabric', () => {
       expect(fabric.node(index).snapshot().fabric?.membership.membership_stats.nodes_failed).toBe(0)
   })
 
-  it('a wall clock ten minutes off harms nobody', async () => {
+  it('is not harmed by a wall clock that is ten minutes off', async () => {
     const fabric = await fabricOf(3, { ...gossiping(0.5), start: false })
     fabric.skew(1, 600)
     fabric.skew(2, -600)
@@ -328,7 +328,7 @@ describe('a fabric', () => {
       for (const to of [0, 1, 2]) expect(await fabric.call(from, `own.f${to}`)).toBe(to)
   })
 
-  it('two runs of a seed are the same, to the byte', async () => {
+  it('behaves identically, byte for byte, in two runs with the same seed', async () => {
     const run = async () => {
       const lines: string[] = []
       const fabric = await createTestFabric({

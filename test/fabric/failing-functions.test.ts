@@ -27,7 +27,7 @@ async function calledFabric(run: () => unknown) {
   return { fabric, call, problems }
 }
 
-it('a function that throws on another node is named with its error, and over soon after it works again', async () => {
+it('a function that throws on another node is reported with its error, and the problem clears soon after it works again', async () => {
   let isWell = false
   const { call, fabric, problems } = await calledFabric(() => {
     if (!isWell) throw new Error('the database is down')
@@ -44,7 +44,7 @@ it('a function that throws on another node is named with its error, and over soo
   expect(problems()).toEqual([])
 })
 
-it('a function that hangs is blamed on the node that runs it', async () => {
+it('a hanging function is attributed to the node that runs it', async () => {
   const { call, fabric } = await calledFabric(() => new Promise(() => {}))
   await call(40)
   const hanging = (index: number) =>

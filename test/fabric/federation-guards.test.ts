@@ -35,7 +35,7 @@ async function twoClusters(securityPolicy: object) {
 }
 
 describe('functions that are blocked for other clusters', () => {
-  it('are refused by pattern, and the queues they stand for with them', async () => {
+  it('are refused by pattern, as are the corresponding queue operations', async () => {
     const { callFrom, fabric, queues } = await twoClusters({
       blockedFunctionsCrossFederation: ['queue_*', 'bank.*'],
     })
@@ -61,7 +61,7 @@ describe('functions that are blocked for other clusters', () => {
     await fabric.advance(5_000)
     expect(fabric.node(1).snapshot().reach?.queues.remote_subscriptions).toBe(0)
   })
-  it('are refused also to functions that do the same', async () => {
+  it('cannot be reached through other functions that do the same', async () => {
     const { fabric } = await twoClusters({ blockedFunctionsCrossFederation: ['queue_send'] })
     const calls: [string, object][] = [
       ['queue_schedule', { schedule_name: 'often', cron: '* * * * *' }],

@@ -25,7 +25,7 @@ const routing = ({ fabric }: Federation, index: number) =>
   fabric.node(index).snapshot().fabric?.routing
 
 describe('calls between clusters', () => {
-  it('through a cluster in the middle, by the path-vector table', async () => {
+  it('pass through a transit cluster, following the path-vector table', async () => {
     const federation = await federationOf(ALPHA_BETA_GAMMA)
     for (const index of federation.members('alpha'))
       expect(await federation.callFrom(index, 'gamma')).toBe('gamma')
@@ -41,7 +41,7 @@ describe('calls between clusters', () => {
     expect(federation.sum((snapshot) => snapshot.reach?.rpc.loops)).toBe(0)
   })
 
-  it('a budget of one hop does not reach two clusters away, and the result says so', async () => {
+  it('do not reach a cluster two hops away on a budget of one hop, and the result says so', async () => {
     const federation = await federationOf({
       ...ALPHA_BETA_GAMMA,
       settings: { fabricRoutingMaxHops: 1 },
@@ -55,7 +55,7 @@ describe('calls between clusters', () => {
     })
   })
 
-  it('routes are withdrawn when the last link to the cluster in the middle is lost, and a call says why it fails', async () => {
+  it('fail with a reason once the last link to the transit cluster is lost and its routes are withdrawn', async () => {
     const federation = await federationOf(ALPHA_BETA_GAMMA)
     const [first, second] = federation.members('alpha') as [number, number]
     federation.sever('alpha', 'beta')
@@ -75,7 +75,7 @@ describe('calls between clusters', () => {
     expect(await federation.callFrom(first, 'gamma')).toBe('gamma')
   })
 
-  it('under way through a cluster that is gone fail at once, and say that the outcome is unknown', async () => {
+  it('fail at once with an unknown outcome if they are in flight through a cluster that goes down', async () => {
     const federation = await federationOf({
       nodes: { alpha: 1, beta: 1, gamma: 1 },
       bridges: chain(['alpha', 'beta', 'gamma']),
@@ -98,7 +98,7 @@ describe('calls between clusters', () => {
     expect(fabric.nowMs - startedMs).toBeLessThan(2_000)
   })
 
-  it('find a node again that was restarted at once, though it said goodbye a moment ago', async () => {
+  it('reach a node that restarted immediately after saying goodbye', async () => {
     const federation = await federationOf({
       nodes: { alpha: 2, beta: 2, gamma: 1 },
       bridges: [
@@ -114,7 +114,7 @@ describe('calls between clusters', () => {
     expect(await federation.callFrom(0, 'gamma')).toBe('gamma')
   })
 
-  it('take the other way when the first is gone', async () => {
+  it('take the alternative route when the first is lost', async () => {
     const federation = await federationOf({
       nodes: { alpha: 2, beta: 1, delta: 1, gamma: 1 },
       bridges: [
@@ -135,7 +135,7 @@ describe('calls between clusters', () => {
     expect(['beta', 'delta']).toContain(way())
   })
 
-  it('prefer a link-state path, and rotate over equal ones, when told to', async () => {
+  it('prefer a link-state path and rotate among equal paths if configured to', async () => {
     const diamond: ClusterPlan = {
       nodes: { alpha: 1, beta: 1, delta: 1, gamma: 1 },
       bridges: [
@@ -164,7 +164,7 @@ describe('calls between clusters', () => {
 })
 
 describe('a cluster with more nodes than links', () => {
-  it('reaches another one from every node, though few are linked to its border', async () => {
+  it('reaches another cluster from every node, although few nodes are linked to its border node', async () => {
     const federation = await createFederation({
       nodes: { alpha: 26, beta: 1 },
       bridges: [['beta', 'alpha']],
@@ -179,7 +179,7 @@ describe('a cluster with more nodes than links', () => {
 })
 
 describe('publications between clusters', () => {
-  it('arrive once, by way of the cluster in the middle', async () => {
+  it('arrive once through the transit cluster', async () => {
     const federation = await federationOf(ALPHA_BETA_GAMMA)
     const { fabric } = federation
     const got: string[] = []
@@ -203,7 +203,7 @@ describe('publications between clusters', () => {
 })
 
 describe('clusters that are not admitted', () => {
-  it('are refused on every way in under strict isolation', async () => {
+  it('are refused on every entry path under strict isolation', async () => {
     const { fabric } = await createFederation({
       nodes: { alpha: 1, beta: 1 },
       bridges: [['alpha', 'beta']],
@@ -222,7 +222,7 @@ describe('clusters that are not admitted', () => {
     )
   })
 
-  it('behind one that is do not get into the catalog', async () => {
+  it('stay out of the catalog even if they are behind an admitted cluster', async () => {
     const names = ['alpha', 'beta', 'gamma']
     const { fabric } = await createFederation({
       nodes: { alpha: 1, beta: 1, gamma: 1 },
@@ -243,7 +243,7 @@ describe('clusters that are not admitted', () => {
     })
   })
 
-  it('offer functions and queues of which callers hear that their cluster is not allowed, and what to do', async () => {
+  it('offer functions and queues whose callers are told that the cluster is not allowed, and how to allow it', async () => {
     const names = ['alpha', 'beta', 'gamma']
     const { fabric } = await createFederation({
       nodes: { alpha: 1, beta: 1, gamma: 1 },
@@ -331,7 +331,7 @@ describe('signed routes between clusters', () => {
     expect(signatures?.refused_total).toEqual({})
   })
 
-  it('of a cluster that does not sign are refused, and the refusals counted', async () => {
+  it('are rejected if their cluster does not sign them, and the rejections are counted', async () => {
     const { fabric, members } = await createFederation({
       ...ALPHA_BETA_GAMMA,
       settingsOf: (cluster) =>
@@ -352,7 +352,7 @@ describe('signed routes between clusters', () => {
     expect(statistics[first + 1]?.routes_active_total).toBe(0)
   })
 
-  it('keys are learned from the cluster itself, and a rotation loses no route', async () => {
+  it('use keys learned from the cluster itself, and survive a key rotation', async () => {
     const federation = await federationOf({
       ...ALPHA_BETA_GAMMA,
       settingsOf: (cluster) => ({
@@ -373,7 +373,7 @@ describe('signed routes between clusters', () => {
     expect(await federation.callFrom(first, 'gamma')).toBe('gamma')
   })
 
-  it('a wrong document of routing settings changes nothing, and says where it is wrong', async () => {
+  it('are unaffected by an invalid document of routing settings, and the error says where it is invalid', async () => {
     const federation = await federationOf(ALPHA_BETA_GAMMA)
     const node = federation.fabric.node(0)
     const text = 'fabric_route_tags = ["metro"]\n[fabric_route_policy]\nmax_hops = "three"\n'

@@ -22,7 +22,7 @@ const knows = (fabric: TestFabric, viewer: number, owner: number, name: string) 
   fabric.view(viewer)?.catalog.get(fabric.url(owner))?.includes(`functions ${name}@1.0.0`) ?? false
 
 describe('calls between nodes', () => {
-  it('go over a neighbour where no link can be made, and come back the same way, digits untouched', async () => {
+  it('go through a neighbour if no direct link is possible, and return the same way with every digit intact', async () => {
     // Nodes 0 and 2 can never reach each other, so calls from 0 to 2 go through 1.
     const settings = (index: number) => ({
       gossipInterval: 0.5,
@@ -48,7 +48,7 @@ describe('calls between nodes', () => {
     }
   })
 
-  it('travel under the topic that their caller names, and arrive', async () => {
+  it('arrive when they use the routing topic that their caller chose', async () => {
     const fabric = await fabricOf(2)
     fabric.register(1, 'far', (n: number) => n + 1)
     expect(await fabric.until(() => knows(fabric, 0, 1, 'far'), 5_000)).toBe(true)
@@ -59,7 +59,7 @@ describe('calls between nodes', () => {
     expect(await fabric.settle(Promise.all(calls))).toEqual([2, 2])
   })
 
-  it('reach a neighbour of a node whose routing is switched off, and messages do not leave it', async () => {
+  it('reach a neighbour of a node with routing turned off, while messages do not leave that node', async () => {
     const fabric = await fabricOf(2, {
       settings: (index) => ({ gossipInterval: 0.5, fabricRoutingEnabled: index === 1 }),
     })
@@ -76,7 +76,7 @@ describe('calls between nodes', () => {
     ).not.toContain('direct')
   })
 
-  it('what no node has is not found, with its reasons', async () => {
+  it('fail as not found, with reasons, if no node has the function', async () => {
     const fabric = await fabricOf(2)
     fabric.register(1, 'here', () => 1, { resources: ['gpu'] })
     expect(await fabric.until(() => knows(fabric, 0, 1, 'here'), 5_000)).toBe(true)
@@ -90,7 +90,7 @@ describe('calls between nodes', () => {
     })
   })
 
-  it('a function that throws what looks like "not found" has run, and runs once', async () => {
+  it('run a function only once even if it throws an error that looks like "not found"', async () => {
     const fabric = await fabricOf(3)
     let runs = 0
     for (const index of [1, 2]) {
@@ -108,7 +108,7 @@ describe('calls between nodes', () => {
     expect(runs).toBe(1)
   })
 
-  it('a function that left in this moment is called on the next node that has it', async () => {
+  it('go to the next provider if the function has just been unregistered', async () => {
     const fabric = await fabricOf(3)
     for (const index of [1, 2]) fabric.register(index, 'twin', () => index)
     expect(
@@ -123,7 +123,7 @@ describe('calls between nodes', () => {
     expect(answers).toEqual([2, 2])
   })
 
-  it('an answer that no link carries is an error at once, not a wait for the deadline', async () => {
+  it('fail at once, without waiting for the deadline, if the reply is too large for any link', async () => {
     const fabric = await fabricOf(2, {
       settings: { gossipInterval: 0.5, peerMessageBytesMax: 200_000 },
     })
@@ -136,7 +136,7 @@ describe('calls between nodes', () => {
     expect(fabric.nowMs - startedMs).toBeLessThan(1_000)
   })
 
-  it('arguments that no link carries are refused before they are sent', async () => {
+  it('are refused before they are sent if the arguments are too large for any link', async () => {
     const fabric = await fabricOf(2, {
       settings: { gossipInterval: 0.5, peerMessageBytesMax: 200_000 },
     })
@@ -149,7 +149,7 @@ describe('calls between nodes', () => {
     })
   })
 
-  it('a caller that leaves aborts what runs for it elsewhere', async () => {
+  it('are aborted on the remote node when the caller disconnects', async () => {
     const fabric = await fabricOf(2)
     const ended: unknown[] = []
     fabric.register(
@@ -173,7 +173,7 @@ describe('calls between nodes', () => {
     expect(reach(fabric, 0)).toMatchObject({ calls_cancelled: 1, calls_pending: 0 })
   })
 
-  it('a node that stops answers what it still runs, and sends new requests elsewhere', async () => {
+  it('get a reply from a stopping node that is still running them, while new calls go elsewhere', async () => {
     const fabric = await fabricOf(3)
     for (const index of [1, 2]) {
       fabric.register(
@@ -206,7 +206,7 @@ describe('calls between nodes', () => {
     expect(told.filter((text) => text.includes('the node stopped'))).toHaveLength(2)
   })
 
-  it('says of a peer what it knows', async () => {
+  it('a node explains what it knows about a peer', async () => {
     const fabric = await fabricOf(2)
     expect(await fabric.until(() => fabric.converged(), 5_000)).toBe(true)
     const peer = fabric.url(1)

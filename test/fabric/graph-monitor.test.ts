@@ -28,8 +28,8 @@ function seenFrom({ fabric, members }: Federation, cluster: string) {
   return monitor
 }
 
-describe('the graph of clusters', () => {
-  it('is measured at every node without being asked to: round trips, probes, buffers, health', async () => {
+describe('the cluster graph', () => {
+  it('is measured automatically on every node: round-trip times, probes, buffers and health', async () => {
     const federation = await watched(CHAIN)
     const { graph, status } = seenFrom(federation, 'alpha')
     expect(graph.links).toHaveLength(1)
@@ -57,13 +57,13 @@ describe('the graph of clusters', () => {
     expect(status.optimizer.optimization_status.last_optimization).not.toBeNull()
   })
 
-  it('yields no suggestion about clusters whose links are not all heard of', async () => {
+  it('yields no suggestions about clusters whose links are only partly known', async () => {
     const federation = await watched(CHAIN)
     // Another node of beta may have links that this node does not know about.
     expect(seenFrom(federation, 'beta').suggestions).toEqual([])
   })
 
-  it('is known as a whole by link-state routing: then every node names what single loss would split it, until there is a way around', async () => {
+  it('is fully known with link-state routing, so every node reports single points of failure until there is an alternative route', async () => {
     const linkState = { settings: { fabricLinkStateMode: 'prefer' } } as const
     const chain = await watched({ ...CHAIN, ...linkState })
     const wanted = [

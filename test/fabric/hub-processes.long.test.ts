@@ -90,14 +90,14 @@ describe('three hubs and four clusters that use them', () => {
   const troubleMs = (calls: readonly Call[]) =>
     Math.max(0, ...calls.filter(({ isAnswered }) => !isAnswered).map(({ afterMs }) => afterMs))
 
-  it('reach each other with default settings, each over its two hubs', async () => {
+  it('reach each other with default settings, each through its two hubs', async () => {
     await elapsedUntil(reachAll)
     await elapsedUntil(() => isComplete(2))
     const metrics = await (await fetch(`${leaf('l0').monitoringUrl}/metrics/prometheus`)).text()
     expect(metrics).toContain('mpreg_hub_links{kind="hub"} 2')
   })
 
-  it('calls that begin a second after a hub was killed succeed', async () => {
+  it('complete calls that begin one second after a hub was killed', async () => {
     const [used = ''] = hubsInOrder('l0', hubs)
     const calls = await callsDuring(() => fabric.kill(nameOf(used)), 4_000)
     process.stdout.write(
@@ -107,7 +107,7 @@ describe('three hubs and four clusters that use them', () => {
     expect(calls.filter(({ isAnswered }) => isAnswered).length).toBeGreaterThan(10)
   })
 
-  it('calls that begin ten seconds after a hub was stopped succeed', async () => {
+  it('complete calls that begin ten seconds after a hub was frozen', async () => {
     const [used = ''] = hubsInOrder('l0', hubs).filter((hub) => fabric.nodes.has(nameOf(hub)))
     // Waits until each cluster has found the third hub.
     await elapsedUntil(() => isComplete(2))

@@ -49,7 +49,7 @@ describe('clusters that use hubs', () => {
       .call(index, fun, ...args)
       .catch((error: Error & { readonly details?: unknown }) => error.details ?? error.message)
 
-  it('call the functions of all others with default settings, and know none of their nodes', async () => {
+  it('call the functions of all other clusters with default settings, without knowing their nodes', async () => {
     for (const cluster of CLUSTERS)
       for (const index of [0, OSLO, ROME, BONN])
         expect(await outcome(index, `at.${cluster}`)).toBe(cluster)
@@ -57,13 +57,13 @@ describe('clusters that use hubs', () => {
     expect(fabric.view(OSLO)?.catalog.has(url(ROME))).toBe(false)
   })
 
-  it('get an error that says so when no cluster has a function', async () => {
+  it('get a clear error if no cluster has a function', async () => {
     expect(await fabric.call(OSLO, 'at.nowhere').catch((error: Error) => error.message)).toMatch(
       /Command not found/,
     )
   })
 
-  it('get the publications of all others once, whichever hubs they use', async () => {
+  it('receive the publications of all other clusters once, whichever hubs they use', async () => {
     const received: string[] = []
     for (const index of [0, OSLO, ROME, 5, BONN]) {
       const client = await fabric.client(index)
@@ -87,7 +87,7 @@ describe('clusters that use hubs', () => {
     )
   })
 
-  it('keep publications to themselves that nobody else wants, until somebody does', async () => {
+  it('do not forward publications until another cluster subscribes to them', async () => {
     const [hub = 0] = hubsOf('oslo')
     const heard = () =>
       Object.values(fabric.node(hub).snapshot().reach?.pubsub.received ?? {}).reduce(
@@ -134,7 +134,7 @@ describe('clusters that use hubs', () => {
     expect(own.items).toHaveLength(1)
   })
 
-  it('go on over the other hub at once when one crashes, and explain that', async () => {
+  it('fail over to the other hub at once when one crashes, and explain why', async () => {
     const [first = 0, second = 0] = hubsOf('oslo')
     expect(fabric.node(OSLO).explain.route('bonn')).toMatchObject({ verdict: 'routed' })
     fabric.crash(first)
@@ -148,7 +148,7 @@ describe('clusters that use hubs', () => {
     )
   })
 
-  it('go on within ten seconds when a hub stands still', async () => {
+  it('recover within ten seconds when a hub freezes', async () => {
     const [first = 0] = hubsOf('oslo')
     fabric.stall(first, 60_000)
     await fabric.advance(6_000)
@@ -156,7 +156,7 @@ describe('clusters that use hubs', () => {
       expect(await outcome(OSLO, `at.${cluster}`)).toBe(cluster)
   })
 
-  it('turn to the third hub when both of theirs are dead', async () => {
+  it('switch to the third hub when both of theirs are dead', async () => {
     const [first = 0, second = 0] = hubsOf('oslo')
     fabric.crash(first)
     fabric.crash(second)
@@ -165,7 +165,7 @@ describe('clusters that use hubs', () => {
       expect(await outcome(OSLO, `at.${cluster}`)).toBe(cluster)
   })
 
-  it('reach each other while hubs are split, as long as one of their hubs has a way', async () => {
+  it('reach each other while the hubs are partitioned, as long as one of their hubs has a route', async () => {
     const [first = 0, second = 0, third = 0] = hubsOf('oslo')
     for (const other of [second, third]) {
       fabric.cut(first, other)
@@ -186,7 +186,7 @@ describe('clusters that use hubs', () => {
     expect(received.toSorted()).toEqual([ROME, BONN, 7])
   })
 
-  it('are healthy to the doctor, until a hub is missing', async () => {
+  it('are reported as healthy by the doctor until a hub is missing', async () => {
     const findings = () =>
       diagnose(
         fabric.live.map((index) => fabric.node(index).diagnosis()),
@@ -208,7 +208,7 @@ describe('clusters that use hubs', () => {
     expect(found.flatMap(({ evidence }) => evidence).join('\n')).toContain('has one hub left')
   })
 
-  it('are reached by nodes without the setting that link to a hub, which hear what they always heard', async () => {
+  it('are reachable from nodes that link to a hub without the hub setting, and those nodes still get the full catalog', async () => {
     using mixed = await createTestFabric({
       nodes: 4,
       seed: 1,
@@ -237,7 +237,7 @@ describe('clusters that use hubs', () => {
     expect(await mixed.call(2, 'at.old')).toBe('old')
   })
 
-  it('are healthy to the doctor also where a node that is no hub lives in the cluster of the hubs', async () => {
+  it("are reported as healthy by the doctor even if the hubs' cluster contains a node that is not a hub", async () => {
     using core = await createTestFabric({
       nodes: 5,
       seed: 1,
@@ -254,7 +254,7 @@ describe('clusters that use hubs', () => {
     expect(diagnose(reports, [], {}, systemDoctors)).toEqual([])
   })
 
-  it('still have their own cluster when every hub is dead', async () => {
+  it('still reach their own cluster when every hub is dead', async () => {
     for (const hub of [0, 1, 2]) fabric.crash(hub)
     await fabric.advance(5_000)
     expect(await outcome(ROME, 'second.rome')).toBe('second')

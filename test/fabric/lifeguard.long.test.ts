@@ -72,7 +72,7 @@ describe('Lifeguard among 128 members', () => {
     expect(total.swim.all).toBeGreaterThan(1_000)
   })
 
-  it('finds true failures within 1.2 times the time of SWIM', () => {
+  it('detects real failures within 1.2 times the time that SWIM takes', () => {
     const found = perVariant(() => ({ first: [] as number[], all: [] as number[] }))
     for (const count of CONCURRENT) {
       for (let seed = 0; seed < 4; seed++) {

@@ -5,7 +5,7 @@ const SWIM = { lifeguard: false, consensus: false }
 const LIFEGUARD = { lifeguard: true }
 
 describe('Lifeguard among 32 members', () => {
-  it('accuses the healthy far less than SWIM does when members stand still again and again', () => {
+  it('has far fewer false positives than SWIM when members freeze repeatedly', () => {
     const wrong = { swim: 0, lifeguard: 0 }
     for (const stallMs of [2_000, 8_000]) {
       const stalls = { count: 8, stallMs, runMs: 16, forMs: 60_000 }
@@ -19,14 +19,14 @@ describe('Lifeguard among 32 members', () => {
     expect(wrong.lifeguard * 20).toBeLessThanOrEqual(wrong.swim)
   })
 
-  it('accuses nobody at all who stands still for a moment', () => {
+  it('has no false positives when members freeze only briefly', () => {
     const stalls = { count: 16, stallMs: 512, runMs: 250, forMs: 60_000 }
     expect(runStalls({ nodes: 32, seed: 2, membership: LIFEGUARD }, stalls)).toMatchObject({
       falsePositives: 0,
     })
   })
 
-  it('finds true failures as soon', () => {
+  it('detects real failures about as fast as SWIM', () => {
     const found = { swim: [] as number[], lifeguard: [] as number[] }
     for (const seed of [1, 2, 3]) {
       found.swim.push(...runCrashes({ nodes: 32, seed, membership: SWIM }, 4).allMs)
@@ -39,7 +39,7 @@ describe('Lifeguard among 32 members', () => {
 })
 
 describe('a partial mesh', () => {
-  it('has everybody know everybody, and learn of a failure that only neighbours could see', () => {
+  it('lets all nodes know each other, and spreads news of a failure that only neighbours could see', () => {
     const { known, detectedMs, falsePositives } = runPartial({
       nodes: 60,
       seed: 5,

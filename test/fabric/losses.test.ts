@@ -35,7 +35,7 @@ const hence = (found: readonly Finding[]) =>
   found.flatMap(({ evidence }) => evidence.filter((line) => line.startsWith('hence: ')))
 
 describe('a cluster that is cut off', () => {
-  it('is out of reach for the others, sees that it is the smaller part, and raises no alarm once the network is mended', async () => {
+  it('is unreachable for the others, recognizes that it is the minority, and raises no alarm once the network is repaired', async () => {
     const federation = await fabricOfThree()
     const { fabric } = federation
     fabric.partition([3, 4])
@@ -75,7 +75,7 @@ describe('a cluster that is cut off', () => {
 })
 
 describe('the only node with a function', () => {
-  it('is missed with the calls that were refused, also after the catalog has forgotten it', async () => {
+  it('is reported as missing along with the refused calls, even after the catalog has dropped it', async () => {
     const federation = await fabricOfThree({ fabricCatalogTtlSeconds: 20 })
     const { fabric } = federation
     fabric.register(2, 'stock.of', () => 7)

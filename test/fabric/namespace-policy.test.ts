@@ -44,7 +44,7 @@ async function listed(
 }
 
 describe('a namespace policy', () => {
-  it('keeps out what other clusters announce in namespaces that are not theirs, and says so', async () => {
+  it('rejects what other clusters announce in namespaces that they do not own, and reports that', async () => {
     const { fabric } = await twoClusters({
       discoveryPolicyEnabled: true,
       discoveryPolicyRules: [{ namespace: 'svc', owners: ['moss'] }],
@@ -80,7 +80,7 @@ describe('a namespace policy', () => {
     )
   })
 
-  it('is named to who calls what it keeps out, unless the namespace is hidden from it; no hint names what is hidden', async () => {
+  it('is named in the error of a blocked call unless the namespace is hidden from the caller, and no hint reveals hidden names', async () => {
     const { fabric } = await twoClusters({
       discoveryPolicyEnabled: true,
       discoveryPolicyRules: [
@@ -112,7 +112,7 @@ describe('a namespace policy', () => {
     expect(await told('open.yourz')).toMatchObject({ similar: ['open.yours'] })
   })
 
-  it('that is replaced takes away what it no longer allows, and lets in again what it does', async () => {
+  it('removes what it no longer allows when it is replaced, and readmits what it now allows', async () => {
     const { fabric } = await twoClusters({})
     fabric.register(1, 'svc.mine', () => 'called')
     expect(await fabric.until(() => isKnown(fabric, 'svc.mine'), 10_000)).toBe(true)
@@ -135,7 +135,7 @@ describe('a namespace policy', () => {
     expect(fabric.node(0).explain.function('svc.mine').verdict).toBe('gone')
   })
 
-  it('shows a node of another cluster what clients of the own one do not see', async () => {
+  it('shows another cluster what it hides from clients of its own cluster', async () => {
     const { fabric } = await twoClusters({
       discoveryPolicyEnabled: true,
       discoveryPolicyRules: [{ namespace: 'svc.secret', visibility: ['zz'] }],
@@ -172,7 +172,7 @@ describe('rpc_describe', () => {
   const found = ({ items }: Items) =>
     items.map(({ identity, spec }) => `${identity.name}${spec === undefined ? '' : ' with spec'}`)
 
-  it('fetches what nodes do not tell the fabric, and leaves it out of a summary', async () => {
+  it('fetches the specs that nodes do not announce to the fabric, and omits them from a summary', async () => {
     const fabric = await cluster()
     const auto = await describing(fabric, { namespace: 'math' })
     expect([found(auto), auto.errors]).toEqual([['math.add with spec', 'math.sub with spec'], []])
@@ -198,7 +198,7 @@ describe('rpc_describe', () => {
     ])
   })
 
-  it('asks page by page, and so many nodes as it may', async () => {
+  it('supports pagination, and a limit on the number of nodes that it queries', async () => {
     const fabric = await cluster()
     const second = await describing(fabric, {
       namespace: 'math',
@@ -213,7 +213,7 @@ describe('rpc_describe', () => {
     ])
   })
 
-  it('says of a node that does not answer that its time was over, and shows the others', async () => {
+  it('reports a timeout for a node that does not answer, and shows the other nodes', async () => {
     const fabric = await cluster()
     fabric.stall(1, 3_000)
     const answer = await describing(fabric, { namespace: 'math', timeout_seconds: 0.5 })

@@ -17,8 +17,8 @@ async function fabricOf(seed: number): Promise<TestFabric> {
   return fabric
 }
 
-describe.each([1, 2, 3])('the change of a client, seed %i', (seed) => {
-  it('holds for its next call to another node: queues', async () => {
+describe.each([1, 2, 3])('a change made by a client, seed %i', (seed) => {
+  it('is visible to its next call on another node: queues', async () => {
     const fabric = await fabricOf(seed)
     for (let n = 0; n < 8; n++) {
       const [here, there] = [n % 4, (n + 1 + (n % 3)) % 4]
@@ -32,7 +32,7 @@ describe.each([1, 2, 3])('the change of a client, seed %i', (seed) => {
     }
   })
 
-  it('holds for its next publication through another node: subscriptions and routes of topics', async () => {
+  it('is visible to its next publication through another node: subscriptions and topic routes', async () => {
     const fabric = await fabricOf(seed)
     for (let n = 0; n < 8; n++) {
       const [here, there] = [n % 4, (n + 1 + (n % 3)) % 4]
@@ -50,7 +50,7 @@ describe.each([1, 2, 3])('the change of a client, seed %i', (seed) => {
   })
 })
 
-describe('a function that was registered just now', () => {
+describe('a function that has just been registered', () => {
   it('is found from every linked node', async () => {
     const fabric = await fabricOf(4)
     for (let n = 0; n < 8; n++) {
@@ -59,7 +59,7 @@ describe('a function that was registered just now', () => {
     }
   })
 
-  it('is looked for once before a call is refused, which counts as one refusal and costs little', async () => {
+  it('is looked up once before a call is refused, which counts as one refusal and takes little time', async () => {
     const fabric = await fabricOf(5)
     const before = fabric.nowMs
     await expect(fabric.call(0, 'nobody.has.this')).rejects.toMatchObject({ rpcCode: 1001 })

@@ -41,7 +41,7 @@ const known = (id: string) =>
 
 // The tests run in order because the last ones rely on what the nodes agreed earlier.
 describe('a proposal among three nodes', { shuffle: false }, () => {
-  it('with threshold 0.67 is committed everywhere after two votes, and a third one does not count', async () => {
+  it('with threshold 0.67 is committed everywhere after two votes, and a third vote does not count', async () => {
     const { ended, id } = at(0).propose('quota', { max: 9 }, { threshold: 0.67 })
     await known(id)
     expect(view(2, id)).toMatchObject({ status: 'pending', votesRequired: 2, value: { max: 9 } })
@@ -60,7 +60,7 @@ describe('a proposal among three nodes', { shuffle: false }, () => {
     ])
   })
 
-  it('is voted on by the programs that judge its key, on the node that made it, too', async () => {
+  it('is voted on by the applications that registered for its key, including on the proposing node', async () => {
     const stops = all().map((index) =>
       at(index).judge('limits.*', ({ value }) => (value as number) <= 10),
     )
@@ -74,7 +74,7 @@ describe('a proposal among three nodes', { shuffle: false }, () => {
     for (const stop of stops) stop()
   })
 
-  it('agrees with another one of the same moment by the rule for its key', async () => {
+  it('is merged with a concurrent proposal according to the policy for its key', async () => {
     for (const index of all())
       at(index).settle('visits', { policy: 'merge_values', type: 'counter_state' })
     const [first, second] = [
@@ -88,7 +88,7 @@ describe('a proposal among three nodes', { shuffle: false }, () => {
     )
   })
 
-  it('that gets no votes is over in time, and is explained by its key', async () => {
+  it('times out if it gets no votes, and can be explained by its key', async () => {
     const { ended, id } = at(0).propose('colour', 'blue', { majority: true, timeoutSeconds: 0.3 })
     await known(id)
     at(2).vote(id, true)
@@ -105,7 +105,7 @@ describe('a proposal among three nodes', { shuffle: false }, () => {
     expect(doctor.stdout).toContain(`proposal_without_votes at ${url(0)}, about ${id}`)
   })
 
-  it('is refused where it could not be kept or sent', () => {
+  it('is rejected if it could not be stored or sent', () => {
     expect(() => at(0).propose('', 1)).toThrow('a proposal needs a key')
     expect(() => at(0).propose('text', 'x'.repeat(70_000))).toThrow('at most 65536 can be proposed')
     expect(() => at(0).propose('share', 1, { threshold: 60 })).toThrow(
@@ -113,7 +113,7 @@ describe('a proposal among three nodes', { shuffle: false }, () => {
     )
   })
 
-  it('is known to a node that comes later, with what was agreed', async () => {
+  it('is known to a node that joins later, along with the agreed value', async () => {
     const { id } = at(1).propose('open', 1, { threshold: 1 })
     at(1).vote(id, true)
     await start()
@@ -126,7 +126,7 @@ describe('a proposal among three nodes', { shuffle: false }, () => {
     expect(at(3).agreed('visits')).toBe(7)
   })
 
-  it('is known to a node again that was linked before and has restarted', async () => {
+  it('is known again to a previously linked node after its restart', async () => {
     // A node that was not yet linked to the restarting node would treat it as a new node.
     await waitUntil('all were linked to it', () =>
       nodes.every(
@@ -170,8 +170,8 @@ describe('a node that has made many proposals', () => {
   })
 })
 
-describe('a proposal in a cluster beside another one', () => {
-  it('reaches nodes without a link to its node, counts its own cluster, and is rejected as soon as it must be', async () => {
+describe('a proposal in a cluster that is linked to another cluster', () => {
+  it('reaches nodes without a direct link to the proposer, counts only its own cluster, and is rejected as soon as it cannot pass', async () => {
     using fabric = await createTestFabric({
       nodes: 4,
       seed: 1,

@@ -77,7 +77,7 @@ async function explain(name: string): Promise<string> {
 
 // Each test continues from the state in which the previous one left the four clusters.
 describe('recovery', { shuffle: false }, () => {
-  it('has calls avoid a slow cluster while a faster one has the function', async () => {
+  it('routes calls away from a slow cluster while a faster one has the function', async () => {
     await inTrouble('beta', 'graceful_degradation')
     expect(troubles().beta).toMatchObject({ condition: 'slow' })
     // On a busy machine, delta is also slow for a while.
@@ -93,7 +93,7 @@ describe('recovery', { shuffle: false }, () => {
     expect(text).toMatch(/ next +calls it as before when a round trip takes less than 240 ms\n/)
   })
 
-  it('dials a cluster that refuses less and less often, and names the refusal', async () => {
+  it('backs off from dialling a cluster that refuses connections, and reports the refusal', async () => {
     await inTrouble('gamma', 'exponential_backoff')
     expect(troubles().gamma).toMatchObject({ condition: 'refused' })
     const text = await explain('gamma')
@@ -104,7 +104,7 @@ describe('recovery', { shuffle: false }, () => {
     expect(text).toContain(`dials ${others.url(GAMMA)} `)
   })
 
-  it('dials a dead cluster at once, then with growing pauses, and calls the slow one meanwhile', async () => {
+  it('redials a dead cluster at once and then with back-off, and calls the slow cluster in the meantime', async () => {
     await others.crash(DELTA)
     await inTrouble('delta', 'exponential_backoff')
     expect(troubles().delta).toMatchObject({ condition: 'unreachable' })
@@ -120,7 +120,7 @@ describe('recovery', { shuffle: false }, () => {
     )
   })
 
-  it('ends when a cluster answers again, not before, and not by chance', async () => {
+  it('ends for a cluster when it answers again, and neither earlier nor for other clusters', async () => {
     expect(Object.keys(troubles()).sort()).toEqual(['beta', 'delta', 'gamma'])
     await others.start(DELTA)
     await waitUntil('delta answers again', () => troubles().delta === undefined, PATIENCE_MS)
@@ -156,7 +156,7 @@ describe('recovery', { shuffle: false }, () => {
     expect(counted('mpreg_recovery_clusters{condition="refused"}')).toBe(1)
   })
 
-  it('answers for a node, too, and lists the clusters where it is asked for an unknown one', async () => {
+  it('can also be explained for a node, and lists the known clusters when asked about an unknown one', async () => {
     expect(await explain(others.url(GAMMA))).toMatch(/refused/)
     expect(await explain('gama')).toMatch(
       /unknown\n.+Did you mean 'gamma'\? Other clusters: beta \(slow\), delta \(healthy\), gamma \(refused\)/,
@@ -185,7 +185,7 @@ async function federation(clusters: readonly string[]): Promise<Federation> {
 }
 
 describe('recovery in virtual time', () => {
-  it('sends by way of another cluster when the link to one is gone, and back over the link when it returns', async () => {
+  it('routes through another cluster when a direct link is lost, and uses the link again when it returns', async () => {
     const built = await federation(['alpha', 'gamma', 'beta'])
     built.sever('alpha', 'beta')
     await built.fabric.until(() => aboutBeta(built)?.condition === 'rerouted', 30_000)
@@ -198,7 +198,7 @@ describe('recovery in virtual time', () => {
     await built.fabric.until(() => aboutBeta(built) === undefined, 120_000)
   })
 
-  it('sends nothing to a cluster that stands still with its links open, until it answers', async () => {
+  it('sends nothing to a frozen cluster whose links are still open, until it answers', async () => {
     const built = await federation(['alpha', 'beta'])
     built.fabric.stall(1, 30_000)
     await built.fabric.until(() => aboutBeta(built)?.condition === 'silent', 29_000)

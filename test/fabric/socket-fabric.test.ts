@@ -17,7 +17,7 @@ const offer = {
 }
 
 describe('a fabric on real sockets', () => {
-  it('agrees, misses a node that has crashed, and takes it back at the same address', async () => {
+  it('converges, notices a crashed node, and readmits it at the same address', async () => {
     await using fabric = await createSocketFabric({ nodes: 3, ...offer })
     await fabric.agreement()
     expect(await fabric.node(0).call('at.2')).toBe(2)
@@ -37,7 +37,7 @@ describe('a fabric on real sockets', () => {
     expect(await fabric.node(0).call('at.2')).toBe(2)
   })
 
-  it('falls apart when it is partitioned, and is one again when it is healed', async () => {
+  it('splits when it is partitioned, and reunites when it is healed', async () => {
     await using fabric = await createSocketFabric({ nodes: 2, ...offer })
     await fabric.agreement()
     fabric.partition([0], [1])
@@ -49,7 +49,7 @@ describe('a fabric on real sockets', () => {
     expect(await fabric.node(0).call('at.1')).toBe(1)
   })
 
-  it('lends its methods to functions that take one', async () => {
+  it('has methods that can be passed as callbacks', async () => {
     await using fabric = await createSocketFabric({ nodes: 2, ...offer })
     const { converged, stop } = fabric
     await waitUntil('both agree', converged)
@@ -58,7 +58,7 @@ describe('a fabric on real sockets', () => {
     expect(fabric.live).toEqual([0])
   })
 
-  it('says what it waited for in vain', async () => {
+  it('says what it was waiting for when it times out', async () => {
     await expect(waitUntil('the moon is square', () => false, 20)).rejects.toThrow(
       'not within 0.02 s: the moon is square',
     )
@@ -78,7 +78,7 @@ const topologies: readonly {
 ]
 
 describe.each(topologies)('a $shape', ({ links, topology }) => {
-  it('links its nodes so on real sockets, and a call finds its way', async () => {
+  it('links its nodes in that shape on real sockets, and a call gets through', async () => {
     await using fabric = await createSocketFabric({ nodes: topology, ...offer })
     await waitUntil('node 0 can call the last', () =>
       callable(fabric.node(0).call(`at.${links.length - 1}`)),
@@ -89,7 +89,7 @@ describe.each(topologies)('a $shape', ({ links, topology }) => {
       )
   })
 
-  it('links its nodes so in virtual time, also after the network was mended', async () => {
+  it('links its nodes in that shape in virtual time, also after the network is healed', async () => {
     using fabric = await createTestFabric({
       nodes: topology,
       seed: 1,

@@ -10,7 +10,7 @@ import { samplesOf } from '../support/guide-samples.ts'
 
 const samples = samplesOf('docs/build/testing.md').filter(({ output }) => output !== '')
 
-describe('the guide to tests', () => {
+describe('the testing guide', () => {
   let folder: string
   beforeAll(() => {
     folder = mkdtempSync(path.join(tmpdir(), 'mpreg-testing-'))
@@ -21,7 +21,7 @@ describe('the guide to tests', () => {
 
   it('has samples', () => expect(samples).toHaveLength(3))
 
-  it('prints what it says', async () => {
+  it('has samples that print what it says', async () => {
     // All samples run in one process, because loading the package is most of the cost of a sample.
     const files = samples.map(({ source }, index) => {
       writeFileSync(path.join(folder, `sample-${index}.mts`), source)

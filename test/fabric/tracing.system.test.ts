@@ -67,7 +67,7 @@ const traceOf = (spans: readonly SinkSpan[], name: string) => {
 }
 
 describe('a trace of a call over three hops', () => {
-  it('arrives at an OTLP collector as one connected tree, with links of the dependency graph', async () => {
+  it('arrives at an OTLP collector as one connected tree, with span links for the dependency graph', async () => {
     const { chain, sink } = await sinkAndChain()
     const [first] = chain.nodes as [Node]
     await knows(first, 'd.add')
@@ -156,7 +156,7 @@ describe('a trace of a call over three hops', () => {
     expect(spans.length - dials.length).toBe(12)
   })
 
-  it('continues the context a client brings, and marks what failed', async () => {
+  it('continues the trace context that a client sends, and marks the spans that failed', async () => {
     const { chain, sink } = await sinkAndChain({ tracingSampleRatio: 0 })
     const [first] = chain.nodes as [Node]
     await knows(first, 'd.fail')
@@ -177,7 +177,7 @@ describe('a trace of a call over three hops', () => {
 })
 
 describe('mpreg server start --otlp', () => {
-  it('sends its spans to the collector, the last ones when it is told to stop', async () => {
+  it('sends its spans to the collector, and flushes the last ones when it is stopped', async () => {
     const sink = await startOtlpSink()
     open.push(sink)
     const server = startMpreg(
@@ -213,7 +213,7 @@ describe('mpreg server start --otlp', () => {
 })
 
 describe('a trace of a publication', () => {
-  it('leads from the publisher over the nodes between to each node that delivers', async () => {
+  it('leads from the publisher through the intermediate nodes to each node that delivers it', async () => {
     const { chain, sink } = await sinkAndChain()
     const [first, , , last] = chain.nodes as [Node, Node, Node, Node]
     const delivered = new Promise<void>((resolve) => last.subscribe(['orders.#'], () => resolve()))
@@ -251,8 +251,8 @@ describe('a trace of a publication', () => {
   })
 })
 
-describe('a collector that is out of reach, or refuses', () => {
-  it('costs its spans, and nothing else', async () => {
+describe('a collector that is unreachable or rejects spans', () => {
+  it('loses those spans, and affects nothing else', async () => {
     const chain = await createSocketFabric({
       nodes: 1,
       settings: { otlpEndpoint: 'http://127.0.0.1:9' },
@@ -269,7 +269,7 @@ describe('a collector that is out of reach, or refuses', () => {
     })
   })
 
-  it('that refuses some spans says how many, and why', async () => {
+  it('is reported with the number of rejected spans and the reason if it rejects only some', async () => {
     const response = JSON.stringify({
       partialSuccess: { rejectedSpans: '3', errorMessage: 'too old' },
     })
@@ -296,7 +296,7 @@ describe('a collector that is out of reach, or refuses', () => {
     })
   })
 
-  it('is named in the log without what may be a key', async () => {
+  it('is named in the log without the parts of its URL that may hold a secret', async () => {
     const lines: string[] = []
     const otlpEndpoint = 'http://127.0.0.1:9/?key=hunter2'
     const node = await createNode(
@@ -314,7 +314,7 @@ describe('a collector that is out of reach, or refuses', () => {
 })
 
 describe('mpreg trace call', () => {
-  it('prints who did what for a call and how long it took, without a collector', async () => {
+  it('prints each step of a call with its node and duration, without a collector', async () => {
     const { chain } = await sinkAndChain({ otlpEndpoint: null })
     const [first] = chain.nodes as [Node]
     await knows(first, 'd.add')
@@ -361,7 +361,7 @@ describe('mpreg trace call', () => {
     expect(took.toSorted((x, y) => y - x)).toEqual(took)
   })
 
-  it('tells of a call that fails how far it came', async () => {
+  it('shows how far a failed call got', async () => {
     const { chain } = await sinkAndChain({ otlpEndpoint: null })
     const [first] = chain.nodes as [Node]
     await knows(first, 'd.fail')

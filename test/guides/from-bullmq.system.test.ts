@@ -23,8 +23,8 @@ afterAll(async () => {
   await node.stop()
 })
 
-describe('coming from BullMQ', () => {
-  it('the program prints the same on both', () => expectSameOutput(project))
+describe('migrating from BullMQ', () => {
+  it('the sample prints the same output on both systems', () => expectSameOutput(project))
 
   it('the bridge moves waiting and delayed jobs once, and keeps those that a full queue rejects', async () => {
     node.queues.create('mails', { maxSize: 1 })

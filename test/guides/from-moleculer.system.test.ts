@@ -28,8 +28,8 @@ afterAll(async () => {
   await node.stop()
 })
 
-describe('coming from Moleculer', () => {
-  it('the program prints the same on both', () => expectSameOutput(project))
+describe('migrating from Moleculer', () => {
+  it('the sample prints the same output on both systems', () => expectSameOutput(project))
 })
 
 describe('the bridge to Moleculer', () => {
@@ -49,13 +49,13 @@ describe('the bridge to Moleculer', () => {
     await broker.waitForServices(['shop', 'bridge'])
   })
 
-  it('passes calls in both directions, and their failures', async () => {
+  it('forwards calls and their failures in both directions', async () => {
     await expect.poll(() => node.call('stock.left', { item: 'fig' })).toBe('12 of fig')
     await expect.poll(() => broker.call('shop.price', { item: 'fig' })).toBe(75)
     await expect(broker.call('shop.price', {})).rejects.toThrow()
   })
 
-  it('passes each event once in both directions', async () => {
+  it('forwards each event once in both directions', async () => {
     const expected: unknown[] = []
     // A duplicate would arrive before the next event that takes the same route.
     for (const round of [1, 2]) {

@@ -20,8 +20,8 @@ afterAll(async () => {
   await node.stop()
 })
 
-describe('coming from NATS', () => {
-  it('the program prints the same on both', () => expectSameOutput(project))
+describe('migrating from NATS', () => {
+  it('the sample prints the same output on both systems', () => expectSameOutput(project))
 })
 
 describe('the bridge to NATS', () => {
@@ -37,14 +37,14 @@ describe('the bridge to NATS', () => {
     await startBridge(project)
   })
 
-  it('passes requests in both directions, and their failures', async () => {
+  it('forwards requests and their failures in both directions', async () => {
     const price = (item: string) => nats.request('shop.price', item, { timeout: 60_000 })
     await expect.poll(() => node.call('stock.left', 'fig')).toBe(12)
     await expect.poll(async () => (await price('"fig"')).json()).toBe(75)
     expect((await price('null')).headers?.code).toBe(500)
   })
 
-  it('passes each event once in both directions', async () => {
+  it('forwards each event once in both directions', async () => {
     const expected: unknown[] = []
     // A duplicate would arrive before the next event that takes the same route.
     for (const round of [1, 2]) {

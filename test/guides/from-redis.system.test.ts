@@ -22,10 +22,10 @@ afterAll(async () => {
   await node.stop()
 })
 
-describe('coming from Redis', () => {
-  it('the program prints the same on both', () => expectSameOutput(project))
+describe('migrating from Redis', () => {
+  it('the sample prints the same output on both systems', () => expectSameOutput(project))
 
-  it('the bridge passes publications on, and survives one that is no JSON', async () => {
+  it('the bridge forwards publications, and survives one that is not JSON', async () => {
     const bridge = await startBridge(project)
     const heard: unknown[] = []
     await client.subscribe('orders.#', ({ payload, topic }) => void heard.push([topic, payload]))
@@ -36,7 +36,7 @@ describe('coming from Redis', () => {
     await bridge.finished
   })
 
-  it('the bridge moves jobs in order, first the one that a killed bridge held', async () => {
+  it('the bridge moves jobs in order, starting with the one that a killed bridge was holding', async () => {
     await redis.lPush('mails:moving', '1')
     await redis.lPush('mails', ['2', '3'])
     await startBridge(project)

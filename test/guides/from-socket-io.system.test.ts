@@ -9,10 +9,10 @@ const address = `127.0.0.1:${project.port(3000)}`
 
 afterAll(() => project.close())
 
-describe('coming from Socket.IO', () => {
-  it('the program prints the same on both', () => expectSameOutput(project))
+describe('migrating from Socket.IO', () => {
+  it('the sample prints the same output on both systems', () => expectSameOutput(project))
 
-  it('old and new pages share a room and a port, and hear each message once', async () => {
+  it('old and new browser clients share a room and a port, and receive each message once', async () => {
     await startBridge(project)
     const heard = { old: [] as unknown[], new: [] as unknown[] }
     await using newPage = await connect({ url: `ws://${address}/mpreg`, authToken: 'public' })

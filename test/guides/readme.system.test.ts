@@ -11,13 +11,13 @@ const shop = project.start('node', 'shop.mts')
 
 afterAll(() => project.close())
 
-describe('the programs of the README', () => {
+describe('the README samples', () => {
   it('run a job, and print nothing else', async () => {
     await shop.printed(/cents\n/)
     expect(shop.stdout).toBe('fig for 75 cents\n')
   })
 
-  it.skipIf(skipBrowser)('show it on a page, and then the order of the buyer', async () => {
+  it.skipIf(skipBrowser)("show the job in a browser, and then the buyer's order", async () => {
     const port = `${project.port(VITE_PORT)}`
     const vite = project.start('../node_modules/.bin/vite', '--host', '127.0.0.1', '--port', port)
     await vite.printed(/ready in/)

@@ -20,17 +20,17 @@ beforeAll(async () => {
 })
 afterAll(() => project.close())
 
-describe('TLS from end to end', () => {
+describe('end-to-end TLS', () => {
   it('commands reach a healthy fabric whose members agree', async () => {
     const commands = project.block('sh', 'mpreg doctor')
     await expect.poll(() => project.shell(commands), { timeout: 120_000 }).toContain('healthy')
   })
 
-  it('a program calls and publishes', async () => {
+  it('an application calls and publishes', async () => {
     expect(await project.run('node', 'client.mts')).toBe(project.block('output'))
   })
 
-  it.skipIf(skipBrowser)('a page gets that message', async () => {
+  it.skipIf(skipBrowser)('a browser receives the published message', async () => {
     writeFileSync(inProject('live.js'), project.block('js'))
     await project.run('../node_modules/.bin/rolldown', 'live.js', '--file', 'bundle.js')
     const script = readFileSync(inProject('bundle.js'), 'utf8')
@@ -42,11 +42,11 @@ describe('TLS from end to end', () => {
     await expect.poll(() => page.innerText('body')).toBe('We are open')
   })
 
-  it('the metrics come over HTTPS', async () => {
+  it('metrics are served over HTTPS', async () => {
     expect(await project.shell(project.block('sh', 'curl'))).toContain('# TYPE mpreg_')
   })
 
-  it('no port answers without TLS, and a caller without the authority learns why', async () => {
+  it('no port answers without TLS, and a caller without the CA certificate is told why it fails', async () => {
     const at = (scheme: string, port: number) => `${scheme}://127.0.0.1:${project.port(port)}`
     await expect(connect({ url: at('ws', 7401), authToken: 'c-81f3' })).rejects.toThrow()
     await expect(fetch(`${at('http', 7481)}/livez`)).rejects.toThrow()
@@ -55,7 +55,7 @@ describe('TLS from end to end', () => {
     )
   })
 
-  it('no node warns of its own address among the peers', () => {
+  it('no node warns about its own address being among its peers', () => {
     expect(nodes.map(({ stderr }) => stderr).join('')).not.toContain('Connection to self')
   })
 })

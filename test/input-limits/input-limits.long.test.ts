@@ -14,7 +14,7 @@ const GROWTH_BYTES_MAX = 8 * 1024 * 1024
 const border = await openBorder(['--max-old-space-size=256'])
 afterAll(() => border.close())
 
-describe('a text of any shape costs time in proportion to its length', () => {
+describe('text of any shape is processed in linear time', () => {
   for (const way of WAYS_IN) {
     it(way.name, async () => {
       const problems: (string | undefined)[] = []
@@ -25,7 +25,7 @@ describe('a text of any shape costs time in proportion to its length', () => {
   }
 })
 
-describe('2,000 long requests that are refused leave nothing behind', () => {
+describe('2,000 long requests that are refused leave nothing in memory', () => {
   for (const way of WAYS_IN.filter(({ isTaken }) => isTaken !== true)) {
     it(way.name, async () => {
       expect(await heldAfter(border, [way], 2000)).toBeLessThan(GROWTH_BYTES_MAX)

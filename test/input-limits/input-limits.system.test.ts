@@ -17,7 +17,7 @@ const TIMEOUT_MS = 240_000
 const border = await openBorder(['--max-old-space-size=256'])
 afterAll(() => border.close())
 
-it('a text costs time in proportion to its length, and neighbours are answered meanwhile', {
+it('text is processed in linear time, and other clients are answered in the meantime', {
   timeout: TIMEOUT_MS,
 }, async () => {
   const random = createSeededRandom(SEED, () => 0)
@@ -29,7 +29,7 @@ it('a text costs time in proportion to its length, and neighbours are answered m
   expect(problems.filter((problem) => problem !== undefined)).toEqual([])
 })
 
-it('long requests that are refused leave nothing behind, whichever way they come', {
+it('long requests that are refused leave nothing in memory, at any entry point', {
   timeout: TIMEOUT_MS,
 }, async () => {
   const ways = WAYS_IN.filter((way) => way.isTaken !== true)

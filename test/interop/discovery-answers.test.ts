@@ -112,7 +112,7 @@ const NAMES = recorded.map(({ name }) => name)
 const REFUSED = 'catalog_query_bad'
 
 // The queries run in their recorded order, because some show what earlier ones have changed.
-describe('an answer about discovery', { shuffle: false }, () => {
+describe('a discovery answer', { shuffle: false }, () => {
   it.each(NAMES.filter((name) => name !== REFUSED && name !== 'namespace_policy_audit'))(
     '%s has the recorded members',
     async (name) => {
@@ -134,7 +134,7 @@ describe('an answer about discovery', { shuffle: false }, () => {
     for (const told of entries(answer)) expect(ours).toContain(told)
   })
 
-  it('is the recorded error for what is no kind of entry', async () => {
+  it('is the recorded error for an unknown entry type', async () => {
     const { answer, args, fun } = recorded.find(({ name }) => name === REFUSED) as Recorded
     const [theirs, ours] = [answer, await ask(fun, args)].map(
       (text) =>
@@ -145,7 +145,7 @@ describe('an answer about discovery', { shuffle: false }, () => {
 })
 
 describe('a delta', () => {
-  it('is told with the recorded members', async () => {
+  it('is published with the recorded members', async () => {
     const theirs = readFileSync(
       new URL('../vectors/discovery/delta-notification.json', import.meta.url),
       'utf8',

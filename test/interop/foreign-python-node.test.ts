@@ -84,7 +84,7 @@ async function setUp() {
 }
 
 describe('a queue on a foreign Python node', () => {
-  it('gets one copy of each message, whichever node sends it, and the sender hears that it has it', async () => {
+  it('gets one copy of each message, whichever node sends it, and the sender gets a confirmation', async () => {
     const { announceQueue, env, first, python, queuesOf, second } = await setUp()
     await announceQueue()
     const sends = [first, second].map((node, n) => queuesOf(node).sendAnywhere('invoices', n))
@@ -94,7 +94,7 @@ describe('a queue on a foreign Python node', () => {
     expect(python.enqueued.map(({ payload }) => payload)).toEqual([0, 1])
   })
 
-  it('has its messages for a subscriber delivered, whichever node that is on', async () => {
+  it('delivers its messages to a subscriber on any node', async () => {
     const { announceQueue, env, python, queuesOf, second } = await setUp()
     const got: string[] = []
     queuesOf(second).subscribeAnywhere({
@@ -115,7 +115,7 @@ describe('a queue on a foreign Python node', () => {
 })
 
 describe('a publication', () => {
-  it('that a foreign Python node passes on reaches each subscriber once', async () => {
+  it('that a foreign Python node forwards reaches each subscriber once', async () => {
     const { env, first, python, second } = await setUp()
     const got: string[] = []
     for (const node of [first, second])

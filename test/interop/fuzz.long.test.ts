@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { fuzz } from './fuzz-run.ts'
 
-describe('hostile frames, at length', () => {
-  it.each(['ws', 'tcp'] as const)('100,000 over %s harm nobody', async (protocol) => {
+describe('hostile frames in a long run', () => {
+  it.each(['ws', 'tcp'] as const)('100,000 over %s do no harm', async (protocol) => {
     const seed = Math.floor(Date.now() / 1000)
     console.log(`seed ${seed}`)
     const report = await fuzz(protocol, 100_000, seed)

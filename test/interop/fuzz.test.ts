@@ -6,7 +6,7 @@ describe('hostile frames', () => {
   it.each([
     ['ws', 20261],
     ['tcp', 20262],
-  ] as const)('5,000 over %s harm nobody', async (protocol, seed) => {
+  ] as const)('5,000 over %s do no harm', async (protocol, seed) => {
     const report = await fuzz(protocol, 5_000, seed)
     expect(report.unexpectedCloses).toEqual([])
     expect(report.expectedCloses).toBeGreaterThan(5)

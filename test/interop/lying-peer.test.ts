@@ -104,7 +104,7 @@ async function expectUnharmed({ env, honest, victim }: World): Promise<void> {
 const refused = (node: Node) => node.snapshot().fabric?.catalog.refused as Record<string, number>
 
 describe('a lying neighbour', () => {
-  it('can neither remove nor shadow what others offer, whoever it says it is', async () => {
+  it('can neither remove nor shadow what other nodes offer, whichever node it claims to be', async () => {
     const world = await setUp()
     const { env, honest, liar, victim } = world
     const now = env.clock.wall()
@@ -142,7 +142,7 @@ describe('a lying neighbour', () => {
     expect(await calling).toMatch(/Command not found/)
   })
 
-  it('can not say goodbye for others', async () => {
+  it('cannot say goodbye on behalf of other nodes', async () => {
     const world = await setUp()
     const { env, honest, liar, victim } = world
     const goodbye = liar.recorded('goodbye')
@@ -178,7 +178,7 @@ describe('a lying neighbour', () => {
     await expectUnharmed(world)
   })
 
-  it('that floods gossip is rate-limited, and others are heard', async () => {
+  it('is rate-limited if it floods gossip, and other nodes still get through', async () => {
     const world = await setUp()
     const { env, honest, liar, victim } = world
     for (let i = 0; i < 4_000; i++) liar.say(update(world, {}))
@@ -192,7 +192,7 @@ describe('a lying neighbour', () => {
   })
 
   it.each([600, -600])(
-    'whose clock is %d seconds off does not shorten or lengthen the life of what others offer',
+    'whose clock is %d seconds off does not change the lifetime of what other nodes offer',
     async (seconds) => {
       const world = await setUp()
       const { env, liar, victim } = world
@@ -210,7 +210,7 @@ describe('a lying neighbour', () => {
     },
   )
 
-  it('of another cluster is held to the rules for its own, whatever cluster it writes into a request', async () => {
+  it('from another cluster is held to the rules for that cluster, whatever cluster it claims in a request', async () => {
     const env = createVirtualEnv({ seed: 7, startWall: NOW })
     const network = createMemoryNetwork({ env })
     const liar = new ScriptedPeer({ env, network, port: PORTS.liar, clusterId: 'other' })

@@ -48,7 +48,7 @@ const read = async (session: WireSession) =>
   JSON.parse(await session.next()) as Record<string, unknown>
 
 describe('requests', () => {
-  it('text and binary are answered alike, in binary, with exactly the five keys and no role', async () => {
+  it('text and binary frames get the same binary answer, with exactly the five keys and no role', async () => {
     const session = await open()
     const frame = rpc('a', { name: 'x', fun: 'echo', args: ['hi'] })
     session.send(frame, 'text')
@@ -65,7 +65,7 @@ describe('requests', () => {
     expect(session.allBinary).toBe(true)
   })
 
-  it('an unencodable result is answered at once', async () => {
+  it('a result that cannot be encoded is answered with an error at once', async () => {
     const session = await open()
     session.send(rpc('a', { name: 'x', fun: 'function_value' }))
     expect(await read(session)).toMatchObject({
@@ -131,7 +131,7 @@ describe('requests', () => {
     expect(answer.execution_summary.parallel_commands_executed).toBe(3)
   })
 
-  it('a slow call holds up nothing on its connection', async () => {
+  it('a slow call delays nothing else on its connection', async () => {
     const session = await open()
     session.send(rpc('slow', { name: 'x', fun: 'hold' }))
     session.send(rpc('fast', { name: 'x', fun: 'echo', args: [1] }))
@@ -141,7 +141,7 @@ describe('requests', () => {
     expect((await read(session)).u).toBe('slow')
   })
 
-  it('answers overloaded when the connection has too much in flight, and recovers', async () => {
+  it('a connection with too many requests in flight is told that it is overloaded, and recovers', async () => {
     const session = await open()
     for (let i = 0; i < 51; i++) session.send(rpc(`u${i}`, { name: 'x', fun: 'hold' }))
     expect(await read(session)).toMatchObject({
@@ -154,7 +154,7 @@ describe('requests', () => {
     expect(await read(session)).toMatchObject({ u: 'again', r: { x: 1 } })
   })
 
-  it('answers an error when a result is larger than a message may be', async () => {
+  it('a call gets an error when a result is larger than a message may be', async () => {
     const session = await open()
     session.send(rpc('a', { name: 'x', fun: 'big', args: [21 * 1024 * 1024] }))
     expect(await read(session)).toMatchObject({
@@ -163,7 +163,7 @@ describe('requests', () => {
     })
   })
 
-  it('a function is found the moment it is registered', async () => {
+  it('a function is found as soon as it is registered', async () => {
     const session = await open()
     session.send(rpc('a', { name: 'x', fun: 'late' }))
     expect(await read(session)).toMatchObject({ error: { code: 1001 } })
@@ -178,13 +178,13 @@ describe('hostile frames', () => {
   it.each([
     '{"role":"pubsub-publish","message":"",":{":1,"u":"x","message":{"topic":"a","payload":1,"timestamp":1,"message_id":"m","publisher":"p"}}',
     '{"role":"rpc","u":"x","cmds":"","cmds":[{"name":"a","fun":"echo","args":"","{":1,"args":[1.0]}]}',
-  ])('of a repeated key the last counts: %s', async (frame) => {
+  ])('the last value of a repeated key wins: %s', async (frame) => {
     const session = await open()
     session.send(frame)
     expect(await session.next()).toMatch(/"success":true|"r":\{"a":1\.0\}/)
   })
 
-  it('refuses a correlation id that leaves no room for an answer', async () => {
+  it('a correlation id that leaves no room for an answer is rejected', async () => {
     const session = await open()
     session.send(rpc('u'.repeat(2000), { name: 'x', fun: 'echo', args: [1] }))
     expect(await read(session)).toMatchObject({
@@ -193,7 +193,7 @@ describe('hostile frames', () => {
     })
   })
 
-  it('names a role that is no text by its kind', async () => {
+  it('a role that is not a string is reported by its type', async () => {
     const session = await open()
     session.send('{"role":{"toString":1},"u":"r"}')
     expect(await read(session)).toMatchObject({
@@ -202,7 +202,7 @@ describe('hostile frames', () => {
     })
   })
 
-  it('refuses topics and patterns beyond measure', async () => {
+  it('oversized topics and patterns are rejected', async () => {
     const session = await open()
     session.send(publish('p', 'a.'.repeat(2000), '1'))
     expect(await read(session)).toMatchObject({
@@ -256,7 +256,7 @@ describe('topics', () => {
     expect(session.waiting).toBe(0)
   })
 
-  it('subscriptions end once, and with their connection', async () => {
+  it('subscriptions can be ended only once, and end when their connection closes', async () => {
     const session = await open()
     session.send(subscribe('s', 'sid23', [{ pattern: 'gone' }]))
     session.send('{"role":"pubsub-unsubscribe","subscription_id":"sid23","u":"u1"}')
@@ -278,7 +278,7 @@ describe('topics', () => {
     expect(node.publish('gone', 1)).toBe(0)
   })
 
-  it('the backlog follows the acknowledgement, in order of time', async () => {
+  it('the backlog follows the acknowledgement, in chronological order', async () => {
     const session = await open()
     for (const n of [1, 2, 3]) session.send(publish(`p${n}`, 'late.a', String(n), `b${n}`))
     for (const _ of [1, 2, 3]) await session.next()
@@ -304,7 +304,7 @@ describe('topics', () => {
     expect(await read(session)).toMatchObject({ u: 'probe' })
   })
 
-  it('a backlog larger than the send buffer arrives whole and in order, live messages behind it', async () => {
+  it('a backlog larger than the send buffer arrives complete and in order, followed by live messages', async () => {
     const small = await createNode({
       monitoringEnabled: false,
       logLevel: 'CRITICAL',
@@ -329,7 +329,7 @@ describe('topics', () => {
     await small.stop()
   })
 
-  it('payload lexemes survive', async () => {
+  it('payloads keep their exact JSON text', async () => {
     const session = await open()
     session.send(subscribe('s', 'sid6', [{ pattern: 'lex' }], { get_backlog: false }))
     await session.next()
@@ -339,7 +339,7 @@ describe('topics', () => {
     )
   })
 
-  it('an invalid publication is answered and the connection goes on', async () => {
+  it('an invalid publication is answered and the connection stays usable', async () => {
     const session = await open()
     session.send(
       '{"role":"pubsub-publish","u":"bad","message":{"topic":"t","timestamp":1,"message_id":"m","publisher":"p"}}',
@@ -354,7 +354,7 @@ describe('topics', () => {
     expect(await read(session)).toMatchObject({ r: { x: 1 } })
   })
 
-  it('a live id of another connection is refused', async () => {
+  it('a subscription id that another connection is using is refused', async () => {
     const [first, second] = [await open(), await open()]
     first.send(subscribe('s', 'shared', [{ pattern: 'own' }], { get_backlog: false }))
     await first.next()

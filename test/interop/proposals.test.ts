@@ -34,8 +34,8 @@ async function setUp() {
   return { env, node, peer, proposals: node.proposals as NodeProposals, id, proposal, vote, heard }
 }
 
-describe('a Python node of the cluster', () => {
-  it('proposes and votes, and hears the vote of this node', async () => {
+describe('a Python node in the cluster', () => {
+  it('proposes and votes, and receives the vote of this node', async () => {
     const { env, heard, id, node, peer, proposal, proposals, vote } = await setUp()
     peer.say(proposal)
     await env.advance(100)
@@ -55,7 +55,7 @@ describe('a Python node of the cluster', () => {
     expect(proposals.agreed('limits.max')).toBe(250)
   })
 
-  it('is not heard about another cluster, nor in the name of another node', async () => {
+  it('is ignored if it speaks for another cluster or another node', async () => {
     const { env, peer, proposal, proposals, vote } = await setUp()
     peer.say({ ...proposal, cluster_id: 'other' })
     peer.say({ ...proposal, proposer_node_id: 'ws://third:1' })

@@ -113,7 +113,7 @@ function shown({ message, payload, text }: { message: Json; payload: Json; text:
   return out
 }
 
-describe('a peer without this package', () => {
+describe('a peer that runs another implementation', () => {
   it('gets a request without nulls, and its acknowledgement settles the send', async () => {
     const { announce, env, heard, node, queues, say } = await setUp()
     await announce('invoices')
@@ -183,7 +183,7 @@ describe('a peer without this package', () => {
     })
   })
 
-  it('has its request enqueued, nulls and all, once, and acknowledged each time', async () => {
+  it('has its request enqueued once even if it contains nulls, and acknowledged each time it is sent', async () => {
     const { env, heard, queues, say } = await setUp()
     queues.create('bills')
     for (let i = 0; i < 2; i++) {
@@ -218,7 +218,7 @@ describe('a peer without this package', () => {
     expect(queues.list()).toHaveLength(1)
   })
 
-  it('is subscribed to and subscribes; each ends when it is said to', async () => {
+  it('can be subscribed to and can subscribe, and each subscription ends on request', async () => {
     const { announce, env, heard, queues, say } = await setUp()
     await announce('invoices')
     const end = queues.subscribeAnywhere({

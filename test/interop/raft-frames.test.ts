@@ -74,7 +74,7 @@ const comparable = (text: string) =>
 
 describe('a recorded Raft message', () => {
   it.each(recorded)(
-    'is read, and written as it was: $frame.payload.payload.rpc_kind $frame.payload.payload.kind',
+    'is parsed and written back unchanged: $frame.payload.payload.rpc_kind $frame.payload.payload.kind',
     ({ frame, text }) => {
       const { kind, sender_id: sender, target_id: target } = frame.payload.payload
       const other = startNode(target, [sender])
@@ -152,7 +152,7 @@ describe('a recorded Raft message', () => {
     })
   })
 
-  it('reaches a member without a link by way of a node that has one, and never goes in circles', () => {
+  it('reaches a member without a direct link through a node that has one, and never loops', () => {
     const request = {
       kind: 'request_vote',
       term: 1,
@@ -194,7 +194,7 @@ describe('a recorded Raft message', () => {
     expect(between.sent).toHaveLength(2)
   })
 
-  it('gets no answer when a field is missing, is wrong, or speaks for somebody else', () => {
+  it('gets no answer if a field is missing or invalid, or if it claims to come from another member', () => {
     const [{ frame, text }] = recorded as [(typeof recorded)[number]]
     const { sender_id: sender, target_id: target } = frame.payload.payload
     const node = startNode(target, [sender])

@@ -8,7 +8,7 @@ import { freePorts } from '../../src/testing/free-ports.ts'
 import { waitUntil } from '../../src/testing.ts'
 import { PythonRaftNode } from '../support/python-raft-node.ts'
 
-it('a Python node among the members of a group with locks is refused by name', async () => {
+it('a group with locks refuses a Python member, and names it in the error', async () => {
   const [own = '', python = ''] = (await freePorts(2)).map((port) => `ws://127.0.0.1:${port}`)
   const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-locks-'))
   const lines: string[] = []

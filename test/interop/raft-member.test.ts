@@ -221,8 +221,8 @@ async function startLeader(log: { readonly from: number }) {
   return { behind, env, group, state }
 }
 
-describe('a Python member that lacks what its leader has only in a snapshot', () => {
-  it('gets the present state after each change, and is named as one without a log', async () => {
+describe('a Python member that lacks entries which its leader has only in a snapshot', () => {
+  it('gets the current state after each change, and is reported as a member without a log', async () => {
     const { behind, env, group, state } = await startLeader({ from: 12 })
     for (const command of ['one', 'two', 'three']) {
       await Promise.all([group.submit(`"${command}"`, command, 1_000), env.advance(2_000)])
@@ -239,7 +239,7 @@ describe('a Python member that lacks what its leader has only in a snapshot', ()
     ])
   })
 
-  it('gets its log back as soon as a member with the whole log leads', async () => {
+  it('gets its log back as soon as a member with the complete log becomes leader', async () => {
     const { behind, env, group, state } = await startLeader({ from: 1 })
     behind.receive('install_snapshot', {
       ...{ term: group.member.term, leader_id: SELF, offset: 0, done: true },
@@ -257,7 +257,7 @@ function stored(member: Member, nowMs: number): void {
 }
 
 describe('a follower that lacks entries in the middle of a term', () => {
-  it('gets them from a Python leader, which would repeat itself with a Python follower', () => {
+  it('gets them from a Python leader, which would keep repeating its request to a Python follower', () => {
     const leader = new PythonRaftMember(PYTHON, [SELF, PYTHON])
     leader.log = LEADER_LOG.slice(0, 10).map((term, index) => entry(index + 1, term))
     leader.term = 1

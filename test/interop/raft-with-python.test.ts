@@ -79,7 +79,7 @@ describe('a group of three', () => {
     },
   )
 
-  it('leaves messages that make no sense without an answer, and the connection open', async () => {
+  it('ignores nonsensical messages, and keeps the connection open', async () => {
     const { own, python, urls } = await startGroup(1, 'here')
     const [node] = python as [PythonRaftNode]
     const { member } = node

@@ -169,7 +169,7 @@ const scenarios = readdirSync(FOLDER).map((file) => file.replace('.jsonl', ''))
 
 describe('recorded sessions', () => {
   it.each(scenarios.filter((name) => !(name in ANSWERED_INSTEAD) && !DESCRIBES_A_NODE.has(name)))(
-    '%s: the same answers',
+    '%s: the answers match',
     async (name) => {
       const [opening, ...rest] = steps(name)
       const session = await openSession(`${node.url}${opening?.connect ?? '/'}`, opening?.headers)
@@ -209,7 +209,7 @@ describe('recorded sessions', () => {
   )
 
   it.each(Object.keys(ANSWERED_INSTEAD))(
-    '%s: answered, and the connection goes on',
+    '%s: is answered, and the connection stays open',
     async (name) => {
       const session = await openSession(node.url)
       for (const step of steps(name))
@@ -223,7 +223,7 @@ describe('recorded sessions', () => {
     },
   )
 
-  it('covers every recording', () => {
+  it('are all covered', () => {
     expect(scenarios.length).toBeGreaterThan(30)
   })
 })
@@ -262,7 +262,7 @@ function shape(value: unknown): unknown {
 }
 
 describe('recorded descriptions', () => {
-  it('cluster-map: the own node in the same shape', async () => {
+  it('cluster-map: describes the local node in the same shape', async () => {
     const { ours, recorded } = await both('cluster-map')
     const map = ours as { nodes: Record<string, unknown>[] }
     expect(Object.keys(map)).toEqual(Object.keys(recorded as object))
@@ -280,7 +280,7 @@ describe('recorded descriptions', () => {
     })
   })
 
-  it('list-peers: a node on its own lists nobody', async () => {
+  it('list-peers: a standalone node lists no peers', async () => {
     expect((await both('list-peers')).ours).toEqual([])
   })
 
@@ -289,7 +289,7 @@ describe('recorded descriptions', () => {
     'rpc-describe-local',
     'rpc-describe-auto',
     'rpc-describe-auto-summary',
-  ])('%s: the function as recorded, digest included', async (name) => {
+  ])('%s: describes the function as recorded, including its digest', async (name) => {
     const { ours, recorded } = await both(name)
     const placed = (listing: unknown) =>
       JSON.parse(JSON.stringify(listing).replaceAll(/"ws:\/\/[^"]*"/g, '"<node>"')) as {
@@ -298,7 +298,7 @@ describe('recorded descriptions', () => {
     expect(placed(ours).items).toEqual(placed(recorded).items)
   })
 
-  it('rpc-report: the same fields', async () => {
+  it('rpc-report: has the same fields', async () => {
     const { ours, recorded } = await both('rpc-report')
     expect(Object.keys(ours as object)).toEqual(Object.keys(recorded as object))
   })

@@ -38,7 +38,7 @@ describe('recorded TCP bytes', () => {
     await node.stop()
   })
 
-  it('messages, pings and streams in both directions are those of the recording', async () => {
+  it('messages, pings and streams match the recording in both directions', async () => {
     const network = createSocketNetwork({ env: createRealEnv({ log: silentLog }) })
     const received: string[] = []
     const accepted = Promise.withResolvers<Connection>()

@@ -6,7 +6,7 @@ import { problemsOf } from './reference-shape.ts'
 const VECTORS = fileURLToPath(new URL('../vectors/peer-frames/', import.meta.url))
 const read = (name: string) => readFileSync(`${VECTORS}${name}.json`, 'utf8')
 
-describe('shape of frames between nodes', () => {
+describe('the shape check for frames between nodes', () => {
   it('accepts every recorded frame', () => {
     for (const file of readdirSync(VECTORS).filter((name) => name.endsWith('.json'))) {
       expect(problemsOf(readFileSync(VECTORS + file, 'utf8')), file).toEqual([])
@@ -35,7 +35,7 @@ describe('shape of frames between nodes', () => {
       'hop_count 0',
     ],
     ['an unknown kind', '{"role":"fabric-sync","payload":{}}', 'no recording'],
-  ])('objects to %s', (_what, text, problem) => {
+  ])('rejects %s', (_what, text, problem) => {
     expect(problemsOf(text).join('\n')).toContain(problem)
   })
 })

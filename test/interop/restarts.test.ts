@@ -47,8 +47,8 @@ async function settled<T>(env: VirtualEnv, promise: Promise<T>, withinMs = 10_00
   return promise
 }
 
-describe('a call that comes before any STATUS', () => {
-  it('is answered within a second when its node is linked already', async () => {
+describe('a call that arrives before any STATUS', () => {
+  it('is answered within a second if the calling node is already linked', async () => {
     const { env, peer, start, stop } = setUp()
     await peer.listen()
     const node = await start()
@@ -60,7 +60,7 @@ describe('a call that comes before any STATUS', () => {
     await stop(node)
   })
 
-  it('is not lost in ten restarts in a row, however soon it comes after each', async () => {
+  it('is not lost in ten consecutive restarts, however soon it arrives after each', async () => {
     const { env, peer, start, stop } = setUp()
     await peer.listen()
     for (let restart = 0; restart < 10; restart++) {
@@ -72,7 +72,7 @@ describe('a call that comes before any STATUS', () => {
     }
   })
 
-  it('is refused at once, with an answer, when nothing shows whose it is', async () => {
+  it('is refused at once, with an answer, if its sender cannot be identified', async () => {
     const { env, peer, start, stop } = setUp({ peers: [] })
     const node = await start()
     const answer = await settled(env, peer.call(node.url, 'whoami'), 50)
@@ -84,7 +84,7 @@ describe('a call that comes before any STATUS', () => {
     await stop(node)
   })
 
-  it('is refused within a second when its node can not be linked', async () => {
+  it('is refused within a second if the calling node cannot be linked', async () => {
     const { env, peer, start, stop } = setUp()
     // The peer does not listen for connections.
     const node = await start()
@@ -95,7 +95,7 @@ describe('a call that comes before any STATUS', () => {
   })
 })
 
-it('a publication that comes before any STATUS is delivered once the sender has said who it is', async () => {
+it('a publication that arrives before any STATUS is delivered once the sender has identified itself', async () => {
   const { env, peer, start, stop } = setUp({ peers: [] })
   const node = await start()
   const got: string[] = []

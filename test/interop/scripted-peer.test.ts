@@ -27,8 +27,8 @@ function expectReferenceShapes(peer: ScriptedPeer): void {
   expect([...new Set(problems)]).toEqual([])
 }
 
-describe('a peer that speaks as recorded', () => {
-  it('STATUS is answered by STATUS, then the acknowledgement, then a snapshot', async () => {
+describe('a peer that replays recorded messages', () => {
+  it('gets STATUS, then the acknowledgement, then a snapshot in reply to its STATUS', async () => {
     const { env, node, peer } = await startBesidePeer()
     await peer.dial(node.url)
     peer.say({ ...peer.status(), u: 'first' })
@@ -50,7 +50,7 @@ describe('a peer that speaks as recorded', () => {
     expectReferenceShapes(peer)
   })
 
-  it('a node that dials says STATUS first, then its snapshot', async () => {
+  it('gets STATUS first and then a snapshot from a node that dials it', async () => {
     const { env, peer } = await startBesidePeer({ peers: [`ws://127.0.0.1:${PEER_PORT}`] })
     await env.advance(1_000)
     const onAccepted = peer.heard.filter((heard) => !heard.onDialed)
@@ -60,7 +60,7 @@ describe('a peer that speaks as recorded', () => {
     expectReferenceShapes(peer)
   })
 
-  it('is served requests, publications and subscriptions over the link that it accepted, too', async () => {
+  it('can also send requests, publications and subscriptions over the link that it accepted', async () => {
     const { env, node, peer } = await startBesidePeer({ peers: [`ws://127.0.0.1:${PEER_PORT}`] })
     node.register('add', (a: number, b: number) => a + b)
     const published: unknown[] = []
@@ -110,7 +110,7 @@ describe('a peer that speaks as recorded', () => {
     expect(notifications()).toBe(1)
   })
 
-  it('passes on functions of a cluster that is not allowed, and callers hear that this is why they are not found', async () => {
+  it('relays functions of a disallowed cluster, and callers are told that this is why they are not found', async () => {
     const { env, node, peer } = await startBesidePeer({ peers: [`ws://127.0.0.1:${PEER_PORT}`] })
     await env.advance(1_000)
     const snapshot = peer.recorded('catalog-snapshot-functions', node.url)
@@ -132,7 +132,7 @@ describe('a peer that speaks as recorded', () => {
     })
   })
 
-  it('of another cluster is held to the rules for calls over the link that it accepted, too', async () => {
+  it('from another cluster is also held to the rules for calls over the link that it accepted', async () => {
     const { env, node, peer } = await startBesidePeer(
       {
         peers: [`ws://127.0.0.1:${PEER_PORT}`],
@@ -157,7 +157,7 @@ describe('a peer that speaks as recorded', () => {
     expect(calls).toBe(0)
   })
 
-  it('STATUS carries what is measured and nothing of systems that are not there, and it is accepted', async () => {
+  it('gets a STATUS with the measured values and nothing about absent systems, and its own STATUS is accepted', async () => {
     const { env, node, peer } = await startBesidePeer({ peers: [`ws://127.0.0.1:${PEER_PORT}`] })
     node.announceMonitoring('http://127.0.0.1:50001')
     await env.advance(1_000)
@@ -209,7 +209,7 @@ describe('a peer that speaks as recorded', () => {
     })
   })
 
-  it('STATUS of a node with queues carries what they count, floats as floats, and the node is taken for what it is', async () => {
+  it('gets the queue counters in the STATUS of a node with queues, with floats written as floats, and is listed correctly', async () => {
     const { env, node, peer } = await startBesidePeer({
       enableDefaultQueue: true,
       peers: [`ws://127.0.0.1:${PEER_PORT}`],
@@ -251,7 +251,7 @@ describe('a peer that speaks as recorded', () => {
     ])
   })
 
-  it('is told STATUS once in a round, as long as the formula says: every half second with one peer and a gossip interval of 0.5 s', async () => {
+  it('gets one STATUS per round as the formula prescribes: every half second with one peer and a gossip interval of 0.5 s', async () => {
     const { env, peer } = await startBesidePeer({ peers: [`ws://127.0.0.1:${PEER_PORT}`] })
     const statuses = () =>
       peer.heard.filter(({ frame }) => kindOf(frame as never) === 'server:STATUS').length
@@ -261,7 +261,7 @@ describe('a peer that speaks as recorded', () => {
     expect(statuses() - before).toBe(20)
   })
 
-  it('is told how its routes fare', async () => {
+  it('gets metrics about the routes that it announced', async () => {
     const { env, node, peer } = await startBesidePeer(
       {
         peers: [`ws://127.0.0.1:${PEER_PORT}`],
@@ -350,7 +350,7 @@ describe('a peer that speaks as recorded', () => {
     expectReferenceShapes(peer)
   })
 
-  it('links stay up through five idle minutes with the default gossip interval', async () => {
+  it('keeps its links through five idle minutes with the default gossip interval', async () => {
     const { env, node, peer } = await startBesidePeer({
       gossipInterval: 5,
       peers: [`ws://127.0.0.1:${PEER_PORT}`],
@@ -368,7 +368,7 @@ describe('a peer that speaks as recorded', () => {
     expectReferenceShapes(peer)
   })
 
-  it('no frame over 1 MiB goes to a peer that dialled us, with 5,000 functions to tell', async () => {
+  it('gets no frame over 1 MiB on a link that it dialled, even if there are 5,000 functions to announce', async () => {
     const { env, node, peer } = await startBesidePeer({}, {}, (own) => {
       for (let i = 0; i < 5_000; i++) own.register(`bulk.f${i}`, () => i)
     })
@@ -389,7 +389,7 @@ describe('a peer that speaks as recorded', () => {
     expect(peer.closes).toEqual([])
   })
 
-  it('a foreign cluster is refused, and nothing of it is kept', async () => {
+  it('is refused if it belongs to a foreign cluster, and nothing about it is kept', async () => {
     const { env, node, peer } = await startBesidePeer({}, { clusterId: 'elsewhere' })
     await peer.dial(node.url)
     peer.say(peer.status())
@@ -403,7 +403,7 @@ describe('a peer that speaks as recorded', () => {
     expect(node.listPeers()).toEqual([])
   })
 
-  it('what nobody can read is counted and skipped, and the link stays', async () => {
+  it('has its unreadable messages counted and skipped, and keeps its link', async () => {
     const { env, node, peer } = await startBesidePeer()
     await peer.dial(node.url)
     peer.say(peer.status())
@@ -416,7 +416,7 @@ describe('a peer that speaks as recorded', () => {
     expect(node.snapshot().fabric?.gossip.unreadable_messages).toBe(1)
     expect(node.snapshot().reach?.malformed).toBe(1)
   })
-  it('a request on a link it dialled is answered with headers of the answer, and the path of the request', async () => {
+  it('gets an answer with its own headers and the path of the request when it calls over a link that it dialled', async () => {
     const { env, node, peer } = await startBesidePeer({}, {}, (own) =>
       own.register('whoami_q', () => 'q'),
     )

@@ -9,7 +9,7 @@ import { root } from '../../scripts/bootstrap.mjs'
 
 const run = promisify(execFile)
 
-describe('the guide of the ledger', () => {
+describe('the ledger guide', () => {
   const guide = readFileSync(path.join(root, 'docs', 'build/ledger.md'), 'utf8')
   const programs = [...guide.matchAll(/```ts\n(.*?)```\n(?:\n```\n\$ [^\n]*\n(.*?)```)?/gs)].map(
     ([, source = '', output = '']) => ({

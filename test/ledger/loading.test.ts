@@ -25,7 +25,7 @@ for (const enableLedger of [false, true]) {
 `
 
 describe('a node', () => {
-  it('loads of the ledger only what it declares, unless it keeps one', async () => {
+  it('loads only the declarations of the ledger unless it has a ledger', async () => {
     const { stdout } = await run(process.execPath, ['--input-type=module', '--eval', program], {
       cwd: root,
     })

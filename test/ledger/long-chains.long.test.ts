@@ -19,7 +19,7 @@ describe('a chain of 100,000 blocks', () => {
   })
   afterAll(() => role?.stop())
 
-  it('takes a new block at no more than 1.5 times the cost of one of 100', async () => {
+  it('appends a block at no more than 1.5 times the cost on a chain of 100', async () => {
     await role.ask('prepareLong', { blocks: BLOCKS })
     const ratios: number[] = []
     for (let round = 0; round < 9; round++) {
@@ -29,7 +29,7 @@ describe('a chain of 100,000 blocks', () => {
     expect(median(ratios)).toBeLessThan(1.5)
   })
 
-  it('takes a step of an organisation at no more than 1.5 times the cost of one on a short chain', async () => {
+  it('records a step of an organisation at no more than 1.5 times the cost on a short chain', async () => {
     await role.ask('prepareLong', { blocks: BLOCKS })
     const ratios: number[] = []
     for (let round = 0; round < 5; round++) {
@@ -39,7 +39,7 @@ describe('a chain of 100,000 blocks', () => {
     expect(median(ratios)).toBeLessThan(1.5)
   })
 
-  it('is verified at 0.7 times the rate of its signatures alone, or more, and reports how far it is', async () => {
+  it('is verified at no less than 0.7 times the rate of checking its signatures alone, and reports progress', async () => {
     await role.ask('prepareSigned', { blocks: BLOCKS })
     const before = await role.ask('verifySignatures', undefined)
     const { rate, reports } = await role.ask('verifyBlocks', undefined)

@@ -50,7 +50,7 @@ describe('a node with a ledger', { shuffle: false }, () => {
     return running.node.ledger as NodeLedger
   }
 
-  it('has its records, its key and its votes again after a restart', async () => {
+  it('restores its records, key and votes after a restart', async () => {
     const rules = {
       id: 'crew',
       name: 'Crew',
@@ -68,7 +68,7 @@ describe('a node with a ledger', { shuffle: false }, () => {
     expect(again.govern(rules).dao.members.get('ada')?.voting_power).toBe(5)
   })
 
-  it('takes what programs have signed, and nothing else', async () => {
+  it('accepts only transactions that applications have signed', async () => {
     const ledger = await start()
     await using client = await connect((running as MonitoredNode).node.url)
     const signer = createSigner('07'.repeat(32))
@@ -100,7 +100,7 @@ describe('a node with a ledger', { shuffle: false }, () => {
     expect(metrics).toContain('mpreg_ledger_refusals_total 1\n')
   })
 
-  it('counts votes of its organisations only, whatever others put on record about them', async () => {
+  it('counts only the votes of its own organisations, whatever others record about them', async () => {
     const rules = {
       id: 'council',
       name: 'Council',
@@ -143,7 +143,7 @@ describe('a node with a ledger', { shuffle: false }, () => {
     ])
   })
 
-  it('is read and verified from the command line, by its node and by its file', async () => {
+  it('can be read and verified from the command line, through the node or from its file', async () => {
     const ledger = await start()
     const { block_hash: hash, height } = await ledger.record({ order: 4 })
     const { node, url } = running as MonitoredNode
@@ -195,7 +195,7 @@ describe('a node with a ledger', { shuffle: false }, () => {
     expect((await mpreg(['explain', 'block', '9999'], env)).stdout).toContain('block 9999: unknown')
   })
 
-  it('shows the latest blocks, however many one answer of a node has', async () => {
+  it('shows the latest blocks, even if they do not fit into one answer of the node', async () => {
     const ledger = await start()
     await Promise.all(Array.from({ length: 120 }, (_, order) => ledger.record({ order })))
     const { node } = running as MonitoredNode
@@ -208,7 +208,7 @@ describe('a node with a ledger', { shuffle: false }, () => {
     expect([heights.length, heights.at(-1)]).toEqual([110, ledger.chain.height])
   })
 
-  it('does not start with a ledger that was changed, and names the block', async () => {
+  it('does not start if the ledger was tampered with, and names the block', async () => {
     const db = new DatabaseSync(file)
     db.exec(
       `UPDATE blocks SET block_json = replace(block_json, '"difficulty": 1', '"difficulty": 9') WHERE height = 2`,
@@ -228,7 +228,7 @@ describe('a node with a ledger', { shuffle: false }, () => {
   })
 
   it.each([{ persistenceConfig: { mode: 'memory' } }, { persistenceConfig: null }])(
-    'keeps it in memory with %j',
+    'keeps the ledger in memory with %j',
     async (settings) => {
       const ledger = await start(settings)
       const { transactions } = await ledger.record({ when: new Date(0) })

@@ -124,7 +124,7 @@ describe('a recorded organisation', () => {
     return dao
   }
 
-  it('makes the same blocks, and comes to the same results', () => {
+  it('produces the same blocks and the same results', () => {
     const world = createLedgerWorld(created_at)
     const dao = run(world)
     expect(JSON.parse(chainJson(dao.chain))).toEqual(blockchain)
@@ -137,7 +137,7 @@ describe('a recorded organisation', () => {
     expect(Object.fromEntries(dao.executions)).toEqual(executions)
   })
 
-  it('is printed as recorded and more, and read back with all of it', () => {
+  it('is serialized with all recorded fields and more, and read back without loss', () => {
     const world = createLedgerWorld(created_at)
     const dao = run(world)
     const text = daoJson(dao, world.now)
@@ -146,7 +146,7 @@ describe('a recorded organisation', () => {
     expect(() => decodeDao(world, organisation)).toThrow('saved without its proposals and votes')
   })
 
-  it('can be told from its chain alone', () => {
+  it('can be reconstructed from its chain alone', () => {
     const world = createLedgerWorld(created_at)
     const dao = run(world)
     const replayed = replayDao(world, dao.chain, init)
@@ -174,7 +174,7 @@ describe('a recorded queue', () => {
     steps: QueueStep[]
   }
 
-  it('takes the same messages for the same fees, delivers them in the same order, and records the same blocks', async () => {
+  it('accepts the same messages for the same fees, delivers them in the same order, and records the same blocks', async () => {
     const world = createLedgerWorld(created_at)
     const dao = chain.blocks[0]?.transactions[0]?.receiver ?? ''
     world.ids.push(chain.genesis_block.block_id, dao.slice('dao_'.length))

@@ -64,11 +64,11 @@ describe('a recorded chain', () => {
     expect(decodeChain(chainJson(chain)).latest).toEqual(chain.latest)
   })
 
-  it('is the same for a program that got it as a value, without the spelling of its numbers', () => {
+  it('is the same when decoded from a parsed value that has lost the formatting of its numbers', () => {
     expect(chainJson(decodeChain(document.chain))).toBe(chainJson(chain))
   })
 
-  it('loads from a database, validates, and is written back letter by letter', async () => {
+  it('loads from a database, validates, and is written back character for character', async () => {
     const file = path.join(folder, 'again.sqlite')
     copyFileSync(recorded('chain.sqlite'), file)
     const ledger = await openLedger(file, createChain({ id: 'shipping' }))
@@ -104,7 +104,7 @@ describe('recorded Merkle trees', () => {
   }
 
   it.each(trees)(
-    'of $leaf_count leaves have their root, depth and proof',
+    'with $leaf_count leaves have the recorded root, depth and proof',
     ({ depth, proof, root_hash, tree }) => {
       const built = createMerkleTree(tree.leaves.map((leaf) => Buffer.from(leaf, 'hex')))
       expect([built.root, built.depth, built.proof(proof.leaf_index)]).toEqual([
@@ -128,7 +128,7 @@ describe('a stored chain', () => {
     chain = await storeSealedChain(file, 3)
   })
 
-  it('has the summary it was stored with, and takes the next height only', async () => {
+  it('keeps the summary that it was stored with, and accepts only a block of the next height', async () => {
     await using ledger = await openLedger(file, createChain({ id: 'sealed' }))
     expect(ledger.chain.summary()).toEqual(chain.summary())
     expect(chain.height).toBe(3)
@@ -143,11 +143,11 @@ describe('a stored chain', () => {
     )
   })
 
-  it('is refused after the change of any byte of any block, with the height of the block', async () => {
+  it('is rejected if any byte of any block is changed, and the error gives the height of the block', async () => {
     await expectChangedBytesRefused(file)
   })
 
-  it('is not looked for in a file of others, nor made where there is none', async () => {
+  it('is reported as missing in an unrelated file, and is not created if the file does not exist', async () => {
     await expect(verifyLedger(path.join(folder, 'nowhere.sqlite'))).rejects.toThrow(
       'there is no file',
     )

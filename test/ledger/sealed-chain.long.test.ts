@@ -5,7 +5,7 @@ import path from 'node:path'
 import { it, onTestFinished } from 'vitest'
 import { expectChangedBytesRefused, storeSealedChain } from './sealed-chain.ts'
 
-it('a stored chain of eight signed blocks is refused after the change of any byte', async () => {
+it('a stored chain of eight signed blocks is rejected if any byte is changed', async () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-ledger-'))
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }))
   const file = path.join(folder, 'sealed.sqlite')

@@ -24,7 +24,7 @@ afterAll(async () => {
   for (const { stop } of nodes) await stop()
 })
 
-it('shows at every node who has acknowledged a problem, and when that is taken back', async () => {
+it('every node shows who has acknowledged a problem, and when that is undone', async () => {
   const [till, front, lab] = nodes
   await expect
     .poll(() => unreachable(front), PATIENCE)

@@ -64,7 +64,7 @@ async function fill(at: MonitoredNode, errors: readonly string[], waiting: numbe
 }
 
 describe.each(Object.entries(PLACES))('a queue %s', (_place, settingsOf) => {
-  it('is acted on from another node, and each change is recorded and can be taken back', async () => {
+  it('can be managed from another node, and each change is recorded and can be undone', async () => {
     const oak = await start('oak', {})
     const elm = await start('elm', { ...(await settingsOf()), peers: [oak.node.url] })
     await fill(elm, ['no such user: "ada"', 'no such user: "bob"', 'timeout'], 3)
@@ -158,7 +158,7 @@ describe.each(Object.entries(PLACES))('a queue %s', (_place, settingsOf) => {
 })
 
 describe('an action', () => {
-  it('can be done with mpreg, which asks first and says how to take it back', async () => {
+  it('can be run with mpreg, which asks for confirmation and says how to undo it', async () => {
     const oak = await start('oak', {})
     await fill(oak, ['timeout'], 0)
     const act = (...args: readonly string[]) =>
@@ -180,7 +180,7 @@ describe('an action', () => {
     })
   })
 
-  it('needs a token, also on the same machine', async () => {
+  it('needs a token, even on the same host', async () => {
     const oak = await start('oak', {})
     await fill(oak, ['timeout'], 0)
     expect((await oak.json('/mgmt/v1/actions?subject=queue')).body.actions).toEqual([])

@@ -26,7 +26,7 @@ interface Told {
 }
 
 describe('a node whose throughput collapses', () => {
-  it('fires, logs and shows an alert, tells a webhook, takes the acknowledgement, and resolves it when the load is back', async () => {
+  it('fires, logs and shows an alert, notifies a webhook, accepts an acknowledgement, and resolves the alert when the load returns', async () => {
     await using sink = await httpSink()
     const lines: string[] = []
     const env = createTimeLapse(SPEED)

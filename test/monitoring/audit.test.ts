@@ -54,8 +54,8 @@ async function textsAt(one: MonitoredNode): Promise<string[]> {
   return body.records.map(({ actor, text }: { actor: string; text: string }) => `${actor}: ${text}`)
 }
 
-describe('who changed what', () => {
-  it('is listed at any node of the cluster, refused attempts too, and is there after a restart', async () => {
+describe('the audit log', () => {
+  it('can be listed on any node of the cluster, includes refused attempts, and survives a restart', async () => {
     const oak = await start('oak')
     const elm = await start('elm', { peers: [oak.node.url] })
     await vi.waitFor(
@@ -103,7 +103,7 @@ describe('who changed what', () => {
     expect(body.changes.filter(({ type }: { type: string }) => type === 'audit')).toHaveLength(6)
   })
 
-  it('can not be changed without a trace, which the command names', async () => {
+  it('cannot be modified undetected, and the command names the modified record', async () => {
     const ash = await start('ash')
     const client = await connect({ url: ash.node.url })
     running.push({ stop: async () => client.close() })
@@ -125,7 +125,7 @@ describe('who changed what', () => {
     })
   })
 
-  it('includes shared settings that people change and locks that they take, not those of programs', async () => {
+  it('includes shared settings and locks when people change or take them, but not when applications do', async () => {
     const [port = 0] = await freePorts(1)
     const ivy = await start('ivy', { port, coordinationMembers: [`ws://127.0.0.1:${port}`] })
     const client = await connect({ url: ivy.node.url })
@@ -219,7 +219,7 @@ describe('who changed what', () => {
     expect(await mpreg(['audit', 'prove', '3', state])).toMatchObject({ code: 0 })
   })
 
-  it('is written again once the node can write, and is a problem until then', async () => {
+  it('resumes once the node can write again, and is reported as a problem until then', async () => {
     const state = join(folder, 'fir')
     mkdirSync(state)
     writeFileSync(join(state, 'audit'), '')
@@ -242,7 +242,7 @@ describe('who changed what', () => {
     })
   })
 
-  it('is recorded in memory and in the log where the node keeps nothing', async () => {
+  it('is kept in memory and in the log if the node has no storage', async () => {
     const elm = await start('elm', { persistenceConfig: null })
     const client = await connect({ url: elm.node.url })
     running.push({ stop: async () => client.close() })

@@ -38,7 +38,7 @@ interface Sample {
 }
 
 describe('telemetry', () => {
-  it('stays within its bounds while nothing happens, and under load', {
+  it('stays within its bounds when idle and under load', {
     timeout: 2 * MINUTES * 60_000 + 120_000,
   }, async () => {
     const node = await startRole<NodeServer>(

@@ -11,7 +11,7 @@ import { unmovedAfter } from './number-watch.ts'
 
 const declared = declaredNumbers(cacheSystem.metrics ?? [])
 
-describe('the numbers a node shows of its cache', () => {
+describe('the cache metrics of a node', () => {
   let node: MonitoredNode
   let peer: MonitoredNode
   const cache = () => node.node.cache as NodeCache
@@ -97,7 +97,7 @@ describe('the numbers a node shows of its cache', () => {
     await Promise.all([node.stop(), peer.stop()])
   })
 
-  it('each move with the event that is their source', async () => {
+  it('each change when the event that they measure occurs', async () => {
     const unmoved: Record<string, readonly string[]> = {}
     let before = await look()
     for (const event of CACHE_EVENTS) {

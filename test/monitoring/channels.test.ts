@@ -60,7 +60,7 @@ function send(
 const json = ({ text }: { text: string }): unknown => JSON.parse(text)
 
 describe('the webhook channel', () => {
-  it('posts the ten fields of the alert, and its wording where a template gives one', async () => {
+  it('posts the ten fields of the alert, plus formatted text if there is a template', async () => {
     await using sink = await httpSink()
     const config = { webhook_url: `${sink.url}/hook?x=1`, headers: { Authorization: 'Bearer abc' } }
     expect(await send('webhook', config)).toEqual({
@@ -85,7 +85,7 @@ describe('the webhook channel', () => {
     ])
   })
 
-  it('tells a server in trouble, worth another try, from one that refuses', async () => {
+  it('distinguishes a temporary server error, which is retriable, from a refusal', async () => {
     await using sink = await httpSink()
     sink.answerWith(
       { status: 503, text: 'busy' },
@@ -113,7 +113,7 @@ describe('the webhook channel', () => {
     expect(sink.posted).toHaveLength(3)
   })
 
-  it('hears how long it should wait, in seconds or as a date of the server', async () => {
+  it('reads how long to wait before a retry, in seconds or as a date from the server', async () => {
     await using sink = await httpSink()
     const date = 'Tue, 01 Jan 2030 00:00:00 GMT'
     sink.answerWith(
@@ -140,7 +140,7 @@ describe('the webhook channel', () => {
     })
   })
 
-  it('says why there was no answer, and ends when it is told to', async () => {
+  it('reports why there was no response, and stops when it is aborted', async () => {
     const sink = await httpSink()
     sink.answerWith('never')
     const giveUp = new AbortController()
@@ -157,7 +157,7 @@ describe('the webhook channel', () => {
     })
   })
 
-  it('takes a request that can not be made for a failed delivery', async () => {
+  it('treats a request that cannot be built as a failed delivery', async () => {
     expect(await send('webhook', {})).toEqual({
       success: false,
       code: null,
@@ -178,7 +178,7 @@ describe('the webhook channel', () => {
 })
 
 describe('the Slack channel', () => {
-  it('sends an attachment in the colour of the severity, or what the template says', async () => {
+  it('sends an attachment in the colour of the severity, or the output of the template', async () => {
     await using sink = await httpSink()
     const config = { webhook_url: sink.url }
     await send('slack', config, { ...plain, alert: { ...alert, cluster_id: '<!channel>' } })
@@ -206,7 +206,7 @@ describe('the Slack channel', () => {
     ])
   })
 
-  it('takes nothing but 200 for success', async () => {
+  it('treats only status 200 as success', async () => {
     await using sink = await httpSink()
     sink.answerWith({ status: 202 })
     expect(await send('slack', { webhook_url: sink.url })).toMatchObject({
@@ -217,7 +217,7 @@ describe('the Slack channel', () => {
 })
 
 describe('the Discord channel', () => {
-  it('sends a text of at most 2000 characters that mentions nobody', async () => {
+  it('sends at most 2000 characters, and triggers no mentions', async () => {
     await using sink = await httpSink()
     sink.answerWith({ status: 204 })
     const outcome = await send(
@@ -237,7 +237,7 @@ describe('the Discord channel', () => {
 })
 
 describe('the PagerDuty channel', () => {
-  it('opens an incident under the id of the alert, and resolves that very one', async () => {
+  it('opens an incident under the id of the alert, and resolves the same incident', async () => {
     await using sink = await httpSink()
     sink.answerWith({ status: 202, text: '{"status":"success"}' })
     const config = { routing_key: 'key', events_url: sink.url }
@@ -261,7 +261,7 @@ describe('the PagerDuty channel', () => {
     ])
   })
 
-  it('keeps the incidents of nodes apart, and those about one node together', async () => {
+  it('keeps the incidents of different nodes apart, and merges those about the same node', async () => {
     await using sink = await httpSink()
     const config = { routing_key: 'key', events_url: sink.url }
     const about = (node: string, node_id: string | null = null) => ({
@@ -301,7 +301,7 @@ describe('the PagerDuty channel', () => {
 })
 
 describe('the console channel', () => {
-  it('prints a framed block without anything that could steer a terminal', async () => {
+  it('prints a framed block without terminal control characters', async () => {
     printed.length = 0
     expect(await send('console', {}, { ...plain, body: 'first\nsecond \u001b[2J' })).toMatchObject({
       success: true,
@@ -322,8 +322,8 @@ describe('the console channel', () => {
   })
 })
 
-describe('a console nobody reads any more', () => {
-  it('is a failed delivery, and nothing else', async () => {
+describe('a console that has lost its reader', () => {
+  it('causes a failed delivery, and nothing else', async () => {
     const { console } = createAlertBackends(() => false)
     const outcome = await console.send(plain, {}, new AbortController().signal)
     expect(outcome).toMatchObject({ success: false, retriable: false })
@@ -379,7 +379,7 @@ describe('the mail channel', () => {
     expect(sink.mails[0]?.source).toMatch(/Content-Type: text\/plain[\s\S]*High latency/)
   })
 
-  it('encrypts by STARTTLS and logs in, with a certificate it trusts', async () => {
+  it('encrypts with STARTTLS and logs in if it trusts the certificate', async () => {
     const ca = mintCertificate({ name: 'Mail CA', isCa: true })
     const { certPem, keyPem } = mintCertificate({
       name: 'localhost',
@@ -447,7 +447,7 @@ describe('the mail channel', () => {
     },
   )
 
-  it('never sends in the clear what should be encrypted', async () => {
+  it('never falls back to plaintext when encryption is required', async () => {
     await using sink = await smtpSink()
     expect(await send('email', { ...addresses, smtp_port: sink.port })).toMatchObject({
       success: false,
@@ -455,7 +455,7 @@ describe('the mail channel', () => {
     expect(sink.mails).toEqual([])
   })
 
-  it('tells a server that asks for patience, worth another try, from one that refuses', async () => {
+  it('distinguishes a temporary server error, which is retriable, from a refusal', async () => {
     const replies = [451, 550]
     const refuse = (_address: unknown, _session: unknown, done: (error: Error) => void) =>
       done(Object.assign(new Error('no'), { responseCode: replies.shift() }))
@@ -473,7 +473,7 @@ describe('the mail channel', () => {
     })
   })
 
-  it('sends again only to those who have not got it, and fails until all have', async () => {
+  it('retries only the recipients that have not received the mail, and fails until all have', async () => {
     const replies = new Map([
       ['busy@a.test', 451],
       ['gone@a.test', 550],
@@ -510,7 +510,7 @@ describe('the mail channel', () => {
     expect(ids[0]).toBe(ids[1])
   })
 
-  it('sends nothing after it was told to give up', async () => {
+  it('sends nothing after it was aborted', async () => {
     const asked = Promise.withResolvers<() => void>()
     const closed = Promise.withResolvers<void>()
     const onMailFrom = (_address: unknown, _session: unknown, done: () => void) =>
@@ -531,7 +531,7 @@ describe('the mail channel', () => {
     expect(sink.mails).toEqual([])
   })
 
-  it('keeps line ends of others out of its headers', async () => {
+  it('keeps line breaks in untrusted text out of its headers', async () => {
     await using sink = await smtpSink()
     await send(
       'email',
@@ -541,7 +541,7 @@ describe('the mail channel', () => {
     expect(sink.mails[0]?.source).not.toMatch(/^Bcc:/im)
   })
 
-  it('says why there is no server, and what is missing', async () => {
+  it('reports why the server is unreachable, and which options are missing', async () => {
     const sink = await smtpSink()
     await sink[Symbol.asyncDispose]()
     const config = { ...addresses, smtp_port: sink.port, use_tls: false }
@@ -558,7 +558,7 @@ describe('the mail channel', () => {
 })
 
 describe('a notifier with real channels', () => {
-  it('tries a server in trouble again, and delivers elsewhere meanwhile', async () => {
+  it('retries a failing server, and delivers to other channels in the meantime', async () => {
     await using sink = await httpSink()
     sink.answerWith({ status: 500 })
     printed.length = 0

@@ -37,7 +37,7 @@ async function connected(url: string, program: string, warnings: string[] = []):
   return client
 }
 
-it('lists a client with what it has, and gives that to others when it is disconnected', async () => {
+it('lists a client with what it holds, and releases that to other clients when it is disconnected', async () => {
   const oak = await start('oak', {})
   const elm = await start('elm', { peers: [oak.node.url] })
   const queuesOf = ({ node }: MonitoredNode) => node.queues as NonNullable<Node['queues']>

@@ -21,7 +21,7 @@ async function start(settings: SettingsInput = {}): Promise<MonitoredNode> {
 
 afterEach(() => node?.stop())
 
-it('prints the address of the page where no browser can be started, and finds it through the node', async () => {
+it('prints the dashboard URL if no browser can be started, and gets that URL from the node', async () => {
   const { node, url } = await start()
   expect(await mpreg(['dashboard', '--print'], { MPREG_URL: node.url })).toEqual({
     code: 0,
@@ -30,7 +30,7 @@ it('prints the address of the page where no browser can be started, and finds it
   })
 })
 
-it('signs in once with the token, which stands in no address', async () => {
+it('signs in once with the token, which never appears in a URL', async () => {
   const { url } = await start({ monitoringToken: TOKEN })
   const { code, stdout } = await mpreg(['dashboard', '--print', '--url', url], {
     ...NO_SCREEN,
@@ -60,7 +60,7 @@ it('signs in once with the token, which stands in no address', async () => {
   })
 })
 
-it.skipIf(process.platform === 'win32')('opens the browser of the system', async () => {
+it.skipIf(process.platform === 'win32')('opens the system browser', async () => {
   const { url } = await start()
   const folder = mkdtempSync(join(tmpdir(), 'mpreg-browser-'))
   const seen = join(folder, 'seen')

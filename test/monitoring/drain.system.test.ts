@@ -58,7 +58,7 @@ const command = (at: MonitoredNode, ...args: readonly string[]) =>
   mpreg(['node', ...args, '--url', at.url], { MPREG_MONITORING_TOKEN: TOKEN })
 
 describe('a drained node', () => {
-  it('gets no new calls, ends those it runs, and the command waits for them', async () => {
+  it('gets no new calls and finishes its running calls, which the command waits for', async () => {
     const ends: (() => void)[] = []
     const { elm, oak } = await startPair({}, (node) => {
       node.register('who', () => node.settings.name)
@@ -96,7 +96,7 @@ describe('a drained node', () => {
     )
   })
 
-  it('can be another one than the node that is asked, and both know who did it', async () => {
+  it('can differ from the node that receives the request, and both know who drained it', async () => {
     const { elm, oak } = await startPair({
       federationConfig: { federationMode: 'permissive_bridging' },
     })
@@ -137,7 +137,7 @@ describe('a drained node', () => {
     expect(await command(elm, 'drain', 'oak', '--force')).toMatchObject({ code: 0 })
   })
 
-  it('is not drained by those who may not, which is recorded, nor where that is switched off', async () => {
+  it('cannot be drained without permission, which is audited, or if the feature is turned off', async () => {
     const oak = await start('oak')
     const drain = `/mgmt/v1/node/${encodeURIComponent(oak.node.url)}/drain`
     expect((await oak.json(drain, { method: 'POST' })).body.error).toMatchObject({
@@ -162,7 +162,7 @@ describe('a drained node', () => {
     })
   })
 
-  it('keeps what lies on its disk, delivers what is in its memory only, and works again after a restart', async () => {
+  it('holds back messages that are on its disk, delivers those that are only in memory, and is back in service after a restart', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'mpreg-drain-'))
     const settings: SettingsInput = {
       enableDefaultQueue: true,
@@ -197,7 +197,7 @@ describe('a drained node', () => {
   })
 
   it.runIf(isPostgresNeeded)(
-    'leaves the messages of shared queues to consumers at other nodes',
+    'leaves the messages of shared queues to consumers on other nodes',
     async () => {
       const server = await createPostgresServer()
       running.push({ stop: () => server.dispose() })
@@ -228,7 +228,7 @@ describe('a drained node', () => {
     },
   )
 
-  it('is named by its URL where several have its name', async () => {
+  it('is identified by its URL if several nodes share its name', async () => {
     const oak = await start('oak')
     const other = await start('oak', { peers: [oak.node.url] })
     const names = async (at: MonitoredNode) =>
@@ -253,7 +253,7 @@ describe('a drained node', () => {
     ).toMatchObject({ code: 0 })
   })
 
-  it('loses its subscribers to other nodes, if they know some, without losing a message', async () => {
+  it('hands its subscribers over to other nodes that they know, without losing a message', async () => {
     const { elm, oak } = await startPair()
     const client = await connectCluster({
       seeds: [oak.node.url],

@@ -376,7 +376,7 @@ function wordsOf(command: string): string[] {
   return [...command.matchAll(/'([^']*)'|(\S+)/g)].map(([, quoted, plain]) => quoted ?? plain ?? '')
 }
 
-it('has an example of each action', () => {
+it('has an example for each action', () => {
   const names = offered.map(({ name, subject }) => `${subject}.${name}`)
   // Actions on problems need an existing problem, so acknowledge.test.ts covers them.
   const others = names.filter((name) => !name.startsWith('problem.'))
@@ -392,33 +392,39 @@ const each = Object.keys(EXAMPLES).flatMap((name) =>
     .map((means) => [name, means] as const),
 )
 
-it.each(each)('%s by %s is done at the other node, recorded, and taken back', async (name, by) => {
-  const [subject = '', action = ''] = name.split('.')
-  const { input = {}, subject: make, undo: way } = EXAMPLES[name] as Example
-  const { act, undo } = MEANS[by] as Means
-  const reason = `tried by ${by} ${crypto.randomUUID()}`
-  token = ADMINS.pop() ?? ''
-  const id = await make()
-  // Information about other nodes and clusters arrives gradually.
-  await vi.waitFor(async () => {
-    const plan = await post(`${pathOf({ subject, id, action })}?dry_run=true`, { ...input, reason })
-    expect(plan.body).toMatchObject({ status: 'dry_run' })
-  }, WAIT)
-  await act({ subject, id, action, input }, reason)
-  const record = await vi.waitFor(async () => {
-    const { records } = (await oak.json('/mgmt/v1/audit', { headers: credential() })).body
-    const found = records.find((one: { reason: string | null }) => one.reason === reason)
-    expect(found).toMatchObject({ action: name, actor: token, outcome: 'done' })
-    return found
-  }, WAIT)
-  const undoneBy = offered.find((one) => `${one.subject}.${one.name}` === name)?.undone_by
-  if (undoneBy && !UNCHANGED.includes(name)) expect(record.undo_call).not.toBeNull()
-  if (record.undo_call === null || way === 'too late') return
-  if (way === undefined) {
-    await undo(record.id, record.undo_call)
-    return
-  }
-  // This is the only token that all nodes know.
-  token = TOKEN
-  await byCommand.undo(record.id, record.undo_call)
-})
+it.each(each)(
+  '%s by %s runs on the other node, is recorded, and can be undone',
+  async (name, by) => {
+    const [subject = '', action = ''] = name.split('.')
+    const { input = {}, subject: make, undo: way } = EXAMPLES[name] as Example
+    const { act, undo } = MEANS[by] as Means
+    const reason = `tried by ${by} ${crypto.randomUUID()}`
+    token = ADMINS.pop() ?? ''
+    const id = await make()
+    // Information about other nodes and clusters arrives gradually.
+    await vi.waitFor(async () => {
+      const plan = await post(`${pathOf({ subject, id, action })}?dry_run=true`, {
+        ...input,
+        reason,
+      })
+      expect(plan.body).toMatchObject({ status: 'dry_run' })
+    }, WAIT)
+    await act({ subject, id, action, input }, reason)
+    const record = await vi.waitFor(async () => {
+      const { records } = (await oak.json('/mgmt/v1/audit', { headers: credential() })).body
+      const found = records.find((one: { reason: string | null }) => one.reason === reason)
+      expect(found).toMatchObject({ action: name, actor: token, outcome: 'done' })
+      return found
+    }, WAIT)
+    const undoneBy = offered.find((one) => `${one.subject}.${one.name}` === name)?.undone_by
+    if (undoneBy && !UNCHANGED.includes(name)) expect(record.undo_call).not.toBeNull()
+    if (record.undo_call === null || way === 'too late') return
+    if (way === undefined) {
+      await undo(record.id, record.undo_call)
+      return
+    }
+    // This is the only token that all nodes know.
+    token = TOKEN
+    await byCommand.undo(record.id, record.undo_call)
+  },
+)

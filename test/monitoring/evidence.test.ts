@@ -39,7 +39,7 @@ function countSheepBusily(): number {
   return sheep
 }
 
-describe('a processor profile over HTTP', () => {
+describe('a CPU profile over HTTP', () => {
   it('names the function that keeps the process busy', async () => {
     let onBegun = (): void => {}
     const begun = new Promise<void>((resolve) => {
@@ -74,7 +74,7 @@ describe('a processor profile over HTTP', () => {
     expect(sheep.length / busy.length, 'most of the time is spent there').toBeGreaterThan(0.3)
   })
 
-  it('is taken one at a time, and a client that hangs up makes room', async () => {
+  it('is taken one at a time, and a client that disconnects frees the slot', async () => {
     const node = await monitored()
     const hangUp = new AbortController()
     const url = `${node.monitoringUrl}/debug/profile?seconds=60`
@@ -98,7 +98,7 @@ describe('a processor profile over HTTP', () => {
     })
   })
 
-  it('is bounded in time', async () => {
+  it('has a limited duration', async () => {
     const { monitoringUrl } = await monitored()
     for (const seconds of ['0', '61', '-1', 'long']) {
       const { message, status } = await refusal(
@@ -113,7 +113,7 @@ describe('a processor profile over HTTP', () => {
 })
 
 describe('a heap snapshot over HTTP', () => {
-  it('is a snapshot as DevTools reads it', async () => {
+  it('is in the format that DevTools reads', async () => {
     // The node runs in its own process, because the heap of this one holds everything that earlier
     // tests have loaded.
     const ports = ['--port', '0', '--monitoring-port', '0']
@@ -129,8 +129,8 @@ describe('a heap snapshot over HTTP', () => {
   })
 })
 
-describe('pictures of the process', () => {
-  it('are given for the token alone, on loopback too, and where tokens are switched off', async () => {
+describe('CPU profiles and heap snapshots', () => {
+  it('require the token, even on loopback and if token checks are turned off', async () => {
     for (const settings of [{}, { monitoringRequireToken: false }]) {
       const { monitoringUrl } = await monitored(settings)
       for (const path of ['/debug/profile', '/debug/heap']) {
@@ -142,7 +142,7 @@ describe('pictures of the process', () => {
     }
   })
 
-  it('are given to nobody by a node without a token', async () => {
+  it('are never served by a node without a token', async () => {
     const { monitoringUrl } = await monitored({
       monitoringToken: null,
       monitoringRequireToken: false,

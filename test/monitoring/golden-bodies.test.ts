@@ -89,7 +89,7 @@ const SHORT_FORMS = new Set([
   'discovery_lag.json',
 ])
 
-describe('bodies of the Python implementation', () => {
+describe('response bodies of the Python implementation', () => {
   const services = new Map<string, MonitorService>()
 
   beforeAll(async () => {
@@ -113,7 +113,7 @@ describe('bodies of the Python implementation', () => {
   })
 
   it.each(recordings.filter(({ file, node }) => node === 'node-a' || !SHORT_FORMS.has(file)))(
-    'have nothing that ours lack: $node $method $path',
+    'contain nothing that ours lack: $node $method $path',
     async ({ file, method, node, path, status, text }) => {
       const url = `http://127.0.0.1:${services.get(node)?.port}${path}`
       const sent = file === 'alerts_acknowledge_unknown.json' ? { alert_id: 'nope' } : {}
@@ -135,7 +135,7 @@ describe('bodies of the Python implementation', () => {
   )
 
   it.each(recordings.filter(({ status }) => status === 200))(
-    'fit the declared records: $node $path',
+    'match the declared schemas: $node $path',
     ({ path, text }) => {
       const declared = monitoringAnswers[patternOf(path)]
       const body: unknown = JSON.parse(text)

@@ -12,8 +12,8 @@ const CORS = [
   'access-control-allow-headers',
 ]
 
-describe('monitoring service', () => {
-  it('says what it is, without a status', async () => {
+describe('the monitoring service', () => {
+  it('identifies itself at its root, without a status field', async () => {
     const { json, service } = await runMonitor()
     const { body, status } = await json('/')
     expect(status).toBe(200)
@@ -55,7 +55,7 @@ describe('monitoring service', () => {
     }
   })
 
-  it('times every answer, and leaves the CORS headers away when they are off', async () => {
+  it('times every response, and omits the CORS headers when they are turned off', async () => {
     const open = await (await runMonitor()).get('/health')
     expect(Number(open.headers.get('x-response-time-ms'))).toBeGreaterThan(0)
     for (const name of CORS) expect(open.headers.has(name), name).toBe(true)
@@ -83,7 +83,7 @@ describe('monitoring service', () => {
     expect(await json('/performance/clusters/ghost')).toMatchObject({ status: 404 })
   })
 
-  it('answers null for a system the node does not have', async () => {
+  it('returns null for a system that the node does not have', async () => {
     const { json } = await runMonitor()
     expect((await json('/metrics/rpc')).body).toMatchObject({
       system: 'rpc',
@@ -97,7 +97,7 @@ describe('monitoring service', () => {
     expect((await json('/metrics/federation')).body).toMatchObject({ system: 'federation' })
   })
 
-  it('shows all systems in one body', async () => {
+  it('shows all systems in one response', async () => {
     const { json } = await runMonitor()
     const { unified_metrics: unified } = (await json('/metrics/unified')).body as {
       unified_metrics: Record<string, Record<string, number>>
@@ -112,7 +112,7 @@ describe('monitoring service', () => {
     expect(systems_healthy + systems_degraded + systems_critical + systems_unavailable).toBe(6)
   })
 
-  it('checks the parameters of a time series and says what would be valid', async () => {
+  it('validates the parameters of a time series and lists the valid values', async () => {
     const { json } = await runMonitor()
     const { body } = await json('/metrics/timeseries?metric=health_score&duration=1&resolution=1')
     expect(body).toMatchObject({ metric: 'health_score', duration_hours: 1, resolution_minutes: 1 })
@@ -131,7 +131,7 @@ describe('monitoring service', () => {
     expect((await json('/metrics/timeseries?metric=latency')).body.valid).toContain('latency_ms')
   })
 
-  it('shows the latest lines of the log, as far as they are asked for', async () => {
+  it('shows the latest log lines that match the query', async () => {
     const asked: unknown[] = []
     const line = {
       timestamp: 1,
@@ -155,7 +155,7 @@ describe('monitoring service', () => {
     expect((await json('/log/lines?level=loud')).body.valid).toContain('WARNING')
   })
 
-  it('explains a route, or says what is missing for it', async () => {
+  it('explains a route, or says which parameter is missing', async () => {
     const { json } = await runMonitor()
     expect(await json('/routing/trace')).toEqual({
       status: 400,
@@ -169,7 +169,7 @@ describe('monitoring service', () => {
     expect(body.trace).not.toHaveProperty('link_state_hint')
   })
 
-  it('has no link-state to show when there is none', async () => {
+  it('shows no link-state data when there is none', async () => {
     const { json } = await runMonitor()
     const expected = {
       status: 503,
@@ -178,7 +178,7 @@ describe('monitoring service', () => {
     expect(await json('/routing/link-state')).toEqual(expected)
   })
 
-  it('takes an acknowledged alert away, and refuses what it can not acknowledge', async () => {
+  it('hides an acknowledged alert, and rejects invalid acknowledgements', async () => {
     const { json } = await runMonitor()
     const acknowledge = (body: string) => json('/alerts/acknowledge', { method: 'POST', body })
     expect(await acknowledge('{}')).toEqual({
@@ -206,7 +206,7 @@ describe('monitoring service', () => {
     expect((await json('/alerts')).body).toMatchObject({ active_alerts: [], alert_count: 0 })
   })
 
-  it('answers GETs and refuses to acknowledge where nothing watches thresholds', async () => {
+  it('answers GETs but refuses acknowledgements if alerting is not configured', async () => {
     const { json } = await runMonitor({ alerts: undefined as never })
     expect((await json('/alerts')).body).toMatchObject({ active_alerts: [], alert_count: 0 })
     const refused = await json('/alerts/acknowledge', { method: 'POST', body: '{"alert_id":"x"}' })
@@ -216,7 +216,7 @@ describe('monitoring service', () => {
     })
   })
 
-  it('shows at most the latest hundred requests over connections', async () => {
+  it('shows at most the latest hundred transport requests', async () => {
     const { json } = await runMonitor()
     const results = (await json('/metrics/transport')).body.correlation_results as {
       correlation_id: string
@@ -225,7 +225,7 @@ describe('monitoring service', () => {
     expect(results.at(-1)?.correlation_id).toBe('c-119')
   })
 
-  it('changes the log level and nothing else', async () => {
+  it('changes the log level, and rejects other changes', async () => {
     const { json } = await runMonitor()
     const post = (body: unknown) => json('/log', { method: 'POST', body: JSON.stringify(body) })
     expect((await post({ level: 'debug' })).body).toMatchObject({
@@ -242,7 +242,7 @@ describe('monitoring service', () => {
     expect(await post({ debug_scopes: 'all' })).toMatchObject({ status: 400 })
   })
 
-  it('explains what it knows and says when it knows nothing', async () => {
+  it('explains what it knows, and says so when it knows nothing', async () => {
     const { json } = await runMonitor()
     expect((await json('/explain/function?name=echo')).body).toMatchObject({
       name: 'echo',
@@ -273,7 +273,7 @@ describe('monitoring service', () => {
 })
 
 describe('probes for load balancers', () => {
-  it('tell ready from alive', async () => {
+  it('distinguish readiness from liveness', async () => {
     const readiness = {
       ready: false,
       checks: [{ name: 'listening', ok: false, detail: 'not yet' }],
@@ -287,7 +287,7 @@ describe('probes for load balancers', () => {
 })
 
 describe('HTTP conventions', () => {
-  it('answer an unknown path in JSON, with the headers and the nearest path', async () => {
+  it('answer an unknown path in JSON, with the usual headers and the closest known path', async () => {
     const { get } = await runMonitor()
     const response = await get('/helth')
     expect(response.status).toBe(404)
@@ -300,7 +300,7 @@ describe('HTTP conventions', () => {
     })
   })
 
-  it('answer a wrong method with the right ones', async () => {
+  it('answer a wrong method with the allowed ones', async () => {
     const { get } = await runMonitor()
     const response = await get('/health', { method: 'POST', body: 'whatever' })
     expect(response.status).toBe(405)
@@ -311,7 +311,7 @@ describe('HTTP conventions', () => {
     expect([wrong.status, wrong.headers.get('allow')]).toEqual([405, 'POST, OPTIONS'])
   })
 
-  it('refuse a parameter that a path does not take, naming those it takes', async () => {
+  it('reject a parameter that a path does not accept, and list those that it does', async () => {
     const { json } = await runMonitor()
     const misspelt = await json('/metrics/timeseries?metrics=health_score&duration=2')
     expect(misspelt).toEqual({
@@ -334,18 +334,18 @@ describe('HTTP conventions', () => {
     expect(await json('/routing/trace?destination=b&destination=c')).toMatchObject({ status: 200 })
   })
 
-  it('leave probes alone, whatever a load balancer adds to them', async () => {
+  it('accept probes with any parameters that a load balancer adds', async () => {
     const { get } = await runMonitor()
     for (const path of ['/livez', '/readyz', '/health/live', '/health/ready'])
       expect((await get(`${path}?_=1`)).status, path).toBe(200)
   })
 
-  it('ask for the token before they say what may be asked', async () => {
+  it('require the token before they reveal the valid parameters', async () => {
     const { get } = await runMonitor({}, { host: '0.0.0.0', token: 'secret', tokenRequired: true })
     expect((await get('/metrics/timeseries?x=1')).status).toBe(401)
   })
 
-  it('answer HEAD wherever GET is', async () => {
+  it('support HEAD wherever GET is supported', async () => {
     const { get } = await runMonitor()
     for (const path of ['/health', '/metrics/prometheus', '/health/clusters/golden']) {
       const response = await get(path, { method: 'HEAD' })
@@ -353,7 +353,7 @@ describe('HTTP conventions', () => {
     }
   })
 
-  it('let a browser ask first', async () => {
+  it('support CORS preflight requests', async () => {
     const { get } = await runMonitor()
     const response = await get('/alerts/acknowledge', { method: 'OPTIONS' })
     expect(response.status).toBe(204)
@@ -361,7 +361,7 @@ describe('HTTP conventions', () => {
     expect((await get('/nothing', { method: 'OPTIONS' })).status).toBe(404)
   })
 
-  it('refuse a body that is too large, in JSON', async () => {
+  it('reject an oversized body with a JSON error', async () => {
     const { json } = await runMonitor()
     const refused = await json('/log', {
       method: 'POST',
@@ -383,7 +383,7 @@ describe('HTTP conventions', () => {
     expect((await json('/metrics/rpc')).status).toBe(200)
   })
 
-  it('refuse a URL that can not be decoded', async () => {
+  it('reject a URL that cannot be decoded', async () => {
     const { json } = await runMonitor()
     expect(await json('/health/clusters/%ff')).toMatchObject({
       status: 400,
@@ -391,7 +391,7 @@ describe('HTTP conventions', () => {
     })
   })
 
-  it('take cluster ids of any length a URL may have', async () => {
+  it('accept cluster ids of any length that fits into a URL', async () => {
     const { json } = await runMonitor()
     const long = 'c'.repeat(500)
     expect(await json(`/health/clusters/${long}`)).toMatchObject({
@@ -400,7 +400,7 @@ describe('HTTP conventions', () => {
     })
   })
 
-  it('time answers by route, not by path', async () => {
+  it('record response times by route, not by path', async () => {
     const { get } = await runMonitor()
     for (let at = 0; at < 20; at++) await get(`/health/clusters/ghost-${at}`)
     await get('/nowhere')
@@ -413,8 +413,8 @@ describe('HTTP conventions', () => {
   })
 })
 
-describe('negotiation of metrics', () => {
-  it('gives JSON to everybody but a scraper', async () => {
+describe('content negotiation for metrics', () => {
+  it('returns JSON to every client except a scraper', async () => {
     const { get } = await runMonitor()
     const typeFor = async (accept: string, path = '/metrics') =>
       (await get(path, { headers: { accept } })).headers.get('content-type')
@@ -433,15 +433,15 @@ describe('negotiation of metrics', () => {
     )
   })
 
-  it('ends OpenMetrics with its mark', async () => {
+  it('ends OpenMetrics output with the EOF marker', async () => {
     const { get } = await runMonitor()
     const response = await get('/metrics', { headers: { accept: 'application/openmetrics-text' } })
     expect((await response.text()).endsWith('\n# EOF\n')).toBe(true)
   })
 })
 
-describe('OpenAPI document', () => {
-  it('names every path of the index with its answer', async () => {
+describe('the OpenAPI document', () => {
+  it('lists every path of the index with its response', async () => {
     const { json } = await runMonitor()
     const { body } = await json('/openapi.json')
     expect(body.openapi).toBe('3.1.0')
@@ -461,7 +461,7 @@ describe('OpenAPI document', () => {
 })
 
 describe('listening', () => {
-  it('fails where another program has the port, and says what to do', async () => {
+  it('fails if another process has the port, and says what to do', async () => {
     const taken = await takenPort()
     const failure = await runMonitor({}, { port: taken }).catch((error: unknown) => error)
     expect(failure).toBeInstanceOf(MonitorListenError)
@@ -470,14 +470,14 @@ describe('listening', () => {
     )
   })
 
-  it('takes another port where nobody asked for that very one', async () => {
+  it('picks another port if that port was not explicitly requested', async () => {
     const taken = await takenPort()
     const { json, service } = await runMonitor({}, { port: taken, isPortFree: true })
     expect(service.port).not.toBe(taken)
     expect((await json('/')).body.monitoring_port).toBe(service.port)
   })
 
-  it('answers again soon after connections that say nothing have taken all places', async () => {
+  it('recovers soon after silent connections have taken all connection slots', async () => {
     const { get, service } = await runMonitor()
     const silent = await Promise.all(Array.from({ length: 520 }, () => openSocket(service.port)))
     onTestFinished(() => {
@@ -491,7 +491,7 @@ describe('listening', () => {
     await expect.poll(answered).toBe(200)
   })
 
-  it('takes the places of connections that were answered and are only kept', async () => {
+  it('reclaims the slots of idle keep-alive connections', async () => {
     const { get, service } = await runMonitor()
     const kept = await Promise.all(Array.from({ length: 512 }, () => openSocket(service.port)))
     onTestFinished(() => {
@@ -507,7 +507,7 @@ describe('listening', () => {
     await expect.poll(answered).toBe(200)
   })
 
-  it('says which address can not be listened on', async () => {
+  it('says which address it cannot listen on', async () => {
     const failure = await runMonitor({}, { host: '203.0.113.7' }).catch((error: unknown) => error)
     expect(failure).toBeInstanceOf(MonitorListenError)
     expect(failure).toMatchObject({
@@ -516,7 +516,7 @@ describe('listening', () => {
     })
   })
 
-  it('stops at once, with clients connected', async () => {
+  it('stops at once, even with clients connected', async () => {
     const { get, service } = await runMonitor()
     await get('/health')
     await service.stop()
@@ -524,7 +524,7 @@ describe('listening', () => {
     await expect(get('/health')).rejects.toThrow()
   })
 
-  it('stops with a request that is not complete, or not answered yet', async () => {
+  it('stops even if a request is incomplete or still unanswered', async () => {
     const { service } = await runMonitor()
     const half = connect(service.port, '127.0.0.1')
     half.write('GET /health HTTP/1.1\r\n')
@@ -538,7 +538,7 @@ describe('listening', () => {
 })
 
 describe('tokens', () => {
-  it('guard what changes the node, on loopback too', async () => {
+  it('protect every change to the node, even on loopback', async () => {
     const { json } = await runMonitor({}, { token: 'secret', tokenRequired: true })
     expect((await json('/health')).status).toBe(200)
     const body = JSON.stringify({ level: 'DEBUG' })
@@ -551,7 +551,7 @@ describe('tokens', () => {
     ).toMatchObject({ status: 200 })
   })
 
-  it('guard everything beyond loopback but the probes', async () => {
+  it('protect everything except the probes beyond loopback', async () => {
     const { get, json } = await runMonitor(
       {},
       { host: '0.0.0.0', token: 'secret', tokenRequired: true },

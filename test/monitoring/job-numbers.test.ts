@@ -26,7 +26,7 @@ async function metrics(queue?: string): Promise<Record<string, number>> {
 }
 
 describe('the metrics of a node', () => {
-  it('count blocked jobs, and the outcomes that are kept and dropped', async () => {
+  it('count blocked jobs, and kept and dropped job outcomes', async () => {
     await client.queues.create('books')
     const first = await client.submit('books', 1)
     const second = await client.submit('books', 2, { after: [first] })
@@ -44,7 +44,7 @@ describe('the metrics of a node', () => {
     })
   })
 
-  it('count replaced messages, and those that the limit of a key holds', async () => {
+  it('count replaced messages, and those held back by a per-key limit', async () => {
     await client.queues.create('mails', { maxInFlightPerKey: 1 })
     for (const replaceKey of ['a', 'b', 'b'])
       await client.send('mails', replaceKey, { replaceKey, fairKey: 'customer' })

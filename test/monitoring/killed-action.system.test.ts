@@ -29,7 +29,7 @@ afterEach(async () => {
   for (const stop of stops.splice(0).reverse()) await stop()
 })
 
-it('has done it once when it is back, which the record says, and so does the first answer', async () => {
+it('an action interrupted by a kill is completed once after the restart, as its audit record and a repeated request confirm', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-killed-'))
   stops.push(async () => rmSync(dataDir, { recursive: true, force: true }))
   const elm = await startMonitored({ name: 'elm', clusterId: CLUSTER, enableDefaultQueue: true })

@@ -42,7 +42,7 @@ const bearer = (token: string) => ({ headers: { Authorization: `Bearer ${token}`
 const OPEN = { host: '0.0.0.0', token: 'operators-only', readToken: 'to-look-only' }
 
 describe('the management API', () => {
-  it('frames each answer with a request id and its time, and keeps the id that the client gives', async () => {
+  it('adds a request id and a time to each response, and keeps an id that the client supplies', async () => {
     const { ask } = await run()
     expect((await ask('/problems')).body).toMatchObject({
       request_id: expect.stringMatching(/^req-/),
@@ -52,7 +52,7 @@ describe('the management API', () => {
     expect([body.request_id, headers.get('x-request-id')]).toEqual(['mine-1', 'mine-1'])
   })
 
-  it('says what is wrong with a question, and what would have been right', async () => {
+  it('says what is wrong with a request, and what would be valid', async () => {
     const { ask } = await run()
     const message = async (where: string, init?: RequestInit) => {
       const { body, status } = await ask(where, init)
@@ -100,7 +100,7 @@ describe('the management API', () => {
     ])
   })
 
-  it('goes on with a list where the page before ended, whatever has come or gone since', async () => {
+  it('continues a list where the previous page ended, even if entries were added or removed since', async () => {
     const { ask, views } = await run({}, { size: 30 })
     const all = views.nodes().map(({ node_id }) => node_id)
     const first = (await ask('/nodes?limit=10')).body
@@ -113,7 +113,7 @@ describe('the management API', () => {
     expect([rest.nodes.length, rest.page.next_cursor]).toEqual([all.length - 20, null])
   })
 
-  it('takes repeated filters as "any of them", and different ones as "all of them"', async () => {
+  it('treats repeated filters as "any of them", and different filters as "all of them"', async () => {
     const { ask, views } = await run({}, { size: 300 })
     const wanted = views
       .nodes()
@@ -129,7 +129,7 @@ describe('the management API', () => {
     )
   })
 
-  it('says of each cluster and node how it is, and why if it is not well', async () => {
+  it('reports the health of each cluster and node, with the reason if it is unhealthy', async () => {
     const { ask, fabric, views } = await run({}, { size: 300 })
     const { clusters, fabric: whole, nodes, page } = (await ask('/health?limit=1000')).body
     expect([clusters.length, nodes.length]).toEqual([fabric.clusters.length, views.nodes().length])
@@ -148,7 +148,7 @@ describe('the management API', () => {
     })
   })
 
-  it('describes each of its paths', async () => {
+  it('documents each of its paths', async () => {
     const { ask } = await run()
     const { paths } = (await ask('/openapi.json')).body
     expect(Object.keys(paths)).toEqual(
@@ -172,7 +172,7 @@ describe('the management API', () => {
     }
   })
 
-  it('sends a summary of 2,000 nodes within half a second, and all of them in less than 50 kB', async () => {
+  it('sends a summary of 2,000 nodes within half a second, and the full list in less than 50 kB', async () => {
     const { ask, monitor } = await run({}, { size: 2_000 })
     const before = process.cpuUsage()
     expect((await ask('/topology?level=cluster&limit=1000')).body.clusters.length).toBeGreaterThan(
@@ -210,7 +210,7 @@ it.for([
   ['*, zstd;q=0', 'gzip'],
   ['*;q=0', undefined],
   ['identity', undefined],
-] as const)('an answer for %j is compressed with %s', async ([accepted, expected]) => {
+] as const)('a response for %j is compressed with %s', async ([accepted, expected]) => {
   const { monitor } = await run({}, { size: 100 })
   const url = `${monitor.url}${MANAGEMENT_ROOT}/nodes`
   const encoding = await new Promise((resolve, reject) => {
@@ -223,8 +223,8 @@ it.for([
   expect(encoding).toBe(expected)
 })
 
-describe('who may use it', () => {
-  it('lets programs of this machine read and acknowledge without a token, also where there is one', async () => {
+describe('access to the management API', () => {
+  it('lets local applications read and acknowledge without a token, even if one is configured', async () => {
     for (const token of [undefined, 'operators-only']) {
       const { ask, fabric } = await run(token === undefined ? {} : { token })
       expect((await ask('/whoami')).body).toMatchObject({
@@ -239,7 +239,7 @@ describe('who may use it', () => {
     }
   })
 
-  it('keeps the note of an acknowledgement, and takes it back', async () => {
+  it('keeps the note of an acknowledgement, and can undo the acknowledgement', async () => {
     const { ask, fabric } = await run({})
     const acknowledge = `/problems/${fabric.problems[0]?.id}/acknowledge`
     const post = (body: object) => ask(acknowledge, { method: 'POST', body: JSON.stringify(body) })
@@ -251,7 +251,7 @@ describe('who may use it', () => {
     expect((await ask('/problems/none/acknowledge', { method: 'DELETE' })).status).toBe(404)
   })
 
-  it('asks others for a token: one to read, one to acknowledge', async () => {
+  it('requires remote callers to have a token: one to read, another to acknowledge', async () => {
     const { ask, fabric } = await run(OPEN)
     const acknowledge = `/problems/${fabric.problems[0]?.id}/acknowledge`
     expect((await ask('/problems')).status).toBe(401)
@@ -269,7 +269,7 @@ describe('who may use it', () => {
     )
   })
 
-  it('turns a token into a cookie that no script can read, with which a change needs a second secret', async () => {
+  it('exchanges a token for a cookie that scripts cannot read, and requires a CSRF token for changes', async () => {
     const { ask, fabric, monitor } = await run(OPEN)
     const signedIn = await ask('/session', {
       method: 'POST',
@@ -298,7 +298,7 @@ describe('who may use it', () => {
     )
   })
 
-  it('gives browsers elsewhere no session over plain HTTP, unless that is allowed', async () => {
+  it('gives remote browsers no session over plain HTTP, unless that is allowed', async () => {
     const { views } = modelViews(5)
     const page = {
       method: 'POST',
@@ -325,7 +325,7 @@ describe('who may use it', () => {
     expect(await from(true)).toEqual([200, expect.stringContaining('csrf_token')])
   })
 
-  it('refuses pages of other origins, and those that reach this machine by a name of their own', async () => {
+  it('rejects cross-origin requests, and requests that reach this host under a foreign host name', async () => {
     const { ask, monitor } = await run()
     expect(
       (await ask('/problems', { headers: { Origin: 'https://elsewhere.example' } })).body.error
@@ -341,7 +341,7 @@ describe('who may use it', () => {
     expect(status).toBe(403)
   })
 
-  it('stops those who try tokens, and those who ask without end', async () => {
+  it('rate-limits token guessing and excessive requests', async () => {
     const { ask } = await run(OPEN)
     const tries = await Promise.all(
       Array.from({ length: 12 }, (_, at) => ask('/whoami', bearer(`guess-${at}`))),
@@ -355,7 +355,7 @@ describe('who may use it', () => {
     ])
   })
 
-  it('changes nodes only where mgmt_enabled is set, and for the operator alone', async () => {
+  it('changes nodes only if mgmt_enabled is set, and only for the operator', async () => {
     const orders: unknown[] = []
     const drain: ManagementCommand = {
       ...{
@@ -392,8 +392,8 @@ describe('who may use it', () => {
   })
 })
 
-describe('the list of changes', () => {
-  it('is searched without regard to capital letters, in text, name and address', async () => {
+describe('the audit log', () => {
+  it('is searched case-insensitively by text, name and address', async () => {
     const record = (id: string, more: Partial<AuditRecord>): AuditRecord => ({
       ...{ id, at: Date.now() / 1000, actor: 'ops', address: '10.0.0.7', through: null },
       ...{ outcome: 'done', text: 'queue mail was paused', subjects: [], cluster_id: null },
@@ -418,7 +418,7 @@ describe('the list of changes', () => {
 })
 
 describe('events', () => {
-  it('come back to a reader that was away: exactly those it missed, or a gap first', async () => {
+  it('are replayed to a reconnecting reader: exactly those that it missed, or a gap event first', async () => {
     const { events, monitor } = await run()
     const remove = (id: string) =>
       events.publish('nodes_removed', { node_ids: [id] }, { node_id: id })
@@ -443,7 +443,7 @@ describe('events', () => {
     })
   })
 
-  it('are sent once to a reader that comes back after all had left', async () => {
+  it('are sent once to a reader that reconnects after all readers had left', async () => {
     let observers = 0
     const { events: ring } = modelViews(1)
     const events: EventRing = {
@@ -472,7 +472,7 @@ describe('events', () => {
     }
   })
 
-  it('are only those that the reader wants, and may see', async () => {
+  it('are limited to those that the reader wants and may see', async () => {
     const { events, fabric, monitor } = await run(OPEN)
     const reader = await follow(
       monitor,
@@ -488,7 +488,7 @@ describe('events', () => {
     expect(await reader.next()).toMatchObject({ type: 'nodes_removed' })
   })
 
-  it('are not for a reader whose token was revoked meanwhile', async () => {
+  it('stop for a reader whose token has been revoked', async () => {
     let isValid = true
     const holder = { name: 'eve', role: 'reader', isValid: () => isValid } as const
     const { events, monitor } = await run({ ...OPEN, findHolder: async () => holder })
@@ -502,7 +502,7 @@ describe('events', () => {
     expect((await reader.next()).payload).toEqual({ node_ids: ['after'] })
   })
 
-  it('do not pile up for a reader that takes none: it gets a gap, and then goes on', async () => {
+  it('do not pile up for a stalled reader, which gets a gap event and then continues', async () => {
     const { events, monitor } = await run()
     const reader = await follow(monitor)
     await reader.next()
@@ -553,8 +553,8 @@ async function follow({ url }: RunningMonitor, query = '', headers: Record<strin
   }
 }
 
-describe('the page', () => {
-  it('is there for every address below /ui/, runs its own scripts only, and is kept by browsers as long as it is good', async () => {
+describe('the dashboard', () => {
+  it('is served for every path below /ui/, runs only its own scripts, and is cached by browsers while it is current', async () => {
     const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-page-'))
     onTestFinished(() => rmSync(folder, { recursive: true }))
     mkdirSync(path.join(folder, 'assets'))

@@ -50,7 +50,7 @@ function sendAndLeave(url: string, headers: Record<string, string>, body: string
   return promise
 }
 
-it('each moves its own dead letter once, and has one record', async () => {
+it('each action moves its own dead letter once, and has one audit record', async () => {
   const { durable, get } = elm.node.queues as NonNullable<Node['queues']>
   await durable.create('mails', { dead_letter_max_receives: 1 })
   const queue = get('mails')

@@ -23,8 +23,8 @@ const declared = declaredNumbers([
   ...definitions.flatMap(({ metrics = [] }) => metrics),
 ])
 
-describe('the numbers a node shows', () => {
-  it('each move with the event that is their source, and none is without one', {
+describe('the metrics of a node', () => {
+  it('each change when the event that they measure occurs, and each has such an event', {
     timeout: SCENE_MS,
   }, async () => {
     const scene = await createScene()
@@ -97,7 +97,7 @@ describe('the numbers a node shows', () => {
     expect([...changed].filter((name) => still.some(({ matches }) => matches(name)))).toEqual([])
   })
 
-  it('are moved by events that a test makes happen', () => {
+  it('are changed only by events that some test triggers', () => {
     const known = new Set<string>([
       'nothing',
       ...NUMBER_EVENTS,
@@ -109,13 +109,13 @@ describe('the numbers a node shows', () => {
   })
 
   it.each(Object.entries(RARE_EVENTS))(
-    '%s happens in a test of its own',
+    '%s is triggered by a separate test',
     (_event, { file, text }) => {
       expect(readFileSync(join(import.meta.dirname, '..', '..', file), 'utf8')).toContain(text)
     },
   )
 
-  it.each(ELSEWHERE)('$names are moved in $file', ({ file, text }) => {
+  it.each(ELSEWHERE)('$names are covered in $file', ({ file, text }) => {
     const isThere = readFileSync(join(import.meta.dirname, '..', '..', file), 'utf8').includes(text)
     expect(isThere, text).toBe(true)
   })

@@ -29,7 +29,7 @@ async function act(at: MonitoredNode, path: string, body: object = {}) {
   return (await at.json(`/mgmt/v1/${path}`, init)).body
 }
 
-it('is done by the node that it is about, whichever node is asked', async () => {
+it('an action runs on the node that it concerns, whichever node receives the request', async () => {
   const ash = await start('ash', bridgedTo('beta', ['alpha']))
   const oak = await start('oak', { ...bridgedTo('alpha', ['beta']), peers: [ash.node.url] })
   const elm = await start('elm', { ...bridgedTo('alpha', []), peers: [oak.node.url] })

@@ -19,7 +19,7 @@ async function start(name: string, settings: SettingsInput = {}): Promise<Monito
   return one
 }
 
-it('a node logs more for a time, and another node shows its lines', async () => {
+it('a node logs in more detail for a limited time, and another node shows its lines', async () => {
   const oak = await start('oak')
   await start('elm', { peers: [oak.node.url], monitoringLocalAccess: false })
   const read = async (query = '', headers: Record<string, string> = OPERATOR) =>

@@ -415,7 +415,7 @@ export const RARE_EVENTS: Readonly<Record<string, Omit<Elsewhere, 'names'>>> = {
   'full backlog': { file: 'src/pubsub/exchange.test.ts', text: 'dropped_total' },
   'publication without a route': {
     file: 'src/pubsub/forwarding.test.ts',
-    text: 'that nothing leads to is counted',
+    text: 'that has no route is counted',
   },
   'slow link': { file: 'src/pubsub/forwarding.test.ts', text: 'copies_waiting' },
   'publication by way of another node': {
@@ -441,7 +441,7 @@ export const RARE_EVENTS: Readonly<Record<string, Omit<Elsewhere, 'names'>>> = {
   },
   'message of a system': {
     file: 'src/fabric/routing/message-router.test.ts',
-    text: 'that can not leave is counted',
+    text: 'that cannot be sent is counted',
   },
   'message that strays': {
     file: 'src/fabric/routing/headers.test.ts',

@@ -122,7 +122,7 @@ describe.skipIf(prometheusVersion === undefined)('a real Prometheus server', () 
   const nodes = () => [...fabric.nodes.values()]
   const target = ({ monitoringUrl }: ProcessNode) => new URL(monitoringUrl as string).host
 
-  it('scrapes every node without an error, evaluates every rule, and tells of a node that is killed', {
+  it('scrapes every node without an error, evaluates every rule, and alerts when a node is killed', {
     timeout: TIME_LIMIT_MS,
   }, async () => {
     const [a, , c] = nodes() as [ProcessNode, ProcessNode, ProcessNode]

@@ -51,7 +51,7 @@ function sources(): MetricSources {
 }
 
 describe.each(formats)('exposition as %s', (format) => {
-  it('is what its grammar allows, and says what was measured', () => {
+  it('conforms to its grammar, and reports the measured values', () => {
     const families = parseExposition(renderMetrics(metricCatalogue, sources(), format), format)
     const value = (sample: string, labels = {}) => {
       const all = families.flatMap(({ samples }) => samples)
@@ -68,7 +68,7 @@ describe.each(formats)('exposition as %s', (format) => {
     expect(families.every(({ help, type }) => help !== '' && type !== '')).toBe(true)
   })
 
-  it('leaves out what this node has no source for', () => {
+  it('omits metrics for which this node has no source', () => {
     const text = renderMetrics(metricCatalogue, sources(), format)
     for (const absent of [
       'mpreg_peers',
@@ -94,7 +94,7 @@ describe.each(formats)('exposition as %s', (format) => {
     expect(samples.find(({ name }) => name.endsWith('_count'))?.value).toBe(5)
   })
 
-  it('brings every label value, help text and number back', () => {
+  it('round-trips every label value, help text and number', () => {
     const number = fc.oneof(fc.double(), fc.integer())
     fc.assert(
       fc.property(
@@ -116,7 +116,7 @@ describe.each(formats)('exposition as %s', (format) => {
     )
   })
 
-  it('keeps no more than its bound of series, and loses nothing of a sum', () => {
+  it('limits the number of series without changing their sum', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 3 * SERIES_MAX }), (size) => {
         const series = Array.from({ length: size }, (_, at) => [`peer-${at}`, at] as const)
@@ -133,7 +133,7 @@ describe.each(formats)('exposition as %s', (format) => {
     )
   })
 
-  it('shows the worst score of those beyond the bound, and the whole of their histograms', () => {
+  it('reports the worst score and the combined histogram of the series beyond the limit', () => {
     const many = Array.from({ length: SERIES_MAX + 50 }, (_, at) => `c${at}`)
     const scores = gaugeBy(
       'c',
@@ -172,8 +172,8 @@ describe.each(formats)('exposition as %s', (format) => {
   })
 })
 
-describe('metric catalogue', () => {
-  it('names each metric once, in words Prometheus accepts', () => {
+describe('the metric catalogue', () => {
+  it('gives each metric a unique name that Prometheus accepts', () => {
     const names = metricCatalogue.map(({ name }) => name)
     expect(new Set(names).size).toBe(names.length)
     for (const name of names) {
@@ -182,7 +182,7 @@ describe('metric catalogue', () => {
     }
   })
 
-  it('says what each means, and has the unit of times and sizes at the end', () => {
+  it('describes each metric, and ends the names of times and sizes with their unit', () => {
     for (const { help, labels, name, type, unit } of metricCatalogue) {
       expect(help, name).toMatch(/^[A-Z0-9].*\.$/)
       expect(labels.length, name).toBeLessThanOrEqual(3)
@@ -190,13 +190,13 @@ describe('metric catalogue', () => {
     }
   })
 
-  it('takes no null for a number', () => {
+  it('does not treat null as a number', () => {
     const metric: Metric<MetricSources> = gauge('x', 'X.', 'nothing', () => null)
     expect(metric.read(nothing)).toEqual([])
   })
 })
 
-describe('what is shipped for Prometheus and Grafana', () => {
+describe('the files shipped for Prometheus and Grafana', () => {
   const known = new Set(
     metricCatalogue.flatMap(({ name, type }) =>
       type === 'counter'
@@ -210,13 +210,13 @@ describe('what is shipped for Prometheus and Grafana', () => {
     readdirSync(join(root, 'ops', folder)).map((file) => join('ops', folder, file)),
   )
 
-  it.each(files)('%s asks only for metrics that exist', (file) => {
+  it.each(files)('%s queries only metrics that exist', (file) => {
     const text = readFileSync(join(root, file), 'utf8')
     const asked = [...text.matchAll(/\bmpreg_[a-z0-9_]+/g)].map(([name]) => name)
     expect(asked.filter((name) => !known.has(name))).toEqual([])
   })
 
-  it('the dashboard is JSON whose panels do not overlap', () => {
+  it('the dashboard is valid JSON, and its panels do not overlap', () => {
     const { panels } = JSON.parse(
       readFileSync(join(root, 'ops', 'grafana', 'mpreg.json'), 'utf8'),
     ) as {

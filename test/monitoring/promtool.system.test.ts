@@ -14,9 +14,9 @@ const ruleNames = [...readFileSync(rules, 'utf8').matchAll(/- alert: (\w+)/g)].m
 )
 
 describe.skipIf(promtoolVersion === undefined)(
-  'promtool (of the Debian package prometheus)',
+  'promtool (from the Debian package prometheus)',
   () => {
-    it('has nothing against the metrics of a real node', async () => {
+    it('accepts the metrics of a real node', async () => {
       const node = await startMonitored({ name: 'checked' }, (each) =>
         each.register('bad', () => {
           throw new Error('bad by design')
@@ -35,20 +35,20 @@ describe.skipIf(promtoolVersion === undefined)(
       }
     })
 
-    it('has nothing against the alerting rules and the example of how to scrape', () => {
+    it('accepts the alerting rules and the example scrape configuration', () => {
       expect(promtool(['check', 'rules', rules])).toMatchObject({ code: 0 })
       const config = promtool(['check', 'config', join(prometheusFiles, 'scrape.yml')])
       expect(config.output).toContain('SUCCESS')
       expect(config.code).toBe(0)
     })
 
-    it('sees every alerting rule fire when it should, and be quiet when it should not', () => {
+    it('confirms that every alerting rule fires when it should, and only then', () => {
       expect(
         promtool(['test', 'rules', join(prometheusFiles, 'mpreg-alerts.test.yml')]),
       ).toMatchObject({ code: 0 })
     })
 
-    it('finds nothing to alert about in an hour of a healthy node that is alone', async () => {
+    it('raises no alert during an hour of a healthy standalone node', async () => {
       const node = await startMonitored({ name: 'alone' })
       onTestFinished(() => node.stop())
       await node.node.call('echo', 1)

@@ -29,7 +29,7 @@ const kindsOfSystems = definitions.flatMap(({ explains = [] }) => explains.map((
 const COMES_WITH_TIME =
   /diagnosis\.queues\[\]\.(?:stalled\.|blocked\.|delayed$|failing\.(?:acknowledged|(?:latest_)?seconds)$)/
 
-describe('the numbers a node shows of its queues', () => {
+describe('the queue metrics of a node', () => {
   let node: MonitoredNode
   let peer: MonitoredNode
   const queues = () => node.node.queues as NodeQueues
@@ -142,7 +142,7 @@ describe('the numbers a node shows of its queues', () => {
   })
   afterAll(() => Promise.all([node.stop(), peer.stop()]))
 
-  it('each move with the event that is their source, and none is without one', async () => {
+  it('each change when the event that they measure occurs, and each has such an event', async () => {
     const unmoved: Record<string, readonly string[]> = {}
     let before = await look()
     for (const event of QUEUE_EVENTS as QueueEvent[]) {

@@ -23,12 +23,12 @@ async function alertsAfter(calls: Readonly<Record<string, number>>): Promise<str
 }
 
 describe('alerts of a quiet node', () => {
-  it('judge the latency of 20 calls, and not that of 19', async () => {
+  it('evaluate latency after 20 calls, but not after 19', async () => {
     expect(await alertsAfter({ slow: 19 })).toEqual([])
     expect(await alertsAfter({ slow: 20 })).toEqual([expect.stringContaining('latency in cluster')])
   })
 
-  it('count calls that fail, and not those that the caller has no right to make', async () => {
+  it('count failed calls, but not calls that the caller is not permitted to make', async () => {
     expect(await alertsAfter({ quick: 32, secret: 6 })).toEqual([])
     expect(await alertsAfter({ quick: 32, broken: 6 })).toContainEqual(
       expect.stringContaining('Critical error rate'),

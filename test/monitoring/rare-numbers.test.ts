@@ -20,7 +20,7 @@ const knows = (fabric: TestFabric, viewer: number, owner: number, name: string) 
  * These metrics change only with broken links, detours and departures, so a scenario with healthy
  * nodes does not cover them.
  */
-describe('rare numbers of calls between nodes', () => {
+describe('metrics for rare events in calls between nodes', () => {
   it('calls_lost: the node that runs a call dies', async () => {
     const fabric = await fabricOf(2)
     fabric.register(1, 'never', () => new Promise(() => {}))
@@ -37,7 +37,7 @@ describe('rare numbers of calls between nodes', () => {
     expect(rpc(fabric, 0)).toMatchObject({ calls_pending: 0, calls_lost: 1 })
   })
 
-  it('calls_moved: the function left in this moment, and another node has it', async () => {
+  it('calls_moved: the function has just been unregistered, and another node has it', async () => {
     const fabric = await fabricOf(3)
     for (const index of [1, 2]) fabric.register(index, 'twin', () => index)
     expect(
@@ -48,7 +48,7 @@ describe('rare numbers of calls between nodes', () => {
     expect(rpc(fabric, 0)?.calls_moved).toBe(1)
   })
 
-  it('replies_undeliverable: the node that asked dies, and no way leads to it when the answer is there', async () => {
+  it('replies_undeliverable: the calling node dies, and there is no route to it when the reply is ready', async () => {
     const fabric = await fabricOf(2)
     const { timers } = fabric.env(1)
     fabric.register(
@@ -66,7 +66,7 @@ describe('rare numbers of calls between nodes', () => {
     expect(await fabric.until(() => rpc(fabric, 1)?.replies_undeliverable === 1, 30_000)).toBe(true)
   })
 
-  it('relayed: a node between two that can not reach each other', async () => {
+  it('relayed: a node is between two nodes that cannot reach each other', async () => {
     const settings = (index: number) => ({
       gossipInterval: 0.5,
       peers: index === 1 ? [] : ['ws://n1:7000'],
@@ -82,8 +82,8 @@ describe('rare numbers of calls between nodes', () => {
   })
 })
 
-describe('rare numbers of catalogs', () => {
-  it('sync_differences: a function is registered while two nodes can not hear one another', async () => {
+describe('metrics for rare events in catalogs', () => {
+  it('sync_differences: a function is registered while two nodes cannot reach one another', async () => {
     const fabric = await fabricOf(2)
     expect(await fabric.until(() => fabric.converged(), 10_000)).toBe(true)
     const differences = () => fabric.node(1).snapshot().fabric?.sync.digests_different

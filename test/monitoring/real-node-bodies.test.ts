@@ -38,7 +38,7 @@ describe.each([
   { recorded: 'node-a', settings: { fabricLinkStateMode: 'prefer' } },
   { recorded: 'node-b', settings: {} },
 ] as const)(
-  'a real node beside $recorded of the Python implementation',
+  'a real node compared with $recorded of the Python implementation',
   ({ recorded, settings }) => {
     let node: MonitoredNode
     let peers: readonly MonitoredNode[]
@@ -80,7 +80,7 @@ describe.each([
       await Promise.all([node, ...(peers ?? [])].map((each) => each?.stop()))
     })
 
-    it('has every key it has, with the same kind of value, on every path', async () => {
+    it('has every recorded key, with the same kind of value, on every path', async () => {
       const differences: Record<string, readonly string[]> = {}
       for (const { file, method, path, status } of recordings(recorded)) {
         if (file in ABSENT) continue
@@ -103,7 +103,7 @@ describe.each([
       expect(differences).toEqual({})
     })
 
-    it('says of what it does not have that it does not have it', async () => {
+    it('reports absent subsystems as absent', async () => {
       for (const { file, path } of recordings(recorded)) {
         const absent = ABSENT[file]
         if (absent !== undefined)
@@ -111,7 +111,7 @@ describe.each([
       }
     })
 
-    it('leaves nothing null that it has measured', async () => {
+    it('returns no null for a value that it has measured', async () => {
       const nulls: string[] = []
       for (const { file, method, path, status } of recordings(recorded)) {
         if (status !== 200 || method !== 'GET') continue

@@ -67,7 +67,7 @@ const failing = (node: { register(name: string, run: () => never): void }) =>
   })
 
 describe('a real node', () => {
-  it('says what it is and what can be asked, and each path answers', async () => {
+  it('identifies itself and lists its paths, each of which answers', async () => {
     const node = await started({ clusterId: 'oak' })
     const { body, status } = await node.json('/')
     expect(status).toBe(200)
@@ -90,7 +90,7 @@ describe('a real node', () => {
     }
   })
 
-  it('times every answer, and leaves the CORS headers away when they are off', async () => {
+  it('times every response, and omits the CORS headers when they are turned off', async () => {
     for (const monitoringEnableCors of [true, false]) {
       const response = await (await started({ monitoringEnableCors })).get('/health')
       const { federation_health: health } = (await response.json()) as {
@@ -105,7 +105,7 @@ describe('a real node', () => {
     }
   })
 
-  it('knows the clusters it is linked to and no other, and stays there when its only peer leaves', async () => {
+  it('knows only the clusters that it is linked to, and keeps its own cluster healthy when its only peer leaves', async () => {
     const a = await started({ clusterId: 'oak' })
     const b = await started({ clusterId: 'oak', peers: [a.node.url] })
     await waitUntil(
@@ -132,7 +132,7 @@ describe('a real node', () => {
     })
   })
 
-  it('draws itself, its peer and the link between them', async () => {
+  it('shows itself, its peer and their link in the topology', async () => {
     const a = await started({ clusterId: 'oak' })
     const b = await started({ clusterId: 'oak', peers: [a.node.url] })
     const { edges, nodes, summary } = await waitUntil('they are linked', async () => {
@@ -153,7 +153,7 @@ describe('a real node', () => {
     }
   })
 
-  it('takes a node to which there is no link for as healthy as failure detection does, and has no score for it', async () => {
+  it('takes the health of an unlinked node from failure detection, and has no score for it', async () => {
     const a = await started(bridgedTo('oak', ['elm', 'fir']))
     const b = await started({ ...bridgedTo('elm', ['oak', 'fir']), peers: [a.node.url] })
     // Fir admits elm, but not oak.
@@ -182,7 +182,7 @@ describe('a real node', () => {
     })
   })
 
-  it('counts its calls, and says so of a system it does not have', async () => {
+  it('counts its calls, and reports a system that it does not have as absent', async () => {
     const node = await started({}, failing)
     for (let i = 0; i < 6; i++) await node.node.call('echo', i)
     for (let i = 0; i < 2; i++) await expect(node.node.call('bad')).rejects.toThrow()
@@ -221,7 +221,7 @@ describe('a real node', () => {
     ])
   })
 
-  it('has a history that grows, and checks what is asked of it', async () => {
+  it('has a growing history, and validates queries for it', async () => {
     const node = await started()
     expect(await node.json('/metrics/timeseries?duration=abc')).toMatchObject({
       status: 400,
@@ -235,14 +235,14 @@ describe('a real node', () => {
     expect(data[0][1]).toBe(1)
   })
 
-  it('says that it keeps nothing on disk', async () => {
+  it('reports that it stores nothing on disk', async () => {
     const { body, status } = await (await started()).json('/metrics/persistence')
     expect(status).toBe(200)
     expect(body).toMatchObject({ status: 'ok', timestamp: expect.any(Number) })
     expect(body.persistence_snapshots).toEqual({ enabled: false })
   })
 
-  it('has no link-state to show while it is off, and all of it when it is on', async () => {
+  it('shows no link-state data while that is off, and all of it when it is on', async () => {
     const [off, on] = [await started(), await started({ fabricLinkStateMode: 'prefer' })]
     expect(await off.json('/routing/link-state')).toEqual({
       status: 503,
@@ -266,7 +266,7 @@ describe('a real node', () => {
     )
   })
 
-  it('refuses what it can not acknowledge', async () => {
+  it('rejects invalid acknowledgements', async () => {
     const node = await started()
     const acknowledge = (body: string) => node.json('/alerts/acknowledge', { method: 'POST', body })
     expect(await acknowledge('{}')).toEqual({
@@ -283,7 +283,7 @@ describe('a real node', () => {
     })
   })
 
-  it('always says how its routes are in its status', async () => {
+  it('always includes its route metrics in its status', async () => {
     const node = await started({ clusterId: 'oak' })
     const session = await openSession(node.node.url)
     const server = {
@@ -349,7 +349,7 @@ describe('a real fabric', () => {
     })
   })
 
-  it('is the sum of its parts', async () => {
+  it('reports totals that are the sum of their parts', async () => {
     const [a, b] = await fabric()
     for (let i = 0; i < 20; i++)
       await Promise.all([a.node.call('far'), a.node.call('echo', i), b.node.call('far')])
@@ -379,7 +379,7 @@ describe('a real fabric', () => {
     expect([clusters.oak.node_count, clusters.elm.node_count]).toEqual([2, 1])
   })
 
-  it('tells how the way to a cluster came and went, and that it stops while it can be asked', async () => {
+  it("records when a route to a cluster appears and disappears, and shows a node's stop while it can still be queried", async () => {
     const [a, , c] = await fabric()
     const story = async (id: string) =>
       (await a.json(`/timelines/${encodeURIComponent(id)}`)).body.events ?? []
@@ -402,7 +402,7 @@ describe('a real fabric', () => {
     await stopped
   })
 
-  it('tells the story of a call, and counts it once; idling counts nothing', async () => {
+  it('records the timeline of a call and counts the call once, and counts nothing when idle', async () => {
     const [a] = await fabric()
     const correlations = async () =>
       (await a.json('/metrics')).body.federation_metrics.correlation_metrics
@@ -431,7 +431,7 @@ describe('a real fabric', () => {
     await waitUntil('it is counted', async () => (await correlations()) === before + 1)
   })
 
-  it('fires an alert, hides it once acknowledged, and fires again when it was gone', async () => {
+  it('fires an alert, hides it once acknowledged, and fires it again if it recurs', async () => {
     const node = await started({ clusterId: 'oak' }, failing)
     const active = async () =>
       ((await node.json('/alerts')).body.active_alerts as Alert[]).filter(isErrorRate)

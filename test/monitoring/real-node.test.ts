@@ -7,7 +7,7 @@ import { fakeFigures, fakeUnified, fakeViews } from './fake-views.ts'
 import { renderMetrics } from './render-metrics.ts'
 
 describe('a running node', () => {
-  it('is a source of metrics as it is, and of route traces', async () => {
+  it('can serve directly as a source of metrics and route traces', async () => {
     const node = await createNode({
       host: '127.0.0.1',
       port: 0,

@@ -14,7 +14,7 @@ afterEach(async () => {
   endLeftovers()
 })
 
-it('drains it, ends it with a failure, and sees it come back', async () => {
+it('a restart drains the node, exits it with a failure code, and waits for it to come back', async () => {
   const [port = 0, monitoringPort = 0] = await freePorts(2)
   const managed = { mgmtEnabled: true, monitoringToken: TOKEN }
   const oak = await startMonitored({ name: 'oak', supervised: false, ...managed })

@@ -19,7 +19,7 @@ async function start(name: string, settings: SettingsInput = {}) {
   return one
 }
 
-it('needs no mgmt_enabled where the change needed none', async () => {
+it('an undo needs no mgmt_enabled if the change did not need it', async () => {
   const oak = await start('oak', { mgmtEnabled: false })
   const post = (path: string, body: object = {}) =>
     oak.json(`/mgmt/v1/${path}`, {
@@ -34,7 +34,7 @@ it('needs no mgmt_enabled where the change needed none', async () => {
   expect(silences).toEqual([])
 })
 
-it('is done at the node that has the thing, once, and the record says so', async () => {
+it('an undo runs once on the node that owns the subject, and the audit record says so', async () => {
   const oak = await start('oak')
   const elm = await start('elm', { peers: [oak.node.url] })
   await elm.node.queues?.create('mails')

@@ -50,7 +50,7 @@ async function startPair() {
 }
 
 describe('the settings of a node', () => {
-  it('are read at another one with where each comes from, without secrets', async () => {
+  it('can be read through another node, with the source of each value and without secrets', async () => {
     const { ask, file, shown } = await startPair()
     expect(await shown('gossip_interval')).toEqual({
       name: 'gossip_interval',
@@ -65,7 +65,7 @@ describe('the settings of a node', () => {
     expect(stdout).not.toContain('fabric_route_ttl_seconds')
   })
 
-  it('are compared with those of the others', async () => {
+  it('are compared with those of the other nodes', async () => {
     const { elm, oak } = await startPair()
     const { body } = await oak.json('/mgmt/v1/settings/differences')
     expect(body.unknown).toEqual([])
@@ -83,7 +83,7 @@ describe('the settings of a node', () => {
     expect(named('gossip_interval')).toBeUndefined()
   })
 
-  it('are read again from their file: it says what holds now, and what needs a restart', async () => {
+  it('are reloaded from their file, with a report of what took effect and what needs a restart', async () => {
     const { ask, elm, oak, shown, write } = await startPair()
     const reload = (...more: readonly string[]) =>
       ask('act', 'node', 'reload-settings', 'elm', '--yes', ...more)
@@ -134,7 +134,7 @@ describe('the settings of a node', () => {
     expect(await shown('fabric_route_tags')).toMatchObject({ value: ['fast'] })
   })
 
-  it('can not be read again where there is no file', async () => {
+  it('cannot be reloaded if there is no file', async () => {
     const { ask } = await startPair()
     expect(await ask('act', 'node', 'reload-settings', 'oak')).toMatchObject({
       code: 1,

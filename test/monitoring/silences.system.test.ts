@@ -23,7 +23,7 @@ async function start(name: string, peers: readonly string[]): Promise<MonitoredN
   return one
 }
 
-it('is marked at all nodes by API and command, with an end, until that is taken back', async () => {
+it('a problem can be acknowledged or silenced on all nodes by API and command, with an expiry, until that is undone', async () => {
   const [port] = await freePorts(1)
   const till = await start('till', [])
   const front = await start('front', [till.node.url, `ws://127.0.0.1:${port}`])
@@ -87,7 +87,7 @@ it('is marked at all nodes by API and command, with an end, until that is taken 
   )
 })
 
-it('of a cluster notifies nobody while that is silenced, and does so afterwards if it lasts', async () => {
+it('an alert sends no notification while its cluster is silenced, but does afterwards if it is still firing', async () => {
   await using sink = await httpSink()
   const alerting = {
     channels: [{ channel_id: 'hook', backend: 'webhook', config: { webhook_url: sink.url } }],
@@ -118,7 +118,7 @@ it('of a cluster notifies nobody while that is silenced, and does so afterwards 
   await expect.poll(() => sink.posted.length, PATIENCE).toBeGreaterThan(0)
 })
 
-it('stays silenced over a restart of the only node, if that has storage', async () => {
+it('a silence survives a restart of the only node if that node has storage', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-silences-'))
   onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }))
   const settings = { name: 'till', persistenceConfig: { mode: 'sqlite', dataDir } } as const

@@ -59,7 +59,7 @@ function ask(path: string, shown?: Minted, options: RequestOptions = {}) {
 }
 
 describe('a client certificate', () => {
-  it('says who asks, by its subject or its alternative name', async () => {
+  it('identifies the caller by its subject or its alternative name', async () => {
     expect(node.monitoringUrl).toMatch(/^https:/)
     expect(await ask('/mgmt/v1/whoami', anna)).toMatchObject({
       status: 200,
@@ -71,7 +71,7 @@ describe('a client certificate', () => {
     expect(await ask('/health', anna)).toMatchObject({ status: 200 })
   })
 
-  it('is as good as none without a role, or from another authority', async () => {
+  it('is ignored if it has no role or comes from another CA', async () => {
     for (const shown of [undefined, stranger, forged])
       for (const path of ['/mgmt/v1/whoami', '/health'])
         expect(await ask(path, shown)).toMatchObject({ status: 401 })
@@ -81,7 +81,7 @@ describe('a client certificate', () => {
     })
   })
 
-  it('is of no use to pages of other origins, with whose questions the browser shows it', async () => {
+  it('is not accepted for cross-origin requests, although the browser presents it with them', async () => {
     const post = (origin: string) =>
       ask('/log?no_such_parameter=1', anna, { method: 'POST', headers: { Origin: origin } })
     expect(await post('https://elsewhere.example')).toMatchObject({ status: 401 })

@@ -40,8 +40,8 @@ async function said(token: string, ...words: string[]): Promise<string> {
 const as = (token: string) => ({ headers: { Authorization: `Bearer ${token}` } })
 const whoami = (token: string) => monitored.json('/mgmt/v1/whoami', as(token))
 
-describe('a token of a person', () => {
-  it('is created, listed and revoked by an admin, and names who changes something', async () => {
+describe('a personal token', () => {
+  it('is created, listed and revoked by an admin, and identifies who makes a change', async () => {
     const anna = await said('admins-only', 'token', 'create', 'anna', '--role', 'admin')
     expect((await whoami(anna)).body).toMatchObject({ actor: 'anna', role: 'admin' })
     const eve = await said(anna, 'token', 'create', 'eve', '--role', 'operator', '--days', '7')
@@ -74,7 +74,7 @@ describe('a token of a person', () => {
     expect(JSON.stringify(body)).not.toContain(eve)
   })
 
-  it('can be signed without a node, by whoever has the key', async () => {
+  it('can be signed without a node by anyone who has the key', async () => {
     const token = await said('', 'token', 'create', 'ada', '--days', '1', '--key-file', keyFile)
     expect((await whoami(token)).body).toMatchObject({ actor: 'ada', role: 'reader' })
     const { status } = await monitored.json('/mgmt/v1/tokens', as(token))

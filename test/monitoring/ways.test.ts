@@ -16,7 +16,7 @@ async function start(clusterId: string, peers: readonly string[] = []): Promise<
   return one
 }
 
-it('lists the way to each cluster, and who reports which links', async () => {
+it('lists the route to each cluster, and which nodes report which links', async () => {
   const emea = await start('emea')
   const apac = await start('apac', [emea.node.url])
   await start('amer', [apac.node.url])

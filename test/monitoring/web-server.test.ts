@@ -22,14 +22,14 @@ async function listening(host = '127.0.0.1') {
 }
 
 describe('the web server of the monitoring service', () => {
-  it('makes its app once, for the first requests, and loses none of their bodies', async () => {
+  it('creates its app once, on the first requests, and loses none of their bodies', async () => {
     const { createApp, echo } = await listening()
     expect(createApp).not.toHaveBeenCalled()
     expect(await Promise.all([echo('oak'), echo('elm')])).toEqual(['oak', 'elm'])
     expect(createApp).toHaveBeenCalledOnce()
   })
 
-  it('makes its app after ten seconds without a request, unless it was closed', async () => {
+  it('creates its app after ten seconds without a request, unless it was closed', async () => {
     const [open, closed] = [await listening(), await listening()]
     await closed.server.close()
     for (const { env } of [open, closed]) await env.advance(10_000)
@@ -37,7 +37,7 @@ describe('the web server of the monitoring service', () => {
     expect(closed.createApp).not.toHaveBeenCalled()
   })
 
-  it('ends the connection if the app can not be made, and tries again for the next request', async () => {
+  it('closes the connection if the app cannot be created, and tries again on the next request', async () => {
     const { createApp, echo } = await listening()
     createApp.mockRejectedValueOnce(new Error('too many open files'))
     await expect(echo('oak')).rejects.toThrow()
@@ -51,7 +51,7 @@ describe('the web server of the monitoring service', () => {
     expect(await text(socket)).toMatch(/^HTTP\/1.1 400 .*"statusCode":400\}$/s)
   })
 
-  it('listens on the IPv4 address of localhost, whichever address the name gives first', async () => {
+  it('listens on the IPv4 address of localhost, whichever address the name resolves to first', async () => {
     const { echo } = await listening('localhost')
     expect(await echo('oak', (await lookup('localhost', 4)).address)).toBe('oak')
   })

@@ -232,7 +232,7 @@ function statusOf(agent: Agent, url: string, { method, path }: Route, { headers 
 }
 
 it.each([true, false])(
-  'each path is answered to those who may ask, and to nobody else (monitoring_local_access = %j)',
+  'each path answers authorized callers, and only those (monitoring_local_access = %j)',
   async (monitoringLocalAccess) => {
     const { env, hasten } = hastyEnv()
     const started = await startMonitored({ ...SETTINGS, monitoringLocalAccess }, undefined, { env })

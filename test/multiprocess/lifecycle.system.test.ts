@@ -39,7 +39,7 @@ describe('the processes of a machine', () => {
     }
   })
 
-  it('run the calls of one connection together, each in the name of its caller', async () => {
+  it('run the calls of one connection together, each under the identity of its caller', async () => {
     const machine = await new RunningMachine({
       authTokens: { pages: 'p' },
       peerAuthTokens: { nodes: 'n' },
@@ -56,7 +56,7 @@ describe('the processes of a machine', () => {
     expect([...seen.values()]).toEqual(['pages', 'pages'])
   })
 
-  it('answer the calls that wait for another process before a closing web server disconnects a page', async () => {
+  it('answer calls that are waiting on another process before a closing web server disconnects a browser', async () => {
     const machine = await new RunningMachine().served(2)
     await using page = await connect({ url: `ws://127.0.0.1:${machine.webPort}/mpreg` })
     const work = (count: number) =>
@@ -70,7 +70,7 @@ describe('the processes of a machine', () => {
     expect(machine.ran).toHaveLength(450)
   })
 
-  it('share a sign-in to the dashboard on the web server, and its end', async () => {
+  it('share dashboard sign-ins and sign-outs on the web server', async () => {
     const machine = await new RunningMachine({ monitoringToken: 'secret' }).served(2)
     const api = `http://127.0.0.1:${machine.webPort}/admin/mgmt/v1`
     const json = { 'content-type': 'application/json' }
@@ -104,7 +104,7 @@ describe('the processes of a machine', () => {
     expect(due()).toEqual([...new Set(due())])
   })
 
-  it('end when their supervisor is killed', async () => {
+  it('exit when their supervisor is killed', async () => {
     const machine = await new RunningMachine().served(2)
 
     machine.command.process.kill('SIGKILL')
@@ -114,7 +114,7 @@ describe('the processes of a machine', () => {
     await expect.poll(() => machine.pids.filter(isAlive)).toEqual([])
   })
 
-  it('end in good order when each gets the signal, as from a terminal', async () => {
+  it('shut down cleanly when each receives the signal, as from a terminal', async () => {
     const machine = await new RunningMachine().served(2)
 
     for (const pid of [machine.command.process.pid as number, ...machine.pids])
@@ -127,7 +127,7 @@ describe('the processes of a machine', () => {
 })
 
 describe('a killed process', () => {
-  it('loses only the calls that it ran, whichever of three it is', async () => {
+  it('loses only the calls that it was running, whichever of three it is', async () => {
     const machine = await new RunningMachine({}, 3).served(3)
     await using client = await connect({ url: machine.url })
     const entry = (await client.call('pid')) as number
@@ -150,7 +150,7 @@ describe('a killed process', () => {
     expect(await metrics()).toMatch(/^mpreg_machine_calls_total.*"rescued".* [1-9]\d*$/m)
   })
 
-  it('loses no more for a cluster client', async () => {
+  it('loses no additional calls for a cluster client', async () => {
     const machine = await new RunningMachine().served(2)
     await using client = await connectCluster({ seeds: machine.url })
 
@@ -159,7 +159,7 @@ describe('a killed process', () => {
     for (const error of errors) expect(error).toBeInstanceOf(ResultUnknownError)
   })
 
-  it('lets no call be repeated without its ticket', async () => {
+  it('allows no call to be repeated without its ticket', async () => {
     const machine = await new RunningMachine().served(2)
     const socket = new WebSocket(machine.url)
     onTestFinished(() => socket.close())
@@ -182,7 +182,7 @@ describe('a killed process', () => {
     expect(existsSync(join(machine.folder, 'ran'))).toBe(false)
   })
 
-  it('is named by the doctor if it keeps failing', async () => {
+  it('is reported by the doctor if it keeps failing', async () => {
     const machine = await new RunningMachine().served(2)
     const env = { MPREG_URL: machine.firstUrl }
     const secondsUp = async () => {
@@ -207,7 +207,7 @@ describe('a killed process', () => {
 })
 
 describe('a suspended process', () => {
-  it('is named by the doctor, and does not count as serving until it goes on', async () => {
+  it('is reported by the doctor, and does not count as serving until it resumes', async () => {
     const machine = await new RunningMachine().served(2)
     const env = { MPREG_URL: machine.firstUrl }
     const listed = async () => (await mpreg(['node', 'processes'], env)).stdout
@@ -263,7 +263,7 @@ describe('a reload', () => {
     expect(findings.filter(({ code }) => !/^(?:cpu|event_loop|alert)_/.test(code))).toEqual([])
   })
 
-  it('into a broken program keeps the old processes, and the next one goes on', async () => {
+  it('into a broken application keeps the old processes, and the next reload continues', async () => {
     const machine = await new RunningMachine().served(2)
     machine.write('broken', 'early')
 
@@ -278,7 +278,7 @@ describe('a reload', () => {
     await machine.logged('reload done')
   })
 
-  it('into a program that fails after its start ends with the first process that it tries', async () => {
+  it('into an application that fails after starting stops at the first process that it tries', async () => {
     const machine = await new RunningMachine().served(2)
     machine.write('broken', 'late')
 
@@ -292,7 +292,7 @@ describe('a reload', () => {
 })
 
 describe('the storage of a machine', () => {
-  it('passes to a new process that uses it before the start of its node', async () => {
+  it('is handed over to a new process that uses it before starting its node', async () => {
     const folder = machineFolder()
     const persistenceConfig = { mode: 'sqlite', dataDir: join(folder, 'state') } as const
     const machine = new RunningMachine({ enableDefaultQueue: true, persistenceConfig }, 2, folder)
@@ -308,7 +308,7 @@ describe('the storage of a machine', () => {
     expect(await later.call('queue_receive', 'early')).toMatchObject([{ payload: 'kept' }])
   })
 
-  it('is that of the single node before it, and is never left behind', async () => {
+  it('is taken over from the earlier single node, and a start with too few processes for it is refused', async () => {
     const folder = machineFolder()
     const dataDir = join(folder, 'state')
     const settings = {
@@ -354,7 +354,7 @@ describe('mpreg server start --processes', () => {
     expect(server.stderr).toContain('name=oak.2')
   })
 
-  it('ends with one sentence when its port is taken', async () => {
+  it('exits with a one-sentence error if its port is taken', async () => {
     const taken = createServer()
     await new Promise<void>((resolve) => taken.listen(0, '127.0.0.1', resolve))
     onTestFinished(() => void taken.close())

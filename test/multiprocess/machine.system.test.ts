@@ -3,7 +3,7 @@ import { ConnectionLostError, connect } from '../../src/client-node.ts'
 import { killUnderLoad } from './killed-process.ts'
 import { isAlive, RunningMachine } from './running-machine.ts'
 
-it('loses only the calls that a killed process ran, starts it again, and ends in good order', async () => {
+it('a machine loses only the calls that a killed process was running, restarts that process, and shuts down cleanly', async () => {
   const machine = await new RunningMachine({ monitoringEnabled: false }).served(2)
   await using client = await connect({ url: machine.url })
   const entry = (await client.call('pid')) as number

@@ -28,7 +28,7 @@ describe('a machine among other nodes', () => {
     expect(listed.stdout).toContain('2 of 2 serve')
   })
 
-  it('keeps a queue on disk and its clients over a reload of mpreg server start', async () => {
+  it('keeps a queue on disk and its clients across a reload of mpreg server start', async () => {
     const storage = ['--persistence-mode', 'sqlite', '--persistence-dir', machineFolder()]
     const server = startMpreg(['server', 'start', '--processes', '2', '--enable-queue', ...storage])
     onTestFinished(async () => {

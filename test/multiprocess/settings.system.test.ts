@@ -46,7 +46,7 @@ describe('a machine', () => {
   })
 
   it.each([[[]], [['--processes', '2']]])(
-    'that its coordination group does not list ends, as a single node does: %j',
+    'exits if its coordination group does not list it, as a single node does: %j',
     async (flags) => {
       const storage = ['--persistence-mode', 'sqlite', '--persistence-dir', machineFolder()]
       const members = `ws://127.0.0.1:${await consecutivePorts(1)}`
@@ -60,7 +60,7 @@ describe('a machine', () => {
     },
   )
 
-  it('ends if its node can not start, although the program catches the error', async () => {
+  it('exits if its node cannot start, even if the application catches the error', async () => {
     const machine = new RunningMachine({ coordinationMembers: ['ws://127.0.0.1:1'] })
     machine.write('broken', 'stubborn')
 
@@ -70,29 +70,32 @@ describe('a machine', () => {
     expect(stderr).toMatch(/process 1 can not start: .*coordination_members needs a storage/)
   })
 
-  it.runIf(isPostgresNeeded)('keeps the messages in PostgreSQL with fewer processes', async () => {
-    const postgres = await createPostgresServer()
-    onTestFinished(() => postgres.dispose())
-    await postgres.start()
-    const settings = {
-      name: 'oak',
-      enableDefaultQueue: true,
-      persistenceConfig: { mode: 'postgres', postgresUrl: postgres.url },
-    } as const
-    const three = await new RunningMachine(settings, 3).served(3)
-    const sent = [0, 1, 2, 3, 4, 5]
-    for (const payload of sent) {
-      await using sender = await connect({ url: three.url })
-      await sender.send('jobs', payload)
-    }
-    three.command.process.kill('SIGTERM')
-    await three.command.finished
+  it.runIf(isPostgresNeeded)(
+    'keeps its messages in PostgreSQL when it restarts with fewer processes',
+    async () => {
+      const postgres = await createPostgresServer()
+      onTestFinished(() => postgres.dispose())
+      await postgres.start()
+      const settings = {
+        name: 'oak',
+        enableDefaultQueue: true,
+        persistenceConfig: { mode: 'postgres', postgresUrl: postgres.url },
+      } as const
+      const three = await new RunningMachine(settings, 3).served(3)
+      const sent = [0, 1, 2, 3, 4, 5]
+      for (const payload of sent) {
+        await using sender = await connect({ url: three.url })
+        await sender.send('jobs', payload)
+      }
+      three.command.process.kill('SIGTERM')
+      await three.command.finished
 
-    const two = await new RunningMachine(settings, 2).served(2)
-    await using client = await connect({ url: two.url })
-    const consumed = new Set<unknown>()
-    client.consume('jobs', ({ payload }) => void consumed.add(payload))
+      const two = await new RunningMachine(settings, 2).served(2)
+      await using client = await connect({ url: two.url })
+      const consumed = new Set<unknown>()
+      client.consume('jobs', ({ payload }) => void consumed.add(payload))
 
-    await expect.poll(() => consumed).toEqual(new Set(sent))
-  })
+      await expect.poll(() => consumed).toEqual(new Set(sent))
+    },
+  )
 })

@@ -63,7 +63,7 @@ const call = (fun: string, ...args: unknown[]) =>
   JSON.stringify({ role: 'rpc', u: 'r', cmds: [{ name: 'x', fun, args }] })
 
 describe('a credential', () => {
-  it('of a tenant makes no node, whatever else is set', async () => {
+  it('of a tenant never admits a node, whatever else is configured', async () => {
     const tenants = [{ tenantId: 'bolt', token: 'TB' }]
     const node = await start({
       authTokens: { shared: 'TS', bolt: 'TB' },
@@ -76,7 +76,7 @@ describe('a credential', () => {
     expect(await joining(node, 'TS')).toBe('joined')
   })
 
-  it('of a client makes no node once nodes have their own, two of which may hold at a time', async () => {
+  it('of a client admits no node once nodes have their own credentials, two of which may be valid at a time', async () => {
     const node = await start({
       authTokens: { app: 'TA' },
       peerAuthTokens: { old: 'N1', new: 'N2' },
@@ -88,7 +88,7 @@ describe('a credential', () => {
     expect([await joining(node, 'N1'), await joining(node, 'N2')]).toEqual(['joined', 'joined'])
   })
 
-  it('that a node refuses is named in the logs of both, and linked once it is right', async () => {
+  it('that a node refuses is reported in the logs of both nodes, which link once it is corrected', async () => {
     const asked: string[] = []
     const asking: string[] = []
     const node = await start({ peerAuthTokens: { fabric: 'N1' }, peerAuthToken: 'N1' }, asked)
@@ -108,11 +108,11 @@ describe('a credential', () => {
   })
 })
 
-describe('the largest message of a client', () => {
+describe('the message size limit for clients', () => {
   const limit = { clientMessageBytesMax: 50_000 }
   const large = call('size', 'x'.repeat(60_000))
 
-  it('holds over WebSocket, for the sum of fragments too', async () => {
+  it('applies over WebSocket, including to the sum of fragments', async () => {
     const node = await start({ ...limit, peerMessageBytesMax: 60_000 })
     const session = await openSession(node.url)
     session.send(large)
@@ -136,7 +136,7 @@ describe('the largest message of a client', () => {
     await client.close()
   })
 
-  it('holds over TCP, for a stream of pieces too', async () => {
+  it('applies over TCP, including to a stream of chunks', async () => {
     const node = await start({ ...limit, listen: ['tcp://127.0.0.1:0'] })
     const network = createSocketNetwork({ env: createRealEnv({ log: silentLog }) })
     for (const way of ['send', 'sendStream'] as const) {
@@ -150,7 +150,7 @@ describe('the largest message of a client', () => {
     expect(node.snapshot().frames.rpc).toBe(0)
   })
 
-  it('no longer holds when the connection is a node’s', async () => {
+  it('no longer applies once the connection belongs to a node', async () => {
     const node = await start(limit)
     const session = await openSession(node.url)
     ends.push(() => session.close())
@@ -162,13 +162,13 @@ describe('the largest message of a client', () => {
   })
 })
 
-describe('what a federation demands', () => {
+describe('the security policy of a federation', () => {
   it.each<[string, object, string | undefined]>([
     ['blocked functions', { blockedFunctionsCrossFederation: ['acme.*'] }, 'function_blocked'],
     ['allowed functions', { allowedFunctionsCrossFederation: ['shop.*'] }, 'function_not_allowed'],
     ['a rate of none', { maxCrossFederationRequestsPerMinute: 0 }, 'rate_limited'],
     ['nothing', {}, undefined],
-  ])('holds for requests on the link of a foreign node: %s', async (_, securityPolicy, reason) => {
+  ])('applies to requests on the link of a foreign node: %s', async (_, securityPolicy, reason) => {
     const federationConfig = {
       federationMode: 'explicit_bridging' as const,
       explicitBridges: [{ remoteClusterId: 'elm' }],
@@ -186,7 +186,7 @@ describe('what a federation demands', () => {
     )
   })
 
-  it('holds on the plain port too: no certificate, no link', async () => {
+  it('also applies on the plaintext port, so a node without a certificate gets no link', async () => {
     const files = new CertificateDirectory()
     ends.push(() => files[Symbol.dispose]())
     const ca = mintCertificate({ name: 'CA', isCa: true })

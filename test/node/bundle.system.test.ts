@@ -42,7 +42,7 @@ async function main() {
 main()
 `
 
-describe('a program in one file', () => {
+describe('an application bundled into one file', () => {
   let folder: string
   beforeAll(() => {
     folder = mkdtempSync(path.join(tmpdir(), 'mpreg-bundle-'))
@@ -54,23 +54,26 @@ describe('a program in one file', () => {
   it.for([
     ['ES module', 'esm', 'program.mjs'],
     ['CommonJS', 'cjs', 'program.cjs'],
-  ] as const)('runs its node, and says what a bundle can not do: %s', async ([, format, name]) => {
-    const file = path.join(folder, 'far', 'away', name)
-    const build = await rolldown({
-      input: path.join(folder, 'program.ts'),
-      platform: 'node',
-      logLevel: 'silent',
-    })
-    await build.write({ file, format, codeSplitting: false })
-    await build.close()
-    const { stdout } = await promisify(execFile)(process.execPath, [file])
-    expect(JSON.parse(stdout)).toEqual({
-      refused: expect.stringContaining("leave 'mpreg' out of it"),
-      sum: 42,
-      version,
-      '/health': 200,
-      '/openapi.json': 200,
-      '/metrics/prometheus': 200,
-    })
-  })
+  ] as const)(
+    'runs its node, and explains what a bundle cannot do: %s',
+    async ([, format, name]) => {
+      const file = path.join(folder, 'far', 'away', name)
+      const build = await rolldown({
+        input: path.join(folder, 'program.ts'),
+        platform: 'node',
+        logLevel: 'silent',
+      })
+      await build.write({ file, format, codeSplitting: false })
+      await build.close()
+      const { stdout } = await promisify(execFile)(process.execPath, [file])
+      expect(JSON.parse(stdout)).toEqual({
+        refused: expect.stringContaining("leave 'mpreg' out of it"),
+        sum: 42,
+        version,
+        '/health': 200,
+        '/openapi.json': 200,
+        '/metrics/prometheus': 200,
+      })
+    },
+  )
 })

@@ -60,7 +60,7 @@ async function asking(node: Node, headers: Record<string, string> = {}) {
 const names = ({ items }: Result) => items.map(({ identity }) => identity.name)
 
 describe('discovery', () => {
-  it('a fresh node lists what every node has, each under its name as id', async () => {
+  it('lists the built-in functions of a new node, each with its name as its id', async () => {
     const { ask, close } = await asking(await start())
     const { items } = await ask('rpc_list')
     const built = items.map(
@@ -97,7 +97,7 @@ describe('discovery', () => {
     await close()
   })
 
-  it('summarises what nodes are there for, not what they have by themselves', async () => {
+  it('summarises application functions, but not built-in ones', async () => {
     const node = await start({ enableDefaultQueue: true })
     node.register('shop.price', () => 1)
     const { ask, close } = await asking(node)
@@ -109,7 +109,7 @@ describe('discovery', () => {
     await close()
   })
 
-  it('answers what it does not know with 1003', async () => {
+  it('answers unknown parameter values with 1003', async () => {
     const { close, failure } = await asking(await start())
     expect(await failure('catalog_query', { entry_type: 'planet' })).toMatchObject({
       code: 1003,
@@ -122,7 +122,7 @@ describe('discovery', () => {
     await close()
   })
 
-  it('what a rule hides is not listed, and asking for it is on record', async () => {
+  it('does not list what a rule hides, and audits requests for it', async () => {
     const node = await start({
       monitoringEnabled: true,
       discoveryPolicyEnabled: true,
@@ -200,7 +200,7 @@ describe('discovery', () => {
     await close()
   })
 
-  it('a tenant is who shows its token, whatever a request says', async () => {
+  it('identifies a tenant by its token, whatever the request claims', async () => {
     const node = await start({
       discoveryPolicyEnabled: true,
       discoveryPolicyRules: [{ namespace: 'svc', visibility_tenants: ['t1'] }],
@@ -223,7 +223,7 @@ describe('discovery', () => {
     await Promise.all([t1.close(), other.close()])
   })
 
-  it('the third question of two is refused, and on record', async () => {
+  it('refuses and audits the third query if the limit is two', async () => {
     const { ask, close, failure } = await asking(
       await start({ discoveryRateLimitRequestsPerMinute: 2 }),
     )
@@ -240,7 +240,7 @@ describe('discovery', () => {
     await close()
   })
 
-  it('rules that are no good change nothing', async () => {
+  it('changes nothing when given invalid rules', async () => {
     const node = await start({
       discoveryPolicyEnabled: true,
       discoveryPolicyRules: [{ namespace: 'kept' }],
@@ -297,7 +297,7 @@ describe('discovery', () => {
     await close()
   })
 
-  it('takes changes from the admin only, where there is a token for that', async () => {
+  it('accepts changes only from the admin if an admin token is configured', async () => {
     const node = await start({ discoveryAdminToken: 'root' })
     const anyone = await asking(node, { Authorization: 'Bearer toor' })
     const admin = await asking(node, { 'X-API-Key': 'root' })

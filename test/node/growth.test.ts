@@ -27,7 +27,7 @@ interface Costs {
 const addFunction: Add = (node, index) => node.register(`many.f${index}`, () => index)
 const addSubscription: Add = (node, index) => node.subscribe([`many.t${index}`], () => {})
 
-describe('what a node has makes nothing slower that is added', () => {
+describe('existing entries of a node do not slow down additions', () => {
   let functions: Readonly<Record<'few' | 'twiceAsMany' | 'many', Costs>>
   beforeAll(async () => {
     functions = {
@@ -37,12 +37,12 @@ describe('what a node has makes nothing slower that is added', () => {
     }
   })
 
-  it('one more function costs the same beside 1,000 and beside 16,000', () => {
+  it('one more function costs the same with 1,000 and with 16,000 registered', () => {
     const { few, many } = functions
     expect(many.oneMoreMs).toBeLessThan(3 * few.oneMoreMs + SLACK_MS)
   })
 
-  it('one more subscription costs the same beside 1,000 and beside 16,000', async () => {
+  it('one more subscription costs the same with 1,000 and with 16,000 registered', async () => {
     const few = await measure(FEW, addSubscription)
     const many = await measure(MANY, addSubscription)
     expect(many.oneMoreMs).toBeLessThan(3 * few.oneMoreMs + SLACK_MS)

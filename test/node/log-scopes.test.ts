@@ -38,7 +38,7 @@ class Heard {
 }
 
 describe('log scopes at DEBUG', () => {
-  it('show something of every component that exists', async () => {
+  it('produce output for every component that exists', async () => {
     const heard = new Heard()
     await Promise.all([
       nodesInVirtualTime(heard),
@@ -123,7 +123,7 @@ const GUIDE_SCOPES = [
 const AWAITED = ['fabric.auto_discovery']
 
 describe('a node with all 49 scopes of the guide as debug scopes', () => {
-  it('warns of none of them', async () => {
+  it('warns about none of them', async () => {
     const lines: string[] = []
     const node = await startNode({ logLevel: 'WARNING', logDebugScopes: GUIDE_SCOPES }, (line) =>
       lines.push(line),

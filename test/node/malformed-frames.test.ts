@@ -10,9 +10,9 @@ const MALFORMED = [
 ]
 const CALL = '{"role":"rpc","cmds":[{"name":"a","fun":"add","args":[1,2]}],"u":"call"}'
 
-describe('malformed frames of one connection', () => {
+describe('malformed frames on one connection', () => {
   it.each(MALFORMED)(
-    'are answered 1,000 times at once and 100 times a second from then on: %s',
+    'are answered in a burst of up to 1,000 and then 100 times a second: %s',
     async (frame) => {
       const { env, network, node } = await startBesidePeer({}, {}, (own) =>
         own.register('add', (a: number, b: number) => a + b),

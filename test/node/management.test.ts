@@ -34,7 +34,7 @@ describe('a node that is asked about the fabric', () => {
     await front.stop()
   })
 
-  it('knows the names and versions of the others', async () => {
+  it('knows the names and versions of the other nodes', async () => {
     const nodes = await waitUntil('both are listed', async () => {
       const listed = (await ask('/nodes')).nodes
       return listed.length === 2 && listed
@@ -47,7 +47,7 @@ describe('a node that is asked about the fabric', () => {
     ])
   })
 
-  it('has the numbers of the others', async () => {
+  it('has the metrics of the other nodes', async () => {
     const row = await waitUntil(
       'the other node has reported',
       async () => {
@@ -66,7 +66,7 @@ describe('a node that is asked about the fabric', () => {
     })
   })
 
-  it('has another node tell of itself', async () => {
+  it('fetches the details of another node from that node', async () => {
     const { node } = await ask(`/nodes/${shopPath()}`)
     expect(node).toMatchObject({
       name: 'shop',
@@ -81,7 +81,7 @@ describe('a node that is asked about the fabric', () => {
     ])
   })
 
-  it('shows what tools for finding faults read of any node', async () => {
+  it('shows the debug data of any node on request', async () => {
     const { debug, node } = await ask(`/nodes/${shopPath()}?detail=debug`)
     expect(debug).toMatchObject({
       node_id: node.node_id,
@@ -91,7 +91,7 @@ describe('a node that is asked about the fabric', () => {
     expect(await ask(`/nodes/${shopPath()}`)).not.toHaveProperty('debug')
   })
 
-  it('says that a system is switched off where somebody asks for an explanation of it', async () => {
+  it('says that a system is switched off when asked to explain it', async () => {
     const { body, status } = await shop.json('/explain/cache?name=quotes:eurusd')
     expect(status).toBe(404)
     expect(body.message).toContain("the system 'cache' is switched off at this node")
@@ -124,7 +124,7 @@ describe('a node that is asked about the fabric', () => {
     ])
   })
 
-  it('shows the blocked jobs of a queue, and what its limits hold', async () => {
+  it('shows the blocked jobs of a queue, and the messages that its limits hold back', async () => {
     await shop.node.queues?.durable.create('exports', { max_in_flight_per_key: 1 })
     const first = await shop.node.submit('exports', 1, { fairKey: 'acme' })
     await shop.node.send('exports', 2, { fairKey: 'acme' })
@@ -165,7 +165,7 @@ describe('a node that is asked about the fabric', () => {
     })
   })
 
-  it('lists calls that went wrong, with the reason and the node, wherever they ran', async () => {
+  it('lists failed calls with the reason and the node, wherever they ran', async () => {
     await expect(front.node.call('broken')).rejects.toThrow()
     await expect(front.node.callWith({ versionConstraint: '>=3' }, 'price')).rejects.toThrow()
     const calls = await waitUntil('both are known', async () => {
@@ -189,7 +189,7 @@ describe('a node that is asked about the fabric', () => {
     })
   })
 
-  it('lists a cache whose node reports no numbers, as nodes of older releases do', async () => {
+  it('lists a cache whose node reports no metrics, as nodes of older releases do', async () => {
     const quiet = await createNode({
       ...{
         name: 'quiet',
@@ -215,7 +215,7 @@ describe('a node that is asked about the fabric', () => {
     await quiet.stop()
   })
 
-  it('names what comes nearest to a node that is not there', async () => {
+  it('suggests the closest match for an unknown node', async () => {
     const { error } = await ask(`/nodes/${shopPath()}x`)
     expect(error).toMatchObject({ code: 'not_found', details: { suggestions: [shop.node.url] } })
   })

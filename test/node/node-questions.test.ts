@@ -2,7 +2,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/client-node.ts'
 import { createNode } from '../../src/node/index.ts'
 
-it('a node reports on itself to other nodes, and to no client: those have the management API, where tokens count', async () => {
+it('a node reports on itself only to other nodes, so clients must use the token-protected management API', async () => {
   const node = await createNode({
     host: '127.0.0.1',
     port: 0,

@@ -45,7 +45,7 @@ async function call(
 }
 
 describe('embedding', () => {
-  it('is three lines', async () => {
+  it('takes three lines', async () => {
     const node = await createNode({ monitoringEnabled: false, logLevel: 'ERROR' })
     node.register('add', (a: number, b: number) => a + b)
     await node.start()
@@ -54,7 +54,7 @@ describe('embedding', () => {
     expect(node.url).toMatch(/^ws:\/\/127\.0\.0\.1:1\d{4}$/)
   })
 
-  it('publishes and subscribes in the process', async () => {
+  it('publishes and subscribes within the process', async () => {
     const node = await start()
     const received: string[] = []
     const end = node.subscribe(['a.*'], (message) => {
@@ -72,7 +72,7 @@ describe('embedding', () => {
     })
   })
 
-  it('reads what a message carries, as a client does', async () => {
+  it('reads the payload of a message in the same way as a client', async () => {
     const node = await start()
     const received: unknown[] = []
     node.subscribe<{ n: number }>(
@@ -83,7 +83,7 @@ describe('embedding', () => {
     expect(received).toEqual([2 ** 40, 1])
   })
 
-  it('has a type for each system that its settings switch on', async () => {
+  it('has a type for each system that its settings enable', async () => {
     const node = await start({})
     const [on, off] = await Promise.all([
       createNode({ enableDefaultQueue: true, enableDefaultCache: true }),
@@ -99,14 +99,14 @@ describe('embedding', () => {
     ).toEqual([true, true, false, false])
   })
 
-  it('tells the port it was given, and keeps it reserved until it stops', async () => {
+  it('reports its assigned port, and keeps it reserved until it stops', async () => {
     const told: number[] = []
     const node = await start({ onPortAssigned: (port) => void told.push(port) })
     expect(node.url).toBe(`ws://127.0.0.1:${told[0]}`)
     expect(node.endpoints).toEqual([node.url])
   })
 
-  it('listens on further addresses', async () => {
+  it('listens on additional addresses', async () => {
     const node = await start({ listen: ['tcp://127.0.0.1:0', 'ws://127.0.0.1:0'] })
     expect(node.endpoints.map((url) => url.split(':')[0])).toEqual(['ws', 'tcp', 'ws'])
   })
@@ -132,7 +132,7 @@ describe('descriptions', () => {
 })
 
 describe('starting', () => {
-  it('names every wrong setting at once', async () => {
+  it('reports all invalid settings at once', async () => {
     const wrong = { prot: 1, logLevel: 'LOUD' } as unknown as SettingsInput
     await expect(createNode(wrong)).rejects.toThrow(SettingsError)
     await expect(createNode(wrong)).rejects.toThrow(/port/)
@@ -171,7 +171,7 @@ describe('starting', () => {
 })
 
 describe('access', () => {
-  it('asks for a token when tokens are configured, and refuses at the upgrade with 401', async () => {
+  it('requires a token when tokens are configured, and refuses the upgrade with 401 without one', async () => {
     const node = await start({
       authTokens: { ops: 'secret-token' },
       apiKeys: { app: 'secret-key' },
@@ -189,7 +189,7 @@ describe('access', () => {
     })
   })
 
-  it('lets in pages of this machine, and others only by name', async () => {
+  it('admits browsers from local origins, and other origins only if they are listed', async () => {
     const node = await start({ allowedOrigins: ['https://console.example.org'] })
     await expect(openSession(node.url, { origin: 'https://evil.example' })).rejects.toThrow('403')
     expect(await call(node, 'echo', [1], { origin: 'http://localhost:3000' })).toMatchObject({
@@ -200,7 +200,7 @@ describe('access', () => {
     })
   })
 
-  it('protects reserved topics when told to', async () => {
+  it('protects reserved topics if configured to', async () => {
     const node = await start({ pubsubReservedTopicsProtected: true })
     const session = await openSession(node.url)
     const publish = (topic: string) =>
@@ -221,7 +221,7 @@ describe('access', () => {
     await session.close()
   })
 
-  it('lets intermediate results through only where their caller may publish', async () => {
+  it('publishes intermediate results only on topics that their caller may publish to', async () => {
     const node = await start({ pubsubReservedTopicsProtected: true })
     const received: string[] = []
     node.subscribe(['mpreg.rpc.#', 'mine'], (message) => void received.push(message.topic))
@@ -243,7 +243,7 @@ describe('access', () => {
     await session.close()
   })
 
-  it('runs publish hooks, which may refuse', async () => {
+  it('runs publish hooks, which may refuse a publication', async () => {
     const node = await start()
     const seen: string[] = []
     node.usePublish({
@@ -277,7 +277,7 @@ describe('access', () => {
 describe('worker threads', () => {
   const module = new URL('./fixtures/cpu.ts', import.meta.url)
 
-  it('run a CPU-bound function while the node answers others', async () => {
+  it('run a CPU-bound function while the node answers other requests', async () => {
     const node = await start()
     node.register('fib', { module, export: 'fibonacci' })
     node.register('block', { module, export: 'threadBlocked' })
@@ -293,7 +293,7 @@ describe('worker threads', () => {
     await session.close()
   })
 
-  it('pass errors on by class and text, and name a missing export', async () => {
+  it('pass on errors with their class and message, and report a missing export', async () => {
     const node = await start()
     node.register('fails', { module, export: 'fail' })
     node.register('absent', { module, export: 'nothing' })
@@ -315,7 +315,7 @@ describe('worker threads', () => {
 })
 
 describe('stopping', () => {
-  it('during a start waits for it, and leaves nothing listening', async () => {
+  it('during startup waits for the start to finish, and leaves nothing listening', async () => {
     const node = await createNode({ monitoringEnabled: false, logLevel: 'CRITICAL' })
     const started = node.start()
     await node.stop()
@@ -357,7 +357,7 @@ describe('stopping', () => {
     await expect(openSession(node.url)).rejects.toThrow('ECONNREFUSED')
   })
 
-  it('answers for what does not finish in time', async () => {
+  it('answers requests that do not finish in time with an error', async () => {
     const node = await start()
     node.register('forever', () => new Promise(() => {}))
     const session = await openSession(node.url)
@@ -370,8 +370,8 @@ describe('stopping', () => {
   })
 })
 
-describe('log', () => {
-  it('shows DEBUG of the scopes asked for, and nothing of the caller’s data', async () => {
+describe('the log', () => {
+  it('shows DEBUG lines of the requested scopes, and none of the caller’s data', async () => {
     const lines: string[] = []
     const node = await start({ logDebugScopes: ['core.rpc_registry'] }, (line) => lines.push(line))
     node.register('new_one', () => 1)

@@ -49,7 +49,7 @@ async function persistence({ monitoringUrl }: Node): Promise<Record<string, unkn
 }
 
 describe('a node with a storage', () => {
-  it('starts although entries of it are damaged, and delivers every message that is not', async () => {
+  it('starts even if some stored entries are damaged, and delivers every intact message', async () => {
     const before = await start()
     await before.call('queue_create', 'jobs')
     for (let n = 0; n < 6; n++) await before.call('queue_send', 'jobs', { n })
@@ -71,7 +71,7 @@ describe('a node with a storage', () => {
     expect(messages.map(({ payload }) => payload)).toEqual([0, 2, 4, 5].map((n) => ({ n })))
   })
 
-  it('has its queues, messages and dead letters again after a restart', async () => {
+  it('restores its queues, messages and dead letters after a restart', async () => {
     const before = await start()
     const sender = await connect(before.url)
     await sender.call('queue_create', 'jobs', { max_retries: 0 })
@@ -98,7 +98,7 @@ describe('a node with a storage', () => {
     await receiver.close()
   })
 
-  it('knows the nodes of the fabric and their route keys at once', async () => {
+  it('knows the nodes of the fabric and their route keys immediately after a restart', async () => {
     const now = Date.now() / 1000
     const owner = { cluster_id: 'beta', node_id: 'ws://127.0.0.1:9' }
     const catalog = {
@@ -148,7 +148,7 @@ describe('a node with a storage', () => {
     }
   })
 
-  it('has the namespace rules in force that were applied last, and who did it, until its settings have other ones', async () => {
+  it('restores the last applied namespace rules and who applied them, until its settings specify different rules', async () => {
     const rule = { namespace: 'shop', visibility: ['alpha'] }
     type Policy = { rules: { namespace: string }[]; entries: { event: string; actor: string }[] }
     const ask = async (node: Node, fun: string, request: object = {}): Promise<Policy> =>
@@ -191,7 +191,7 @@ describe('a node with a storage', () => {
     await subscriber.close()
   })
 
-  it('knows functions of others after a restart, unless their time has passed', async () => {
+  it('knows the functions of other nodes after a restart, unless they have expired', async () => {
     const earlier = openInThread({
       directory,
       filename: 'mpreg.sqlite',
@@ -244,7 +244,7 @@ describe('a node with a storage', () => {
   })
 
   it.each(['killed', 'stopped'])(
-    'takes over the queues of a Python node that was %s, each payload to the byte',
+    'takes over the queues of a Python node that was %s, with every payload byte for byte',
     async (how) => {
       const path = join(directory, 'mpreg.sqlite')
       copyFileSync(join(import.meta.dirname, '../vectors/persistence', `${how}.sqlite`), path)
@@ -281,7 +281,7 @@ describe('a node with a storage', () => {
     },
   )
 
-  it('tells the doctor how much room its disk has', async () => {
+  it('reports its free disk space to the doctor', async () => {
     const node = await start()
     const room = {
       bytes: expect.any(Number),
@@ -293,7 +293,7 @@ describe('a node with a storage', () => {
       .toMatchObject({ storage: { disk: room } })
   })
 
-  it('does not start in the directory of another one, and says what to do', async () => {
+  it('does not start in the directory of another node, and says what to do', async () => {
     await start()
     await expect(start({ name: 'other' })).rejects.toThrow(
       `${directory} belongs to node keeper (process ${process.pid}), which is running: give this node a directory of its own with --persistence-dir`,

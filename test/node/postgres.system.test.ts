@@ -22,7 +22,7 @@ import {
  */
 const RETRY_MS = 20
 
-describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
+describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
   let server: PostgresServer
   let url: string
   let clusterId: string
@@ -65,7 +65,7 @@ describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
     return (await node.call('queue_info', 'jobs')) as { readonly statistics: object }
   }
 
-  it('take a message once under its id, whichever node it is sent to, and keep an older one of that id', async () => {
+  it('accept a message id once, whichever node it is sent to, and keep an older message with the same id', async () => {
     const [ada, bob] = [await start('Ada'), await start('Bob')]
     await ada.queues.durable.create('jobs')
     await expect.poll(() => bob.queues.get('jobs')).toBeDefined()
@@ -89,7 +89,7 @@ describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
     ])
   })
 
-  it('have their queues, the nodes they knew, route keys, namespace rules and publications again after a restart', async () => {
+  it('restore their queues, known nodes, route keys, namespace rules and publications after a restart', async () => {
     const now = Date.now() / 1000
     const theirs = {
       cluster_id: 'beta',
@@ -154,7 +154,7 @@ describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
     }
   })
 
-  it('serve a queue together: each takes what others sent, and settles what others delivered', async () => {
+  it('serve a queue together, so each receives what others sent and settles what others delivered', async () => {
     const ada = await start('Ada')
     const bob = await start('Bob', { peers: [ada.url] })
     const [here, there] = [ada.queues.durable, bob.queues.durable]
@@ -192,7 +192,7 @@ describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
     await expect.poll(() => ada.queues.get('jobs')).toBeUndefined()
   })
 
-  it('deliver to subscribers what they want, wherever it was sent, and enqueue a publication once', async () => {
+  it('deliver matching messages to subscribers wherever they were sent, and enqueue a publication once', async () => {
     const ada = await start('Ada')
     const bob = await start('Bob', { peers: [ada.url] })
     await ada.queues.durable.create('jobs')
@@ -223,7 +223,7 @@ describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
     ])
   })
 
-  it('list a queue once, and explain which of them delivered to whom', async () => {
+  it('list a queue once, and explain which node delivered to which consumer', async () => {
     const ada = await start('Ada')
     const bob = await start('Bob', { peers: [ada.url] })
     await ada.queues.durable.create('jobs', { max_size: 2 })
@@ -268,7 +268,7 @@ describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
       )
   })
 
-  it('send recurring messages by the clock of the server, whatever their own clocks say', async () => {
+  it('send recurring messages by the clock of the database server, whatever their own clocks say', async () => {
     const real = createRealEnv({ log: silentLog })
     const wall = () => real.clock.wall() - 7_200
     const env = { ...real, clock: { ...real.clock, wall } }
@@ -286,7 +286,7 @@ describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
     expect(Math.abs(dueMs - Date.now())).toBeLessThan(3_600_000)
   })
 
-  it('refuse calls that would hold them up, and what no node could give', async () => {
+  it('reject blocking calls, and delivery guarantees that no node could provide', async () => {
     const node = await start('Ada')
     const { queues } = node
     expect(() => queues.create('jobs')).toThrow('use node.queues.durable.create()')
@@ -308,7 +308,7 @@ describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
     })
   })
 
-  it('refuse messages while it is away; when it is back, everything accepted is there and work goes on', async () => {
+  it('refuse messages while the database is down, and resume with everything that they had accepted when it is back', async () => {
     const node = await start('Ada')
     const client = await connect(node.url)
     await client.call('queue_create', 'jobs')
@@ -408,7 +408,7 @@ describe.runIf(isPostgresNeeded)('nodes with a PostgreSQL', () => {
       .toMatchObject({ current_queue_size: 0, current_in_flight_count: 0 })
   })
 
-  it('lose no message when one of them is killed under load, and deliver only those again that were in flight', async () => {
+  it('lose no message when one of them is killed under load, and redeliver only those that were in flight', async () => {
     const fabric = createProcessFabric(settings())
     const clients: Client[] = []
     try {

@@ -19,8 +19,8 @@ async function turn(): Promise<void> {
   await setImmediate()
 }
 
-describe('process probe', () => {
-  it('sees a busy processor and a late event loop, each time since the reading before', async () => {
+describe('the process probe', () => {
+  it('measures CPU usage and event loop delay since the previous reading', async () => {
     const probe = createProcessProbe()
     probe.start()
     await turn()
@@ -44,13 +44,13 @@ describe('process probe', () => {
     probe.stop()
   })
 
-  it('sees how much memory is used, and how much there is', () => {
+  it('measures used and available memory', () => {
     const { rss_bytes, memory_limit_bytes } = createProcessProbe().read()
     expect(rss_bytes).toBeGreaterThan(0)
     expect(memory_limit_bytes).toBeGreaterThan(rss_bytes)
   })
 
-  it('says nothing of the event loop while it is not started', () => {
+  it('reports no event loop figures until it is started', () => {
     const probe = createProcessProbe()
     expect(probe.read()).toMatchObject({
       event_loop_p99_ms: null,

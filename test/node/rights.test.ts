@@ -205,8 +205,8 @@ const forbidden: Readonly<Record<string, (place: Place) => Promise<unknown>>> = 
   'write the cache': (at) => page.cache.put(`shop:${at}`, 1),
 }
 
-describe.for(PLACES)('the token of a page, for what is at %s', (place) => {
-  it('may do the 20 things that are listed', async () => {
+describe.for(PLACES)('a browser token, for targets at %s', (place) => {
+  it('may do the 20 listed things', async () => {
     await service.call(`refund.kept.${place}`)
     const wrong: string[] = []
     for (const [what, run] of Object.entries(allowed))
@@ -215,7 +215,7 @@ describe.for(PLACES)('the token of a page, for what is at %s', (place) => {
     expect(Object.keys(allowed)).toHaveLength(20)
   })
 
-  it('may not do 20 others, and nothing of them runs', async () => {
+  it('may not do 20 other things, and none of them runs', async () => {
     ran.length = 0
     const wrong: string[] = []
     for (const [what, run] of Object.entries(forbidden)) {
@@ -232,8 +232,8 @@ describe.for(PLACES)('the token of a page, for what is at %s', (place) => {
   })
 })
 
-describe('what is forbidden', () => {
-  it('is refused where it would run, if the node of the client knows no limits', async () => {
+describe('a forbidden operation', () => {
+  it("is refused on the node where it would run if the client's own node has no limits", async () => {
     const lax = await createNode({
       ...{ ...secretOfNodes, clusterId: 'emea', monitoringEnabled: false, logLevel: 'CRITICAL' },
       authTokens: { pages: 'public' },
@@ -258,7 +258,7 @@ describe('what is forbidden', () => {
     await lax.stop()
   })
 
-  it('does not disturb a client that looks for the other nodes by itself', async () => {
+  it('does not stop a cluster client from discovering the other nodes', async () => {
     const url = nodes.get('door')?.url ?? ''
     await using cluster = await connectCluster({ seeds: url, authToken: 'public' })
     expect(await cluster.call('prices.quote.shop')).toBe(42)
@@ -267,7 +267,7 @@ describe('what is forbidden', () => {
   })
 })
 
-it('the name of a caller is believed by nodes that know each other by certificates', async () => {
+it('the name of a caller is trusted between nodes that authenticate each other with certificates', async () => {
   using files = new CertificateDirectory()
   const ca = mintCertificate({ name: 'CA', isCa: true })
   const tlsCaFile = files.write('ca.crt', ca.certPem)
@@ -304,7 +304,7 @@ it('the name of a caller is believed by nodes that know each other by certificat
   await oak.stop()
 }, 90_000)
 
-it('the name of a caller reaches other clusters by way of a hub', async () => {
+it('the name of a caller reaches other clusters through a hub', async () => {
   const [port = 0] = await freePorts(1)
   const hub = `ws://127.0.0.1:${port}`
   const startLeaf = async (clusterId: string, own = 0) => {

@@ -66,7 +66,7 @@ async function isLinked(node: Node): Promise<void> {
 }
 
 describe('a signed token', () => {
-  it('admits a client with rights of its own, and admins', async () => {
+  it('admits a client with its own rights, and admins', async () => {
     const node = await start()
     expect(await dial(node, (await create(node, 'shop')).text)).toBeInstanceOf(WebSocket)
     expect(await dial(node, (await create(node, 'anna', 'admin')).text)).toBeInstanceOf(WebSocket)
@@ -76,7 +76,7 @@ describe('a signed token', () => {
     expect(await dial(node, 'guessed')).toBe('Credential required')
   })
 
-  it('is of no use at any linked node once it is revoked, and what it has opened is closed', async () => {
+  it('is rejected by every linked node once it is revoked, and its connections are closed', async () => {
     const first = await start()
     // Nodes without keys still forward the revocation.
     const second = await start({ peers: first.url, tokenKeyFiles: [] })
@@ -95,7 +95,7 @@ describe('a signed token', () => {
     expect(await dial(third, text)).toContain('was revoked by eve')
   })
 
-  it('that was revoked is refused by a node that was away, from its first client on', async () => {
+  it('that was revoked while a node was down is rejected by that node from its first client on', async () => {
     const first = await start()
     const { text, token } = await create(first, 'shop')
     await tokensOf(first).revoke(token.id, 'eve')
@@ -103,7 +103,7 @@ describe('a signed token', () => {
     expect(await dial(late, text)).toContain('was revoked by eve')
   })
 
-  it('stays revoked over a restart, where the node has a storage', async () => {
+  it('stays revoked across a restart if the node has storage', async () => {
     const persistenceConfig = { mode: 'sqlite', dataDir: directory } as const
     const before = await start({ persistenceConfig })
     const { text, token } = await create(before, 'shop')

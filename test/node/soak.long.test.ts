@@ -28,7 +28,7 @@ const REACHABLE_GROWTH_BYTES_MAX = 1_000_000
 const RSS_GROWTH_SHARE_MAX = 0.02
 
 describe('soak', () => {
-  it('runs at half of peak without growing or slowing down, and stops clean', {
+  it('runs at half of its peak rate without growing or slowing down, and stops cleanly', {
     timeout: MINUTES * 60_000 + 120_000,
   }, async () => {
     const server = startServer()

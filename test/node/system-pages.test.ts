@@ -28,7 +28,7 @@ const shown = (
     return found.length === count && found
   })
 
-describe('a node that is asked what the systems of others show', () => {
+describe('a node that is asked about the systems of other nodes', () => {
   const folder = mkdtempSync(join(tmpdir(), 'mpreg-pages-'))
   const door = createServer((socket) => socket.destroy())
   let front: MonitoredNode
@@ -87,7 +87,7 @@ describe('a node that is asked what the systems of others show', () => {
     rmSync(folder, { recursive: true })
   })
 
-  it('knows which pages there are, and whether any node has what they show', async () => {
+  it('knows which pages exist, and whether any node uses each system', async () => {
     const pages = await waitUntil('the other node is known', async () => {
       const { systems } = (await read(front, '/systems')) as {
         readonly systems: readonly SystemPage[]
@@ -107,7 +107,7 @@ describe('a node that is asked what the systems of others show', () => {
     })
   })
 
-  it('shows services, found or left out, each with its reason and since when', async () => {
+  it('shows services as found or excluded, each with the reason and since when', async () => {
     const [found] = await shown(front, 'services', 1, ({ mark }) => mark === 'ok')
     expect(found).toMatchObject({
       name: 'web.shop',
@@ -132,7 +132,7 @@ describe('a node that is asked what the systems of others show', () => {
     })
   })
 
-  it('shows where nodes look for others, and why what they found is no neighbour', async () => {
+  it('shows the discovery sources of nodes, and why a discovered node is not a neighbour', async () => {
     const [source] = await shown(front, 'discovery_sources', 1, ({ mark }) => mark === 'ok')
     expect(source).toMatchObject({
       state: 'answers',
@@ -161,7 +161,7 @@ describe('a node that is asked what the systems of others show', () => {
     })
   })
 
-  it('shows who leads, who holds a lock and who waits, and of settings everything but what they say', async () => {
+  it('shows the leader, lock holders and waiters, and everything about shared settings except their values', async () => {
     const { coordination } = back.node
     const lock = await coordination?.lock('nightly')
     const next = coordination?.lock('nightly')
@@ -187,7 +187,7 @@ describe('a node that is asked what the systems of others show', () => {
     await (await next)?.release()
   })
 
-  it('shows ledgers, and what is voted on or left to do', async () => {
+  it('shows ledgers, with open votes and pending work', async () => {
     const { ledger } = back.node
     const votes = ledger?.govern({
       id: 'council',
@@ -216,7 +216,7 @@ describe('a node that is asked what the systems of others show', () => {
     })
   })
 
-  it('charts the numbers of a system over all nodes that have it', async () => {
+  it('charts the metrics of a system across all nodes that have it', async () => {
     const { systems } = (await read(front, '/systems')) as {
       readonly systems: readonly SystemPage[]
     }
@@ -233,7 +233,7 @@ describe('a node that is asked what the systems of others show', () => {
 })
 
 describe('a cluster that uses a hub', () => {
-  it('sees the hub, which clusters use it, and clusters in trouble with what is done about them', async () => {
+  it('sees the hub, the clusters that use it, and troubled clusters with their recovery steps', async () => {
     const [hubPort = 0, silentPort = 0] = await freePorts(2)
     const fabricHubs = [`ws://127.0.0.1:${hubPort}`]
     const hub = await startMonitored({ name: 'hub', clusterId: 'core', port: hubPort, fabricHubs })

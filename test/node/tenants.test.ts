@@ -35,7 +35,7 @@ async function start(
   return node
 }
 
-it('see on other nodes what they may see on this one, if those have their credential too', async () => {
+it('tenants see on other nodes what they may see on this one, if those nodes know their credential too', async () => {
   const near = await start('near', [])
   await start('far', [near.url])
   await start('stranger', [near.url], {

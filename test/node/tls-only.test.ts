@@ -29,7 +29,7 @@ afterEach(async () => {
 afterAll(() => files[Symbol.dispose]())
 
 describe('a node with tls_only', () => {
-  it('has one listener, with TLS, and is reached there by nodes and clients', async () => {
+  it('has a single TLS listener, which both nodes and clients use', async () => {
     const oak = await start(secure)
     const elm = await start({ ...secure, peers: [oak.url] })
     elm.register('where', () => 'elm')
@@ -40,7 +40,7 @@ describe('a node with tls_only', () => {
     await expect(connect(oak.url.replace('wss:', 'ws:'))).rejects.toThrow()
   })
 
-  it('demands client certificates on that port, and none on a plain one of this machine', async () => {
+  it('requires client certificates on that port, but not on a local plaintext port', async () => {
     const listen = ['ws://127.0.0.1:0']
     const oak = await start({ ...secure, tlsRequireClientCert: true, listen })
     await expect(connect({ url: oak.url, tls: { caFile } })).rejects.toThrow()
@@ -49,7 +49,7 @@ describe('a node with tls_only', () => {
     expect([await proved.call('echo', 1), await local.call('echo', 2)]).toEqual([1, 2])
   })
 
-  it('does not dial a plain address that it learns from others', async () => {
+  it('does not dial a plaintext address that it learns from other nodes', async () => {
     const oak = await start({ ...secure, listen: ['ws://127.0.0.1:0'] })
     // This node lacks the CA certificate, so it cannot link to elm either.
     const plain = await start({ peers: [oak.endpoints[1] as string] })
@@ -59,8 +59,8 @@ describe('a node with tls_only', () => {
   })
 })
 
-describe('a node that has another address of its own among its peers', () => {
-  it('finds that out without a warning', async () => {
+describe('a node whose peers include another of its own addresses', () => {
+  it('detects that without a warning', async () => {
     const [port] = await freePorts(1)
     const alias = `ws://127.0.0.1:${port}`
     const oak = await start({ listen: [alias], peers: [alias] })

@@ -128,7 +128,7 @@ describe('a node', () => {
   })
 
   it.each(Object.entries(thrown))(
-    'goes on when subscribers, hooks and consumers throw %s',
+    'keeps running when subscribers, hooks and consumers throw %s',
     async (_what, make) => {
       const fail = () => {
         throw make()
@@ -210,11 +210,11 @@ describe('a node', () => {
       },
       "no option 'autoAck'",
     ],
-  ])('refuses what would silently not be done: %s', (_what, act, message) => {
+  ])('rejects what would otherwise be silently ignored: %s', (_what, act, message) => {
     expect(act).toThrow(message)
   })
 
-  it('goes on when the log itself rejects', async () => {
+  it('keeps running when the logger itself rejects', async () => {
     node.subscribe(['t'], never)
     expect(node.publish('t', 1)).toBe(1)
     expect(logged).toEqual([expect.stringContaining('not to be read')])

@@ -74,7 +74,7 @@ describe('a pool of worker threads', () => {
     expect(await pool.run({ module, export: 'fibonacci' }, [10], never)).toBe(55)
   })
 
-  it('goes on with the calls that wait when the running one is aborted', async () => {
+  it('continues with the waiting calls when the running one is aborted', async () => {
     const pool = open({ threadsMax: 1 })
     await pool.run({ module, export: 'fibonacci' }, [1], never)
     const blocked = new AbortController()
@@ -86,7 +86,7 @@ describe('a pool of worker threads', () => {
     expect(await waiting).toBe(55)
   })
 
-  it('closes without complaint when it never started or failed to start, and tries again with the next call', async () => {
+  it('closes without an error if it never started or failed to start, and tries again on the next call', async () => {
     const threads = vi.spyOn(workerThreads, 'Worker').mockImplementation(function broken() {
       throw new Error('can not start')
     })
@@ -109,7 +109,7 @@ describe('what a worker function throws', () => {
     expect(error.stack).toContain('overQuota')
   })
 
-  it('is an RpcError again when it was one', async () => {
+  it('stays an RpcError if it was one', async () => {
     const error = await failure(open(), 'answerError', 77, { left: 0 })
     expect(error).toBeInstanceOf(RpcError)
     expect((error as RpcError).toObject()).toEqual({
@@ -120,13 +120,13 @@ describe('what a worker function throws', () => {
     })
   })
 
-  it('is an RpcError when it was a plain object with a code and a message', async () => {
+  it('becomes an RpcError if it was a plain object with a code and a message', async () => {
     const error = await failure(open(), 'rejectObject', 78)
     expect(error).toBeInstanceOf(RpcError)
     expect((error as RpcError).toObject()).toEqual({ code: 78, message: 'custom', details: null })
   })
 
-  it('may be no error at all', async () => {
+  it('does not have to be an Error', async () => {
     expect(await failure(open(), 'rejectText', 'just text')).toMatchObject({
       name: 'Error',
       message: 'just text',
@@ -137,7 +137,7 @@ describe('what a worker function throws', () => {
     })
   })
 
-  it('ends its thread at most when it comes after the answer', async () => {
+  it('at worst ends its thread if it is thrown after the reply', async () => {
     const logged = Promise.withResolvers<string>()
     const log = { ...silentLog, error: logged.resolve, scope: () => log }
     const pool = open({ log })
@@ -151,7 +151,7 @@ describe('what a worker function throws', () => {
     expect(await pool.run({ module, export: 'fibonacci' }, [10], never)).toBe(55)
   })
 
-  it('is answered without details that can not be copied', async () => {
+  it('is returned without details that cannot be copied', async () => {
     const error = (await failure(open(), 'uncloneableDetails')) as RpcError
     expect(error.rpcCode).toBe(79)
     expect(error.details).toMatch(
@@ -159,7 +159,7 @@ describe('what a worker function throws', () => {
     )
   })
 
-  it('names the export whose result can not be copied, and the thread lives on', async () => {
+  it('names the export whose result cannot be copied, and the thread keeps running', async () => {
     const pool = open()
     const error = await failure(pool, 'uncloneable')
     expect(error.name).toBe('TypeError')
@@ -170,7 +170,7 @@ describe('what a worker function throws', () => {
     expect(await pool.run({ module, export: 'fibonacci' }, [10], never)).toBe(55)
   })
 
-  it('names a missing export, and arguments that can not be copied in', async () => {
+  it('names a missing export, and arguments that cannot be copied to the thread', async () => {
     const pool = open()
     expect((await failure(pool, 'nothing')).message).toContain("exports no function 'nothing'")
     expect((await failure(pool, 'fibonacci', () => 1)).message).toContain('could not be cloned')
@@ -178,7 +178,7 @@ describe('what a worker function throws', () => {
 })
 
 describe('registering a worker function', () => {
-  it.each(['withCall', 'raw'] as const)('refuses %s, which can not cross threads', (option) => {
+  it.each(['withCall', 'raw'] as const)('rejects %s, which cannot cross threads', (option) => {
     const describeWith = (value: boolean) =>
       describeFunction('far', { invoke: () => 1 }, { [option]: value }, () => 'digest')
     expect(() => describeWith(true)).toThrow(
@@ -194,7 +194,7 @@ describe('registering a worker function', () => {
   })
 })
 
-describe('hooks around publications', () => {
+describe('publish hooks', () => {
   const init = { topic: 'a.b', payload: 1, timestamp: 1, messageId: 'm', publisher: 'x' }
   const message = { ...init, text: encodeMessage(init) }
   const caller = {
@@ -238,7 +238,7 @@ describe('hooks around publications', () => {
     expect(said).toEqual(['a error no', 'b error no'])
   })
 
-  it('refuse a publication when one returns a promise, whose rejection is only reported', async () => {
+  it('refuse a publication if one returns a promise, whose rejection is only reported', async () => {
     const { said, hooks } = recorder()
     const slow = hooks('a', { before: rejecting('too late') as () => never })
     expect(() => runBefore([slow, hooks('b')], message, { caller })).toThrow(
@@ -249,7 +249,7 @@ describe('hooks around publications', () => {
     expect(said).toContain('b error publish hooks must be synchronous')
   })
 
-  it('report what fails after the fact, at once or later, and drop what fails then', async () => {
+  it('report synchronous and asynchronous failures after a publication, and ignore failures of the reporting itself', async () => {
     const { said, hooks } = recorder()
     const unheard = { error: refuse('e1'), failed: rejecting('f1') }
     const all = [

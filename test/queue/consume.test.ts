@@ -59,7 +59,7 @@ function held(count: number) {
 }
 
 describe('a consumer', () => {
-  it('handles as many messages at a time as it was told, and acknowledges each when its function has returned', async () => {
+  it('handles the configured number of messages at a time, and acknowledges each when its handler returns', async () => {
     const { name, queue } = queueOf(1, 2, 3, 4, 5)
     const { all, got, handle, release } = held(3)
     const consumer = client.consume(name, handle, { concurrency: 3 })
@@ -81,7 +81,7 @@ describe('a consumer', () => {
     })
   })
 
-  it('keeps a message while its function runs, and reports how far that is', async () => {
+  it('holds on to a message while its handler runs, and reports progress', async () => {
     const { name, queue } = queueOf()
     queue.send(name, new RawJson('1'), 'at_least_once', { visibility_timeout_seconds: 3 })
     const extended = new Promise<void>((resolve) => {
@@ -101,7 +101,7 @@ describe('a consumer', () => {
     expect(queue.statistics()).toMatchObject({ messages_acknowledged: 1, messages_requeued: 0 })
   })
 
-  it('gives back what its function throws on, for another try, and then for good with the reason', async () => {
+  it('retries a message whose handler throws, and finally dead-letters it with the reason', async () => {
     const { name, queue } = queueOf('job')
     const told: unknown[] = []
     const twice = Promise.withResolvers<void>()
@@ -122,7 +122,7 @@ describe('a consumer', () => {
     expect(queue.deadLetters()).toMatchObject([{ detail: 'no paper', attempts: 2 }])
   })
 
-  it('lets a backoff function decide how long a message waits, or give it up at once', async () => {
+  it('lets a backoff function set the retry delay, or dead-letter the message at once', async () => {
     const { name, queue } = queueOf('later', 'hopeless')
     const asked: unknown[] = []
     const both = Promise.withResolvers<void>()
@@ -144,7 +144,7 @@ describe('a consumer', () => {
     ])
   })
 
-  it('reports a backoff function that returns no time, and retries the message all the same', async () => {
+  it('reports a backoff function that returns no valid delay, and retries the message anyway', async () => {
     const { name } = queueOf('job')
     const reported: string[] = []
     const retried = Promise.withResolvers<void>()
@@ -157,7 +157,7 @@ describe('a consumer', () => {
     expect(reported).toEqual(['no paper', expect.stringContaining('backoff must return seconds')])
   })
 
-  it('acknowledges a batch together, except for the messages that its function fails', async () => {
+  it('acknowledges a batch together, except for the messages that its handler fails', async () => {
     const { name, queue } = queueOf(1, 2, 3)
     const handled = Promise.withResolvers<unknown[]>()
     const consumer = client.consumeBatch<number>(
@@ -174,7 +174,7 @@ describe('a consumer', () => {
     expect(queue.deadLetters()).toMatchObject([{ detail: 'even' }])
   })
 
-  it('takes a message from a function that hangs, says why, and goes on with the next one', async () => {
+  it('takes a message away from a hung handler, says why, and continues with the next one', async () => {
     const { name, queue } = queueOf('hangs', 'next')
     const told: unknown[] = []
     const aborted: unknown[] = []
@@ -194,7 +194,7 @@ describe('a consumer', () => {
     expect(queue.deadLetters()).toMatchObject([{ detail, attempts: 2 }])
   })
 
-  it('stops by a signal, and at once when that has aborted before', async () => {
+  it('stops on an abort signal, and at once if the signal is already aborted', async () => {
     const { name, queue } = queueOf(1)
     const none = client.consume(name, () => expect.unreachable('it has stopped'), {
       signal: AbortSignal.abort(),
@@ -210,7 +210,7 @@ describe('a consumer', () => {
     expect(queue.statistics()).toMatchObject({ messages_acknowledged: 1 })
   })
 
-  it('waits for a queue that is not there yet, and says so', async () => {
+  it('waits for a queue that does not exist yet, and says so', async () => {
     const told = Promise.withResolvers<unknown>()
     const got = Promise.withResolvers<unknown>()
     const consumer = client.consume('later', ({ payload }) => got.resolve(payload), {
@@ -223,7 +223,7 @@ describe('a consumer', () => {
     await consumer.stop()
   })
 
-  it('goes on when the connection was lost, and acknowledges then what it did meanwhile', async () => {
+  it('continues after a lost connection, and then acknowledges what it handled in the meantime', async () => {
     const { name, queue } = queueOf('before')
     const proxy = createCuttingProxy()
     const url = `ws://127.0.0.1:${await proxy.wayTo(Number(new URL(node.url).port))}`

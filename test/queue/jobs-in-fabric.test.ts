@@ -25,7 +25,7 @@ async function setUp(nodes: number, more: SettingsInput = {}, monitored = false)
 }
 
 describe('a job in a fabric', () => {
-  it('is found at every node when each has a queue of its name', async () => {
+  it('is found on every node when each node has a queue of the same name', async () => {
     const { converge, node, queues, settle } = await setUp(2)
     for (const index of [0, 1]) queues(index).create('local')
     await converge()
@@ -38,7 +38,7 @@ describe('a job in a fabric', () => {
     expect(await settle(result)).toBe('at node 1')
   })
 
-  it('keeps its outcome, its waiters and what it waits for when its queue is merged', async () => {
+  it('keeps its outcome, waiters and dependencies when its queue is merged', async () => {
     const { cut, fabric, node, queues, settle } = await setUp(2)
     await cut()
     await fabric.call(0, 'queue_create', 'jobs')
@@ -56,7 +56,7 @@ describe('a job in a fabric', () => {
     expect(await settle(failureOf(ended))).toMatchObject({ reason: 'early' })
   })
 
-  it('stays blocked without an alarm, and also while the node of its dependency is cut off', async () => {
+  it('stays blocked without raising an alert, even while the node of its dependency is cut off', async () => {
     const { converge, cut, fabric, node, queues, settle } = await setUp(2, {}, true)
     queues(0).create('parts')
     queues(1).create('sums')
@@ -79,7 +79,7 @@ describe('a job in a fabric', () => {
     expect(await settle(result)).toEqual(['part'])
   })
 
-  it('ends as removed for its waiter and its handler when its queue is deleted', async () => {
+  it('is reported as removed to its waiter and its handler when its queue is deleted', async () => {
     const { fabric, node, queues, settle } = await setUp(1)
     queues(0).create('jobs')
     const { aborted, begun, handle } = hangingHandler()
@@ -92,7 +92,7 @@ describe('a job in a fabric', () => {
     expect(await settle(Promise.all([failure, aborted]))).toMatchObject([removed, removed])
   })
 
-  it('keeps its outcome for a limited time, and makes room for newer ones', async () => {
+  it('keeps its outcome for a limited time, or until newer outcomes need the room', async () => {
     const settings = { jobOutcomeSeconds: 20, jobOutcomesMax: 2, queuePreset: 'standard' } as const
     const { fabric, node, queues, settle } = await setUp(1, settings)
     const submit = (n: number) => settle(node(0).submit('new', n))

@@ -13,7 +13,7 @@ import { start, startPair, stopAll } from './job-nodes.ts'
 import { failureOf } from './jobs.ts'
 
 describe('jobs', () => {
-  it('are shown and cancelled on the command line', async () => {
+  it('can be shown and cancelled on the command line', async () => {
     const nodes = await startPair(() => ({}))
     onTestFinished(async () => void (await stopAll(nodes)))
     const [ada] = nodes
@@ -44,7 +44,7 @@ describe.runIf(isPostgresNeeded)('jobs in PostgreSQL', () => {
     await server.dispose()
   })
 
-  it('are submitted within a transaction of the program', async () => {
+  it('can be submitted within a transaction of the application', async () => {
     const [ada, bob] = nodes
     const pool = new Pool({ connectionString: server.url })
     const transaction = await pool.connect()
@@ -61,7 +61,7 @@ describe.runIf(isPostgresNeeded)('jobs in PostgreSQL', () => {
     expect([await job.result(), (await undone.status()).state]).toEqual([2, 'unknown'])
   })
 
-  it('are reported after an outage of the database, which explain and the doctor name meanwhile', async () => {
+  it('report their result after a database outage, which explain and the doctor show while it lasts', async () => {
     const [ada, bob] = nodes
     const result = (await ada.submit('of-ada', 5)).result()
     await server.stop()
@@ -82,7 +82,7 @@ describe.runIf(isPostgresNeeded)('jobs in PostgreSQL', () => {
     )
   })
 
-  it('are released by another node when those that took them have gone, which drops old outcomes', async () => {
+  it('are released by another node after the nodes that accepted them are gone, and that node drops old outcomes', async () => {
     const first = await nodes[0].submit('of-bob', 1)
     const { id } = await nodes[0].submit('of-bob', 2, { after: [first] })
     const old = [await nodes[0].submit('of-ada', 3), await nodes[0].submit('of-ada', 4)]

@@ -20,7 +20,7 @@ describe('jobs in memory', () => {
   jobPromises(() => nodes)
   describe('deliveries', () => deliveryPromises(() => nodes))
 
-  it('are open to the tokens that list their functions', async () => {
+  it('are accessible only to tokens that list the job functions', async () => {
     const node = await start('Cy', {
       authTokens: { sender: 's', submitter: 'j', worker: 'w' },
       tokenRights: {
@@ -60,7 +60,7 @@ describe('jobs in SQLite', () => {
   jobPromises(() => nodes)
   describe('deliveries', () => deliveryPromises(() => nodes))
 
-  it('outlive a restart of their node, with their outcomes and those who wait', async () => {
+  it('survive a restart of their node, along with their outcomes and waiters', async () => {
     const [ada, bob] = nodes
     await using client = await connectCluster({ seeds: [ada.url, bob.url] })
     const [early, late] = [await client.submit('of-bob', 1), await client.submit('of-ada', 2)]

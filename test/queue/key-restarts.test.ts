@@ -52,7 +52,7 @@ function restarter(config: Partial<QueueConfig> = {}) {
 }
 
 describe('a queue in a SQLite file', () => {
-  it('replaces messages in memory and on the disk, also after a restart', async () => {
+  it('replaces messages in memory and on disk, also after a restart', async () => {
     const start = restarter()
     const before = await start()
     await before.node.send('jobs', 'in memory', { replaceKey: 'a' })
@@ -70,7 +70,7 @@ describe('a queue in a SQLite file', () => {
     expect(queue.statistics().current_queue_size).toBe(0)
   })
 
-  it('counts a job once that is cancelled while the store replaces it', async () => {
+  it('counts a job once if it is cancelled while the store is replacing it', async () => {
     const start = restarter()
     const before = await start()
     const job = await before.node.submit('jobs', 1, { replaceKey: 'a', delaySeconds: 600 })
@@ -80,7 +80,7 @@ describe('a queue in a SQLite file', () => {
     expect(queue.statistics().current_queue_size).toBe(1)
   })
 
-  it('gives the last key its turn at once after a restart, and each message its payload', async () => {
+  it('gives the newest key its turn right after a restart, and each message its own payload', async () => {
     const start = restarter({ fair_share: true })
     const before = await start()
     await before.fill()
@@ -92,7 +92,7 @@ describe('a queue in a SQLite file', () => {
     expect([first, ...others]).toEqual(Array.from({ length: MANY }, (_, n) => long(n)))
   })
 
-  it('hands whole messages to operators and to other nodes, also those whose payload is on the disk only', async () => {
+  it('hands complete messages to operators and other nodes, even if their payload is only on disk', async () => {
     const { fill, node, queue } = await restarter({ fair_share: true })()
     await fill()
     const id = await node.send('jobs', long('last'), { fairKey: 'b' })

@@ -22,7 +22,7 @@ async function twoNodes(): Promise<TestFabric> {
 
 describe('a node as sender and consumer', () => {
   it.each([0, 1])(
-    'sends with options, and retries what its handler fails on: node %i',
+    'sends with options, and retries messages on which its handler fails: node %i',
     async (at) => {
       using fabric = await twoNodes()
       const node = fabric.node(at)
@@ -48,7 +48,7 @@ describe('a node as sender and consumer', () => {
     },
   )
 
-  it('finishes and acknowledges running handlers before it stops, and takes no more', async () => {
+  it('finishes and acknowledges running handlers before it stops, and accepts no more work', async () => {
     using fabric = await twoNodes()
     const node = fabric.node(1)
     const gate = Promise.withResolvers<void>()
@@ -70,7 +70,7 @@ describe('a node as sender and consumer', () => {
     await expect(node.send('mails', 'too late')).rejects.toThrow(ClientClosedError)
   })
 
-  it('takes no message with it when it stops while its consumer waits', async () => {
+  it('holds on to no message if it stops while its consumer is waiting', async () => {
     using fabric = await twoNodes()
     fabric.node(1).consume('mails', () => {})
     await fabric.advance(1_000)
@@ -81,7 +81,7 @@ describe('a node as sender and consumer', () => {
     expect(await fabric.settle(anywhere.queues.peek('mails'))).toMatchObject([{ attempts: 0 }])
   })
 
-  it('stops after 30 s although a handler hangs, and logs that', async () => {
+  it('stops after 30 s even if a handler hangs, and logs that', async () => {
     using fabric = await twoNodes()
     const consumer = fabric.node(1).consume('mails', () => new Promise(() => {}))
     await fabric.settle(fabric.node(1).send('mails', 'first'))
@@ -111,7 +111,7 @@ describe('a node as sender and consumer', () => {
   })
 })
 
-describe('the methods that manage queues', () => {
+describe('the queue management methods', () => {
   const ways: Record<string, (fabric: TestFabric) => Promise<QueueManagement>> = {
     'a client of another node': async (fabric) => (await fabric.client(1)).queues,
     'a node without queues': async (fabric) => fabric.node(1).anywhere.queues,
@@ -157,7 +157,7 @@ describe('the methods that manage queues', () => {
     await fabric.settle(story())
   })
 
-  it('send a scheduled payload, and name what a wrong schedule lacks', async () => {
+  it('send a scheduled payload, and say what an invalid schedule is missing', async () => {
     using fabric = await twoNodes()
     const node = fabric.node(0)
     const queues = node.queues as NonNullable<typeof node.queues>

@@ -44,8 +44,8 @@ async function setUp(nodes = 3, isStored = false) {
   return { call, consumed, fabric, holders, queues }
 }
 
-describe('queues that nodes make at the same moment', () => {
-  it('become one, and a consumer at any node gets what was sent at all', async () => {
+describe('queues that nodes create at the same moment', () => {
+  it('merge into one, and a consumer on any node gets what was sent to any of them', async () => {
     const { call, consumed, fabric, holders } = await setUp()
     const made = await fabric.settle(
       Promise.all([0, 1, 2].map((index) => fabric.call(index, 'queue_create', 'orders'))),
@@ -58,8 +58,8 @@ describe('queues that nodes make at the same moment', () => {
   })
 })
 
-describe('queues that arose while the network was cut', () => {
-  it('become one with all messages in order, dead letters, schedules, routes and the pause', async () => {
+describe('queues that were created during a partition', () => {
+  it('merge into one with all messages in order, and keep dead letters, schedules, routes and the paused state', async () => {
     const { call, consumed, fabric, holders, queues } = await setUp(2)
     fabric.partition([0], [1])
     expect(
@@ -122,7 +122,7 @@ async function setUpMove() {
 }
 
 describe('a queue whose messages are moved to another node', () => {
-  it('misses no publication meanwhile', async () => {
+  it('misses no publication during the move', async () => {
     const { call, fabric, held, isMoving, queues } = await setUpMove()
     await call(1, 'queue_route_topic', 'print.#', 'jobs')
     fabric.heal()
@@ -147,7 +147,7 @@ describe('a queue whose messages are moved to another node', () => {
 })
 
 describe('a queue that is deleted while its messages are moved to another node', () => {
-  it.for([0, 1])('is gone from both nodes: asked at node %i', async (asked) => {
+  it.for([0, 1])('is gone from both nodes if the request goes to node %i', async (asked) => {
     const { call, fabric, holders, isMoving } = await setUpMove()
     fabric.heal()
     expect(await fabric.until(isMoving, 60_000)).toBe(true)
@@ -160,7 +160,7 @@ describe('a queue that is deleted while its messages are moved to another node',
     expect(holders('jobs')).toEqual([1])
   })
 
-  it('can be made again at once by the program of its node', async () => {
+  it('can be recreated at once by the application on its node', async () => {
     const { fabric, holders, isMoving, queues } = await setUpMove()
     fabric.heal()
     expect(await fabric.until(isMoving, 60_000)).toBe(true)
@@ -173,8 +173,8 @@ describe('a queue that is deleted while its messages are moved to another node',
   })
 })
 
-describe('a queue whose node is away', () => {
-  it('stays listed, fails its senders by the name of the node, and is made again by force only', async () => {
+describe('a queue whose node is unreachable', () => {
+  it('stays listed, fails sends with the name of the node, and can be recreated only by force', async () => {
     const { call, fabric, queues } = await setUp()
     await call(0, 'queue_create', 'bills')
     fabric.partition([0], [1, 2])
@@ -214,7 +214,7 @@ describe('a queue whose node is away', () => {
     ])
   })
 
-  it('does not come back unnoticed when it was deleted meanwhile', async () => {
+  it('does not silently come back if it was deleted in the meantime', async () => {
     const { call, fabric, queues } = await setUp()
     await call(0, 'queue_create', 'bills')
     await call(0, 'queue_send', 'bills', 'old')
@@ -230,7 +230,7 @@ describe('a queue whose node is away', () => {
   })
 })
 
-describe('a queue that waits for the node of an older one', () => {
+describe('a queue that waits for the node of an older queue', () => {
   /**
    * Node 0 is lost after node 1 has moved one message to it, while node 1 is still waiting for a
    * consumer to acknowledge another.
@@ -258,7 +258,7 @@ describe('a queue that waits for the node of an older one', () => {
     return { ...made, held }
   }
 
-  it('is listed with the command that lets it deliver, which works at any node', async () => {
+  it('is listed with the command that lets it deliver, which works on any node', async () => {
     const { call, fabric, holders, queues } = await setUpHeld()
     const command = `mpreg queue create --force jobs --url ${fabric.url(1)}`
     expect(await call(2, 'queue_list')).toMatchObject([
@@ -275,7 +275,7 @@ describe('a queue that waits for the node of an older one', () => {
     expect(queues(0).get('jobs')?.statistics().current_queue_size).toBe(3)
   })
 
-  it('leaves the name to the older one when its last message is acknowledged', async () => {
+  it('leaves the name to the older queue when its last message is acknowledged', async () => {
     const { call, fabric, held, holders } = await setUpHeld()
     await call(1, 'queue_ack', 'jobs', held?.message_id)
     expect(await fabric.until(() => holders('jobs').length === 1, 10_000)).toBe(true)
@@ -294,7 +294,7 @@ describe('a queue that waits for the node of an older one', () => {
     expect(await call(1, 'queue_list')).toEqual([])
   })
 
-  it('delivers by itself after two minutes', async () => {
+  it('resumes delivering on its own after two minutes', async () => {
     const { call, fabric } = await setUpHeld()
     await fabric.advance(120_000)
     expect(await call(2, 'queue_send', 'jobs', 'new')).toMatchObject({ success: true })
@@ -330,7 +330,7 @@ describe('a message that a stored queue accepts just before its node is lost', (
     return { ...scene, first, send: (id: string) => fabric.settle(send(id)) }
   }
 
-  it('is not repeated to another queue of the name, which takes other messages', async () => {
+  it('is not resent to another queue of the same name, which still accepts other messages', async () => {
     const { consumed, fabric, first, holders, send } = await setUpUnanswered()
     const unknown = { success: false, error_message: expect.stringContaining('not known whether') }
     expect(first).toMatchObject(unknown)
@@ -344,7 +344,7 @@ describe('a message that a stored queue accepts just before its node is lost', (
     expect(await consumed(0, 'jobs')).toEqual([])
   })
 
-  it('goes to the other queue when the node stays away for two minutes', async () => {
+  it('goes to the other queue if the node stays unreachable for two minutes', async () => {
     const { consumed, fabric, send } = await setUpUnanswered()
     await fabric.advance(120_000)
     expect(await send('m-1')).toMatchObject({ success: true })
@@ -352,8 +352,8 @@ describe('a message that a stored queue accepts just before its node is lost', (
   })
 })
 
-describe('subscriptions of a program to the queue of its node', () => {
-  it('follow the queue to another node, until the program ends them', async () => {
+describe("an application's subscriptions to a queue on its node", () => {
+  it('follow the queue to another node, until the application ends them', async () => {
     const { call, fabric, holders, queues } = await setUp(2)
     fabric.partition([0], [1])
     await fabric.advance(60_000)
@@ -379,8 +379,8 @@ describe('subscriptions of a program to the queue of its node', () => {
   })
 })
 
-describe('queues that nodes have on purpose', () => {
-  it('are reported beside one that was made for the whole cluster, until they are merged', async () => {
+describe('queues that are deliberately local to a node', () => {
+  it('are reported if a cluster-wide queue has the same name, until they are merged', async () => {
     const { call, fabric, holders, queues } = await setUp()
     const divided = () =>
       fabric.live.flatMap((index) => fabric.node(index).diagnosis().divided_queues ?? [])
@@ -397,7 +397,7 @@ describe('queues that nodes have on purpose', () => {
     expect(divided()).toEqual([])
   })
 
-  it('stay apart', async () => {
+  it('stay separate', async () => {
     const { call, fabric, holders, queues } = await setUp()
     queues(0).create('own')
     await fabric.settle(fabric.call(1, 'queue_create', 'own', null, null, true))

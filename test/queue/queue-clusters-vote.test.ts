@@ -35,7 +35,7 @@ async function setUp() {
 }
 
 describe('a message for three clusters', () => {
-  it('is delivered once to each that agrees, whichever node has the queue', async () => {
+  it('is delivered once to each cluster that agrees, whichever node has the queue', async () => {
     const { fabric, queues, waiting } = await setUp()
     const result = await fabric.settle(
       queues(2).sendToClusters('prices', { eur: 1 }, { clusters: CLUSTERS, quorum: 1 }),
@@ -53,7 +53,7 @@ describe('a message for three clusters', () => {
     })
   })
 
-  it('is asked for by any node, also one without the queue', async () => {
+  it('can be sent from any node, even one without the queue', async () => {
     const { fabric, queues, waiting } = await setUp()
     expect(
       await fabric.settle(queues(0).sendToClusters('prices', 1, { clusters: CLUSTERS, quorum: 1 })),
@@ -65,7 +65,7 @@ describe('a message for three clusters', () => {
     expect(waiting()).toEqual([2, 2, 2])
   })
 
-  it('is sent nowhere when two do not agree: one is full, and a program of the other one says no', async () => {
+  it('is delivered nowhere if two clusters disagree, one because it is full and one because its application votes no', async () => {
     const { fabric, queues, waiting } = await setUp()
     for (let n = 0; n < 10; n++) queues(1).send('prices', 'old', n)
     const end = queues(3).decideVotes(({ cluster, topic }) =>
@@ -96,7 +96,7 @@ describe('a message for three clusters', () => {
     expect(await send()).toMatchObject({ success: true, delivered_clusters: ['oslo', 'rome'] })
   })
 
-  it('does without a cluster that is cut off if the others are enough, and otherwise names it', async () => {
+  it('proceeds without a cluster that is cut off if the others suffice, and otherwise names that cluster', async () => {
     const { fabric, queues, sever, waiting } = await setUp()
     sever('oslo', 'rome')
     const send = (quorum: number) =>

@@ -25,7 +25,7 @@ describe('queues of two clusters on real sockets', () => {
   })
   afterAll(() => fabric.close())
 
-  it('take hundreds of messages of a client of the other, each once and in order, and push them back to a subscriber there', async () => {
+  it('accept hundreds of messages from a client of the other cluster, once each and in order, and push them back to a subscriber there', async () => {
     const client = await connect(shop.url)
     const sends = Array.from({ length: 300 }, (_, n) =>
       client.call('queue_send', 'payments', { n }),
@@ -58,7 +58,7 @@ describe('queues of two clusters on real sockets', () => {
     await client.close()
   })
 
-  it('are worked with from the command line, wherever they are', async () => {
+  it('can be used from the command line, wherever they are', async () => {
     const env = { MPREG_URL: shop.url }
     const run = async (...args: string[]) => {
       const { code, stderr, stdout } = await mpreg(['queue', ...args], env)
@@ -125,7 +125,7 @@ describe('queues of two clusters on real sockets', () => {
 })
 
 describe('a message for three clusters on real sockets', () => {
-  it('is voted on and delivered from the command line; a cluster that has died is named', async () => {
+  it('is voted on and delivered from the command line, which names a cluster that has died', async () => {
     await using fabric = await createSocketFabric({
       nodes: clusters({ lyon: 1, oslo: 1, rome: 1 }),
       settings: { enableDefaultQueue: true },

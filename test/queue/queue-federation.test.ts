@@ -32,8 +32,8 @@ async function setUp(
   return { ...federation, queues, federated, waiting, heard }
 }
 
-describe('a message for a queue elsewhere', () => {
-  it('is enqueued once in the cluster of the queue, past a cluster in between, as it was written', async () => {
+describe('a message for a remote queue', () => {
+  it('is enqueued once and unchanged in the cluster of the queue, through a transit cluster', async () => {
     const { fabric, federated, heard, queues, waiting } = await setUp(
       { east: 1, middle: 1, west: 2 },
       [
@@ -66,7 +66,7 @@ describe('a message for a queue elsewhere', () => {
     expect([0, 1, 2].map((index) => queues(index).list().length)).toEqual([0, 0, 0])
   })
 
-  it('reaches another node of the own cluster', async () => {
+  it('reaches another node of the same cluster', async () => {
     const { fabric, heard, queues, waiting } = await setUp({ east: 3 })
     queues(2).create('jobs')
     await heard(1, 1)
@@ -77,7 +77,7 @@ describe('a message for a queue elsewhere', () => {
     expect(waiting(2, 'jobs')).toBe(1)
   })
 
-  it('is refused by the queue itself, and that counts as a failure', async () => {
+  it('counts as a failure if the queue itself refuses it', async () => {
     const { fabric, federated, heard, queues } = await setUp({ east: 1, west: 1 }, [
       ['east', 'west'],
     ])
@@ -93,7 +93,7 @@ describe('a message for a queue elsewhere', () => {
     expect(federated(0)).toMatchObject({ successful_deliveries: 1, failed_deliveries: 1 })
   })
 
-  it('fails with a reason where it can not go', async () => {
+  it('fails with a reason if it cannot be delivered', async () => {
     const { fabric, queues } = await setUp({ east: 1, west: 1 }, [['east', 'west']])
     expect(await fabric.settle(queues(0).sendAnywhere('nowhere', 1))).toMatchObject({
       success: false,
@@ -114,7 +114,7 @@ describe('a message for a queue elsewhere', () => {
     expect(queues(1).list()).toEqual([])
   })
 
-  it('is sent again when the acknowledgement is lost, and enqueued no second time', async () => {
+  it('is resent if the acknowledgement is lost, but not enqueued twice', async () => {
     const { fabric, federated, heard, queues, waiting } = await setUp({ east: 1, west: 1 }, [
       ['east', 'west'],
     ])
@@ -133,7 +133,7 @@ describe('a message for a queue elsewhere', () => {
     expect(waiting(1, 'jobs')).toBe(1)
   })
 
-  it('goes to another node with the queue when the first one dies under it', async () => {
+  it('goes to another node with the queue if the first one dies during the send', async () => {
     const { fabric, federated, heard, queues, waiting } = await setUp({ east: 1, west: 2 }, [
       ['east', 'west'],
     ])
@@ -151,7 +151,7 @@ describe('a message for a queue elsewhere', () => {
     expect(waiting(2, 'jobs')).toBe(1)
   })
 
-  it('is given up after its retries', async () => {
+  it('is abandoned after its retries', async () => {
     const { fabric, heard, queues } = await setUp({ east: 1, west: 1 }, [['east', 'west']])
     queues(1).create('jobs')
     await heard(0, 1)
@@ -164,8 +164,8 @@ describe('a message for a queue elsewhere', () => {
   })
 })
 
-describe('a node whose preset makes queues by itself', () => {
-  it('does so for a message of its own that nobody else has a queue for, and for no message of others', async () => {
+describe('a node whose preset creates queues automatically', () => {
+  it('creates one for its own message if no other node has the queue, but never for messages from other nodes', async () => {
     const { fabric, queues } = await setUp({ east: 1, west: 1 }, [['east', 'west']], {
       settings: { enableDefaultQueue: true, queuePreset: 'standard' },
     })
@@ -183,7 +183,7 @@ describe('a node whose preset makes queues by itself', () => {
 })
 
 describe('an announced queue', () => {
-  it('is known everywhere after five minutes, and gone at once when it is', async () => {
+  it('is still known everywhere after five minutes, and disappears as soon as it is deleted', async () => {
     const { fabric, heard, queues } = await setUp({ east: 1, west: 2 }, [['east', 'west']])
     queues(2).create('lasting', { queue_type: 'priority', max_size: 7 })
     await heard(0, 1)
@@ -207,7 +207,7 @@ describe('an announced queue', () => {
     expect(await fabric.until(() => queues(0).discover().length === 0, 2_000)).toBe(true)
   })
 
-  it('says how it is', async () => {
+  it('reports its health', async () => {
     const { fabric, heard, queues } = await setUp({ east: 2 })
     queues(1).create('filling', { max_size: 10 })
     await heard(0, 1)
@@ -223,8 +223,8 @@ describe('an announced queue', () => {
   })
 })
 
-describe('a subscription to queues wherever they are', () => {
-  it('is told to a node once, and hands over each message once, until it ends', async () => {
+describe('a subscription to queues on any node', () => {
+  it('is sent to each node once, and delivers each message once until it ends', async () => {
     const { fabric, federated, heard, queues } = await setUp({ east: 1, west: 1 }, [
       ['east', 'west'],
     ])
@@ -273,7 +273,7 @@ describe('a subscription to queues wherever they are', () => {
     expect(queues(1).get('ev1')?.statistics().current_queue_size).toBe(1)
   })
 
-  it('gets a message again that its subscriber failed on', async () => {
+  it('redelivers a message on which its subscriber failed', async () => {
     const { fabric, heard, queues } = await setUp({ east: 1, west: 1 }, [['east', 'west']])
     queues(1).create('ev')
     await heard(0, 1)
@@ -296,7 +296,7 @@ describe('a subscription to queues wherever they are', () => {
     })
   })
 
-  it('ends with its node: messages wait for others', async () => {
+  it('ends with its node, and messages then wait for other subscribers', async () => {
     const { fabric, federated, heard, queues, waiting } = await setUp({ east: 1, west: 1 }, [
       ['east', 'west'],
     ])
@@ -312,7 +312,7 @@ describe('a subscription to queues wherever they are', () => {
     expect(waiting(1, 'ev')).toBe(1)
   })
 
-  it('that dies with a message in hand loses none', async () => {
+  it('loses no message if its node dies while handling one', async () => {
     const { fabric, heard, queues, waiting } = await setUp({ east: 1, west: 1 }, [['east', 'west']])
     queues(1).create('ev')
     await heard(0, 1)
@@ -329,7 +329,7 @@ describe('a subscription to queues wherever they are', () => {
     expect(await fabric.until(() => waiting(1, 'ev') === 1, 180_000)).toBe(true)
   })
 
-  it('is told again to a node that comes back without it', async () => {
+  it('is sent again to a node that restarts without it', async () => {
     const { fabric, federated, heard, queues } = await setUp({ east: 1, west: 1 }, [
       ['east', 'west'],
     ])
@@ -351,7 +351,7 @@ describe('a subscription to queues wherever they are', () => {
   })
 })
 
-describe('the functions of a node', () => {
+describe('the queue functions of a node', () => {
   it('work on queues of other nodes and clusters', async () => {
     const { fabric, heard, queues } = await setUp({ east: 2, west: 1 }, [['east', 'west']])
     queues(1).create('near')
@@ -387,7 +387,7 @@ describe('the functions of a node', () => {
     ])
   })
 
-  it('have publications of other nodes enqueued', async () => {
+  it('enqueue publications from other nodes', async () => {
     const { fabric, queues, waiting } = await setUp({ east: 2 })
     queues(1).create('audit')
     queues(1).routeTopic('user.#', 'audit')

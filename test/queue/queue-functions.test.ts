@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Client, connect, RawJson } from '../../src/client-node.ts'
 import { createNode, type Node } from '../../src/node/index.ts'
 
-describe('a client without a library for queues', () => {
+describe('a client without a queue library', () => {
   let node: Node
   let client: Client
   const call = <T = Record<string, unknown>>(fun: string, kwargs: Record<string, unknown>) =>
@@ -25,7 +25,7 @@ describe('a client without a library for queues', () => {
     await node.stop()
   })
 
-  it('makes a queue, sends, receives and acknowledges, and no digit is lost', async () => {
+  it('creates a queue, sends, receives and acknowledges, without losing a digit', async () => {
     expect(
       await call('queue_create', { queue_name: 'orders', config: { max_retries: 1 } }),
     ).toMatchObject({
@@ -58,7 +58,7 @@ describe('a client without a library for queues', () => {
     ).toEqual({ acknowledged: false })
   })
 
-  it('may write numbers of options with a fraction, as Python does', async () => {
+  it('may write numeric options as floats, as Python does', async () => {
     await call('queue_create', {
       queue_name: 'ranked',
       config: new RawJson('{"queue_type":"priority","message_ttl_seconds":60.0}'),
@@ -88,7 +88,7 @@ describe('a client without a library for queues', () => {
     expect(await waiting).toMatchObject([{ payload: 'late', attempt: 1 }])
   })
 
-  it('waits no longer once its connection has ended', async () => {
+  it('stops waiting once its connection has closed', async () => {
     await call('queue_create', { queue_name: 'left' })
     const waiting = () => node.queues?.get('left')?.statistics().waiting_receivers
     const other = await connect(node.url)
@@ -102,7 +102,7 @@ describe('a client without a library for queues', () => {
     await call('queue_delete', { queue_name: 'left' })
   })
 
-  it('gets more time for a message, and reports how far its work is', async () => {
+  it('extends the time for a message, and reports its progress', async () => {
     await call('queue_create', { queue_name: 'films' })
     await call('queue_send', { queue_name: 'films', payload: 1 })
     const [{ message_id } = { message_id: '' }] = await call<Received>('queue_receive', {
@@ -136,7 +136,7 @@ describe('a client without a library for queues', () => {
     expect(await call('queue_info', { queue_name: 'films' })).toMatchObject({ progress: [] })
   })
 
-  it('gives messages up, and brings them back', async () => {
+  it('dead-letters messages, and redrives them', async () => {
     await call('queue_create', { queue_name: 'letters', config: { max_retries: 0 } })
     await call('queue_send', { queue_name: 'letters', payload: 1 })
     const [{ message_id } = { message_id: '' }] = await call<Received>('queue_receive', {
@@ -167,7 +167,7 @@ describe('a client without a library for queues', () => {
     })
   })
 
-  it('pauses a queue, looks into it and empties it', async () => {
+  it('pauses, inspects and purges a queue', async () => {
     const where = { node_id: node.url, cluster_id: 'default-cluster' }
     const queue_name = 'halted'
     await call('queue_create', { queue_name })
@@ -185,7 +185,7 @@ describe('a client without a library for queues', () => {
     expect(await call('queue_resume', { queue_name })).toEqual({ paused: false, ...where })
   })
 
-  it('has messages sent again and again', async () => {
+  it('schedules recurring messages', async () => {
     const queue_name = 'clock'
     await call('queue_create', { queue_name })
     const ticks = {
@@ -244,7 +244,7 @@ describe('a client without a library for queues', () => {
     ).toEqual({ unrouted: true })
   })
 
-  it('is told what is wrong', async () => {
+  it('gets helpful errors', async () => {
     await call('queue_create', { queue_name: 'invoices' })
     await expect(call('queue_info', { queue_name: 'none' })).rejects.toMatchObject({
       details: expect.stringContaining(
@@ -290,10 +290,13 @@ describe('a client without a library for queues', () => {
     ])
   })
 
-  it.each(['queue_peek', 'queue_dead_letters'])('of 0 lists nothing: %s', async (fun) => {
-    await call('queue_create', { queue_name: 'numbers' })
-    expect(await call(fun, { queue_name: 'numbers', limit: 0 })).toEqual([])
-  })
+  it.each(['queue_peek', 'queue_dead_letters'])(
+    'gets an empty list with a limit of 0: %s',
+    async (fun) => {
+      await call('queue_create', { queue_name: 'numbers' })
+      expect(await call(fun, { queue_name: 'numbers', limit: 0 })).toEqual([])
+    },
+  )
 
   it('may give a wait or a delay that has just passed, which counts as none', async () => {
     const queue = { queue_name: 'overdue' }
@@ -311,7 +314,7 @@ describe('a client without a library for queues', () => {
     ['queue_dead_letters', { limit: -1 }],
     ['queue_dead_letters', { max_bytes: 0 }],
     ['queue_extend', { message_id: 'm', seconds: -1 }],
-  ])('is refused by %s when it gives %o', async (fun, kwargs) => {
+  ])('is refused by %s if it passes %o', async (fun, kwargs) => {
     await call('queue_create', { queue_name: 'numbers' })
     const [[what, given] = []] = Object.entries(kwargs).reverse()
     await expect(call(fun, { queue_name: 'numbers', ...kwargs })).rejects.toMatchObject({

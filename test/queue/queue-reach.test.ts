@@ -25,8 +25,8 @@ async function setUp(
   return { ...federation, queues, heard }
 }
 
-describe('a queue of a node without a link to this one', () => {
-  it('gets messages that run out of hops on their way', async () => {
+describe('a queue on a node that has no direct link to this one', () => {
+  it('receives messages even if they run out of hops on the way', async () => {
     const { fabric, heard, queues } = await setUp({ east: 30 }, [], {
       settings: { enableDefaultQueue: true, fabricRoutingMaxHops: 1 },
     })
@@ -42,7 +42,7 @@ describe('a queue of a node without a link to this one', () => {
 })
 
 describe('a queue whose node has failed', () => {
-  it('is not chosen, and whoever asks is told why', async () => {
+  it('is not chosen, and callers are told why', async () => {
     const { fabric, heard, queues } = await setUp({ east: 3 })
     queues(1).create('jobs')
     await heard(0, 1)
@@ -77,7 +77,7 @@ describe('a queue whose node has failed', () => {
     expect(queues(0).list()).toEqual([])
   })
 
-  it('is passed over for another one of its name', async () => {
+  it('is passed over for another queue of the same name', async () => {
     const { fabric, heard, queues } = await setUp({ east: 3 })
     for (const index of [1, 2]) queues(index).create('jobs')
     await heard(0, 2)
@@ -92,7 +92,7 @@ describe('a queue whose node has failed', () => {
     expect(queues(2).get('jobs')?.statistics().current_queue_size).toBe(1)
   })
 
-  it('is said to be so, too, before it is known', async () => {
+  it('is reported as unreachable even before the failure is known', async () => {
     const { fabric, heard, queues, sever } = await setUp({ east: 1, middle: 1, west: 1 }, [
       ['east', 'middle'],
       ['middle', 'west'],
@@ -108,8 +108,8 @@ describe('a queue whose node has failed', () => {
   })
 })
 
-describe('what makes, ends and redrives queues', () => {
-  it('stays in the own cluster unless another one is named, and says which node did it', async () => {
+describe('creating, deleting and redriving queues', () => {
+  it('stays within the local cluster unless another is named, and reports which node did it', async () => {
     const { fabric, heard, queues } = await setUp({ east: 2, west: 1 }, [['east', 'west']])
     queues(1).create('orders')
     queues(2).create('orders')
@@ -160,7 +160,7 @@ describe('what makes, ends and redrives queues', () => {
     })
   })
 
-  it('is not done in another cluster because the own one has no node for it', async () => {
+  it('does not move to another cluster just because no local node can do it', async () => {
     const { fabric, queues } = await setUp({ east: 2, west: 1 }, [['east', 'west']], {
       settings: {},
       settingsOf: (cluster) => ({ enableDefaultQueue: cluster === 'west' }),

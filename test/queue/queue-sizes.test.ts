@@ -53,7 +53,7 @@ describe('large messages', () => {
   const call = (client: Client, fun: string, kwargs: object) =>
     client.callWith({ kwargs: { queue_name: 'big', ...kwargs } }, fun) as Promise<unknown>
 
-  it('come in as many as fit, through the node asked, too; what does not fit is not touched', async () => {
+  it('are returned in batches that fit, even through another node, and those that do not fit are left untouched', async () => {
     for (let i = 0; i < 5; i++) queuesOf(keeper).send('big', 't', 'x'.repeat(200 * KIB))
     const first = (await using(other, (client) =>
       call(client, 'queue_receive', { max_messages: 5 }),

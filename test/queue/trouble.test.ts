@@ -24,7 +24,7 @@ async function setUp(nodes: number | ReturnType<typeof clusters> = 3) {
 }
 
 describe('a queue', () => {
-  it('whose consumer hangs has a problem that names it, until another one works', async () => {
+  it('whose consumer hangs has a problem that names the consumer, until another consumer works', async () => {
     const { fabric, problems } = await setUp()
     const client = await fabric.client(1)
     const hanging = new AbortController()
@@ -47,7 +47,7 @@ describe('a queue', () => {
     expect(problems()).toEqual([])
   })
 
-  it('of which every message fails has a problem with their error, until its dead letters are handled', async () => {
+  it('whose messages all fail has a problem that shows their error, until its dead letters are handled', async () => {
     const { fabric, problems } = await setUp()
     const client = await fabric.client(1)
     let isMended = false
@@ -97,7 +97,7 @@ describe('a queue', () => {
   it.each([
     ['its cluster', clusters({ oak: 3 })],
     ['another cluster', clusters({ oak: 1, elm: 2 })],
-  ])('is known in %s to be on a node that was forgotten', async (_where, nodes) => {
+  ])('is still known in %s to be on a node that has been forgotten', async (_where, nodes) => {
     const { fabric } = await setUp(nodes)
     expect(fabric.node(2).explain.queue('mails')).toMatchObject({ verdict: 'remote' })
     fabric.crash(0)
@@ -108,7 +108,7 @@ describe('a queue', () => {
     })
   })
 
-  it('says at other nodes that it is paused, or that its messages fail', async () => {
+  it('is shown on other nodes as paused, or as having failing messages', async () => {
     const { fabric } = await setUp()
     const listed = () => fabric.call(2, 'queue_list') as Promise<{ trouble: string | null }[]>
     expect(await listed()).toMatchObject([{ trouble: null, health: 'healthy' }])

@@ -55,7 +55,7 @@ afterAll(async () => {
 })
 
 describe('three nodes', () => {
-  it('serve the program of a node that is no member, without a connection of its own', async () => {
+  it('serve the application on a non-member node, without a separate connection', async () => {
     const settings = { port: 0, logLevel: 'CRITICAL', monitoringEnabled: false } as const
     const guest = await createNode({ ...settings, peers: urls })
     onTestFinished(() => guest.stop())
@@ -69,7 +69,7 @@ describe('three nodes', () => {
     await coordination.delete('guest/led')
   })
 
-  it('have the same settings, and change one only where it was not changed by others', async () => {
+  it('share the same settings, and change one only if no other caller has changed it', async () => {
     const first = await at(0).set('shop/limit', 100)
     expect(first).toBeGreaterThan(0)
     expect(await at(1).get('shop/limit')).toEqual({
@@ -86,7 +86,7 @@ describe('three nodes', () => {
     expect(await at(0).get('shop/limit')).toBeUndefined()
   })
 
-  it('change several settings together, or none of them', async () => {
+  it('change several settings atomically', async () => {
     const first = (await at(0).write({ set: { 'pair/a': 1, 'pair/b': null } })) as number
     const client = await connect(urls[1] as string)
     const { coordination } = client
@@ -108,7 +108,7 @@ describe('three nodes', () => {
     await client.close()
   })
 
-  it('list settings that do not fit into one answer, also to clients that know no pages', async () => {
+  it('list settings that do not fit into one answer, even for clients without pagination', async () => {
     const keys = ['large/a', 'large/b', 'large/c']
     for (const key of keys) await at(0).set(key, key.repeat(40_000))
     const client = await connect(urls[1] as string)
@@ -149,7 +149,7 @@ describe('three nodes', () => {
     await client.close()
   })
 
-  it('show all changes to whoever watches, in order', async () => {
+  it('show all changes to watchers, in order', async () => {
     const seen: unknown[] = []
     const from = (await at(0).set('watched/a', 1)) as number
     for (const value of [2, 3]) await at(1).set('watched/a', value)
@@ -159,7 +159,7 @@ describe('three nodes', () => {
     expect(seen).toEqual([1, 2, 3, null])
   })
 
-  it('give a lock to one program at a time, each with a greater token', async () => {
+  it('grant a lock to one application at a time, each with a greater token', async () => {
     const first = await at(0).lock('nightly')
     const second = at(1).lock('nightly')
     await expect(at(2).lock('nightly', { timeoutMs: 100, leaseSeconds: 1 })).rejects.toThrow(
@@ -172,7 +172,7 @@ describe('three nodes', () => {
     await release()
   })
 
-  it('let one program lead, and another one when it stops', async () => {
+  it('let one application lead, and another one when the first stops', async () => {
     const events: string[] = []
     let began = () => {}
     const second = new Promise<void>((resolve) => {
@@ -195,7 +195,7 @@ describe('three nodes', () => {
     expect(events).toEqual(['0 begins', '0 ends', '1 begins', '1 ends'])
   })
 
-  it('show in their metrics who leads, and how many settings there are', async () => {
+  it('show the leader and the number of settings in their metrics', async () => {
     await at(0).set('counted', 1)
     const { values } = await at(0)
       .list()
@@ -217,7 +217,7 @@ describe('three nodes', () => {
     expect(sum('mpreg_coordination_keys')).toBe(3 * values)
   })
 
-  it('go on with the settings when the leader stops, and when it is back', async () => {
+  it('keep the settings when the leader stops, and when it returns', async () => {
     const client = await connect(urls[0] as string)
     const leading = await leader(client)
     await client.close()
@@ -230,8 +230,8 @@ describe('three nodes', () => {
   })
 })
 
-describe('a node whose fellow members are away', () => {
-  it('answers soon to who waits for a lock only for a while, however patient its client is', async () => {
+describe('a node whose fellow members are unreachable', () => {
+  it('fails a lock request with a short timeout promptly, however long the timeout of the client is', async () => {
     const members = (await freePorts(3)).map((port) => `ws://127.0.0.1:${port}`)
     const [url = ''] = members
     const node = await createNode({

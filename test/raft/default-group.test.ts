@@ -71,15 +71,15 @@ afterAll(async () => {
   rmSync(directory, { recursive: true })
 })
 
-describe('programs with one state', () => {
-  it('apply each command once, and get what it has led to', async () => {
+describe('applications with a replicated state', () => {
+  it('apply each command once, and get its result', async () => {
     expect(await atLeader(groups, (group) => group.propose({ key: 'a', value: 1 }))).toBeUndefined()
     expect(await atLeader(groups, (group) => group.propose({ key: 'a', value: 2 }))).toBe(1)
     await waitUntil('the state on all members', () => states.every((state) => state.get('a') === 2))
     await atLeader(groups, (group) => group.read())
   })
 
-  it('learn who leads, and that the others can change nothing', async () => {
+  it('learn which node leads, and that the others cannot make changes', async () => {
     const leader = await leading()
     const other = groups[(leader + 1) % 3] as RaftGroup<SetCommand, unknown>
     await waitUntil('a known leader', () => other.leader !== undefined)
@@ -89,7 +89,7 @@ describe('programs with one state', () => {
     await expect(other.read()).rejects.toThrow(`${urls[leader]} leads, not this node`)
   })
 
-  it('get the error of a command that their function refuses, and a command that JSON can not carry is never sent', async () => {
+  it('get the error if their function rejects a command, and never send a command that JSON cannot represent', async () => {
     await expect(
       atLeader(groups, (leader) => leader.propose({ key: '', value: 1 })),
     ).rejects.toThrow('a key is missing')
@@ -117,7 +117,7 @@ describe('programs with one state', () => {
     })
   })
 
-  it('go on when the leader stops, and have the whole state again after a restart', async () => {
+  it('continue when the leader stops, and recover the whole state after a restart', async () => {
     const leader = await leading()
     const changes: unknown[] = []
     const others = [0, 1, 2].filter((index) => index !== leader)

@@ -6,7 +6,7 @@ import { SimulatedGroup } from './simulated-group.ts'
 const SEEDS = 12
 
 describe('a group under faults', () => {
-  it('has one leader a term, loses nothing that was committed, answers as one register would, and gives a lock to one at a time', async () => {
+  it('has one leader per term, loses nothing that was committed, is linearizable, and grants a lock to one holder at a time', async () => {
     const found: object[] = []
     for (let seed = 0; seed < SEEDS; seed++) {
       const faults = await faultsOf(seed)
@@ -16,8 +16,8 @@ describe('a group under faults', () => {
   })
 })
 
-describe('a leader at rest', () => {
-  it.each([0, 1])('wakes up for heartbeats only, with %i members away', async (away) => {
+describe('an idle leader', () => {
+  it.each([0, 1])('wakes up only for heartbeats, with %i members down', async (away) => {
     const group = new SimulatedGroup({ seed: 1 })
     await group.advance(3_000)
     const leader = group.leader()

@@ -31,9 +31,9 @@ async function answered<T>(group: SimulatedGroup, answer: Promise<T>): Promise<T
 const write = (key: string) =>
   JSON.stringify([{ op: 'write', id: key, expected: [], writes: [{ key, value: '1' }] }])
 
-describe('a group with the times of the Python implementation', () => {
+describe('a group with the timeouts of the Python implementation', () => {
   it.each([3, 5, 7, 9, 11, 13, 15])(
-    'elects one leader of %i members, and all get the same log',
+    'elects one leader among %i members, and all get the same log',
     async (size) => {
       const { clients, group } = await startGroup(size)
       for (let number = 0; number < 20; number++) {
@@ -49,7 +49,7 @@ describe('a group with the times of the Python implementation', () => {
     },
   )
 
-  it('never reports success for a command that another leader has overwritten, and nobody applies it', async () => {
+  it('never reports success for a command that another leader has overwritten, and no member applies it', async () => {
     const { clients, group, leader } = await startGroup(3)
     leader.island = 1
     const lost = leader.raft
@@ -66,7 +66,7 @@ describe('a group with the times of the Python implementation', () => {
     expect(group.faults).toEqual([])
   })
 
-  it('has a new leader within two seconds when the old one is cut off, which resigns within one', async () => {
+  it('has a new leader within two seconds when the old one is cut off, and the old one resigns within one second', async () => {
     const { group, leader } = await startGroup(3)
     const before = leader.member?.commitIndex
     leader.island = 1

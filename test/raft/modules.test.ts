@@ -20,7 +20,7 @@ await node.stop()
 console.log(loaded.map((url) => url.split('/src/systems/coordination/')[1]).filter((file) => file !== undefined).sort().join('\\n'))
 `
 
-it('a node without a coordination group loads only what declares it', () => {
+it('a node without a coordination group loads only the declarations of the system', () => {
   const printed = execFileSync(process.execPath, ['--input-type=module', '--eval', PROGRAM], {
     encoding: 'utf8',
   })

@@ -65,8 +65,8 @@ const STATE = {
   ],
 }
 
-describe('a log that an earlier release has stored', () => {
-  it('is there with its term, vote, members, snapshot and entries, and goes on after that', async () => {
+describe('a log stored by an earlier release', () => {
+  it('is loaded with its term, vote, members, snapshot and entries, and can be continued', async () => {
     const store = coordination(open())
     expect(await store.load()).toMatchObject(STATE)
     await store.write({
@@ -81,7 +81,7 @@ describe('a log that an earlier release has stored', () => {
     expect(await coordination(open()).load()).toMatchObject({ ...STATE, term: 4, votedFor: SELF })
   })
 
-  it('of the default group is there as a whole, for members of the Python implementation', async () => {
+  it('of the default group is kept in full, for members of the Python implementation', async () => {
     const stored = await new MemberStore(open(), 'default', silentLog, FORM).load()
     expect(stored).toMatchObject({
       id: 'ws://127.0.0.1:7401',
@@ -99,7 +99,7 @@ describe('a log that an earlier release has stored', () => {
     ])
   })
 
-  it('is refused by that release from then on, and so is the database of a group that began later', async () => {
+  it('is refused by that release from then on, as is the database of a group that was founded later', async () => {
     const storage = open()
     await expect(earlier(storage).load()).resolves.toMatchObject(STATE)
     await coordination(storage).load()
@@ -115,7 +115,7 @@ describe('a log that an earlier release has stored', () => {
     await expect(earlier(fresh).load()).rejects.toThrow('start a newer release')
   })
 
-  it('is whole wherever the node was killed while it moved, and never there for both releases', async () => {
+  it('is complete wherever the node was killed during the migration, and is never usable by both releases', async () => {
     for (let calls = 0, isMoved = false; !isMoved; calls++) {
       await close()
       for (const file of readdirSync(directory)) rmSync(join(directory, file))
@@ -139,7 +139,7 @@ describe('a log that an earlier release has stored', () => {
     }
   })
 
-  it('is not the one of a copy that is restored', async () => {
+  it('is not rolled back by restoring a copy of the database', async () => {
     const store = coordination(open())
     await store.load()
     await store.write({
@@ -173,7 +173,7 @@ describe('a log that an earlier release has stored', () => {
     )
   })
 
-  it('can be lost with its file: a member that has a name for each storage begins anew, and any other one does not start', async () => {
+  it('can be lost with its file, after which a member that can take a new id starts afresh and any other member does not start', async () => {
     const storage = open()
     await coordination(storage).load()
     await new MemberStore(storage, 'default', silentLog, FORM).load()

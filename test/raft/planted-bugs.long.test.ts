@@ -7,7 +7,7 @@ import { plantedBugs } from './planted-bugs.ts'
 const here = (file: string) => fileURLToPath(new URL(file, import.meta.url))
 
 describe('the histories of a coordination group', () => {
-  it.each(plantedBugs)('show it when $bug', { timeout: 300_000 }, (bug) => {
+  it.each(plantedBugs)('expose the fault when $bug', { timeout: 300_000 }, (bug) => {
     const run = spawnSync(
       process.execPath,
       ['--import', here('../simulator/plant-mutation.ts'), here('first-fault.ts')],

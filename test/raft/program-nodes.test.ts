@@ -16,7 +16,7 @@ async function setUp(members = 1) {
 }
 
 describe('a group of one member', () => {
-  it('leads itself, applies a command once, and has its log again after a restart', async () => {
+  it('elects itself, applies a command once, and restores its log after a restart', async () => {
     const { nodes, urls } = await setUp()
     const first = await nodes.start(urls[0])
     await waitUntil('a leader', () => first.group.isLeader)
@@ -30,7 +30,7 @@ describe('a group of one member', () => {
     expect(again.group.status().log_size).toBe(3)
   })
 
-  it('goes on in the place of a Python member, with its log and its term', async () => {
+  it('takes the place of a Python member, with its log and term', async () => {
     const { nodes, urls } = await setUp()
     const pythonState = readFileSync(
       new URL('../vectors/raft/persistent_state.json', import.meta.url),
@@ -47,8 +47,8 @@ describe('a group of one member', () => {
   })
 })
 
-describe('a node whose program has not joined yet', () => {
-  it('votes and stores commands, which the program gets when it joins', async () => {
+describe('a node whose application has not joined yet', () => {
+  it('votes and stores commands, which the application gets when it joins', async () => {
     const { nodes, urls } = await setUp(3)
     const before = await Promise.all(urls.map((url) => nodes.start(url, PATIENT_TIMES)))
     await atLeader(
@@ -72,7 +72,7 @@ describe('a node whose program has not joined yet', () => {
 })
 
 describe('a node', () => {
-  it('has no member under a URL that the settings do not list, and none without routing', async () => {
+  it('is not a member if the settings do not list its URL, or if routing is off', async () => {
     const { nodes, urls } = await setUp()
     const [port] = await freePorts(1)
     await expect(nodes.start(`ws://127.0.0.1:${port}`)).rejects.toThrow(
@@ -83,7 +83,7 @@ describe('a node', () => {
     )
   })
 
-  it('has none without a storage, where a vote could be forgotten', async () => {
+  it('is not a member without storage, because it could forget a vote', async () => {
     const { nodes, urls } = await setUp()
     await expect(nodes.start(urls[0], {}, { persistenceConfig: null })).rejects.toThrow(
       'raft_members needs a storage',

@@ -53,7 +53,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true })
 })
 
-it('one member that is left goes on with all settings, greater tokens, and new members', async () => {
+it('the last remaining member continues with all settings, greater tokens and new members', async () => {
   const [left, ...lost] = urls as [string, string, string]
   const [{ coordination }] = (await Promise.all(urls.map((url) => start(url)))) as [
     Node & { readonly coordination: Coordination },
@@ -118,7 +118,7 @@ it('a new group has the settings of a backup, and greater tokens than the old on
   expect(await tokenOf(after)).toBeGreaterThan(later)
 })
 
-it('a member has all that it has promised after a backup of its storage was restored, or its database was lost', async () => {
+it('a member keeps everything that it has promised after its storage is restored from a backup, or its database is lost', async () => {
   const [url] = urls as [string]
   const place = placeOf(url)
   const { coordination } = await start(url, [url])

@@ -37,7 +37,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true })
 })
 
-it('a client changes only what its token may', async () => {
+it('a client changes only what its token allows', async () => {
   await ops.coordination.write({ set: { 'shop/limit': 1, 'shop/keys/a': 'x' } })
   await web.coordination.set('web/colour', 'red')
   await expect(web.coordination.set('shop/limit', 2)).rejects.toThrow(CoordinationDeniedError)
@@ -54,7 +54,7 @@ it('a client changes only what its token may', async () => {
   await expect(web.coordination.get('shop/keys/a')).rejects.toThrow('web may not read shop/keys/a')
 })
 
-it('a client that may read a prefix does not see what a longer one hides, in changes and in pages either', async () => {
+it('a client that may read a prefix does not see what a longer prefix hides, not even in changes or pages', async () => {
   const large = 'x'.repeat(300_000)
   const { revision: before } = (await web.call('kv_list', 'shop/')) as { readonly revision: number }
   for (const key of ['a', 'keys/b', 'keys/c', 'keys/d', 'z'])

@@ -9,7 +9,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { createNode } from '../../src/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 
-it('the requests and leaders of a member end when its node stops', async () => {
+it('the pending requests and lead() calls of a member end when its node stops', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-stopped-'))
   onTestFinished(() => rmSync(dataDir, { recursive: true }))
   const ports = await freePorts(3)

@@ -34,7 +34,7 @@ async function acknowledge(at: Actor, path: string, body: object): Promise<void>
   expect(answer.status).toBe(200)
 }
 
-it('an acknowledgement of one release counts at nodes of the other', async () => {
+it('an acknowledgement made on one release counts on nodes of the other', async () => {
   const [first = 0, second = 0] = await freePorts(2)
   const nobody = (port: number) => `ws://127.0.0.1:${port}`
   const release = buildRelease(RELEASES.at(-1) ?? '')

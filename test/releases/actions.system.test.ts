@@ -18,7 +18,7 @@ afterEach(async () => {
   for (const stop of stops.splice(0).reverse()) await stop()
 })
 
-it.for(RELEASES)('a node of %s works or says why not', async (version) => {
+it.for(RELEASES)('a node of %s performs an action or says why it cannot', async (version) => {
   const canDrain = version !== '0.1.0'
   const managed: SettingsInput = { mgmtEnabled: true, monitoringToken: TOKEN }
   const shared: SettingsInput = { clusterId: 'emea', enableDefaultQueue: true, gossipInterval: 0.3 }

@@ -93,7 +93,7 @@ describe(`a fabric of ${RELEASES.join(', ')} and this release`, () => {
     await Promise.all([...actors.values()].map((started) => started.end()))
   })
 
-  it.for(pairs)('$from calls $to, and hears why a call fails', async ({ from, to }) => {
+  it.for(pairs)('$from calls $to, and is told why a call fails', async ({ from, to }) => {
     expect(await call(from, `add.${to}`, 40, 2)).toBe(42)
     // A remote failure is returned as a value by one release, and thrown as an error by the other.
     const failure = await call(from, `fail.${to}`).catch((error: Error) => error.message)
@@ -112,7 +112,7 @@ describe(`a fabric of ${RELEASES.join(', ')} and this release`, () => {
   })
 
   it.for(BEFORE_0_3)(
-    '$older refuses presence, and its messages reach members elsewhere',
+    '$older refuses presence, but its messages reach members on other nodes',
     async ({ newer, older }) => {
       await using atOld = await connect(actor(older).url)
       await using atNew = await connect(actor(newer).url)
@@ -133,28 +133,31 @@ describe(`a fabric of ${RELEASES.join(', ')} and this release`, () => {
     },
   )
 
-  it.for(visits)('a client of $from calls, publishes and listens on $to', async ({ from, to }) => {
-    await actor(from).ask('program', 'connect', actor(to).url)
-    const client = (method: string, ...args: unknown[]) =>
-      actor(from).ask('client', method, ...args)
-    for (const name of NAMES) expect(await client('call', `at.${name}`)).toBe(name)
-    const graph = [
-      { name: 'first', fun: `add.${from}`, args: [1, 2] },
-      { name: 'second', fun: `add.${to}`, args: ['first', 4] },
-    ]
-    expect(await client('request', graph)).toEqual({ second: 7 })
-    await expect(client('call', 'nobody.has.this')).rejects.toThrow('Command not found')
-    const news = `by a client of ${from}`
-    await client('publish', 'news.client', news)
-    await vi.waitFor(async () => {
-      expect(await actor(from).ask('program', 'heard')).toMatchObject({
-        client: expect.arrayContaining([news]),
-      })
-    }, PATIENCE)
-  })
+  it.for(visits)(
+    'a client of $from calls, publishes and subscribes on $to',
+    async ({ from, to }) => {
+      await actor(from).ask('program', 'connect', actor(to).url)
+      const client = (method: string, ...args: unknown[]) =>
+        actor(from).ask('client', method, ...args)
+      for (const name of NAMES) expect(await client('call', `at.${name}`)).toBe(name)
+      const graph = [
+        { name: 'first', fun: `add.${from}`, args: [1, 2] },
+        { name: 'second', fun: `add.${to}`, args: ['first', 4] },
+      ]
+      expect(await client('request', graph)).toEqual({ second: 7 })
+      await expect(client('call', 'nobody.has.this')).rejects.toThrow('Command not found')
+      const news = `by a client of ${from}`
+      await client('publish', 'news.client', news)
+      await vi.waitFor(async () => {
+        expect(await actor(from).ask('program', 'heard')).toMatchObject({
+          client: expect.arrayContaining([news]),
+        })
+      }, PATIENCE)
+    },
+  )
 
   it.for(CLUSTERS)(
-    'partial results pass $older; where a node that knows none is at an end, the call has its result',
+    'partial results pass through $older, and a call still gets its result if one end does not support them',
     async ({ id, newer, older }) => {
       // Release 0.1.0 sends no partial results, and does not support calls that wait.
       const streams = id !== 'v0-1-0'
@@ -176,7 +179,7 @@ describe(`a fabric of ${RELEASES.join(', ')} and this release`, () => {
   )
 
   it.for(CLUSTERS)(
-    'a call waits and is read at $newer, also where $older runs it',
+    'a call can wait and be streamed on $newer, even if $older runs it',
     async ({ newer, older }) => {
       await actor(newer).ask('program', 'connect', actor(newer).url)
       expect(await actor(newer).ask('program', 'stream', `at.${older}`)).toEqual({
@@ -283,7 +286,7 @@ describe(`a fabric of ${RELEASES.join(', ')} and this release`, () => {
     },
   )
 
-  it.for(visits)('the command line of $from serves an operator of $to', async ({ from, to }) => {
+  it.for(visits)('the command line of $from works against a node of $to', async ({ from, to }) => {
     const { monitoringUrl, url } = actor(to)
     const env = { MPREG_URL: url, MPREG_MONITORING_URL: monitoringUrl }
     const queue = `seen.by.${from}`
@@ -309,7 +312,7 @@ describe(`a fabric of ${RELEASES.join(', ')} and this release`, () => {
   })
 
   it.for(CLUSTERS)(
-    '$newer leaves with a goodbye, $older notices, and both are together again after its restart',
+    '$newer leaves with a goodbye, $older notices, and they reconnect after its restart',
     async ({ newer, older }) => {
       const { url } = actor(newer)
       const lists = async () =>

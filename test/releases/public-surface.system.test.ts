@@ -15,13 +15,13 @@ import { buildRelease, RELEASES, type Release } from './releases.ts'
 const COMPLETION = ['completion', 'bash']
 const ENTRIES = ['index', 'client/index', 'client-node', 'testing', 'transport', 'ledger']
 
-describe.for(RELEASES)('what %s offered is still there', (version) => {
+describe.for(RELEASES)('what %s offered still exists', (version) => {
   const release = buildRelease(version)
 
   const declarations = (entry: string) => path.join(release.folder, 'dist', `${entry}.d.ts`)
 
   it.for(ENTRIES.filter((entry) => existsSync(declarations(entry))))(
-    'exports of %s, types among them',
+    'exports of %s, including types',
     (entry) => {
       const now = exportedNames(path.join(root, 'src', `${entry}.ts`))
       expect(missing(exportedNames(declarations(entry)), now)).toEqual([])
@@ -49,7 +49,7 @@ describe.for(RELEASES)('what %s offered is still there', (version) => {
     expect(missing(old, now)).toEqual([])
   })
 
-  it('HTTP paths, with the parameters they take and the fields of their answers', async () => {
+  it('HTTP paths, with their parameters and response fields', async () => {
     const [old, now] = await Promise.all([
       kept(release, 'http', () => httpSurface(startActor(release.module('index.js')))),
       present.http(),

@@ -107,7 +107,7 @@ async function refusals(client: Client, functions: readonly string[]): Promise<u
   return codes
 }
 
-it('a client of an old node may call what every listed token may, and passes no rule about callers', async () => {
+it('a client of an old node may call only what every listed token may, and passes no rule that checks the caller', async () => {
   const page = await clientOf(old.url, 'public')
   await vi.waitFor(async () => expect(await page.call('prices.shop')).toBe(42), PATIENCE)
   const forbidden = [
@@ -121,7 +121,7 @@ it('a client of an old node may call what every listed token may, and passes no 
   expect(await refusals(page, forbidden)).toEqual(forbidden.map(() => 403))
 })
 
-it('a client whose calls pass an old node on their way is not taken for somebody else', async () => {
+it('a client whose calls pass through an old node is not mistaken for another caller', async () => {
   const page = await clientOf(nodes[0]?.url ?? '', 'public')
   const service = await clientOf(nodes[0]?.url ?? '', 'secret')
   await vi.waitFor(async () => expect(await page.call('prices.desk')).toBe(42), PATIENCE)

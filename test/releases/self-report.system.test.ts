@@ -42,7 +42,7 @@ describe('release 0.1.0', () => {
     { kind: 'have', items: stamps },
     { kind: 'items', buckets: [1], items: stamps },
     { kind: 'state', owners: stamps.map((stamp) => ({ ...stamp, ...record })) },
-  ])('reads a beat in $kind, and skips the report', async (message) => {
+  ])('reads a heartbeat in $kind, and skips the report', async (message) => {
     const { decodeSync } = (await import(
       buildRelease('0.1.0').module('wire/index.js')
     )) as typeof import('../../src/wire/index.ts')

@@ -47,7 +47,7 @@ async function upgradeTwice(storageOf: (name: Name) => SettingsInput['persistenc
   return load
 }
 
-it('loses no message that a queue on the disk of a node has taken, and no call fails', async () => {
+it('an upgrade loses no message that a queue on disk has accepted, and no call fails', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'mpreg-upgrade-'))
   ends.push(() => rmSync(folder, { recursive: true }))
   const load = await upgradeTwice((name) => ({ mode: 'sqlite', dataDir: join(folder, name) }))
@@ -56,7 +56,7 @@ it('loses no message that a queue on the disk of a node has taken, and no call f
 })
 
 it.runIf(isPostgresNeeded)(
-  'loses no message of a queue that the nodes share, and neither a call nor a send fails',
+  'an upgrade loses no message of a shared queue, and no call or send fails',
   async () => {
     const server = await createPostgresServer()
     ends.push(() => server.dispose())

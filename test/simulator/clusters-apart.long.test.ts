@@ -17,14 +17,14 @@ async function measure(shape: Shape, clusters: number): Promise<FederationCost> 
 }
 
 describe('clusters that use hubs', { timeout: 3_600_000 }, () => {
-  it('hear next to nothing of each other, however many there are', async () => {
+  it('receive almost no traffic about each other, however many there are', async () => {
     const few = await measure('hubs', 100)
     const many = await measure('hubs', 400)
     expect(many.heard.messages).toBeLessThanOrEqual(1.2 * few.heard.messages)
     expect(many.heard.bytes).toBeLessThanOrEqual(1.2 * few.heard.bytes)
   })
 
-  it('agree no later than in a mesh, where each does more than the busiest hub', async () => {
+  it('converge no later than in a mesh, where each cluster does more work than the busiest hub', async () => {
     const hubs = await measure('hubs', 200)
     const mesh = await measure('mesh', 200)
     expect(hubs.startSeconds).toBeLessThanOrEqual(mesh.startSeconds)

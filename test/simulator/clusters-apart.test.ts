@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { measureFederation } from './clusters-apart.ts'
 
 describe('a cluster that uses hubs', () => {
-  it('hears as much among 27 others as among 9, and calls them all', async () => {
+  it('receives as much traffic among 27 other clusters as among 9, and can call them all', async () => {
     const few = await measureFederation('hubs', 9)
     const many = await measureFederation('hubs', 27)
     expect(many.heard.messages).toBeLessThanOrEqual(1.2 * few.heard.messages)

@@ -5,8 +5,8 @@ import { type Convergence, measureConvergence } from './convergence.ts'
 const SIZES = [10, 30, 100, 300, 1_000]
 const HEAP_BYTES_MAX = 3.5 * 2 ** 30
 
-describe('agreement', { timeout: 3_600_000 }, () => {
-  it('takes rounds, and a node messages, that grow with the logarithm of the number of nodes', async () => {
+describe('convergence', { timeout: 3_600_000 }, () => {
+  it('takes a number of rounds, and of messages per node, that grows with the logarithm of the number of nodes', async () => {
     const rows: Convergence[] = []
     let heapMax = 0
     for (const nodes of SIZES) {

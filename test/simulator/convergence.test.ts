@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { measureConvergence } from './convergence.ts'
 
 describe('a fabric of 21 nodes that start together', () => {
-  it('agrees within a few rounds, tells each change once, and is quiet at rest', async () => {
+  it('converges within a few rounds, sends each change once, and is quiet when idle', async () => {
     const small = await measureConvergence(7)
     const larger = await measureConvergence(21)
     for (const { changeCopies, startCopies, startRounds } of [small, larger]) {

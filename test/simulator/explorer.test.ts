@@ -29,7 +29,7 @@ async function logOf(seed: number, nodes: number) {
 }
 
 describe('the explorer', () => {
-  it('gives byte-identical logs for a seed, and others for another', async () => {
+  it('produces byte-identical logs for the same seed, and different logs for another', async () => {
     const first = await logOf(11, 4)
     const second = await logOf(11, 4)
     expect(first.log.length).toBeGreaterThan(10_000)
@@ -37,7 +37,7 @@ describe('the explorer', () => {
     expect((await logOf(12, 4)).log).not.toBe(first.log)
   })
 
-  it('does the same with a plan that was printed and read again', async () => {
+  it('behaves the same with a plan that was printed and parsed again', async () => {
     const { result } = await logOf(13, 4)
     const again = await explore(deps, {
       seed: 13,
@@ -50,7 +50,7 @@ describe('the explorer', () => {
 })
 
 describe('a plan', () => {
-  it('survives printing and reading', () => {
+  it('survives printing and parsing', () => {
     fc.assert(
       fc.property(fc.integer(), fc.integer({ min: 1, max: 30 }), (seed, nodes) => {
         const plan = drawPlan(
@@ -80,7 +80,7 @@ describe('a plan', () => {
     )
   })
 
-  it('may hold comments, and is refused by line', () => {
+  it('may contain comments, and is rejected with a line number if invalid', () => {
     expect(parsePlan('# found by seed 7\n\n10 subscribe n0 t.#\n')).toEqual([
       { atMs: 10, words: ['subscribe', 'n0', 't.#'] },
     ])
@@ -113,7 +113,7 @@ describe('minimise', () => {
     )
   })
 
-  it('gives up after its share of runs with what it has', async () => {
+  it('stops after its budget of runs and returns its best result', async () => {
     let runs = 0
     const plan = Array.from({ length: 100 }, (_, n) => action(n))
     const result = await minimise({ plan, nodes: 3 }, async () => ++runs % 2 === 0, 10)

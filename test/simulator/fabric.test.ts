@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { createTestFabric, SimulationFaultError } from '../../src/testing.ts'
 
 describe('createTestFabric', () => {
-  it('brings up nodes that find one another and call each other, in no real time', async () => {
+  it('starts nodes that find and call one another, without waiting in real time', async () => {
     using fabric = await createTestFabric({ nodes: 4, seed: 1, settings: { gossipInterval: 0.5 } })
     fabric.register(3, 'add', (a: number, b: number) => a + b)
     expect(await fabric.until(() => fabric.converged(), 10_000)).toBe(true)
@@ -12,7 +12,7 @@ describe('createTestFabric', () => {
     expect(fabric.view(1)?.peers).toEqual([0, 2, 3].map((i) => fabric.url(i)))
   })
 
-  it('gives functions that wait the time of their node', async () => {
+  it('runs the timers of functions in the virtual time of their node', async () => {
     using fabric = await createTestFabric({ nodes: 1, seed: 1 })
     fabric.register(
       0,
@@ -46,7 +46,7 @@ describe('createTestFabric', () => {
     expect(await fabric.call(1, 'who')).toBe(fabric.node(1).instanceId)
   })
 
-  it('fails the test in which a node reaches for the real world', async () => {
+  it('fails the test if a node does real I/O', async () => {
     using fabric = await createTestFabric({ nodes: 1, seed: 1 })
     fabric.register(0, 'really.wait', () => setTimeout(1, 'done'))
     const error = (await fabric
@@ -56,7 +56,7 @@ describe('createTestFabric', () => {
     expect(error.fault).toMatchObject({ kind: 'real_io', host: 'n0' })
   })
 
-  it('says what is wrong with a function that can not be registered', async () => {
+  it('explains why a function cannot be registered', async () => {
     using fabric = await createTestFabric({ nodes: 1, seed: 1 })
     fabric.register(0, 'twice', () => 1)
     expect(() => fabric.register(0, 'twice', () => 2)).toThrow(/already registered/)

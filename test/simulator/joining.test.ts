@@ -36,7 +36,7 @@ describe('nodes that start together', () => {
   })
 })
 
-describe('a fabric that has come to rest', () => {
+describe('an idle fabric', () => {
   it('learns of every node that joins or leaves without waiting for gossip', async () => {
     using fabric = await fabricOf(14, { start: false })
     for (let index = 0; index < 12; index++) await fabric.start(index)
@@ -59,7 +59,7 @@ describe('a fabric that has come to rest', () => {
 
 describe('a configured peer', () => {
   it.for([400, 7_000, 100_000])(
-    'that starts %d ms late is linked within a second, though it knows nobody',
+    'that starts %d ms late is linked within a second, although it knows no other node',
     async (lateMs) => {
       using fabric = await fabricOf(2, { start: false })
       const started = fabric.starting(1)

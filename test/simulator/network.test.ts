@@ -63,7 +63,7 @@ async function twoHosts(options: SimNetworkOptions = {}) {
   }
 }
 
-describe('the modelled network', () => {
+describe('the simulated network', () => {
   it('keeps the order of messages whatever their latencies', async () => {
     const { far, near_, world } = await twoHosts({
       conditions: {
@@ -81,7 +81,7 @@ describe('the modelled network', () => {
     expect(far.got).toEqual(sent)
   })
 
-  it('delivers what is sent in one turn together, later, and never in the sender’s turn', async () => {
+  it('delivers the messages of one turn together, and never within the sender’s turn', async () => {
     const { far, near_, world } = await twoHosts({ conditions: { latency: 10 } })
     near_.send('one')
     near_.send('two')
@@ -92,7 +92,7 @@ describe('the modelled network', () => {
     expect(far.got).toEqual(['one', 'two'])
   })
 
-  it('takes as long as the bandwidth says', async () => {
+  it('delays messages according to the bandwidth', async () => {
     const { far, near_, world } = await twoHosts({
       conditions: { latency: 0, bytesPerSecond: 1000 },
     })
@@ -103,7 +103,7 @@ describe('the modelled network', () => {
     expect(far.got).toHaveLength(1)
   })
 
-  it('holds messages back at a cut and delivers them when it is mended in time', async () => {
+  it('holds messages back during a partition, and delivers them if it heals in time', async () => {
     const { a, b, far, near, near_, network, world } = await twoHosts()
     network.cut(a, b)
     near_.send('held')
@@ -127,7 +127,7 @@ describe('the modelled network', () => {
     expect(network.connectionsOpen).toBe(0)
   })
 
-  it('lets dials time out at a cut, and connects when the cut is mended meanwhile', async () => {
+  it('lets dials time out during a partition, and connects if it heals in time', async () => {
     const { a, b, dial, network, world } = await twoHosts()
     network.partition([[a]])
     const failing = dial(5_000).catch((error: Error) => error.message)
@@ -141,7 +141,7 @@ describe('the modelled network', () => {
     expect(b.island).toBe(0)
   })
 
-  it('refuses dials where nobody listens, and lets them time out where nobody is', async () => {
+  it('refuses dials to a port without a listener, and times out dials to a missing host', async () => {
     const { b, dial, listening, network, world } = await twoHosts()
     b.kill()
     network.abandon(listening, false)
@@ -154,7 +154,7 @@ describe('the modelled network', () => {
     expect(await silent).toMatch(/timed out/)
   })
 
-  it('tells the other side of a crash at once, and of a power failure only by silence', async () => {
+  it('reports a crash to the other side at once, but a power failure only through silence', async () => {
     const crash = await twoHosts()
     crash.b.kill()
     crash.network.abandon(crash.listening, false)
@@ -171,7 +171,7 @@ describe('the modelled network', () => {
     expect(outage.near.closed?.code).toBe(1011)
   })
 
-  it('resets a connection whose other end has restarted, at the first message', async () => {
+  it('resets a connection on the first message after its other end has restarted', async () => {
     const { b, listening, near, near_, network, serve, world } = await twoHosts()
     b.kill()
     b.powered = false
@@ -182,7 +182,7 @@ describe('the modelled network', () => {
     expect(near.closed?.code).toBe(1006)
   })
 
-  it('closes in order: what was sent before arrives first', async () => {
+  it('closes gracefully, so that earlier messages arrive first', async () => {
     const { far, near, near_, world } = await twoHosts()
     near_.send('last words')
     near_.close(1000, 'done')
@@ -193,7 +193,7 @@ describe('the modelled network', () => {
     expect(near.closed?.code).toBe(1000)
   })
 
-  it('hands objects over as they are, prints a sample of them, and notices a codec that loses something', async () => {
+  it('passes objects through unchanged, encodes a sample of them, and detects a lossy codec', async () => {
     const { far, near_, world } = await twoHosts({ codecSample: 0 })
     const frame = new OutboundFrame({ role: 'server', n: 1 }, (value) => JSON.stringify(value))
     near_.sendObject?.(frame)
@@ -236,7 +236,7 @@ describe('a simulated host', () => {
     return { world, machine: new SimHost(world, 'a') }
   }
 
-  it('runs nothing of a program that crashed, be it a timer or a continuation', async () => {
+  it('runs no timers or continuations of a crashed process', async () => {
     const { machine, world } = host()
     const program = machine.boot()
     const ran: string[] = []
@@ -254,7 +254,7 @@ describe('a simulated host', () => {
     expect(ran).toEqual(['timer'])
   })
 
-  it('holds up everything during a stall and goes on in order', async () => {
+  it('suspends everything during a stall, and resumes in order', async () => {
     const { machine, world } = host()
     const { env, enter } = bound(machine.boot())
     const ran: string[] = []
@@ -272,7 +272,7 @@ describe('a simulated host', () => {
     expect(machine.stalled).toBe(false)
   })
 
-  it('has clocks of its own: skewed ones move timers by nothing, fast ones make them early', async () => {
+  it('has its own clocks: skew does not affect timers, and a fast clock makes them fire early', async () => {
     const { machine, world } = host()
     const { env } = bound(machine.boot())
     const before = env.clock.wall()
@@ -288,7 +288,7 @@ describe('a simulated host', () => {
     expect(env.clock.monotonic()).toBeCloseTo(2_200)
   })
 
-  it('gives each program and each host luck of its own', () => {
+  it('gives each process and each host its own random sequence', () => {
     const { machine, world } = host()
     const first = machine.boot().env.random.ulid()
     machine.kill()
@@ -297,7 +297,7 @@ describe('a simulated host', () => {
     expect(new Set([first, second, other]).size).toBe(3)
   })
 
-  it('reports real input and output of a step, and nobody else’s', async () => {
+  it('reports real I/O only if it comes from one of its steps', async () => {
     const { machine, world } = host()
     const stop = watchRealIo()
     try {

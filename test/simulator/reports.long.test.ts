@@ -7,12 +7,12 @@ import { measureReports } from './report-traffic.ts'
 
 const BYTES_PER_SECOND_MAX = 5_000
 
-describe('what nodes report of themselves', { timeout: 1_200_000 }, () => {
+describe('the self-reports of nodes', { timeout: 1_200_000 }, () => {
   it.each([
     { nodes: 100, links: 12 },
     { nodes: 300, links: 19 },
   ])(
-    'is known everywhere among $nodes nodes within half a minute, for a few bytes a second',
+    'reach all of $nodes nodes within half a minute, for a few bytes a second',
     async ({ links, nodes }) => {
       const silent = await measureReports(nodes, links, false)
       const reporting = await measureReports(nodes, links, true)

@@ -23,7 +23,7 @@ describe('scenarios', () => {
     })
   }
 
-  it('tell what a command did wrong in its output', async () => {
+  it('show the error of a command in its output', async () => {
     const { text } = await runScenario(
       deps,
       'frobnicate\n----\n\nfabric 1\ncall n0 nothing\ncall n7 echo\n----\n',
@@ -41,18 +41,18 @@ error there is no node 7 in a fabric of 1
 `)
   })
 
-  it('keep comments and empty lines, and are refused where commands have no output under them', async () => {
+  it('keep comments and empty lines, and are rejected if commands have no output section', async () => {
     const text = '# why\n\nfabric 1\n----\n\n# the end\n'
     expect((await runScenario(deps, text)).text).toBe(text)
     await expect(runScenario(deps, 'fabric 1\n')).rejects.toThrow(/line 1/)
   })
 
-  it('may have blanks at the ends of lines', async () => {
+  it('may have trailing spaces', async () => {
     const { ok, text } = await runScenario(deps, 'fabric 1 \npeers \n---- \nn0: - \n')
     expect({ ok, text }).toEqual({ ok: true, text: 'fabric 1\npeers\n----\nn0: -\n' })
   })
 
-  it('without a command are refused, as an empty file is', async () => {
+  it('without a command are rejected, as is an empty file', async () => {
     await expect(runScenario(deps, '')).rejects.toThrow(/no commands/)
     await expect(runScenario(deps, '# why\n')).rejects.toThrow(/no commands/)
   })

@@ -10,7 +10,7 @@ const NODES = 100
 const STORM_MS = 300_000
 
 describe('a hundred nodes', () => {
-  it('come through five minutes of churn and partitions', async () => {
+  it('survive five minutes of churn and partitions', async () => {
     const startedMs = performance.now()
     const { counters, plan, violation, virtualMs } = await explore(
       { connect: (dial, options) => connectWith(dial, { ...options, raiseRemoteFailures: true }) },

@@ -18,7 +18,7 @@ describe('the explorer', { timeout: 4 * 3_600_000 }, () => {
     }
   })
 
-  it('finds nothing wrong with 20 nodes of 5 clusters in 200 storms', async () => {
+  it('finds no fault with 20 nodes in 5 clusters in 200 storms', async () => {
     const { failures, seeds } = await sweep(1, 200, { nodes: 20, clusters: 5 })
     expect(failures).toEqual([])
     expect(seeds).toHaveLength(200)

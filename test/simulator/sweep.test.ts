@@ -7,7 +7,7 @@ import { explore } from '../../src/sim/index.ts'
  * mutations.test.ts shows that such storms find a planted bug, and find nothing in the unmodified
  * sources.
  */
-it('the explorer finds nothing wrong with 6 nodes of 3 clusters in a storm', async () => {
+it('the explorer finds no fault with 6 nodes in 3 clusters in a storm', async () => {
   const { counters, violation } = await explore(
     { connect: (dial, options) => connectWith(dial, { ...options, raiseRemoteFailures: true }) },
     { seed: 1, stormMs: 10_000, nodes: 6, clusters: 3 },

@@ -27,8 +27,8 @@ afterEach(() => {
   rmSync(folder, { recursive: true, force: true })
 })
 
-describe('the file of a ledger', () => {
-  it('leaves a part of the disk free, and is as it was when a block has no room', () => {
+describe('the ledger file', () => {
+  it('leaves part of the disk free, and stays unchanged if a block does not fit', () => {
     const bsize = 4_096
     const free = {
       type: 0,
@@ -57,7 +57,7 @@ describe('the file of a ledger', () => {
     chains.close()
   })
 
-  it('takes no block that follows another one than the last, whoever wrote that', () => {
+  it('rejects a block that does not follow the last one, whichever process wrote that', () => {
     const [one, other] = [openChainDatabase({ path }), openChainDatabase({ path })]
     one.append(CHAIN, [block(0), block(1)], '')
     other.save(CHAIN, [block(0), { ...block(1), block_hash: 'another' }])
@@ -72,7 +72,7 @@ describe('the file of a ledger', () => {
     other.close()
   })
 
-  it('takes nothing once somebody has removed it or put a copy in its place: that would be lost', () => {
+  it('rejects writes once it has been removed or replaced by a copy, because they would be lost', () => {
     const chains = openChainDatabase({ path })
     chains.append(CHAIN, [block(0)], '')
     fs.copyFileSync(path, `${path}.copy`)
@@ -88,7 +88,7 @@ describe('the file of a ledger', () => {
   })
 
   it.each(['sqlite_autoindex_chains_1', 'sqlite_autoindex_blocks_1', 'blocks'])(
-    'is repaired when an index is damaged, and never where a block is: %s',
+    'is repaired if an index is damaged, but never if a block is: %s',
     (name) => {
       const chains = openChainDatabase({ path })
       chains.append(
@@ -115,7 +115,7 @@ describe('the file of a ledger', () => {
     },
   )
 
-  it('hands over large blocks a few at a time', () => {
+  it('returns large blocks a few at a time', () => {
     const chains = openChainDatabase({ path })
     chains.append(
       CHAIN,

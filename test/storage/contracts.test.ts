@@ -36,7 +36,7 @@ function sqlite(
 
 storageCases('SQLite', () => sqlite(openInThread))
 
-describe('the thread that keeps the storage', () => {
+describe('the storage thread', () => {
   let subject: ReturnType<typeof sqlite>
   let storage: Storage
   beforeEach(async () => {
@@ -48,7 +48,7 @@ describe('the thread that keeps the storage', () => {
     await subject.dispose()
   })
 
-  it('answers in the order of the calls, whether they are waited for or not, and finishes them before it ends', async () => {
+  it('answers calls in order whether or not they are awaited, and finishes them before it exits', async () => {
     const answers: (string | undefined)[] = []
     const noted = (value: string): Promise<void> =>
       storage.keys
@@ -69,7 +69,7 @@ describe('the thread that keeps the storage', () => {
     expect(await storage.keys.get('n', 'k', 0)).toBe('last')
   })
 
-  it('hands errors over with their code, and lets no call undo another', async () => {
+  it('passes on errors with their code, and lets no call undo another', async () => {
     await storage.queues.define('q', '{}')
     const message = { body: 'm', rank: 0, sentMs: 0, dueMs: null, keep: true }
     const outcomes = await Promise.allSettled([
@@ -92,7 +92,7 @@ describe('the thread that keeps the storage', () => {
     await second.close()
   })
 
-  it('refuses more than the disk can take for now', async () => {
+  it('refuses more writes than the disk can currently keep up with', async () => {
     await storage.queues.define('q', '{}')
     const body = 'x'.repeat(5_000_000)
     const sent = Array.from({ length: 6 }, () =>

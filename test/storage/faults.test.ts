@@ -52,8 +52,8 @@ async function open(options: Partial<SqliteOptions> = {}): Promise<Storage> {
   return storage
 }
 
-describe('a storage that is full', () => {
-  it('refuses what is new, and still gives out and removes what it has; then there is room again', async () => {
+describe('a full storage', () => {
+  it('refuses new data but still reads and removes existing data, which frees up room', async () => {
     const storage = await open({ bytesMax: 2 ** 20 })
     await storage.queues.define('q', '{}')
     const body = 'x'.repeat(10_000)
@@ -92,8 +92,8 @@ describe('a storage that is full', () => {
   })
 })
 
-describe('the room of a storage', () => {
-  it('follows the disk also while nothing is written', () => {
+describe('the free space of a storage', () => {
+  it('tracks the disk even while nothing is written', () => {
     const engine = openEngine({
       directory,
       filename: FILE,
@@ -108,7 +108,7 @@ describe('the room of a storage', () => {
   })
 })
 
-describe('a file that another program has locked for a moment, as a backup does', () => {
+describe('a file that another process has locked briefly, as a backup does', () => {
   it.each([true, false])('is waited for (write-ahead log: %s)', async (writeAheadLog) => {
     const storage = openSqliteStorage({
       directory,
@@ -139,7 +139,7 @@ describe('a queue', () => {
     return counts.map((row) => row?.rows)
   }
 
-  it('leaves nothing in the file of what was delivered and has ended, and nothing at all when it is deleted', async () => {
+  it('leaves nothing in the file of messages that are finished, and nothing at all when it is deleted', async () => {
     const { queues } = await open()
     await queues.define('q', '{}')
     const ids: number[] = []
@@ -164,7 +164,7 @@ describe('a queue', () => {
 })
 
 describe('a queue with deduplication', () => {
-  it('does not make the file grow: what has ended goes with the next message', async () => {
+  it('does not grow the file, because expired entries are removed with the next message', async () => {
     const { queues } = await open()
     await queues.define('q', '{}')
     for (let n = 0; n < 5; n++) {
@@ -182,7 +182,7 @@ describe('a network file system', () => {
   it.runIf(process.platform === 'linux').each([
     [0x6969, 'NFS'],
     [0xff534d42 | 0, 'CIFS'],
-  ])('is warned of, because its locks may fail', async (type, name) => {
+  ])('triggers a warning, because its locks may fail', async (type, name) => {
     const disk = fs.statfsSync(directory)
     vi.spyOn(fs, 'statfsSync').mockReturnValue({ ...disk, type })
     syncBuiltinESMExports()
@@ -198,8 +198,8 @@ describe('a network file system', () => {
   })
 })
 
-describe('a message that can not be stored', () => {
-  it('undoes nothing that is stored with it, and is the last new one that is tried in a full file', () => {
+describe('a message that cannot be stored', () => {
+  it('does not undo other writes in its batch, and no further new messages of that batch are tried in a full file', () => {
     const engine = openEngine({
       directory,
       filename: FILE,
@@ -235,7 +235,7 @@ describe('a message that can not be stored', () => {
 })
 
 describe('a directory', () => {
-  it('belongs to one node: another one is told whose it is, and how to get its own', async () => {
+  it('belongs to one node, and another node is told the owner and how to get its own directory', async () => {
     const first = await open()
     await expect(open({ node: 'Bob' })).rejects.toMatchObject({
       code: 'storage_in_use',
@@ -245,7 +245,7 @@ describe('a directory', () => {
     await open({ node: 'Bob' })
   })
 
-  it('that can not be written is named', async () => {
+  it('that is not writable is named in the error', async () => {
     const file = join(directory, 'file')
     writeFileSync(file, '')
     for (const blocked of [file, join(file, 'state')]) {
@@ -257,7 +257,7 @@ describe('a directory', () => {
   })
 
   it.runIf(process.platform === 'linux')(
-    'gives up where the system lets nobody make a directory',
+    'causes an error if the system allows no user to create it',
     async () => {
       await expect(open({ directory: '/proc/nothing' })).rejects.toMatchObject({
         code: 'storage_not_writable',
@@ -266,7 +266,7 @@ describe('a directory', () => {
     },
   )
 
-  it('is made for its owner only', async () => {
+  it('is created with access for its owner only', async () => {
     const made = join(directory, 'a', 'b')
     await open({ directory: made })
     expect(statSync(made).mode & 0o777).toBe(0o700)
@@ -274,7 +274,7 @@ describe('a directory', () => {
 })
 
 describe('a file', () => {
-  it('that is no database is left alone', async () => {
+  it('that is not a database is left untouched', async () => {
     writeFileSync(path, 'my diary'.repeat(100))
     await expect(open()).rejects.toMatchObject({
       code: 'storage_foreign',
@@ -283,7 +283,7 @@ describe('a file', () => {
     expect(readFileSync(path, 'utf8')).toBe('my diary'.repeat(100))
   })
 
-  it('of another program is left alone', async () => {
+  it('of another application is left untouched', async () => {
     const foreign = new DatabaseSync(path)
     foreign.exec('CREATE TABLE diary (text)')
     foreign.close()
@@ -296,7 +296,7 @@ describe('a file', () => {
     expect(readdirSync(directory).sort()).toEqual([FILE, 'node.lock'])
   })
 
-  it('that was cut short is called damaged', async () => {
+  it('that was truncated is reported as damaged', async () => {
     const storage = await open()
     await storage.keys.put('n', 'k', 'x'.repeat(100_000), null)
     await storage.close()
@@ -319,7 +319,7 @@ describe('a file', () => {
     })
   })
 
-  it('of an older release is brought up to date, after a copy was made; a change that fails leaves it as it was', () => {
+  it('of an older release is backed up and then migrated, and a failed migration leaves it unchanged', () => {
     const db = new DatabaseSync(path)
     bringUpToDate(db, path)
     db.exec("INSERT INTO pair VALUES ('n', 'k', 'v', NULL)")
@@ -346,7 +346,7 @@ describe('a file', () => {
 describe('a database of a Python node', () => {
   const vectors = join(import.meta.dirname, '..', 'vectors', 'persistence')
 
-  it.each(['killed', 'stopped'])('(%s) is taken over once, and stays as it was', async (name) => {
+  it.each(['killed', 'stopped'])('(%s) is imported once, and stays unchanged', async (name) => {
     mkdirSync(directory, { recursive: true })
     copyFileSync(join(vectors, `${name}.sqlite`), path)
     const before = readFileSync(path)

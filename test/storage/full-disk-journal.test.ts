@@ -26,7 +26,7 @@ afterEach(() => {
   rmSync(directory, { recursive: true })
 })
 
-it('holds up writes, says why, and goes on when there is room again', async () => {
+it('a journal holds back writes, says why, and continues when there is room again', async () => {
   const path = join(directory, 'a.journal')
   const journal = await openJournal(path, true)
   await journal.logs.write('raft', { entries: ['one'], state: 'term 1' })
@@ -48,7 +48,7 @@ it('holds up writes, says why, and goes on when there is room again', async () =
   await again.close()
 })
 
-it('closes without what waits, and has all that was answered', async () => {
+it('a journal closes without its pending writes, and keeps all acknowledged ones', async () => {
   const path = join(directory, 'a.journal')
   const journal = await openJournal(path, true)
   await journal.logs.write('raft', { entries: ['one'] })

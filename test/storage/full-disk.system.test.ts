@@ -15,7 +15,7 @@ const namespace = ['--user', '--map-root-user', '--mount']
 const mount = 'mount -t tmpfs -o size=24m none "$0"'
 const canMount = spawnSync('unshare', [...namespace, 'sh', '-c', mount, folder]).status === 0
 
-describe.runIf(canMount)('on a disk that others have filled', () => {
+describe.runIf(canMount)('on a disk that other processes have filled', () => {
   afterAll(() => rmdirSync(folder))
 
   const start = (end: string) =>
@@ -35,11 +35,11 @@ describe.runIf(canMount)('on a disk that others have filled', () => {
       { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] },
     )
 
-  it('a node that was killed starts, and consumers make room', () => {
+  it('a node that was killed starts, and consumers free up room', () => {
     expect(start('killed')).toBe('acknowledged 300\n')
   })
 
-  it('a node that was stopped names the disk', () => {
+  it('a node that was stopped reports the full disk', () => {
     expect(start('stopped')).toMatch(
       `there is no room left on the disk at ${folder}, where ${folder}/state/mpreg.sqlite is: free some space there`,
     )

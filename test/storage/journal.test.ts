@@ -68,7 +68,7 @@ storageCases(
 
 describe('a journal', () => {
   it.each([true, false])(
-    'has all that was answered wherever the last write was torn, and goes on from there (synced: %s)',
+    'keeps all acknowledged writes wherever the last write was torn, and continues from there (synced: %s)',
     async (isSynced) => {
       const journal = await open(path, isSynced)
       await journal.logs.write('raft', { entries: ['one', 'zwei 東京'], state: 'term 1' })
@@ -101,7 +101,7 @@ describe('a journal', () => {
     },
   )
 
-  it('is refused when a byte has changed that was on the disk before the last write, and when it is cut short', async () => {
+  it('is rejected if a byte from before the last write has changed, or if it is truncated', async () => {
     const journal = await open()
     for (const entry of ['one', 'two', 'three'])
       await journal.logs.write('raft', { entries: [entry] })
@@ -125,7 +125,7 @@ describe('a journal', () => {
     })
   })
 
-  it('answers writes that come together in their order, each with its own bounds', async () => {
+  it('answers concurrent writes in order, each with its own bounds', async () => {
     const { logs } = await open()
     const answers = await Promise.all([
       logs.write('raft', { entries: ['a'], state: '1' }),
@@ -143,7 +143,7 @@ describe('a journal', () => {
     ])
   })
 
-  it('gives back the space of what was given up, while it is written', async () => {
+  it('reclaims the space of discarded entries while it is being written', async () => {
     const journal = await open()
     const body = 'x'.repeat(10_000)
     let next = 1
@@ -170,7 +170,7 @@ describe('a journal', () => {
   })
 
   it.runIf(process.platform !== 'win32')(
-    'takes nothing more when the disk does not, and has all that was answered',
+    'stops accepting writes when the disk does, and keeps all acknowledged ones',
     () => {
       const program = `
       const { openJournal } = await import('${pathToFileURL(root)}/src/storage/journal/journal.ts')
@@ -204,7 +204,7 @@ describe('a journal', () => {
     },
   )
 
-  it('gives back space later if it could not make a smaller file at first', async () => {
+  it('reclaims space later if the first compaction fails', async () => {
     const journal = await open()
     const body = 'x'.repeat(1_000_000)
     const write = async (entries: number): Promise<void> => {
@@ -222,7 +222,7 @@ describe('a journal', () => {
   })
 
   it.runIf(process.platform === 'linux')(
-    'leaves no file open that it could not begin on a full disk',
+    'leaves no file open if it could not initialize it on a full disk',
     async () => {
       const journal = await open()
       symlinkSync('/dev/full', `${path}.new`)
@@ -241,7 +241,7 @@ describe('a journal', () => {
   )
 
   it.runIf(process.platform !== 'win32')(
-    'can be closed after the disk was full while a smaller file was made',
+    'can be closed after the disk filled up during compaction',
     () => {
       const program = `
       const { openJournal } = await import('${pathToFileURL(root)}/src/storage/journal/journal.ts')

@@ -54,7 +54,7 @@ afterEach(async () => {
 })
 
 describe('the storage of a node', () => {
-  it('can be inspected, verified and copied while the node runs, and a copy takes its place when it does not', async () => {
+  it('can be inspected, verified and copied while the node runs, and restored from a copy while it is stopped', async () => {
     expect(inspectDatabase(path)).toMatchObject({
       format: 1,
       owner: `node Ada (process ${process.pid})`,
@@ -87,7 +87,7 @@ describe('the storage of a node', () => {
     expect(inspectDatabase(kept ?? '').queues).toEqual([])
   })
 
-  it('is not sound when a text in it was changed, although the database is', () => {
+  it('fails verification if stored text was altered, even if the database itself is intact', () => {
     const { keys, queues } = storage.now
     queues.add('jobs', { body: '["1","jobs"]\n{"no":1}', ...SENT })
     keys.put('problems', 'a', '{"id":1}', null)
@@ -103,7 +103,7 @@ describe('the storage of a node', () => {
   })
 
   it.each(['-wal', '-journal'])(
-    'takes nothing from the %s that a killed node has left beside a file that is gone',
+    'ignores the %s that a killed node left next to a file that is gone',
     (suffix) => {
       const copy = join(directory, 'copy.sqlite')
       copyDatabase(path, copy)
@@ -119,7 +119,7 @@ describe('the storage of a node', () => {
   )
 
   it.each([[['', '-wal']], [['']], [[]]])(
-    'has a restored copy in its place although the command was killed when it had moved %j',
+    'can be restored even if the command was killed after it had moved %j',
     async (moved: string[]) => {
       copyDatabase(path, `${path}.to-restore`)
       storage.now.queues.drop('jobs')
@@ -133,7 +133,7 @@ describe('the storage of a node', () => {
     },
   )
 
-  it('is not replaced by something else', async () => {
+  it('is not replaced by a file that is not a valid copy', async () => {
     await storage.close()
     const diary = join(directory, 'diary')
     writeFileSync(diary, 'dear diary'.repeat(100))
@@ -148,7 +148,7 @@ describe('the storage of a node', () => {
     expect(readdirSync(directory).sort()).toEqual(['diary', 'mpreg.sqlite', 'node.lock'])
   })
 
-  it('is restored where its directory was lost', async () => {
+  it('can be restored after its directory was lost', async () => {
     const copy = join(directory, 'copy.sqlite')
     copyDatabase(path, copy)
     const lost = join(directory, 'state', 'my-cluster', 'ada')
@@ -159,7 +159,7 @@ describe('the storage of a node', () => {
     expect(inspectDatabase(databaseIn(lost)).queues).toMatchObject([{ name: 'jobs', messages: 1 }])
   })
 
-  it('is shown and verified with the journals that belong to it', async () => {
+  it('is shown and verified together with its journals', async () => {
     const journal = journalPath(path, 'raft-a')
     const { close, logs } = await openJournal(journal, true)
     for (const entry of ['one', 'two', 'three']) await logs.write('raft/a', { entries: [entry] })
@@ -180,16 +180,19 @@ describe('the storage of a node', () => {
     expect(usualDatabases().every(existsSync)).toBe(true)
   })
 
-  it.each(['info', 'verify', 'compact', 'repair'])('is missed by name: %s', async (command) => {
-    const missing = join(directory, 'nowhere')
-    expect(await mpreg(['storage', command, '--from', missing])).toMatchObject({
-      code: 1,
-      stderr: `there is no storage at ${join(missing, 'mpreg.sqlite')}: name its file or directory with --from\n`,
-    })
-    expect(existsSync(missing)).toBe(false)
-  })
+  it.each(['info', 'verify', 'compact', 'repair'])(
+    'is reported with its path if it is missing: %s',
+    async (command) => {
+      const missing = join(directory, 'nowhere')
+      expect(await mpreg(['storage', command, '--from', missing])).toMatchObject({
+        code: 1,
+        stderr: `there is no storage at ${join(missing, 'mpreg.sqlite')}: name its file or directory with --from\n`,
+      })
+      expect(existsSync(missing)).toBe(false)
+    },
+  )
 
-  it('is looked after from the command line', async () => {
+  it('can be maintained from the command line', async () => {
     const copy = join(directory, 'copy.sqlite')
     const info = await mpreg(['storage', 'info', '--from', directory])
     expect(info).toMatchObject({ code: 0, stdout: expect.stringContaining('in use by node Ada') })

@@ -38,7 +38,7 @@ describe.runIf(isPostgresNeeded)('a storage in PostgreSQL', () => {
     return storage
   }
 
-  it('lets the server undo a statement before the node gives up on it, or sooner where an administrator wants that', async () => {
+  it('lets the server cancel a statement before the node gives up on it, or sooner if an administrator has configured that', async () => {
     const settings = async (storage: SharedStorage) => {
       await storage.keys.put('n', 'limit', '', null)
       return storage.keys.get('n', 'limit', 0)
@@ -54,7 +54,7 @@ describe.runIf(isPostgresNeeded)('a storage in PostgreSQL', () => {
     await admin.query('ALTER ROLE mpreg RESET statement_timeout; DROP FUNCTION note_limit CASCADE')
   })
 
-  it('counts as away while the server is read-only, as after a failover: what failed is tried again', async () => {
+  it('counts as unavailable while the server is read-only, as after a failover, and failed writes are retried', async () => {
     const { keys, opened: ready } = open()
     await ready
     await admin.query('ALTER SYSTEM SET default_transaction_read_only = on')
@@ -90,7 +90,7 @@ describe.runIf(isPostgresNeeded)('a storage in PostgreSQL', () => {
     expect(await keys.get('long', long('1'), 2)).toBeUndefined()
   })
 
-  it('uses a schema that an administrator has made for its user', async () => {
+  it('uses a schema that an administrator has created for its user', async () => {
     await admin.query('CREATE DATABASE prepared')
     await admin.query('CREATE ROLE guest LOGIN')
     await admin.query('REVOKE ALL ON DATABASE prepared FROM PUBLIC')
@@ -122,7 +122,7 @@ describe.runIf(isPostgresNeeded)('a storage in PostgreSQL', () => {
     await expect.poll(() => woken.size).toBe(1 + queues.length)
   })
 
-  it('hears the others again after a firewall has forgotten its connection', async () => {
+  it('receives notifications from other nodes again after a firewall has silently dropped its connection', async () => {
     const forgetful = await createForgetfulProxy(Number(new URL(server.url).port))
     const far = new Pool({
       connectionString: server.url.replace(/:\d+\//, `:${forgetful.port}/`),
@@ -160,7 +160,7 @@ describe.runIf(isPostgresNeeded)('a storage in PostgreSQL', () => {
   describe('with encryption', () => {
     const careful = () => server.url.replace('mpreg@', 'careful@')
 
-    it('says how to get it, where the server insists on it', async () => {
+    it('says how to enable it if the server requires it', async () => {
       await admin.query('CREATE ROLE careful LOGIN SUPERUSER')
       await expect(open(careful()).opened).rejects.toMatchObject({
         code: 'storage_not_writable',
@@ -170,7 +170,7 @@ describe.runIf(isPostgresNeeded)('a storage in PostgreSQL', () => {
       })
     })
 
-    it('checks the certificate, and says how to name its authority', async () => {
+    it('verifies the certificate, and says how to specify its CA', async () => {
       using directory = new CertificateDirectory()
       const file = directory.write('ca.pem', authority.certPem)
       for (const mode of ['require', 'verify-full'])
@@ -191,8 +191,8 @@ describe.runIf(isPostgresNeeded)('a storage in PostgreSQL', () => {
   })
 })
 
-describe('a connection to PostgreSQL without encryption', () => {
-  it('is warned of if it leaves this machine, unless that is meant', () => {
+describe('an unencrypted connection to PostgreSQL', () => {
+  it('triggers a warning if it leaves this host, unless that is explicitly intended', () => {
     const url = 'postgres://db.example.org/mpreg'
     const far = { host: 'db.example.org', ssl: false }
     expect(encryptionRemark(far, url)).toContain('db.example.org without encryption')

@@ -35,7 +35,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
 
   storageCases('PostgreSQL', () => ({ open: async () => open('Ada'), dispose() {} }), false)
 
-  it('finds its state when it is opened, and not that of other nodes', async () => {
+  it('finds its own state when it is opened, and not that of other nodes', async () => {
     const ada = open('Ada')
     await ada.keys.put('n', 'k', 'mine', null)
     await ada.logs.write('log', { entries: ['a', 'b', 'c'], state: 's' })
@@ -49,7 +49,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
     expect(await again.logs.read('log', 2, 9)).toEqual(['b', 'c'])
   })
 
-  it('brings tables of an older format up to date, with what they hold', async () => {
+  it('migrates tables of an older format, with their contents', async () => {
     const url = server.url.replace(/postgres$/, 'older')
     const admin = new Pool({ connectionString: server.url })
     await admin.query('CREATE DATABASE older')
@@ -82,7 +82,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
     expect(await storage.shared.letters(number, null)).toMatchObject([{ body: 'd', reason: 'why' }])
   })
 
-  it('says what is wrong with its address, without the password', async () => {
+  it('says what is wrong with its URL, without revealing the password', async () => {
     const at = (url: string) => openPostgresStorage({ url, cluster: 'c', node: 'Ada' }).opened
     const missing = server.url.replace('mpreg@', 'mpreg:hush@').replace(/postgres$/, 'nowhere')
     await expect(at(missing)).rejects.toMatchObject({
@@ -125,7 +125,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       ).messages.map(({ body }) => body)
     }
 
-    it('gives each message to one of them', async () => {
+    it('delivers each message to only one node', async () => {
       const [ada, bob] = [open('Ada'), open('Bob')]
       const queue = await define(ada)
       await Promise.all(
@@ -140,7 +140,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       expect(new Set(takes.flat()).size).toBe(100)
     })
 
-    it('refuses a message alone, and not those that are sent at the same time', async () => {
+    it('rejects only the invalid message, not those that are sent at the same time', async () => {
       const ada = open('Ada')
       const queue = await define(ada)
       const add = (id: string, more = {}) =>
@@ -160,7 +160,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       expect(await bodies(ada, queue)).toEqual(['1', '3'])
     })
 
-    it('gives the subscribers of others what a node had that stopped, or died', async () => {
+    it('redelivers the messages of a stopped or dead node to subscribers on other nodes', async () => {
       const [ada, bob] = [open('Ada'), open('Bob')]
       const queue = await define(ada)
       await ada.shared.add(queue, { ...sent, id: '1', body: 'm' })
@@ -193,7 +193,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       expect(await eve.shared.remove(queue, { id: '2', consumer: 'w', attempt: 1 })).toBeDefined()
     })
 
-    it('takes the word of the consumer that has a message, at any node, and of no other', async () => {
+    it('lets only the consumer that holds a message settle it, on any node', async () => {
       const [ada, bob] = [open('Ada'), open('Bob')]
       const queue = await define(ada, { retry_backoff_seconds: 0 })
       await ada.shared.add(queue, { ...sent, id: '1', body: 'm' })
@@ -229,7 +229,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       expect(await ada.shared.list()).toMatchObject([{ waiting: 0, inFlight: 0, dead: 0 }])
     })
 
-    it('hands out the highest rank first, later what is delayed, and never what is too old', async () => {
+    it('delivers the highest priority first, delayed messages later, and expired messages never', async () => {
       const ada = open('Ada')
       const queue = await define(ada)
       for (const [id, rank] of [1, 10, 5, 10].entries())
@@ -242,7 +242,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
         .toEqual(['late'])
     })
 
-    it('begins one message of a key at a time, however many ask', async () => {
+    it('delivers one message per key at a time, however many consumers ask', async () => {
       const [ada, bob] = [open('Ada'), open('Bob')]
       const queue = await define(ada)
       const bodiesOfKeys = ['a1', 'b1', 'a2', '-', 'a3', 'b2']
@@ -280,7 +280,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       expect(await bodies(bob, queue)).toEqual(['a2'])
     })
 
-    it('keeps its rate, whichever nodes take', async () => {
+    it('enforces its rate limit across all nodes', async () => {
       const [ada, bob] = [open('Ada'), open('Bob')]
       const queue = await define(ada)
       for (let n = 0; n < 9; n++) await ada.shared.add(queue, { ...sent, id: `${n}`, body: `${n}` })
@@ -293,7 +293,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       expect((await bob.shared.take(queue, { ...asked, perSecond: null })).messages).toHaveLength(8)
     })
 
-    it('says which messages a consumer has, and which of them have their last delivery', async () => {
+    it('reports which messages a consumer holds, and which of them are on their last delivery', async () => {
       const [ada, bob] = [open('Ada'), open('Bob')]
       const queue = await define(ada)
       for (const id of ['1', '2', '3', '4'])
@@ -318,7 +318,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       ])
     })
 
-    it('gives a dead letter to one move, whatever nodes want it', async () => {
+    it('reserves each dead letter for one move, however many nodes request it', async () => {
       const [ada, bob] = [open('Ada'), open('Bob')]
       const queue = await define(ada)
       const ids = Array.from({ length: 50 }, (_, n) => `${n}`)
@@ -343,7 +343,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       expect(await bob.shared.redrive(queue, 99, undefined)).toBe(50 - first.length)
     })
 
-    it('moves first what a node had reserved for the same move when it was killed', async () => {
+    it('resumes a move with the messages that a node had reserved for it when it was killed', async () => {
       const ada = open('Ada')
       const queue = await define(ada)
       for (const id of ['1', '2']) {
@@ -369,7 +369,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       expect(await idsFor(operations(), 'b')).toEqual(['2'])
     })
 
-    it('wakes other nodes, and not the one that calls', async () => {
+    it('wakes the other nodes, but not the calling one', async () => {
       const [ada, bob] = [open('Ada'), open('Bob')]
       const queue = await define(ada)
       await bob.opened
@@ -383,7 +383,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       expect(woken).not.toContain(`ada ${queue}`)
     })
 
-    it('knows who was served by whom', async () => {
+    it('records which node served which consumer', async () => {
       const [ada, bob] = [open('Ada'), open('Bob')]
       const queue = await define(ada)
       await ada.shared.add(queue, { ...sent, id: '1', body: '1' })
@@ -396,7 +396,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       ])
     })
 
-    it('forgets who was served an hour ago, and what was sent too long ago to be a repetition', async () => {
+    it('forgets consumers that were served an hour ago, and messages that are too old for deduplication', async () => {
       const ada = open('Ada')
       const queue = await define(ada)
       for (const seconds of [0, 60])
@@ -418,7 +418,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       expect(rows).toEqual([{ text: '60', served: '0' }])
     })
 
-    it('knows what was sent lately, by whichever node', async () => {
+    it('remembers recently sent messages, whichever node sent them', async () => {
       const [ada, bob] = [open('Ada'), open('Bob')]
       const queue = await define(ada)
       const once = { ...sent, body: 'm', fingerprint: { text: 'f', seconds: 60 } }
@@ -439,7 +439,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       })
     })
 
-    it('adds a message only if its fingerprint and its key are new, and remembers neither otherwise', async () => {
+    it('adds a message only if both its fingerprint and its key are new, and otherwise records neither', async () => {
       const [ada, bob] = [open('Ada'), open('Bob')]
       const queue = await define(ada)
       const add = ({ shared }: SharedStorage, id: string, text: string, key: string) =>

@@ -49,7 +49,7 @@ async function survivors(name: string, logBytes: number): Promise<number[]> {
 }
 
 describe('after a power cut', () => {
-  it('all that was answered is there with FULL, and what came after it whole or not at all, wherever the disk stopped', async () => {
+  it('FULL keeps every acknowledged write, and later writes completely or not at all, wherever the disk stopped', async () => {
     const storage = open(join(root, 'node'), 'FULL')
     expect(await storage.status()).toMatchObject({ synchronous: 'FULL' })
     await storage.queues.define('q', '{}')
@@ -69,7 +69,7 @@ describe('after a power cut', () => {
     await storage.close()
   })
 
-  it('the latest is lost with NORMAL, and the rest is sound', async () => {
+  it('NORMAL loses the latest writes, and the rest is intact', async () => {
     const before = open(join(root, 'node'), 'NORMAL')
     await before.queues.define('q', '{}')
     await add(before, 0)

@@ -32,8 +32,8 @@ async function textsOf(files: RecordFiles, since = 0, until = Number.POSITIVE_IN
   return texts
 }
 
-describe('records in files that are only appended to', () => {
-  it('are read with the latest first, go on after a restart, and are whole', async () => {
+describe('records in append-only files', () => {
+  it('are read newest first, continue after a restart, and pass verification', async () => {
     const directory = await written(['one', 'two', 'three'])
     const files = await openRecordFiles(directory)
     expect(files.latest).toMatchObject({ no: 3, text: 'three' })
@@ -44,7 +44,7 @@ describe('records in files that are only appended to', () => {
     expect(await verifyRecords(directory)).toMatchObject({ count: 4, problems: [] })
   })
 
-  it('show every change of one byte, and every record that was removed, repeated or moved', async () => {
+  it('reveal any changed byte, and any record that was removed, repeated or moved', async () => {
     const directory = await written(['Ada drained oak', '“Grüße” 1.0', 'x', 'y', 'z'])
     const names = readdirSync(directory).sort()
     await fc.assert(
@@ -81,7 +81,7 @@ describe('records in files that are only appended to', () => {
     )
   })
 
-  it('name the record that is missing at the end, and one that was replaced', async () => {
+  it('report a missing last record, and one that was replaced', async () => {
     const directory = await written(['a', 'b'], () => 0)
     const name = join(directory, '1970-01-01.jsonl')
     const text = readFileSync(name, 'utf8')
@@ -91,7 +91,7 @@ describe('records in files that are only appended to', () => {
     ])
   })
 
-  it('are missing for ever once they were removed at the end, also when others were written since', async () => {
+  it('stay reported as missing once they were removed from the end, even after more records are written', async () => {
     const directory = await written(['a', 'b', 'c'], () => 0)
     const name = join(directory, '1970-01-01.jsonl')
     writeFileSync(
@@ -130,7 +130,7 @@ describe('records in files that are only appended to', () => {
     expect(await verifyRecords(directory)).toMatchObject({ count: 4, problems: [] })
   })
 
-  it('are written to a new file where somebody has removed the one of today', async () => {
+  it("are written to a new file if today's file has been removed", async () => {
     const directory = folder()
     const files = await openRecordFiles(directory)
     await files.append({ at: 0, text: 'a' })
@@ -140,7 +140,7 @@ describe('records in files that are only appended to', () => {
     await files.close()
   })
 
-  it('end before one that was written in part, which is handed over', async () => {
+  it('end before a partly written record, which is reported as torn', async () => {
     const directory = await written(['a'], () => 0)
     appendFileSync(join(directory, '1970-01-01.jsonl'), '{"no":2,"te')
     const files = await openRecordFiles(directory)
@@ -150,7 +150,7 @@ describe('records in files that are only appended to', () => {
     expect(await verifyRecords(directory)).toMatchObject({ count: 2, problems: [] })
   })
 
-  it('are removed after their time, which is recorded; others that are missing are reported', async () => {
+  it('are removed after their retention period, which is recorded, while other missing records are reported', async () => {
     const directory = await written(['a', 'b', 'c'], (index) => index * DAY)
     const files = await openRecordFiles(directory)
     expect(await files.forget(2 * DAY, { at: 3 * DAY, text: 'removed' })).toBe(2)

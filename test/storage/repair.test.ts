@@ -95,7 +95,7 @@ describe('a storage with a damaged index', () => {
     expect(kept()).toHaveLength(1)
   })
 
-  it('is named in the log of its node', async () => {
+  it('is reported in the log of its node', async () => {
     damage('letter_order')
     const lines: string[] = []
     const node = await createNode(
@@ -112,8 +112,8 @@ describe('a storage with a damaged index', () => {
   })
 })
 
-describe('a node that meets damage while it runs', () => {
-  it('says so to consumers, to its log and to the doctor, and its next start repairs the file', async () => {
+describe('a node that encounters damage while it runs', () => {
+  it('reports it to consumers, the log and the doctor, and repairs the file on its next start', async () => {
     damage('message', leaf)
     const lines: string[] = []
     const node = await createNode(
@@ -145,7 +145,7 @@ describe('a node that meets damage while it runs', () => {
 })
 
 describe('a storage with a damaged page of messages', () => {
-  it('says how many of which queue are lost, and keeps the others', async () => {
+  it('says how many messages of each queue are lost, and keeps the others', async () => {
     damage('message', leaf)
     const storage = open()
     // The damaged page has not been read yet.
@@ -168,7 +168,7 @@ describe('a storage with a damaged page of messages', () => {
     expect(open().remarks).toEqual([])
   })
 
-  it('says when they were sent if the index is damaged as well', () => {
+  it('says when the lost messages were sent if the index is damaged as well', () => {
     damage('message', leaf)
     damage('message_order')
     const { remarks } = open()
@@ -177,7 +177,7 @@ describe('a storage with a damaged page of messages', () => {
     )
   })
 
-  it('reads what is between damaged pages', () => {
+  it('recovers the messages between damaged pages', () => {
     damage('message', (pages) => [pages[2] as number, pages[8] as number])
     damage('letter_order')
     const storage = open()
@@ -187,7 +187,7 @@ describe('a storage with a damaged page of messages', () => {
 })
 
 describe('a storage with damage elsewhere', () => {
-  it('keeps the messages of queues whose list is lost', () => {
+  it('keeps the messages of queues whose definitions are lost', () => {
     damage('queue')
     const storage = open()
     expect(storage.remarks[0]?.text).toContain(
@@ -196,7 +196,7 @@ describe('a storage with damage elsewhere', () => {
     expect(bodies(storage)).toHaveLength(MESSAGES)
   })
 
-  it('goes on without entries of the cache', () => {
+  it('continues without the lost cache entries', () => {
     damage('pair', leaf)
     damage('letter_order')
     const storage = open()
@@ -206,7 +206,7 @@ describe('a storage with damage elsewhere', () => {
     expect(storage.now.keys.list('rules', '', 0)).toHaveLength(100)
   })
 
-  it('waits for its operator where a node would forget what it promised', async () => {
+  it('waits for an operator if a repair would make the node forget what it promised', async () => {
     damage('entry', leaf)
     damage('letter_order')
     expect(open).toThrow(

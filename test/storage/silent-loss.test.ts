@@ -60,7 +60,7 @@ describe('damage in the write-ahead log', () => {
     ['a page', 32 + 10 * FRAME_BYTES + 500, 32 + 10 * FRAME_BYTES],
     ['the salt of a frame', 32 + 10 * FRAME_BYTES + 9, 32 + 10 * FRAME_BYTES],
     ['the header', 17, 0],
-  ])('is found in %s by verify, and logged at the start', (_place, at, offset) => {
+  ])('is found in %s by verify, and logged at startup', (_place, at, offset) => {
     const directory = killedAfter(30)
     spoilLog(directory, at)
     const text = `${FILE}-wal is damaged at byte ${offset}: the transactions from there on`
@@ -71,35 +71,35 @@ describe('damage in the write-ahead log', () => {
     expect(readdirSync(directory).filter((name) => name.includes('.damaged.'))).toHaveLength(1)
   })
 
-  it('is logged once, also if the node is killed again', () => {
+  it('is logged once, even if the node is killed again', () => {
     const directory = killedAfter(30)
     spoilLog(directory, 32 + 10 * FRAME_BYTES + 500)
     expect(open(killedAfter(1, directory)).remarks).toEqual([])
   })
 
-  it('is not seen in a last frame that a kill has torn', () => {
+  it('is not reported for a last frame that a kill has torn', () => {
     const directory = killedAfter(30)
     spoilLog(directory, -1)
     expect(verifyDatabase(join(directory, FILE))).toEqual([])
     expect(open(directory).remarks).toEqual([])
   })
 
-  it('is not seen in the old frames of a log that has begun anew', () => {
+  it('is not reported for the stale frames of a log that has been reset', () => {
     const directory = killedAfter(1_100)
     expect(readFileSync(join(directory, `${FILE}-wal`)).length).toBeLessThan(1_100 * FRAME_BYTES)
     expect(open(directory).remarks).toEqual([])
   })
 })
 
-describe('a file without bytes', () => {
-  it('is begun anew with a warning, if it is the database', () => {
+describe('an empty file', () => {
+  it('is initialized again with a warning if it is the database', () => {
     writeFileSync(join(base, FILE), '')
     expect(open(base).remarks).toEqual([
       { level: 'warn', text: expect.stringMatching(/was empty.*mpreg storage restore/) },
     ])
   })
 
-  it('is begun anew with a warning, if it is a ledger', () => {
+  it('is initialized again with a warning if it is a ledger', () => {
     const path = join(base, 'ledger.sqlite')
     writeFileSync(path, '')
     const ledger = openChainDatabase({ path })

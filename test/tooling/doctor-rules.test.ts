@@ -9,7 +9,7 @@ const read = (file: string) => readFileSync(path.join(root, file), 'utf8')
 const codes = [...FINDING_CODES, ...systemDoctors.flatMap((doctor) => doctor.codes)]
 
 describe('the rules of the doctor', () => {
-  it('are in the guide, each once and in the order of the code', () => {
+  it('are each listed once in the guide, in the same order as in the code', () => {
     const [, section = ''] = read('docs/operate/operations.md').split('\n## Rules of the doctor\n')
     const rows = section.split('\n## ', 1)[0]?.matchAll(/^\| `(\w+)` \|/gm) ?? []
     expect([...rows].map(([, code]) => code)).toEqual(codes)

@@ -21,7 +21,7 @@ const head = [
   'const work = async () => 1',
 ]
 
-describe('a check that is a promise', () => {
+describe('an assertion that returns a promise', () => {
   let reported: Map<string, number[]>
 
   beforeAll(() => {
@@ -33,9 +33,9 @@ describe('a check that is a promise', () => {
     ])
   })
 
-  it.each(['src/rpc/one.test.ts', 'test/fabric/one.test.ts'])('is awaited in %s', (file) => {
+  it.each(['src/rpc/one.test.ts', 'test/fabric/one.test.ts'])('must be awaited in %s', (file) => {
     expect(reported.get(file)).toEqual(forgotten.map((_, index) => index + 1))
   })
 
-  it('is looked for in tests only', () => expect(reported.get('src/rpc/one.ts')).toBeUndefined())
+  it('is checked only in tests', () => expect(reported.get('src/rpc/one.ts')).toBeUndefined())
 })

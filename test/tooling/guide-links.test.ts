@@ -33,12 +33,12 @@ function brokenLinks(file: string, page: string): string[] {
     })
 }
 
-describe('links of the guides', () => {
+describe('links in the guides', () => {
   it.each(guides)('lead to pages and headings that exist: %s', (file) => {
     expect(brokenLinks(file, textOf(file))).toEqual([])
   })
 
-  it('and the names of files lead to files that exist', () => {
+  it('and file names refer to files that exist', () => {
     const named = ['docs/architecture.md', 'CONTRIBUTING.md'].flatMap((file) => [
       ...textOf(file).matchAll(/`((?:examples|lint|scripts|src|test|ui)\/[\w./-]+\.\w+)`/g),
     ])
@@ -56,7 +56,7 @@ describe('links of the guides', () => {
     expect(brokenLinks('README.md', page)).toEqual([])
   })
 
-  it('are reported if they lead nowhere', () => {
+  it('are reported if they are broken', () => {
     const page =
       '[a](docs/none.md) [b](#none) [c](docs/reference/cli.md#exit-codes) [d](docs/reference/cli.md#none)'
     expect(brokenLinks('README.md', page)).toEqual([

@@ -29,13 +29,16 @@ describe('a module that handles messages', () => {
     ])
   })
 
-  it.each(hotPathModules)('(%s) makes no function in an assignment to a property', (module) => {
-    expect(reported.get(`src/${module}/deep/down.ts`)).toEqual(
-      assigned.map((_, index) => index + 1),
-    )
-  })
+  it.each(hotPathModules)(
+    '(%s) may not create a function in an assignment to a property',
+    (module) => {
+      expect(reported.get(`src/${module}/deep/down.ts`)).toEqual(
+        assigned.map((_, index) => index + 1),
+      )
+    },
+  )
 
-  it.each(free)('is told from other code: %s may', (file) => {
+  it.each(free)('is distinguished from other code: %s is exempt', (file) => {
     expect(reported.get(file)).toBeUndefined()
   })
 })

@@ -15,7 +15,7 @@ describe('import rules', () => {
     return violations.map((violation) => violation.slice(0, violation.indexOf(':'))).sort()
   }
 
-  it('are applied to real sources: each file of a module is read', async () => {
+  it('are applied to the real sources, and every file of a module is read', async () => {
     tree = plantTree({})
     cpSync(path.join(root, 'src', 'base'), path.join(tree.folder, 'src', 'base'), {
       recursive: true,
@@ -25,7 +25,7 @@ describe('import rules', () => {
     expect(modules).toBeGreaterThanOrEqual(sources)
   })
 
-  it('let a module use the public faces of the modules below it, and its own files', async () => {
+  it('let a module use its own files and the public entry points of the modules below it', async () => {
     const broken = await brokenRules({
       'src/base/index.ts': "export { one } from './one.ts'\n",
       'src/base/one.ts': 'export const one = 1\n',
@@ -142,7 +142,7 @@ describe('import rules', () => {
       rule: 'no-unresolved',
       files: { 'src/rpc/call.ts': "import { gone } from './gone.ts'\nexport const call = gone\n" },
     },
-  ])('find $mistake', async ({ rule, files }) => {
+  ])('detect $mistake', async ({ rule, files }) => {
     expect(await brokenRules(files)).toContain(rule)
   })
 })

@@ -34,7 +34,7 @@ describe('npm install', () => {
   })
 
   it.for(['a tarball', 'a git URL'])(
-    'of %s brings a command and a module that run',
+    'of %s provides a working command and module',
     async (source) => {
       const folder = mkdtempSync(path.join(base, 'project-'))
       const env = {

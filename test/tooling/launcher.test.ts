@@ -49,15 +49,15 @@ describe.skipIf(process.platform === 'win32')('the launcher', () => {
     expect(await ended).toEqual([0, null])
   })
 
-  it('ends with the exit code of the file', async () => {
+  it('exits with the exit code of the file', async () => {
     expect(await launch('fails.ts').ended).toEqual([5, null])
   })
 
-  it('ends by the signal that ended the file', async () => {
+  it("exits with the signal that killed the file's process", async () => {
     expect(await launch('falls.ts').ended).toEqual([null, 'SIGKILL'])
   })
 
-  it('passes SIGTERM on and waits for the end in good order', async () => {
+  it('forwards SIGTERM and waits for a clean exit', async () => {
     const { process: wrapper, nextLine, ended } = launch('patient.ts')
     await nextLine()
     wrapper.kill('SIGTERM')
@@ -65,14 +65,14 @@ describe.skipIf(process.platform === 'win32')('the launcher', () => {
     expect(await ended).toEqual([7, null])
   })
 
-  it('takes the file along when it is killed itself', async () => {
+  it("stops the file's process when it is killed itself", async () => {
     const { process: wrapper, nextLine } = launch('patient.ts')
     await nextLine()
     wrapper.kill('SIGKILL')
     expect(await nextLine()).toBe('bye')
   })
 
-  it('ends when the shell that started it has gone, as after a SIGTERM to npm', async () => {
+  it('exits when the shell that started it is gone, as after a SIGTERM to npm', async () => {
     const command = `'${process.execPath}' '${launcher}' '${path.join(tree.folder, 'patient.ts')}'; true`
     const { process: shell, nextLine } = start('sh', '-c', command)
     await nextLine()

@@ -97,7 +97,7 @@ describe(`the package on Node.js ${OLDEST}`, () => {
     expect(unknown.filter((line) => !line.includes("'setReturnArrays'"))).toEqual([])
   })
 
-  it('has each entry for import and for require', async () => {
+  it('supports import and require for each entry point', async () => {
     const loads = ENTRIES.map((entry) => `require('${entry}'); import('${entry}')`).join('; ')
     expect(await nodeOn(OLDEST, '--input-type=commonjs', '--eval', loads)).toEqual({
       stdout: '',
@@ -105,7 +105,7 @@ describe(`the package on Node.js ${OLDEST}`, () => {
     })
   })
 
-  it('runs a program in TypeScript that uses each part, and prints no warning', async () => {
+  it('runs a TypeScript application that uses every part, and prints no warning', async () => {
     const source = readFileSync(new URL('./every-part.ts', import.meta.url), 'utf8')
     const imports = source.replaceAll(/'\.\.\/\.\.\/src\/(\w+)\.ts'/g, (_, entry) =>
       entry === 'index' ? "'mpreg'" : `'mpreg/${entry}'`,
@@ -141,7 +141,7 @@ describe(`the package on Node.js ${OLDEST}`, () => {
     })
   })
 
-  it('passes the tests of its storage: node:sqlite differs between releases in more than its names', async () => {
+  it('passes its storage tests, because node:sqlite differs between releases in more than its names', async () => {
     const vitest = path.join(root, 'node_modules', 'vitest', 'vitest.mjs')
     const files = ['contracts', 'chains', 'repair'].map((name) => `test/storage/${name}.test.ts`)
     const { stdout } = await run(path.join(binOf(OLDEST), 'node'), [vitest, 'run', ...files], {
@@ -151,7 +151,7 @@ describe(`the package on Node.js ${OLDEST}`, () => {
     expect(stdout).toMatch(/Test Files +3 passed/)
   })
 
-  it('has the command line', async () => {
+  it('has a working command line', async () => {
     const mpreg = (...args: string[]) => nodeOn(OLDEST, COMMAND, ...args)
     const served = path.join(base, 'served')
     const start = [
@@ -197,23 +197,29 @@ describe(`the package on Node.js ${OLDEST}`, () => {
 })
 
 describe.for(TOO_OLD)('the package on Node.js %s', (version) => {
-  it.for(ENTRIES)('ends a program that imports %s with one sentence', async (entry) => {
-    writeFileSync(path.join(project, 'imports.mjs'), `import '${entry}'\nconsole.log('goes on')\n`)
-    await expect(nodeOn(version, 'imports.mjs')).rejects.toMatchObject({
-      code: 1,
-      stdout: '',
-      stderr: expect.stringMatching(SENTENCE),
-    })
-  })
+  it.for(ENTRIES)(
+    'stops an application that imports %s with a one-sentence error',
+    async (entry) => {
+      writeFileSync(
+        path.join(project, 'imports.mjs'),
+        `import '${entry}'\nconsole.log('goes on')\n`,
+      )
+      await expect(nodeOn(version, 'imports.mjs')).rejects.toMatchObject({
+        code: 1,
+        stdout: '',
+        stderr: expect.stringMatching(SENTENCE),
+      })
+    },
+  )
 
-  it('ends the command with the same sentence', async () => {
+  it('stops the command with the same error', async () => {
     await expect(nodeOn(version, COMMAND, 'server', 'start')).rejects.toMatchObject({
       code: 1,
       stderr: expect.stringMatching(SENTENCE),
     })
   })
 
-  it('is not needed by a checkout, which brings its own Node.js', async () => {
+  it('does not affect a checkout, which brings its own Node.js', async () => {
     const { stdout } = await nodeOn(version, path.join(root, 'bin', 'mpreg'), '--version')
     expect(stdout).toMatch(/^mpreg, version /)
   })

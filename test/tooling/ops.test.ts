@@ -26,7 +26,7 @@ const drainSeconds = /MPREG_(?:DEFAULTS__)?DRAIN_SECONDS\W+(?:value: )?\W*(\d+)/
 const variable = /(MPREG_[A-Z_]+)(?:=|: |, value: )(?:'([^'\n]*)'|([^\s',}]+))/g
 
 describe.each(Object.keys(files) as (keyof typeof files)[])('%s', (name) => {
-  it('sets only variables that nodes and commands know, to values that nodes take', () => {
+  it('sets only variables that nodes and commands know, to values that nodes accept', () => {
     const found = [...textOf(name).matchAll(variable)].map(
       ([, key = '', quoted, plain]) => [key, quoted ?? plain ?? ''] as const,
     )
@@ -40,29 +40,32 @@ describe.each(Object.keys(files) as (keyof typeof files)[])('%s', (name) => {
   })
 })
 
-it.for(['container', 'systemd'] as const)('a settings file wins over the %s', (name) => {
-  const found = [...textOf(name).matchAll(variable)].map(([, key = '', , value = '']) => [
-    key,
-    value,
-  ])
-  const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-ops-'))
-  const file = path.join(folder, 'oak.toml')
-  const postgres = 'mode = "postgres"\npostgres_url = "postgres://db.test/mpreg"'
-  writeFileSync(file, `port = 1234\ndrain_seconds = 90\n[persistence_config]\n${postgres}\n`)
-  try {
-    const { settings, warnings } = settingsOfOperator({
-      ...{ file, environment: Object.fromEntries(found) },
-    })
-    expect(warnings).toEqual([])
-    expect(settings).toMatchObject({
-      ...{ port: 1234, drainSeconds: 90, persistenceConfig: { mode: 'postgres' } },
-    })
-  } finally {
-    rmSync(folder, { recursive: true })
-  }
-})
+it.for(['container', 'systemd'] as const)(
+  'a settings file takes precedence over the %s',
+  (name) => {
+    const found = [...textOf(name).matchAll(variable)].map(([, key = '', , value = '']) => [
+      key,
+      value,
+    ])
+    const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-ops-'))
+    const file = path.join(folder, 'oak.toml')
+    const postgres = 'mode = "postgres"\npostgres_url = "postgres://db.test/mpreg"'
+    writeFileSync(file, `port = 1234\ndrain_seconds = 90\n[persistence_config]\n${postgres}\n`)
+    try {
+      const { settings, warnings } = settingsOfOperator({
+        ...{ file, environment: Object.fromEntries(found) },
+      })
+      expect(warnings).toEqual([])
+      expect(settings).toMatchObject({
+        ...{ port: 1234, drainSeconds: 90, persistenceConfig: { mode: 'postgres' } },
+      })
+    } finally {
+      rmSync(folder, { recursive: true })
+    }
+  },
+)
 
-it('every file gives a node more time to stop than it has to leave service', () => {
+it('every file gives a node more time to stop than it needs to drain', () => {
   const stops = {
     // The default stop timeout of container engines.
     container: 10,

@@ -17,7 +17,7 @@ function packedFiles(): string[] {
 }
 
 describe('the package', () => {
-  it('has a source behind every export', () => {
+  it('has a source file for every export', () => {
     const targets = [
       ...JSON.stringify(manifest.exports).matchAll(/"\.\/dist\/([^"]+?)(?:\.d\.ts|\.js)"/g),
     ].map((match) => `src/${match[1]}.ts`)
@@ -25,7 +25,7 @@ describe('the package', () => {
     expect(targets.filter((source) => !existsSync(path.join(root, source)))).toEqual([])
   })
 
-  it('holds what its users need and no more', () => {
+  it('contains what its users need and nothing more', () => {
     const files = packedFiles()
     expect(files).toEqual(
       expect.arrayContaining(['package.json', 'bin/mpreg', 'LICENSE', 'CHANGELOG.md']),
@@ -51,7 +51,7 @@ describe('the package', () => {
     expect(targets.filter((target) => !isPacked(target))).toEqual([])
   })
 
-  it('shares with applications what both use, the API of OpenTelemetry above all: a second copy of that sees no SDK', () => {
+  it('shares common dependencies with the application, above all the OpenTelemetry API, because a second copy would see no SDK', () => {
     const { dependencies, peerDependencies } = manifest as Record<string, Record<string, string>>
     expect(
       Object.entries(dependencies ?? {}).filter(([, range]) => !range.startsWith('^')),
@@ -62,7 +62,7 @@ describe('the package', () => {
     ).toEqual([true, true, true, true, false])
   })
 
-  it('uses no hooks but those of packing, for npm skips them under ignore-scripts', () => {
+  it('uses no lifecycle hooks except those for packing, because npm skips them under ignore-scripts', () => {
     expect(
       Object.keys(manifest.scripts).filter((name) => /^(?:pre(?!pare$)|post(?!pack$))/.test(name)),
     ).toEqual([])

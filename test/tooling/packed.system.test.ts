@@ -117,14 +117,14 @@ describe('the packed package', () => {
     expect((await node([command, '--version'])).stdout).toBe(`mpreg, version ${version}\n`)
   })
 
-  it('runs programs that import it: each class is there once, whichever entry exports it, and so is the dashboard', async () => {
+  it('runs applications that import it, with one copy of each class across entry points, and includes the dashboard', async () => {
     writeFileSync(path.join(project.folder, 'entries.mjs'), entries)
     expect((await node(['entries.mjs'])).stdout).toBe(
       '[] true true 1\ntext/javascript; charset=utf-8\n',
     )
   })
 
-  it('starts a node from few files, and without what it does not use', async () => {
+  it('starts a node from few files, and does not load what it does not use', async () => {
     writeFileSync(path.join(project.folder, 'loading.mjs'), loading)
     const { builtIn, files } = JSON.parse((await node(['loading.mjs'])).stdout)
     expect(files.length).toBeLessThan(100)
@@ -133,7 +133,7 @@ describe('the packed package', () => {
     )
   })
 
-  it('has the help of each setting for editors', () => {
+  it('includes the help text of each setting for editors', () => {
     const types = readFileSync(
       path.join(project.folder, 'node_modules/mpreg/dist/settings/schema.d.ts'),
       'utf8',
@@ -141,7 +141,7 @@ describe('the packed package', () => {
     expect(types).toMatch(/\/\*\* Run queues on this node\. \*\/\n +enableDefaultQueue: /)
   })
 
-  it('is not needed by programs in the checkout: they import the sources', async () => {
+  it('is not needed by applications in the checkout, which import the sources', async () => {
     // Links to the same sources at the path that the compile cache already knows.
     rmSync(path.join(project.checkout, 'src'), { recursive: true })
     symlinkSync(path.join(root, 'src'), path.join(project.checkout, 'src'), 'junction')
@@ -158,7 +158,7 @@ describe('the packed package', () => {
     ['nodenext', 'nodenext'],
     ['esnext', 'bundler'],
   ])(
-    'has types for programs with module %s and moduleResolution %s',
+    'has types for applications with module %s and moduleResolution %s',
     async ([module, moduleResolution]) => {
       const tsc = path.join(root, 'node_modules', 'typescript', 'bin', 'tsc')
       const types = ['--types', 'node', '--typeRoots', path.join(root, 'node_modules', '@types')]
@@ -181,7 +181,7 @@ describe('the packed package', () => {
     },
   )
 
-  it('has types for the samples of all pages', async () => {
+  it('has types for the samples of all guides', async () => {
     for (const page of PAGES) {
       const folder = path.join(project.folder, 'pages', page)
       mkdirSync(folder, { recursive: true })
@@ -201,21 +201,21 @@ describe('the packed package', () => {
     expect(stdout).toBe('')
   })
 
-  it('names no script that npm would warn of, and leaves the checkout as it was', () => {
+  it('declares no script that npm would warn about, and leaves the checkout unchanged', () => {
     const manifestIn = (folder: string) => readFileSync(path.join(folder, 'package.json'), 'utf8')
     const { scripts } = JSON.parse(manifestIn(path.join(project.folder, 'node_modules', 'mpreg')))
     expect(Object.keys(scripts).filter((name) => /^prepare$|install$/.test(name))).toEqual([])
     expect(manifestIn(project.checkout)).toBe(manifestIn(root))
   })
 
-  it('ends with one sentence on a Node.js that is too old', async () => {
+  it('exits with a one-sentence error on a Node.js that is too old', async () => {
     const old = { NODE_OPTIONS: OLD_NODE }
     await expect(node([command, 'server', 'start'], old)).rejects.toMatchObject(REFUSED)
     await expect(node(['program.ts'], old)).rejects.toMatchObject(REFUSED)
   })
 
   it.skipIf(oldNode === undefined)(
-    'does the same on a real one, where nothing that is missing there ends the import first',
+    'does the same on a real old Node.js, without first failing on a missing feature',
     async () => {
       writeFileSync(
         path.join(project.folder, 'imports.mjs'),

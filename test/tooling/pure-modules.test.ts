@@ -45,11 +45,11 @@ describe('a pure module', () => {
     ])
   })
 
-  it.each(pureModules)('(%s) may not ask the world for time, chance or timers', (module) => {
+  it.each(pureModules)('(%s) may not use real time, randomness or timers', (module) => {
     expect(reported.get(`src/${module}/deep/down.ts`)).toEqual(forbiddenLines)
   })
 
-  it.each(free)('is told from other code: %s may', (file) => {
+  it.each(free)('is distinguished from other code: %s is exempt', (file) => {
     expect(reported.get(file)).toBeUndefined()
   })
 })

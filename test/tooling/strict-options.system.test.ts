@@ -20,7 +20,7 @@ const ACCEPTED = [
   /messages\(\)\.queueMax/,
 ]
 
-it('options take undefined under exactOptionalPropertyTypes', () => {
+it('options accept undefined under exactOptionalPropertyTypes', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-strict-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
   const from = (file: string): string => JSON.stringify(path.join(root, file))

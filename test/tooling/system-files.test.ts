@@ -60,13 +60,16 @@ function filesThatKnow(name: string): string[] {
 }
 
 describe('a system', () => {
-  it.each(Object.entries(USERS))('is known only by the files that list it: %s', (name, users) => {
-    const known = filesThatKnow(name)
-    expect(known).toContain('src/node/definitions.ts')
-    expect(
-      known.filter(
-        (file) => !LISTED.includes(file) && !(users as readonly string[]).includes(file),
-      ),
-    ).toEqual([])
-  })
+  it.each(Object.entries(USERS))(
+    'is referenced only by the files that list it: %s',
+    (name, users) => {
+      const known = filesThatKnow(name)
+      expect(known).toContain('src/node/definitions.ts')
+      expect(
+        known.filter(
+          (file) => !LISTED.includes(file) && !(users as readonly string[]).includes(file),
+        ),
+      ).toEqual([])
+    },
+  )
 })

@@ -16,18 +16,18 @@ const free = [
   'src/cli/queue.test.ts',
 ]
 
-describe('files of people', () => {
+describe('files that people write', () => {
   let reported: Map<string, number[]>
 
   beforeAll(() => {
     reported = lintEverywhere(code, [...reading, ...free])
   })
 
-  it.each(reading)('are read through the one reader in %s', (file) => {
+  it.each(reading)('must be read through the shared reader in %s', (file) => {
     expect(reported.get(file)).toEqual(misread.map((_, index) => index + 1))
   })
 
-  it.each(free)('are told from what programs write: %s may read by itself', (file) => {
+  it.each(free)('are distinguished from machine-written files: %s may read directly', (file) => {
     expect(reported.get(file)).toBeUndefined()
   })
 })

@@ -22,8 +22,8 @@ async function listen(options: Parameters<typeof createAccess>[1]): Promise<Reco
   return accepted
 }
 
-describe('the door of a WebSocket listener', () => {
-  it('answers 401 with a challenge before there is a connection', async () => {
+describe('access control of a WebSocket listener', () => {
+  it('answers 401 with a challenge before a connection is established', async () => {
     const accepted = await listen({ tokens: { ci: 'right' } })
     using raw = await RawSocket.connect(listener?.port ?? 0)
     raw.socket.write(upgradeRequest('/', { Authorization: 'Bearer wrong' }))
@@ -35,7 +35,7 @@ describe('the door of a WebSocket listener', () => {
     expect(network.snapshot().refused).toBeGreaterThan(0)
   })
 
-  it('shows a dialer what it was refused for', async () => {
+  it('tells a dialer why it was refused', async () => {
     await listen({ tokens: { ci: 'right' } })
     await expect(network.dial(listener?.url ?? '', { authToken: 'wrong' })).rejects.toMatchObject({
       name: 'AccessDeniedError',
@@ -44,7 +44,7 @@ describe('the door of a WebSocket listener', () => {
     })
   })
 
-  it('lets in token, key and query token, each under its name', async () => {
+  it('admits a token, an API key and a query token, each under its name', async () => {
     const accepted = await listen({ tokens: { ci: 'right' }, apiKeys: { robot: 'key' } })
     const url = listener?.url ?? ''
     for (const connection of [
@@ -57,7 +57,7 @@ describe('the door of a WebSocket listener', () => {
     expect(accepted.map((each) => each.connection.identity.name)).toEqual(['ci', 'robot', 'ci'])
   })
 
-  it('lets in whoever shows a token or key that the settings accept, whatever its characters', async () => {
+  it('admits any token or key that the settings accept, whatever its characters', async () => {
     const secrets = ['correct horse battery', 'p@ss:w%rd&+/=#?', 'schlüssel', '🔑key', 'ключ']
     const named = Object.fromEntries(secrets.map((secret, index) => [`s${index}`, secret]))
     const accepted = await listen({ tokens: named, apiKeys: named })
@@ -72,7 +72,7 @@ describe('the door of a WebSocket listener', () => {
     )
   })
 
-  it('lets in other programs that show a token with blanks, or as UTF-8, in the header', async () => {
+  it('admits other clients that send a token with spaces, or as UTF-8, in the header', async () => {
     await listen({ tokens: { words: 'two words', umlaut: 'schlüssel' } })
     for (const token of ['two words', 'schlüssel']) {
       using raw = await RawSocket.connect(listener?.port ?? 0)
@@ -81,7 +81,7 @@ describe('the door of a WebSocket listener', () => {
     }
   })
 
-  it('does not mind what surrounds a secret that was read from a file or variable', async () => {
+  it('ignores whitespace and a byte order mark around a secret that was read from a file or variable', async () => {
     const accepted = await listen({ tokens: { ci: 'right' }, apiKeys: { robot: 'key' } })
     const url = listener?.url ?? ''
     for (const around of ['\n', '\r\n', ' ']) {
@@ -98,7 +98,7 @@ describe('the door of a WebSocket listener', () => {
     ])
   })
 
-  it('answers 403 to a page from elsewhere, and lets in one from this machine', async () => {
+  it('answers 403 to a browser from a foreign origin, and admits one from a local origin', async () => {
     const accepted = await listen({})
     for (const [origin, status] of [
       ['https://evil.example', 403],
@@ -111,7 +111,7 @@ describe('the door of a WebSocket listener', () => {
     expect(accepted).toHaveLength(1)
   })
 
-  it('writes no credential into the log', async () => {
+  it('writes no credential to the log', async () => {
     await listen({ tokens: { ci: 'right' } })
     await network
       .dial(`${listener?.url}/?access_token=hunter2`, { authToken: 'hunter3' })
@@ -120,8 +120,8 @@ describe('the door of a WebSocket listener', () => {
   })
 })
 
-describe('the door of a TCP listener', () => {
-  it('does not open when tokens are required that TCP can not carry', async () => {
+describe('access control of a TCP listener', () => {
+  it('refuses to listen if tokens are required, because TCP cannot carry them', async () => {
     const access = createAccess(env, { tokens: { ci: 'right' } })
     await expect(
       network.listen({ protocol: 'tcp', host: '127.0.0.1', port: 0, access }, () => {}),

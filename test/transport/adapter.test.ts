@@ -63,8 +63,8 @@ function enhancedOf(options: Partial<EnhancedAdapterOptions> = {}) {
   return adapter
 }
 
-describe('multi-protocol adapter', () => {
-  it('an allocated port is announced and registered; removing the protocol frees port and entry', async () => {
+describe('the multi-protocol adapter', () => {
+  it('announces and registers an allocated port, and frees the port and its entry when the protocol is removed', async () => {
     const assigned: PortAssignment[] = []
     const released: PortAssignment[] = []
     const adapter = adapterOf({
@@ -91,7 +91,7 @@ describe('multi-protocol adapter', () => {
     expect(released).toEqual(assigned)
   })
 
-  it('serves several protocols through one handler and counts each, totals over stops', async () => {
+  it('serves several protocols through one handler, counts each, and keeps the totals across stops', async () => {
     const protocols: string[] = []
     const adapter = adapterOf({
       handler: (protocol, connection) => {
@@ -148,7 +148,7 @@ describe('multi-protocol adapter', () => {
     expect(registry.endpoint('internal', 'tcp')).toBe(`tcp://127.0.0.1:${basePort + 2}`)
   })
 
-  it('says what is wrong with a second start, a second add and a removal of nothing', async () => {
+  it('explains the error for a second start, a duplicate protocol and the removal of an inactive one', async () => {
     expect(() => adapterOf({ basePort: -1 })).toThrow(
       'base_port must be >= 0 (use 0 for auto-allocation)',
     )
@@ -159,7 +159,7 @@ describe('multi-protocol adapter', () => {
     await expect(adapter.removeProtocol('tcp')).rejects.toThrow('Protocol tcp is not active')
   })
 
-  it('leaves nothing behind when one protocol can not start', async () => {
+  it('leaves nothing behind if one protocol cannot start', async () => {
     const adapter = adapterOf()
     await expect(adapter.start(['ws', 'wss'])).rejects.toThrow(/wss listener needs a certificate/)
     expect(adapter.isRunning).toBe(false)
@@ -167,7 +167,7 @@ describe('multi-protocol adapter', () => {
     expect(registry.snapshot()).toEqual({})
   })
 
-  it('closes the connection whose handler fails, and logs it', async () => {
+  it('closes a connection whose handler fails, and logs it', async () => {
     for (const handler of [
       () => {
         throw new Error('no room')
@@ -186,8 +186,8 @@ describe('multi-protocol adapter', () => {
   })
 })
 
-describe('enhanced adapter', () => {
-  it('correlates a request with its answer over one connection used again', async () => {
+describe('the enhanced adapter', () => {
+  it('correlates each request with its answer over one reused connection', async () => {
     const adapter = enhancedOf()
     await adapter.start()
     const endpoint = adapter.endpoints().ws ?? ''
@@ -225,7 +225,7 @@ describe('enhanced adapter', () => {
     ])
   })
 
-  it('reports a failed call, then opens the breaker of that endpoint only', async () => {
+  it('reports a failed call, then opens the circuit breaker of that endpoint only', async () => {
     const server = await rawServer()
     const dead = `ws://127.0.0.1:${server.port}`
     await new Promise((resolve) => server.server.close(resolve))
@@ -248,7 +248,7 @@ describe('enhanced adapter', () => {
     })
   })
 
-  it('rejects instead when correlation is off, and when the protocol is not active', async () => {
+  it('rejects instead if correlation is off, or if the protocol is not active', async () => {
     const server = await rawServer()
     await new Promise((resolve) => server.server.close(resolve))
     const adapter = enhancedOf({ enableCorrelationTracking: false })
@@ -262,7 +262,7 @@ describe('enhanced adapter', () => {
     expect(adapter.snapshot()).toMatchObject({ total_correlations_tracked: 0, correlation: null })
   })
 
-  it('does not take a late answer for that of the next request', async () => {
+  it('does not mistake a late answer for the answer to the next request', async () => {
     let asked = 0
     const adapter = enhancedOf({
       handler: (_protocol, connection) => {

@@ -60,7 +60,7 @@ describe.each([
   { protocol: 'tcp', kind: 'client' },
   { protocol: 'tcp', kind: 'internal' },
 ] as const)('a busy receiver over $protocol ($kind)', (place) => {
-  it('gets all that was sent before an orderly end', async () => {
+  it('gets everything that was sent before a graceful close', async () => {
     const { ended, sender } = await startReceiver(0.3, place)
     const sent = sendMany(sender, 200)
     sender.close()
@@ -74,7 +74,7 @@ describe.each([
     expect(await ended).toEqual(sent.slice(0, 3))
   })
 
-  it('gets all that came before a message that is too large', async () => {
+  it('gets everything that preceded an oversized message', async () => {
     const { ended, sender } = await startReceiver(0.3, {
       ...place,
       limits: { messageBytesMax: 10_000 },
@@ -85,13 +85,13 @@ describe.each([
   })
 })
 
-it('a client that sends much work at once is not taken for dead', async () => {
+it('a client that sends a lot of work at once is not considered dead', async () => {
   const { ended, sender } = await startReceiver(5, { pingIntervalMs: 100, pongTimeoutMs: 100 }, 300)
   const sent = sendMany(sender, 300)
   expect(await ended).toEqual(sent)
 })
 
-it('a busy receiver gives way between TLS records that were read at once', async () => {
+it('a busy receiver yields to the event loop between TLS records that were read together', async () => {
   using files = new CertificateDirectory()
   const tls = files.add('server', mintCertificate({ name: 'server' }))
   const first = Promise.withResolvers<number>()

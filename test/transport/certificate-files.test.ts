@@ -36,7 +36,7 @@ describe('certificates and keys', () => {
     await listener.close()
   })
 
-  it('are read as DER when they are a key', async () => {
+  it('are read as DER in the case of a key', async () => {
     const keyFile = files.write(
       'der.key',
       minted.key.export({ type: 'sec1', format: 'der' }) as Buffer,
@@ -99,7 +99,7 @@ describe('certificates and keys', () => {
       { tlsCertFile: early.certFile, tlsKeyFile: early.keyFile },
       'early.crt is not valid yet',
     ],
-  ])('stop a start by name when they have %s', async (_, settings, message) => {
+  ])('fail the start with a specific error if they have %s', async (_, settings, message) => {
     const node = await createNode({ monitoringEnabled: false, ...settings }, { logSink: () => {} })
     await expect(node.start()).rejects.toMatchObject({
       name: 'CertificateError',
@@ -108,7 +108,7 @@ describe('certificates and keys', () => {
     })
   })
 
-  it('of a CA file are trusted besides those of the system when dialling', () => {
+  it("from a CA file are trusted in addition to the system's when dialling", () => {
     const program = `
       import { createRealEnv, silentLog } from ${JSON.stringify(import.meta.resolve('../../src/base/index.ts'))}
       import { createSocketNetwork } from ${JSON.stringify(import.meta.resolve('../../src/transport/index.ts'))}

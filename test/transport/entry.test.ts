@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { createAccess } from '../../src/transport.ts'
 
-it('lets a program take the methods out of what admits its clients', () => {
+it('an application may destructure the methods of the access checker', () => {
   const { check, close, snapshot } = createAccess({ tokens: { alice: 'right' } })
   const headers = { authorization: 'Bearer right' }
   expect(check({ remoteAddress: '127.0.0.1', headers, path: '/' })).toMatchObject({ name: 'alice' })

@@ -67,8 +67,8 @@ function portsOf(child: ChildProcess): Promise<number[]> {
 /** A pid that no process has. */
 const DEAD_PID = 2 ** 22 + 1
 
-describe('port allocator', () => {
-  it('two processes never get the same port', async () => {
+describe('the port allocator', () => {
+  it('never gives two processes the same port', async () => {
     const children = [1, 2].map(() => fork(program, [base, '40']))
     const ports = await Promise.all(children.map(portsOf))
     for (const child of children) child.disconnect()
@@ -76,7 +76,7 @@ describe('port allocator', () => {
     expect(new Set(ports.flat()).size).toBe(80)
   })
 
-  it('a bound port is skipped, and leaves no lock', async () => {
+  it('skips a bound port, and leaves no lock for it', async () => {
     const first = await open().allocate('research')
     allocator?.release(first)
     // Any port of the category that is still free on this machine will do. No test server uses this
@@ -88,7 +88,7 @@ describe('port allocator', () => {
     await new Promise((resolve) => taken.server.close(resolve))
   })
 
-  it('the lock says worker, process and time', async () => {
+  it('records the worker, process and time in the lock', async () => {
     const port = await open().allocate('servers')
     expect(readFileSync(lockPath(port), 'utf8')).toMatch(
       new RegExp(`^master:${process.pid}:\\d+(\\.\\d+)?\\n$`),
@@ -97,7 +97,7 @@ describe('port allocator', () => {
     expect(() => readFileSync(lockPath(port))).toThrow('ENOENT')
   })
 
-  it('the lock of a dead process is taken over, that of a living one is not', async () => {
+  it('takes over the lock of a dead process, but not that of a live one', async () => {
     const ports = open()
     const port = await ports.allocate('servers')
     ports.release(port)
@@ -109,7 +109,7 @@ describe('port allocator', () => {
     expect(readFileSync(lockPath(port), 'utf8')).toContain('gw3')
   })
 
-  it('gives a half-written lock five seconds, and sweeps those of the last hour at start', async () => {
+  it('respects a half-written lock for five seconds, and removes locks older than an hour at startup', async () => {
     const ports = open()
     const [first, second] = [...(await ports.allocateMany(2, 'servers'))] as [number, number]
     ports.close()
@@ -151,7 +151,7 @@ describe('port allocator', () => {
     expect(await ports.allocate('servers', 10_400)).toBeLessThan(10_399)
   })
 
-  it('allocates all or none, and says what is left', async () => {
+  it('allocates all ports or none, and says how many are left', async () => {
     const ports = open({ PYTEST_XDIST_WORKER: 'gw19' })
     await expect(ports.allocateMany(2, 'federation')).rejects.toThrow(
       /^No free port in 24000-24000 \(federation\)/,
@@ -166,7 +166,7 @@ describe('port allocator', () => {
     })
   })
 
-  it('goes on in research when testing is exhausted', async () => {
+  it('falls back to the research range when the testing range is exhausted', async () => {
     const ports = open({ PYTEST_XDIST_WORKER: 'gw0' })
     for (let port = 24_200; port <= 24_399; port++)
       writeFileSync(lockPath(port), `gw0:${process.pid}:1\n`)
@@ -175,7 +175,7 @@ describe('port allocator', () => {
     expect(port).toBeLessThanOrEqual(31_999)
   })
 
-  it('gives ports back after use, also when the use fails', async () => {
+  it('releases ports after use, even if the use fails', async () => {
     const ports = open()
     expect(await ports.withPort('clients', (port) => port >= 16_000)).toBe(true)
     await expect(
@@ -186,7 +186,7 @@ describe('port allocator', () => {
     expect(ports.snapshot().allocated_ports).toEqual([])
   })
 
-  it('does not release what is not its own', async () => {
+  it('does not release a port that it does not own', async () => {
     const ports = open()
     const port = await ports.allocate('servers')
     writeFileSync(lockPath(port), `gw5:${process.ppid}:1\n`)
@@ -194,13 +194,13 @@ describe('port allocator', () => {
     expect(readFileSync(lockPath(port), 'utf8')).toContain('gw5')
   })
 
-  it('names the categories when asked for another', async () => {
+  it('lists the categories when asked for an unknown one', async () => {
     await expect(open().allocate('mail' as PortCategory)).rejects.toThrow(
       /^Unknown port category mail: known are servers, clients, .*dns-tcp$/,
     )
   })
 
-  it('has ranges that do not overlap but at their ends', () => {
+  it('has ranges that overlap at most at their ends', () => {
     const ranges = Object.values(PORT_RANGES).toSorted((a, b) => a.start - b.start)
     for (const [i, range] of ranges.entries()) {
       expect(range.end).toBeGreaterThan(range.start)
@@ -209,8 +209,8 @@ describe('port allocator', () => {
   })
 })
 
-describe('port allocator where locks are in the way', () => {
-  it('follows no symbolic link that somebody has put in the place of its directory', async () => {
+describe('the port allocator with unusable lock files', () => {
+  it('does not follow a symbolic link that has replaced its directory', async () => {
     const elsewhere = join(base, 'elsewhere')
     mkdirSync(elsewhere)
     writeFileSync(join(elsewhere, 'port_10000.lock'), '')
@@ -220,7 +220,7 @@ describe('port allocator where locks are in the way', () => {
     expect(readdirSync(elsewhere)).toEqual(['port_10000.lock'])
   })
 
-  it('hands out ports without locks where no file can be written, each once', async () => {
+  it('hands out each port once, without locks, if no file can be written', async () => {
     const file = join(base, 'file')
     writeFileSync(file, '')
     allocator = createPortAllocator({ lockBase: file, environment: {} })
@@ -230,7 +230,7 @@ describe('port allocator where locks are in the way', () => {
   })
 
   it.skipIf(lacksProgram('mkfifo'))(
-    'waits for no pipe and reads no long file in the place of a lock',
+    'neither blocks on a pipe nor reads a long file that is in the place of a lock',
     async () => {
       const ports = open()
       const port = await ports.allocate('servers')
@@ -248,7 +248,7 @@ describe('port allocator where locks are in the way', () => {
 const OTHER_USER = { uid: 65_534, gid: 65_534 }
 
 describe.skipIf(process.geteuid?.() !== 0)(
-  'port allocator of a second user (as root, who plays both)',
+  'the port allocator of a second user (run as root, which plays both users)',
   () => {
     beforeEach(() => chmodSync(base, 0o1777))
 
@@ -257,7 +257,7 @@ describe.skipIf(process.geteuid?.() !== 0)(
       return { ports: await portsOf(child), end: () => child.disconnect() }
     }
 
-    it('locks in the same directory, and nobody gets the port of the other', async () => {
+    it('locks in the same directory, and neither user gets a port of the other', async () => {
       const mine = await open().allocateMany(3, 'servers')
       const other = await asOther(3)
       expect(new Set([...mine, ...other.ports]).size).toBe(6)
@@ -265,7 +265,7 @@ describe.skipIf(process.geteuid?.() !== 0)(
       other.end()
     })
 
-    it('has a directory of its own where the first user shares none', async () => {
+    it('uses its own directory if that of the first user is not shared', async () => {
       const mine = await open().allocateMany(2, 'servers')
       chmodSync(join(base, 'mpreg_port_locks'), 0o755)
       const other = await asOther(2)
@@ -274,7 +274,7 @@ describe.skipIf(process.geteuid?.() !== 0)(
       other.end()
     })
 
-    it('starts where nobody but the first user may write', async () => {
+    it('starts even if only the first user may write', async () => {
       await open().allocate('servers')
       chmodSync(base, 0o755)
       const other = await asOther(2)
@@ -282,7 +282,7 @@ describe.skipIf(process.geteuid?.() !== 0)(
       other.end()
     })
 
-    it('is not kept from a port by stale locks that it may not remove', async () => {
+    it('is not blocked from a port by stale locks that it may not remove', async () => {
       await open().allocate('servers')
       allocator?.close()
       // The stale locks cover many ports from the start of the range, because other processes on

@@ -19,7 +19,7 @@ async function passTimeUntil(
   }
 }
 
-it('changed certificate files are noticed without being asked to look', async () => {
+it('changed certificate files are noticed without an explicit reload', async () => {
   const env = createVirtualEnv({ seed: 1 })
   const own = files.add('own', mintCertificate({ name: 'first' }))
   const applied: unknown[] = []
@@ -34,7 +34,7 @@ it('changed certificate files are noticed without being asked to look', async ()
   expect(env.pendingTimers).toBe(0)
 })
 
-it('a changed token file is noticed without being asked to look', async () => {
+it('a changed token file is noticed without an explicit reload', async () => {
   const env = createVirtualEnv({ seed: 1 })
   const access = createAccess(env, { tokenFile: files.write('tokens', 'alice:one') })
   files.write('tokens', 'bob:two')

@@ -9,7 +9,7 @@ import { CertificateDirectory, mintCertificate } from './mint-certificate.ts'
 const files = new CertificateDirectory()
 afterAll(() => files[Symbol.dispose]())
 
-it('a certificate that becomes valid a little later is used then, and reported once until that', async () => {
+it('a certificate that is not valid yet is reported once, and used as soon as it becomes valid', async () => {
   const env = recordedEnv()
   const ca = mintCertificate({ name: 'test CA', isCa: true })
   const own = files.add('own', mintCertificate({ name: 'old', issuer: ca }))
@@ -54,7 +54,7 @@ it('a certificate that expires soon is reported once, until a renewed one is in 
   }
 })
 
-it('the end of a certificate is that of the file, and of a renewed one once that fits its key', async () => {
+it('the reported expiry is that of the certificate file, and that of a renewed certificate once it matches its key', async () => {
   const ca = mintCertificate({ name: 'test CA', isCa: true })
   const days = (count: number) => new Date((Math.floor(Date.now() / 1000) + count * 86_400) * 1000)
   const certificate = (notAfter: Date) => mintCertificate({ name: 'own', issuer: ca, notAfter })

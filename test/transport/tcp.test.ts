@@ -44,7 +44,7 @@ describe('TCP on the wire', () => {
   })
   afterEach(() => listener.close())
 
-  it('a message is its length in four bytes, then its text', async () => {
+  it('a message is its length in four bytes, followed by its text', async () => {
     await listen()
     using raw = await RawSocket.connect(listener.port)
     const accepted = await next
@@ -55,7 +55,7 @@ describe('TCP on the wire', () => {
     expect(accepted.messages).toEqual(['{"a":1}'])
   })
 
-  it('a length over the limit closes the connection and is named', async () => {
+  it('a length over the limit closes the connection and is reported', async () => {
     await listen({ messageBytesMax: 16 })
     using raw = await RawSocket.connect(listener.port)
     const accepted = await next
@@ -75,7 +75,7 @@ describe('TCP on the wire', () => {
     expect(await raw.take(9)).toBe('00000005736d616c6c')
   })
 
-  it('a connection that never speaks loses its place, one that has spoken keeps it', async () => {
+  it('a connection that never sends anything is dropped, while one that has sent something is kept', async () => {
     const accepted: Recorder[] = []
     listener = await network.listen(
       { protocol: 'tcp', host: '127.0.0.1', port: 0, firstMessageTimeoutMs: 50 },
@@ -101,7 +101,7 @@ describe('TCP on the wire', () => {
     expect(accepted.messages).toEqual(['abc'])
   })
 
-  it('a stream given up by its sender is reported, and the connection goes on', async () => {
+  it('a stream that its sender aborts is reported, and the connection stays open', async () => {
     await listen()
     using raw = await RawSocket.connect(listener.port)
     raw.write('FFFFFFFF 00000003 00000001 616263 00000000 00000004 00000001 78')
@@ -149,7 +149,7 @@ describe('TCP on the wire', () => {
     expect(accepted.messages).toEqual([''])
   })
 
-  it('PING is answered with PONG while messages flow, and neither is handed on', async () => {
+  it('PING is answered with PONG while messages flow, and neither reaches the receiver', async () => {
     await listen(undefined, (text, connection) => connection.send(text))
     using raw = await RawSocket.connect(listener.port)
     raw.write('00000001 61 00000004 50494e47 00000001 62')
@@ -175,7 +175,7 @@ describe('TCP on the wire', () => {
     await listen()
   })
 
-  it('half a header and then the end is a closed connection, not a crash', async () => {
+  it('a close in the middle of a header ends the connection without a crash', async () => {
     await listen()
     using raw = await RawSocket.connect(listener.port)
     const accepted = await next
@@ -184,7 +184,7 @@ describe('TCP on the wire', () => {
     expect(info).toMatchObject({ code: 1006, error: { message: 'TCP connection closed' } })
   })
 
-  it('reports an orderly end as such', async () => {
+  it('a graceful close is reported as such', async () => {
     await listen()
     using raw = await RawSocket.connect(listener.port)
     const accepted = await next
@@ -194,7 +194,7 @@ describe('TCP on the wire', () => {
     expect(accepted.messages).toEqual(['x'])
   })
 
-  it('reports a torn connection as such', async () => {
+  it('a broken connection is reported as such', async () => {
     await listen()
     using raw = await RawSocket.connect(listener.port)
     const accepted = await next
@@ -204,7 +204,7 @@ describe('TCP on the wire', () => {
     expect(info.error?.message).toMatch(/^TCP connection closed: .*ECONNRESET/)
   })
 
-  it('reports it to the receiver when the source of a stream fails', async () => {
+  it('the receiver is told when the source of a stream fails', async () => {
     await listen()
     using raw = await RawSocket.connect(listener.port)
     const { connection } = await next
@@ -218,7 +218,7 @@ describe('TCP on the wire', () => {
     expect(await raw.take(5)).toBe('0000000179')
   })
 
-  it('keeps messages and pongs out of a stream that is under way', async () => {
+  it('messages and pongs are not interleaved with a stream in progress', async () => {
     await listen()
     using raw = await RawSocket.connect(listener.port)
     const { connection } = await next
@@ -244,7 +244,7 @@ describe('TCP on the wire', () => {
     expect(await raw.take(11 + 8)).toBe('000000076d657373616765' + '00000004504f4e47')
   })
 
-  it('holds back a client that pipelines without reading, and serves it in full once it reads', async () => {
+  it('a client that pipelines without reading gets backpressure, and is served in full once it reads', async () => {
     const answer = 'x'.repeat(10_000)
     await listen({ sendBufferBytesMax: 400_000 }, (_text, connection) => connection.send(answer))
     using raw = await RawSocket.connect(listener.port)
@@ -274,7 +274,7 @@ describe('TCP on the wire', () => {
 })
 
 describe('dialling TCP', () => {
-  it('fails with the connection kind when nobody listens', async () => {
+  it('fails with a connection error if nothing is listening', async () => {
     const server = await rawServer()
     const url = `tcp://127.0.0.1:${server.port}`
     await new Promise((resolve) => server.server.close(resolve))
@@ -284,7 +284,7 @@ describe('dialling TCP', () => {
     })
   })
 
-  it('fails with the timeout kind when TLS never answers', async () => {
+  it('fails with a timeout error if the TLS handshake is never answered', async () => {
     using server = await rawServer()
     const dial = network.dial(`tcps://127.0.0.1:${server.port}`, { connectTimeoutMs: 30 })
     await expect(dial).rejects.toMatchObject({
@@ -293,7 +293,7 @@ describe('dialling TCP', () => {
     })
   })
 
-  it('can be given up', async () => {
+  it('can be aborted', async () => {
     using server = await rawServer()
     const controller = new AbortController()
     const dial = network.dial(`tcps://127.0.0.1:${server.port}`, { signal: controller.signal })

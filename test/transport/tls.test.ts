@@ -52,7 +52,7 @@ function shownName(port: number): Promise<string> {
   })
 }
 
-it('a dial with wss names a listener that speaks no TLS, and blames no certificate', async () => {
+it('dialling wss says that the listener does not speak TLS, and does not blame a certificate', async () => {
   const { port } = await listen({ protocol: 'ws' })
   await expect(network.dial(`wss://127.0.0.1:${port}`)).rejects.toMatchObject({
     code: 'CONNECTION',
@@ -61,7 +61,7 @@ it('a dial with wss names a listener that speaks no TLS, and blames no certifica
 })
 
 describe.each(['wss', 'tcps'] as const)('%s', (protocol) => {
-  it('a listener without certificate refuses to start', async () => {
+  it('a listener without a certificate refuses to start', async () => {
     await expect(listen({ protocol })).rejects.toMatchObject({
       name: 'CertificateError',
       message: expect.stringContaining(protocol),
@@ -81,7 +81,7 @@ describe.each(['wss', 'tcps'] as const)('%s', (protocol) => {
     near.connection.close()
   })
 
-  it('giving up verification does not give up TLS', async () => {
+  it('turning off verification does not turn off TLS', async () => {
     const { url, port } = await listen({ protocol, tls: stranger })
     const near = new Recorder(await network.dial(url, { tls: { verify: false } }))
     near.connection.send('secret')
@@ -119,7 +119,7 @@ describe.each(['wss', 'tcps'] as const)('%s', (protocol) => {
     }
   })
 
-  it('with client certificates admits who has one, by its name, and nobody else', async () => {
+  it('a listener that requires client certificates admits only their holders, each under its name', async () => {
     const accepted: Connection[] = []
     const { url } = await listen(
       { protocol, tls: { ...server, caFile, verify: true } },
@@ -154,7 +154,7 @@ describe.each(['wss', 'tcps'] as const)('%s', (protocol) => {
     near.connection.close()
   })
 
-  it('knows a certificate without a common name by its first other name', async () => {
+  it('identifies a certificate without a common name by its first alternative name', async () => {
     const accepted: Connection[] = []
     const nameless = files.add(
       'nameless',
@@ -172,7 +172,7 @@ describe.each(['wss', 'tcps'] as const)('%s', (protocol) => {
     near.connection.close()
   })
 
-  it('takes new certificates without restart, and keeps the old ones when the new are broken', async () => {
+  it('loads new certificates without a restart, and keeps the old ones if the new ones are broken', async () => {
     const own = files.add(`own-${protocol}`, mintCertificate({ name: 'first', issuer: ca }))
     const { port } = await listen({ protocol, tls: own })
     expect(await shownName(port)).toBe('first')
@@ -187,7 +187,7 @@ describe.each(['wss', 'tcps'] as const)('%s', (protocol) => {
     expect(await shownName(port)).toBe('second')
   })
 
-  it('names files it can not use', async () => {
+  it('names the files that it cannot use', async () => {
     await expect(
       listen({ protocol, tls: { certFile: '/nowhere.crt', keyFile: '/nowhere.key' } }),
     ).rejects.toThrow(/^Cannot read the .* file \/nowhere/)

@@ -37,7 +37,7 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 it('has a sample', () => expect(samples).toHaveLength(1))
 
-it.each(samples)('$file prints what the page says, and ends', async ({ file, output }) => {
+it.each(samples)('$file prints what the guide says, and exits', async ({ file, output }) => {
   const { stderr, stdout } = await run(process.execPath, [file], {
     cwd: folder,
     env: { ...process.env, MPREG_PORT_LOCK_DIR: folder },

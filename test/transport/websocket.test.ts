@@ -49,7 +49,7 @@ function masked(opcode: number, payload: string): Buffer {
 describe('WebSocket on the wire', () => {
   afterEach(() => listener.close())
 
-  it('any path is accepted and no subprotocol selected', async () => {
+  it('accepts any path, and selects no subprotocol', async () => {
     await listen()
     using raw = await RawSocket.connect(listener.port)
     const head = await upgrade(raw, '/x/y?z=1', { 'Sec-WebSocket-Protocol': 'mqtt, soap' })
@@ -67,7 +67,7 @@ describe('WebSocket on the wire', () => {
     expect(head).not.toMatch(/sec-websocket-extensions/i)
   })
 
-  it('a plain request is asked to upgrade', async () => {
+  it('asks a plain HTTP request to upgrade', async () => {
     await listen()
     const response = await fetch(`http://127.0.0.1:${listener.port}/`)
     expect(response.status).toBe(426)
@@ -75,7 +75,7 @@ describe('WebSocket on the wire', () => {
     expect((await response.text()).length).toBeLessThan(100)
   })
 
-  it('a client with token and key sends both in the upgrade', async () => {
+  it('sends both the token and the key of a client in the upgrade request', async () => {
     using server = await rawServer()
     const head = new Promise<string>((resolve) => {
       server.server.once('connection', (socket) =>
@@ -131,7 +131,7 @@ describe('WebSocket on the wire', () => {
     expect(head).toContain('Sec-WebSocket-Protocol: mpreg\r\n')
   })
 
-  it('puts a fragmented message together and answers pings between the fragments', async () => {
+  it('reassembles a fragmented message and answers pings between the fragments', async () => {
     const { first } = await listen()
     using raw = await RawSocket.connect(listener.port)
     await upgrade(raw)
@@ -144,7 +144,7 @@ describe('WebSocket on the wire', () => {
     expect(accepted.messages).toEqual(['one message'])
   })
 
-  it('pings an idle connection and drops it with 1011 when no pong comes', async () => {
+  it('pings an idle connection and drops it with 1011 if no pong arrives', async () => {
     const { first } = await listen({ pingIntervalMs: 20, pongTimeoutMs: 40 })
     using raw = await RawSocket.connect(listener.port)
     await upgrade(raw)
@@ -159,7 +159,7 @@ describe('WebSocket on the wire', () => {
     await raw.closed()
   })
 
-  it('takes a client that stops answering while much waits for it for a slow consumer', async () => {
+  it('treats a client that stops answering with a large backlog as a slow consumer', async () => {
     const { first } = await listen({ pingIntervalMs: 20, pongTimeoutMs: 200 })
     using raw = await RawSocket.connect(listener.port)
     await upgrade(raw)
@@ -177,7 +177,7 @@ describe('WebSocket on the wire', () => {
     expect(network.snapshot().slowConsumers).toBe(before + 1)
   })
 
-  it('knows the round trip of the last ping that was answered, and takes no pong nobody asked for', async () => {
+  it('reports the round-trip time of the last answered ping, and ignores unsolicited pongs', async () => {
     const { first } = await listen({ pingIntervalMs: 20, pongTimeoutMs: 5_000 })
     using raw = await RawSocket.connect(listener.port)
     await upgrade(raw)
@@ -232,7 +232,7 @@ describe('WebSocket on the wire', () => {
     expect((await raw.take(4)).slice(4)).toBe('03ea')
   })
 
-  it('refuses one connection more than the most', async () => {
+  it('refuses connections beyond the limit', async () => {
     await listen({ connectionsMax: 1 })
     const near = new Recorder(await network.dial(listener.url))
     await expect(network.dial(listener.url)).rejects.toMatchObject({
@@ -295,7 +295,7 @@ describe('WebSocket on the wire', () => {
     // By then, all messages that were read together have been handled.
     ['a little later', 16_000_000, (send: () => void) => queueMicrotask(send)],
   ])(
-    'holds back a client that pipelines without reading, answered %s, and serves it in full once it reads',
+    'applies backpressure to a client that pipelines without reading and is answered %s, and serves it in full once it reads',
     async (_when, sendBufferBytesMax, then) => {
       const answer = 'x'.repeat(10_000)
       await listen({ limits: { sendBufferBytesMax } }, (_text, connection) =>
@@ -365,18 +365,18 @@ describe('a client that sends without a pause', () => {
     return receivedBefore
   }
 
-  it('does not keep others waiting until all is read, and loses nothing', async () => {
+  it('does not make other clients wait until all its data is read, and loses nothing', async () => {
     expect(await handledBeforeAnother(5_000, 'a'.repeat(1_000), () => {})).toBeLessThan(5_000)
   })
 
-  it('does not keep others waiting until all is handled that was read at once', async () => {
+  it('does not make other clients wait until everything from one read is handled', async () => {
     const busy = () => {
       for (const endMs = performance.now() + 0.5; performance.now() < endMs; );
     }
     expect(await handledBeforeAnother(400, 'a'.repeat(100), busy)).toBeLessThan(40)
   })
 
-  it('has one turn, and no second one, before what arrived during it is read', async () => {
+  it('gets only one turn before the data that arrived during that turn is read', async () => {
     let nowMs = performance.now()
     using _ = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
     const takeWholeTurn = () => {
@@ -389,7 +389,7 @@ describe('a client that sends without a pause', () => {
 describe('the end of a WebSocket connection', () => {
   afterEach(() => listener.close())
 
-  it('lets nothing follow a close frame, not even an answer to what came just before it', async () => {
+  it('sends nothing after a close frame, not even an answer to a message that came just before it', async () => {
     const sent: boolean[] = []
     const { first } = await listen({}, (text, connection) => {
       void Promise.resolve().then(() => sent.push(connection.send(text)))
@@ -404,7 +404,7 @@ describe('the end of a WebSocket connection', () => {
     expect(raw.received).toHaveLength(0)
   })
 
-  it('delivers what was read before the connection broke, even while the client was held back', async () => {
+  it('delivers what was read before the connection broke, even if the client was under backpressure', async () => {
     const before = network.snapshot().backpressurePauses
     const { first } = await listen(
       { limits: { sendBufferBytesMax: 8_000_000 } },
@@ -425,7 +425,7 @@ describe('the end of a WebSocket connection', () => {
 })
 
 describe('dialling WebSocket', () => {
-  it('fails with the connection kind when nobody listens', async () => {
+  it('fails with a connection error if nothing is listening', async () => {
     const server = await rawServer()
     await new Promise((resolve) => server.server.close(resolve))
     await expect(
@@ -436,7 +436,7 @@ describe('dialling WebSocket', () => {
     })
   })
 
-  it('fails with the timeout kind when the upgrade is never answered', async () => {
+  it('fails with a timeout error if the upgrade is never answered', async () => {
     using server = await rawServer()
     await expect(
       network.dial(`ws://127.0.0.1:${server.port}`, { connectTimeoutMs: 30 }),
@@ -446,7 +446,7 @@ describe('dialling WebSocket', () => {
     })
   })
 
-  it('can be given up', async () => {
+  it('can be aborted', async () => {
     using server = await rawServer()
     const controller = new AbortController()
     const dial = network.dial(`ws://127.0.0.1:${server.port}`, { signal: controller.signal })
@@ -454,7 +454,7 @@ describe('dialling WebSocket', () => {
     await expect(dial).rejects.toThrow('changed my mind')
   })
 
-  it('reports a connection lost without goodbye', async () => {
+  it('reports a connection that is lost without a close frame', async () => {
     const { first } = await listen()
     using raw = await RawSocket.connect(listener.port)
     await upgrade(raw)
@@ -479,7 +479,7 @@ describe('the platform WebSocket', () => {
     expect((await (await first).closed).code).toBe(1000)
   })
 
-  it('delivers to a receiver attached late, in order', async () => {
+  it('delivers messages in order to a receiver that is attached late', async () => {
     listener = await network.listen(
       { protocol: 'ws', host: '127.0.0.1', port: 0 },
       (connection) => {
@@ -496,7 +496,7 @@ describe('the platform WebSocket', () => {
     expect(near.messages).toEqual(['1', '2'])
   })
 
-  it('shows its token as a query parameter', async () => {
+  it('sends its token as a query parameter', async () => {
     let path = ''
     const access = {
       check(request: { path: string }) {
@@ -511,7 +511,7 @@ describe('the platform WebSocket', () => {
     await near.closed
   })
 
-  it('fails with the connection kind when refused', async () => {
+  it('fails with a connection error when refused', async () => {
     await listen({ connectionsMax: 0 })
     await expect(dialNativeWebSocket(listener.url)).rejects.toMatchObject({
       name: 'TransportConnectionError',

@@ -123,7 +123,7 @@ describe('a node attached to a web server', () => {
     await sockets.close()
   })
 
-  it('keeps its path from a WebSocket server that takes all paths', async () => {
+  it('keeps its path even if another WebSocket server accepts all paths', async () => {
     const { at, server, url } = await attached()
     const paths: unknown[] = []
     new WebSocketServer({ server }).on('connection', (_socket, { url }) => paths.push(url))
@@ -133,7 +133,7 @@ describe('a node attached to a web server', () => {
     expect(paths).toEqual(['/other'])
   })
 
-  it('lets the server answer an offer to upgrade that nobody takes', async () => {
+  it('lets the server answer an upgrade request that no handler accepts', async () => {
     const { at } = await attached()
     const headers = { Connection: 'Upgrade, HTTP2-Settings', Upgrade: 'h2c' }
     const body = 'x'.repeat(200_000)
@@ -144,7 +144,7 @@ describe('a node attached to a web server', () => {
     expect(Buffer.concat(await answer.toArray()).toString()).toBe(`page POST /orders ${body}`)
   })
 
-  it('answers 503 before the node starts and after it stops, while the pages work', async () => {
+  it('answers 503 before the node starts and after it stops, while web pages keep working', async () => {
     const node = await createQuietNode()
     const server = pagesServer()
     node.attach(server, { path: '/live', gateway: { functions: ['echo'] } })
@@ -162,7 +162,7 @@ describe('a node attached to a web server', () => {
     expect(await statuses()).toEqual([503, 503, 200])
   })
 
-  it('names the cause to a client that comes too early, or without the path', async () => {
+  it('explains the cause to a client that connects too early or without the path', async () => {
     const node = await createQuietNode()
     const server = createHttpServer((_request, response) => response.writeHead(404).end())
     node.attach(server)
@@ -172,7 +172,7 @@ describe('a node attached to a web server', () => {
     await expect(connect(`ws://${at}`)).rejects.toThrow('such as /mpreg')
   })
 
-  it('lets the server close, after the running calls of its clients', async () => {
+  it('lets the server close once the running calls of its clients have finished', async () => {
     const { node, server, url } = await attached()
     const [began, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<string>()]
     node.register('slow', () => {
@@ -202,7 +202,7 @@ describe('a node attached to a web server', () => {
     expect(await client.call('add', 1, 2)).toBe(3)
   })
 
-  it('rejects what is no server, and wrong options', async () => {
+  it('rejects a value that is not a server, and invalid options', async () => {
     const node = await createQuietNode()
     const attach = (options: object) => () => node.attach(pagesServer(), options)
 
@@ -214,8 +214,8 @@ describe('a node attached to a web server', () => {
   })
 })
 
-describe('who may connect through a web server', () => {
-  it('needs a token, and has its rights', async () => {
+describe('a client that connects through a web server', () => {
+  it('needs a token, and has the rights of that token', async () => {
     const { url } = await attached(TOKENS)
     const page = await connected({ url, authToken: 'public' })
 
@@ -225,7 +225,7 @@ describe('who may connect through a web server', () => {
     await expect(page.subscribe('orders.#', () => {})).rejects.toThrow('may not subscribe')
   })
 
-  it("admits the server's own pages where they need a token, and other pages by allowed_origins", async () => {
+  it("may come from the server's own origin if a token is required, and from other origins by allowed_origins", async () => {
     const guarded = await attached({ ...TOKENS, allowedOrigins: ['https://partner.example'] })
     const open = await attached()
     const from = (url: string, origin: string) =>
@@ -238,7 +238,7 @@ describe('who may connect through a web server', () => {
     expect(await from(open.url, 'http://localhost:3000')).toBe(101)
   })
 
-  it('is never a node', async () => {
+  it('is never admitted as a node', async () => {
     const open = await attached()
     const guarded = await attached({ peerAuthTokens: { nodes: 'of-nodes' } })
     const other = await startNode({ peers: [open.url] })
@@ -250,7 +250,7 @@ describe('who may connect through a web server', () => {
     expect(await handshake(guarded.url, { Authorization: 'Bearer of-nodes' })).toBe(401)
   })
 
-  it('stays at its seeds as a client of the cluster, and moves among them', async () => {
+  it('uses only its seeds if it is a cluster client, and fails over between them', async () => {
     const first = await attached()
     const second = await attached({ peers: [first.node.url] })
     await expect.poll(() => first.node.listPeers().length).toBe(1)

@@ -7,8 +7,8 @@ import { served, startNode } from './web-world.ts'
 
 const federationConfig = { federationMode: 'permissive_bridging' } as const
 
-describe.skipIf(skipBrowser)('the dashboard below a path of a web server', () => {
-  it('loads at a deep address, signs in, acts and follows changes, and asks nothing outside of its path', async () => {
+describe.skipIf(skipBrowser)('the dashboard under a path of a web server', () => {
+  it('loads from a deep link, signs in, runs actions and follows changes, and requests nothing outside its path', async () => {
     const node = await startNode({
       name: 'oak',
       federationConfig,

@@ -15,7 +15,7 @@ async function dashboard(settings: SettingsInput) {
 }
 
 describe('the dashboard on the port of a web server', () => {
-  it('is closed without a token, also to this machine and where tokens are switched off', async () => {
+  it('requires a token, even from the local host and if token checks are turned off', async () => {
     const { api, node } = await dashboard({ monitoringRequireToken: false })
 
     const refused = await fetch(`${api}/nodes`)
@@ -25,7 +25,7 @@ describe('the dashboard on the port of a web server', () => {
     expect(await refused.text()).toContain('set monitoring_token')
   })
 
-  it('admits tokens with a role, and keeps its cookie below its path', async () => {
+  it('admits tokens with a role, and scopes its cookie to its path', async () => {
     const { admin, api, server } = await dashboard({
       monitoringToken: 'of-admins',
       authTokens: { pages: 'public', ada: 'of-ada' },

@@ -11,7 +11,7 @@ function createApp() {
   return app
 }
 
-describe('the plugin for Fastify', () => {
+describe('the Fastify plugin', () => {
   it('decorates the instance with a node that serves on its port, and closes with it', async () => {
     const app = createApp()
     await app.register(fastifyMpreg, { settings: QUIET, gateway: { functions: ['add'] } })
@@ -31,7 +31,7 @@ describe('the plugin for Fastify', () => {
     expect(app.mpreg.endpoints).toEqual([])
   })
 
-  it('starts a node of the program unless it runs', async () => {
+  it('starts a node that the application supplies, unless it is already running', async () => {
     const [created, running] = [await createQuietNode(), await createQuietNode()]
     await running.start()
 

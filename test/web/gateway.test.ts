@@ -79,7 +79,7 @@ describe.each(['this node', 'another node'])('the gateway to functions on %s', (
     expect(await ask('miss', [])).toEqual(failure(500, 'execution_failed', "'miss' failed"))
   })
 
-  it('describes them with schemas that admit what the functions admit', async () => {
+  it('describes the functions with schemas that accept what the functions accept', async () => {
     const { api } = await shopGateway(place)
 
     const { openapi, paths } = await documentAt(api)
@@ -111,13 +111,13 @@ async function documentAt(api: string, headers = {}) {
 }
 
 describe('the gateway', () => {
-  it('leaves functions that it does not list to the web server', async () => {
+  it('leaves requests for unlisted functions to the web server', async () => {
     const { api } = await shopGateway('this node')
 
     expect(await (await post(`${api}/hidden`, [])).text()).toBe('page POST /api/hidden []')
   })
 
-  it('rejects bodies that are too large or hold no arguments, and keeps long integers', async () => {
+  it('rejects bodies that are too large or contain no arguments, and preserves long integers', async () => {
     const { api, ask } = await gateway({}, { bodyBytesMax: 5_000 })
 
     expect(await ask('echo', ['x'.repeat(500_000)])).toEqual(failure(413, 'body_too_large'))
@@ -149,7 +149,7 @@ describe('the gateway', () => {
     expect(Object.keys((await documentAt(api, page)).paths)).toEqual(['/api/who'])
   })
 
-  it('answers pages of allowed origins only', async () => {
+  it('answers browsers only from allowed origins', async () => {
     const { api, ask } = await gateway({ allowedOrigins: ['https://partner.example'] })
     const allowedFor = async (Origin: string) => {
       const { headers } = await fetch(`${api}/echo`, { method: 'OPTIONS', headers: { Origin } })
@@ -163,7 +163,7 @@ describe('the gateway', () => {
     )
   })
 
-  it('limits running calls, and aborts one whose caller has gone', async () => {
+  it('limits the number of running calls, and aborts a call whose caller has disconnected', async () => {
     const { api, ask, node } = await gateway({}, { callsMax: 1 })
     const began = Promise.withResolvers<AbortSignal>()
     const wait = ({ signal }: Call) => new Promise(() => began.resolve(signal))
@@ -179,7 +179,7 @@ describe('the gateway', () => {
     expect(await ask('echo', [1])).toEqual([200, 1])
   })
 
-  it('checks and describes arguments by their schemas, recursive ones included', async () => {
+  it('validates and describes arguments by their schemas, including recursive ones', async () => {
     const { api, ask, node } = await gateway({}, { functions: ['count'] })
     const Tree = z.object({
       name: z.string().min(2),
@@ -203,7 +203,7 @@ describe('the gateway', () => {
     expect(await ask('count', withChild('e'))).toMatchObject(failure(422, 'schema_mismatch'))
   })
 
-  it('checks and describes the arguments of a contract', async () => {
+  it('validates and describes the arguments of a contract', async () => {
     const contract = defineContract({
       functions: { quote: { params: [z.string().min(2), z.int().default(1)] } },
     })
@@ -226,7 +226,7 @@ describe('the gateway', () => {
     expect(answers.map(({ status }) => status)).toEqual([200, 422, 422])
   })
 
-  it('calls no function if the program has read the body first', async () => {
+  it('calls no function if the application has already read the body', async () => {
     const node = await startNode()
     node.register('count', (...args: unknown[]) => args.length)
     const attachment = node.attach(pagesServer(), { gateway: { functions: ['count'] } })
@@ -248,7 +248,7 @@ describe('the gateway', () => {
     expect(await ask('wait', [])).toEqual(failure(502, 'bad_gateway'))
   })
 
-  it('answers 504 for a function that does not end', async () => {
+  it('answers 504 for a function that does not finish', async () => {
     const { ask, node } = await gateway({ rpcRequestTimeoutSeconds: 0.05 })
     node.register('wait', () => new Promise(() => {}))
 

@@ -80,11 +80,11 @@ declare module 'mpreg/fastify' {
 export const queues = (): object => app.mpreg.queues
 `
 
-describe('the programs of the guide', () => {
+describe('the samples of the guide', () => {
   it.each([
     ['express', ''],
     ['fastify', TYPED_NODE],
-  ])('serves routes and clients on one port: %s', async (framework, more) => {
+  ])('serve routes and clients on one port: %s', async (framework, more) => {
     const { at, stop } = await startSample(framework, more)
 
     expect(await (await fetch(`http://${at}/prices/fig`)).json()).toBe(75)
@@ -92,7 +92,7 @@ describe('the programs of the guide', () => {
     expect(await stop()).toEqual([0, null])
   })
 
-  it('serves the gateway and the dashboard', async () => {
+  it('serve the gateway and the dashboard', async () => {
     const { at, stop } = await startSample('node:http')
 
     const price = await post(
@@ -109,7 +109,7 @@ describe('the programs of the guide', () => {
     expect(await stop()).toEqual([0, null])
   })
 
-  it('runs the decorated methods of NestJS', async () => {
+  it('run the decorated methods of NestJS', async () => {
     const { at, stop } = await startSample('mpreg/nestjs')
     const page = await connected(`ws://${at}/mpreg`)
     const invoiced = Promise.withResolvers<unknown>()

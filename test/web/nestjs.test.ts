@@ -67,7 +67,7 @@ decorate(Shop, 'note', MpregSubscribe('orders.#'))
 decorate(Shop, 'note', MpregSubscribe('refunds.#'))
 decorate(Shop, 'invoice', MpregConsumer('invoices'))
 
-describe('the module for NestJS', () => {
+describe('the NestJS module', () => {
   it('runs decorated methods, serves on the port, and finishes consumers before it stops the node', async () => {
     const config = moduleOf({
       providers: [{ provide: 'cluster', useValue: 'shop' }],
@@ -119,7 +119,7 @@ describe('the module for NestJS', () => {
     expect(await app.get<Node>(MPREG_NODE).call('add', 1, 2)).toBe(3)
   })
 
-  it('rejects a decorated method of a class that has an instance for each request', async () => {
+  it('rejects a decorated method of a request-scoped class', async () => {
     class Cart {
       total(): number {
         return 0

@@ -7,7 +7,7 @@ import { describe, expect, it } from 'vitest'
 import { STEPS_IN_ORDER, startProgram, stopDuringWork } from './stopping-program.ts'
 
 describe('stopOnSignals', () => {
-  it('closes the earlier plugins of Fastify after the node', async () => {
+  it('closes earlier Fastify plugins after the node', async () => {
     const program = await stopDuringWork('fastify')
 
     expect(await program.ended).toEqual([0, null])
@@ -17,7 +17,7 @@ describe('stopOnSignals', () => {
     )
   })
 
-  it('ends a process whose other parts it was not given', async () => {
+  it('exits a process even if it was not given the other parts of that process', async () => {
     const program = await startProgram('bare')
 
     program.signal()
@@ -25,7 +25,7 @@ describe('stopOnSignals', () => {
     expect(await program.ended).toEqual([0, null])
   })
 
-  it('lets a program that has named no parts finish its work', async () => {
+  it('lets an application that has listed no parts finish its work', async () => {
     const program = await startProgram('work', 'unlisted.ts')
 
     program.signal()
@@ -66,7 +66,7 @@ describe('stopOnSignals', () => {
     expect(await program.ended).toEqual([0, null])
   })
 
-  it('does not wait for such a program if a server keeps it alive', async () => {
+  it('does not wait for such an application if a server keeps it alive', async () => {
     const program = await startProgram('server', 'unlisted.ts')
 
     program.signal()
@@ -78,7 +78,7 @@ describe('stopOnSignals', () => {
   it.each([
     ['plain', [null, 'SIGTERM']],
     ['handled', [143, null]],
-  ])('ends the process at the second signal: %s', async (variant, end) => {
+  ])('exits the process on the second signal: %s', async (variant, end) => {
     const program = await startProgram(variant)
     const answer = fetch(program.url).catch(() => 'cut')
     await program.printed('request began')
@@ -91,7 +91,7 @@ describe('stopOnSignals', () => {
     expect(await answer).toBe('cut')
   })
 
-  it('goes on after a step that fails, and ends with code 1', async () => {
+  it('continues after a failed step, and exits with code 1', async () => {
     const program = await startProgram('failing')
 
     program.signal()
@@ -101,7 +101,7 @@ describe('stopOnSignals', () => {
     expect(program.log()).toMatch(/workers\[2] failed.*jammed/s)
   })
 
-  it('goes on after a request that hangs, and ends at the time limit', async () => {
+  it('continues after a hung request, and exits at the time limit', async () => {
     const program = await startProgram('short')
     const answer = fetch(program.url).catch(() => 'cut')
     await program.printed('request began')

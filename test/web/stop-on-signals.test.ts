@@ -7,7 +7,7 @@ import { STEPS_IN_ORDER, stopDuringWork } from './stopping-program.ts'
 import { createQuietNode } from './web-world.ts'
 
 describe('stopOnSignals', () => {
-  it('ends requests, workers, clients, the node and the process, in this order', async () => {
+  it('stops requests, workers, clients, the node and the process, in this order', async () => {
     const program = await stopDuringWork('plain')
 
     expect(await program.ended).toEqual([0, null])
@@ -15,7 +15,7 @@ describe('stopOnSignals', () => {
     expect(program.log()).toBe('')
   })
 
-  it('rejects a step that can not be ended, before it listens for signals', async () => {
+  it('rejects a step that cannot be stopped, before it listens for signals', async () => {
     const node = await createQuietNode()
     const listeners = process.listenerCount('SIGTERM')
 

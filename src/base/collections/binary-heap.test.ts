@@ -5,7 +5,7 @@ import { heapPop, heapPush } from './binary-heap.ts'
 const before = (a: number, b: number): boolean => a < b
 
 describe('a binary heap', () => {
-  it('gives out what was put in, the least of what is there each time', () => {
+  it('always pops the smallest item that it holds', () => {
     fc.assert(
       fc.property(fc.array(fc.option(fc.integer(), { nil: null })), (steps) => {
         const heap: number[] = []

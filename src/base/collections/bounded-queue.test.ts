@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { BoundedQueue } from './bounded-queue.ts'
 
 describe('bounded queue', () => {
-  it('behaves as a list that is cut to its capacity', () => {
+  it('behaves like a list truncated to its capacity', () => {
     const step = fc.oneof(
       { weight: 30, arbitrary: fc.integer().map((item) => ({ item })) },
       { weight: 15, arbitrary: fc.constant('shift' as const) },
@@ -40,7 +40,7 @@ describe('bounded queue', () => {
     )
   })
 
-  it('can be pushed to while it reports a dropped item', () => {
+  it('accepts a push while it is reporting a dropped item', () => {
     const queue: BoundedQueue<number> = new BoundedQueue(2, (item) => {
       if (item === 1) queue.push(9)
     })

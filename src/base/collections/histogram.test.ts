@@ -19,7 +19,7 @@ const of = (list: readonly number[]) => {
 const BOUNDS = Array.from({ length: 60 }, (_, i) => 2 ** (i - 20))
 
 describe('histogram', () => {
-  it('gives every quantile within 1.6 %', () => {
+  it('estimates every quantile to within 1.6 %', () => {
     fc.assert(
       fc.property(values, fc.double({ min: 0, max: 1, noNaN: true }), (list, q) => {
         const sorted = [...list].sort((a, b) => a - b)
@@ -29,30 +29,30 @@ describe('histogram', () => {
     )
   })
 
-  it('knows count, sum, mean, minimum and maximum exactly', () => {
+  it('reports count, sum, mean, minimum and maximum exactly', () => {
     const histogram = of([3, 0, 5, 4])
     expect(histogram).toMatchObject({ count: 4, sum: 12, mean: 3 })
     expect([histogram.quantile(0), histogram.quantile(1)]).toEqual([0, 5])
   })
 
-  it('invents nothing while empty', () => {
+  it('reports no mean or quantile while empty', () => {
     const histogram = new Histogram()
     expect([histogram.mean, histogram.quantile(0.5)]).toEqual([undefined, undefined])
     expect(histogram.cumulative([1])).toEqual([0])
   })
 
-  it('drops what can not be a measurement, and counts it', () => {
+  it('drops and counts values that are not valid measurements', () => {
     const histogram = of([-1, Number.NaN, Number.POSITIVE_INFINITY, 1])
     expect(histogram).toMatchObject({ count: 1, dropped: 3, sum: 1 })
   })
 
-  it('counts the absurdly small as zero and the absurdly large in the last bucket', () => {
+  it('counts tiny values as zero and huge values in the last bucket', () => {
     const histogram = of([Number.MIN_VALUE, 1e300, 0])
     expect(histogram.cumulative([0, 2 ** 59, 2 ** 60])).toEqual([2, 2, 3])
     expect(histogram.quantile(1)).toBe(1e300)
   })
 
-  it('merges to what recording everything in one would have given', () => {
+  it('gives the same result after a merge as recording all values in one histogram', () => {
     fc.assert(
       fc.property(values, values, (a, b) => {
         const merged = of(a)
@@ -66,7 +66,7 @@ describe('histogram', () => {
     )
   })
 
-  it('counts every value up to a power of two, and those within the bucket that begins there', () => {
+  it('counts all values up to a power of two, plus those in the bucket that starts there', () => {
     fc.assert(
       fc.property(values, (list) => {
         expect(of(list).cumulative(BOUNDS)).toEqual(
@@ -76,13 +76,13 @@ describe('histogram', () => {
     )
   })
 
-  it('counts cumulatively for given bounds, exactly where a bound is a power of two', () => {
+  it('gives cumulative counts for given bounds, which are exact if a bound is a power of two', () => {
     const histogram = of([0, 0.5, 1.5, 3, 100])
     expect(histogram.cumulative([0, 1, 2, 4, 64, 128])).toEqual([1, 2, 3, 4, 4, 5])
     expect(histogram.cumulative([100])).toEqual([5])
   })
 
-  it('never counts fewer than before, whatever comes next', () => {
+  it('never lowers a cumulative count when more values are recorded', () => {
     const bounds = [0, 1, 5, 10, 100]
     fc.assert(
       fc.property(

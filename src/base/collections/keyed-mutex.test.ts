@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { KeyedMutex } from './keyed-mutex.ts'
 
-it('runs work for one key in order, also after a failure, and does not wait for other keys', async () => {
+it('runs tasks for one key in order, even after a failure, and does not wait for other keys', async () => {
   const mutex = new KeyedMutex()
   const seen: string[] = []
   const gate = Promise.withResolvers<void>()

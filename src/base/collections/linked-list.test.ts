@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { LinkedList, type ListHandle } from './linked-list.ts'
 
 describe('a linked list', () => {
-  it('keeps the order of adding whatever is taken out of it', () => {
+  it('keeps insertion order whichever items are removed', () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: -50, max: 50 })), (steps) => {
         const list = new LinkedList<{ readonly n: number }>()

@@ -9,7 +9,7 @@ const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const treeOf = (...leaves: string[]): MerkleTree => new MerkleTree(sha256, leaves.map(bytes))
 
 describe('a Merkle tree', () => {
-  it('has the roots that other implementations compute', () => {
+  it('computes the same roots as other implementations', () => {
     expect(treeOf('one', 'two', 'three').root).toBe(
       '15b0b73162a287c0e45861740d192411ffe4be02e87b1f2125e80fdbd9e20b3f',
     )
@@ -27,7 +27,7 @@ describe('a Merkle tree', () => {
     ]).toEqual([3, 1, 0, ''])
   })
 
-  it('stands beside clocks that tell an explicit zero from none, and never make one', () => {
+  it('is accompanied by vector clocks that distinguish an explicit zero from a missing entry and never add a zero', () => {
     expect(compareClocks({ a: 1, b: 0 }, { a: 1 })).toBe('concurrent')
     expect([mergeClocks({ a: 1 }, { b: 2 }), incrementClock({}, 'a')]).toEqual([
       { a: 1, b: 2 },
@@ -35,7 +35,7 @@ describe('a Merkle tree', () => {
     ])
   })
 
-  it('has the recorded roots, and proofs of as many steps as it has levels above the leaves', () => {
+  it('matches the recorded roots, and its proofs have one step per level above the leaves', () => {
     expect([treeOf('a').root, treeOf('a', 'b').root, treeOf('a', 'b', 'c', 'd').depth]).toEqual([
       'be418d81729b7591b82d047ca8cd6ad546fe924890d3b7e24c228af4c5b6ee14',
       'bf9f3696e0b7c1270a4619b9a07c49b6703be5000b99d81b3782955f9be73d7a',
@@ -94,7 +94,7 @@ describe('a Merkle tree', () => {
     expect(() => treeOf('').proof(0)).toThrow('Leaf data cannot be empty')
   })
 
-  it('is changed, compared and joined leaf by leaf', () => {
+  it('can be modified, compared and merged leaf by leaf', () => {
     const tree = treeOf('a', 'b', 'c')
     expect(tree.update(1, bytes('x')).differences(tree)).toEqual([1])
     expect(tree.append(bytes('d')).differences(tree)).toEqual([3])
@@ -102,7 +102,7 @@ describe('a Merkle tree', () => {
     expect([tree.indexOf(bytes('c')), tree.indexOf(bytes('d'))]).toEqual([2, -1])
   })
 
-  it('has the same hashes whether it was built at once or leaf by leaf, and takes a few hashes for one more', () => {
+  it('has the same hashes whether built at once or leaf by leaf, and needs only a few hashes to add a leaf', () => {
     fc.assert(
       fc.property(
         fc.array(fc.string({ minLength: 1 }), { maxLength: 20 }),
@@ -136,14 +136,14 @@ describe('a Merkle tree', () => {
     expect(hashes).toBe(counted.depth)
   })
 
-  it('is not needed to verify a proof: its root is enough', () => {
+  it('is not needed to verify a proof, because its root is enough', () => {
     const proof = treeOf('a', 'b', 'c').proof(1)
     expect(verifyMerkleProof(sha256, proof)).toBe(true)
     expect(verifyMerkleProof(sha256, { ...proof, root_hash: treeOf('a', 'b').root })).toBe(false)
     expect(verifyMerkleProof(sha256, { ...proof, leaf_index: -1 })).toBe(false)
   })
 
-  it('is read back only as it was written', () => {
+  it('can be loaded only from an unmodified document', () => {
     const document = treeOf('a', 'b').toJSON()
     expect(document).toMatchObject({ leaves: ['61', '62'], leaf_count: 2 })
     expect(MerkleTree.fromDocument(sha256, document).root).toBe(document.root_hash)

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../env/virtual-env.ts'
 import { RecentSet } from './recent-set.ts'
 
-describe('a set that forgets', () => {
-  it('knows a key for the window, and not for ever', async () => {
+describe('a set of recent keys', () => {
+  it('remembers a key for the length of the window, then forgets it', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const set = new RecentSet(env.clock, { windowMs: 1_000, keysMax: 100 })
     expect(set.add('a')).toBe(true)
@@ -16,7 +16,7 @@ describe('a set that forgets', () => {
     expect(set.has('a')).toBe(false)
   })
 
-  it('holds no more keys than it may', () => {
+  it('never holds more keys than its capacity', () => {
     const env = createVirtualEnv({ seed: 1 })
     const set = new RecentSet(env.clock, { windowMs: 1_000, keysMax: 10 })
     for (let i = 0; i < 100; i++) set.add(String(i))

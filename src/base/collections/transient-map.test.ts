@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { TransientMap } from './transient-map.ts'
 
-describe('a map of what comes and goes', () => {
-  it('holds what a Map holds, in the same order, through any history', () => {
+describe('a map of short-lived entries', () => {
+  it('has the same entries in the same order as a Map after any sequence of operations', () => {
     const step = fc.record({
       key: fc.integer({ min: 0, max: 200 }).map(String),
       remove: fc.boolean(),
@@ -27,7 +27,7 @@ describe('a map of what comes and goes', () => {
     )
   })
 
-  it('costs the same for each entry, however many there are', () => {
+  it('has a constant cost per entry, regardless of its size', () => {
     // A sweep after every few deletions would visit all remaining entries each time.
     const looks = { count: 0 }
     const map = new TransientMap<{ readonly key: string }>()
@@ -49,7 +49,7 @@ describe('a map of what comes and goes', () => {
     expect(looks.count).toBeLessThan(2 * entries)
   })
 
-  it('removes an entry by its handle once, and never a later entry of the same key', () => {
+  it('removes an entry by its handle only once, and never a later entry with the same key', () => {
     const map = new TransientMap<{ readonly key: string }>()
     const first = map.add('a', { key: 'first' })
     expect(map.remove(first)).toBe(true)
@@ -58,7 +58,7 @@ describe('a map of what comes and goes', () => {
     expect([map.size, map.get('a')]).toEqual([1, { key: 'second' }])
   })
 
-  it('deleting while going through the values disturbs nothing', () => {
+  it('allows deleting entries while iterating over the values', () => {
     const map = new TransientMap<{ readonly key: string }>()
     for (let i = 0; i < 500; i++) map.set(`k${i}`, { key: `k${i}` })
     for (const { key } of map.values()) expect(map.delete(key)).toBe(true)

@@ -86,8 +86,8 @@ function startProgram({
   return { coordination, env, released, written }
 }
 
-describe('a program', () => {
-  it('leads after the members were without a majority, however long', async () => {
+describe('an application that uses coordination', () => {
+  it('becomes the leader once the members regain a majority, however long that takes', async () => {
     const { coordination, env } = startProgram({ backAtMs: 3_600_000 })
     const began: number[] = []
     const leader = coordination.lead('reports', () => void began.push(env.clock.monotonic()))
@@ -96,7 +96,7 @@ describe('a program', () => {
     expect(began).toHaveLength(1)
   })
 
-  it('gives up a lock after the time that it sets, and gives its place back', async () => {
+  it('stops waiting for a lock after its timeout, and gives up its place in the wait queue', async () => {
     const { coordination, env, released } = startProgram({ freeAtMs: 60_000 })
     const waiting = expect(coordination.lock('nightly', { timeoutMs: 1_000 })).rejects.toThrow(
       'not free within 1000 ms',
@@ -106,14 +106,14 @@ describe('a program', () => {
     expect(released).toEqual([1_000])
   })
 
-  it('asks for a lock again where the members were without a majority, until its time is over', async () => {
+  it('retries a lock while the members have no majority, until its timeout', async () => {
     const { coordination, env } = startProgram({ backAtMs: 5_000 })
     const lock = coordination.lock('nightly', { timeoutMs: 10_000 })
     await env.advance(9_000)
     expect(await lock).toMatchObject({ token: 7 })
   })
 
-  it('gives up a lock that nobody answers for', async () => {
+  it('times out when a lock request gets no answer', async () => {
     const { coordination, env } = startProgram({ isSilent: true })
     const waiting = expect(coordination.lock('nightly', { timeoutMs: 1_000 })).rejects.toThrow(
       'nobody has answered for lock nightly',
@@ -125,7 +125,7 @@ describe('a program', () => {
   it.each([
     ['leads', { isReleaseSilent: true }],
     ['waits for the lead', { isSilent: true }],
-  ])('stops within 3 s while it %s, also if nobody takes the lock back', async (_, members) => {
+  ])('stops within 3 s while it %s, even if the members do not answer', async (_, members) => {
     const { coordination, env, released } = startProgram(members)
     const leader = coordination.lead('reports', ({ signal }) =>
       unlessAborted(new Promise(() => {}), signal),
@@ -144,12 +144,12 @@ describe('a program', () => {
     expect([signal.aborted, env.pendingTimers]).toEqual([true, 0])
   })
 
-  it('gets a free lock without any time to wait', async () => {
+  it('acquires a free lock with a timeout of zero', async () => {
     const { coordination } = startProgram({})
     expect(await coordination.lock('nightly', { timeoutMs: 0 })).toMatchObject({ token: 7 })
   })
 
-  it('can begin with the values that are there when it watches, and misses no change after them', async () => {
+  it('can start a watch with the existing values, and misses no later change', async () => {
     const { coordination } = startProgram({})
     const seen: unknown[] = []
     for await (const { revision, value } of coordination.watch('shop/', { current: true }))
@@ -161,13 +161,13 @@ describe('a program', () => {
     ])
   })
 
-  it('sets a key to null by a value that is undefined, and does not delete it', async () => {
+  it('sets a key to null instead of deleting it when the value is undefined', async () => {
     const { coordination, written } = startProgram({})
     await coordination.set('shop/limit', undefined)
     expect(written).toEqual([null])
   })
 
-  it('goes on with its watch while a node restarts, and misses no change', async () => {
+  it('continues a watch while a node restarts, and misses no change', async () => {
     const failures = [...RESTART]
     const { coordination, env } = startProgram({ failures })
     const seen: number[] = []
@@ -181,7 +181,7 @@ describe('a program', () => {
     expect(failures).toEqual([])
   })
 
-  it('goes on waiting for a lock while a node restarts', async () => {
+  it('keeps waiting for a lock while a node restarts', async () => {
     const failures = [...RESTART]
     const { coordination, env, released } = startProgram({ failures, freeAtMs: 120_000 })
     const lock = coordination.lock('nightly')
@@ -191,7 +191,7 @@ describe('a program', () => {
     expect(released).toEqual([])
   })
 
-  it('hears of an error that does not pass, and of members that are away from the beginning', async () => {
+  it('gets an error if a failure is permanent, or if the members have no majority from the start', async () => {
     const denied = Object.assign(new Error('not allowed'), { code: 'coordination_denied' })
     const { coordination } = startProgram({ failures: [denied] })
     const watch = coordination.watch('shop/')

@@ -19,7 +19,7 @@ function fresh(phaseMs = 0) {
 }
 
 describe('periodic callbacks', () => {
-  it('share their wake-ups, whenever they began', async () => {
+  it('share wake-ups, regardless of when they were started', async () => {
     const { env, every, wakeUps } = fresh()
     const runs: number[] = []
     for (const name of [0, 1, 2]) {
@@ -31,7 +31,7 @@ describe('periodic callbacks', () => {
     expect(wakeUps()).toBeLessThanOrEqual(20)
   })
 
-  it('wake nobody when they begin or end others', async () => {
+  it('cause no extra wake-ups when they start or cancel other callbacks', async () => {
     const { env, every, wakeUps } = fresh()
     let runs = 0
     const again = (): void => {
@@ -47,7 +47,7 @@ describe('periodic callbacks', () => {
     expect([runs, wakeUps()]).toEqual([10, 10])
   })
 
-  it('run as often as their periods say, each up to a tick late', async () => {
+  it('run once per period, each at most one tick late', async () => {
     const { env, every, nowMs } = fresh(200)
     const times: number[] = []
     every(1_250, () => times.push(nowMs()))
@@ -55,7 +55,7 @@ describe('periodic callbacks', () => {
     expect(times).toEqual([1_700, 2_700, 4_200, 5_200, 6_700, 7_700, 9_200, 10_200, 11_700])
   })
 
-  it('do not make up for what they missed while the process stood still', async () => {
+  it('do not catch up on runs missed while the process was frozen', async () => {
     const env = createVirtualEnv({ seed: 1 })
     let lateMs = 0
     const every = createSharedTicks({
@@ -70,7 +70,7 @@ describe('periodic callbacks', () => {
     expect(runs).toBeLessThanOrEqual(4)
   })
 
-  it('say how late their wake-up came, and not how long they waited for it', async () => {
+  it('report how late their wake-up was, not how long they waited for it', async () => {
     const env = createVirtualEnv({ seed: 1 })
     let lateMs = 0
     const late: number[] = []
@@ -88,7 +88,7 @@ describe('periodic callbacks', () => {
     expect(late.filter((ms) => ms > 0)).toEqual([800])
   })
 
-  it('leave the process time when one takes longer than its period', async () => {
+  it('leave time for other work when a callback takes longer than its period', async () => {
     const env = createVirtualEnv({ seed: 1 })
     let busyMs = 0
     const every = createSharedTicks({
@@ -106,7 +106,7 @@ describe('periodic callbacks', () => {
     expect(runs.short).toBeGreaterThanOrEqual(runs.long - 1)
   })
 
-  it('run on after one of them failed', async () => {
+  it('keep running after one of them throws', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const failures: unknown[] = []
     const every = createSharedTicks({
@@ -131,7 +131,7 @@ describe('periodic callbacks', () => {
     expect(runs).toBe(5)
   })
 
-  it('end when cancelled, also by one another, and leave no timer', async () => {
+  it('stop when cancelled, even by another callback, and leave no timer', async () => {
     const { env, every } = fresh()
     const ran: string[] = []
     const cancels = [

@@ -2,14 +2,14 @@ import { describe, expect, it } from 'vitest'
 import { createVirtualEnv, createVirtualTime } from './virtual-env.ts'
 
 describe('virtual time', () => {
-  it('stands still until advanced, and then moves exactly', async () => {
+  it('does not move until advanced, and then moves by exactly that amount', async () => {
     const env = createVirtualEnv({ seed: 1, startWall: 1000 })
     expect([env.clock.monotonic(), env.clock.wall()]).toEqual([0, 1000])
     await env.advance(1500)
     expect([env.clock.monotonic(), env.clock.wall()]).toEqual([1500, 1001.5])
   })
 
-  it('runs due timers by time, then by order of insertion, each at its own time', async () => {
+  it('runs due timers in order of time, then of insertion, each at its own time', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const ran: string[] = []
     const note = (name: string) => () => ran.push(`${name}@${env.clock.monotonic()}`)
@@ -47,7 +47,7 @@ describe('virtual time', () => {
     expect(times).toEqual([10, 20, 30])
   })
 
-  it('follows every promise continuation before the next event', async () => {
+  it('runs all promise continuations before the next event', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const seen: number[] = []
     const deep = async () => {
@@ -78,7 +78,7 @@ describe('virtual time', () => {
     expect(env.pendingTimers).toBe(0)
   })
 
-  it('cancels once and for all', async () => {
+  it('cancels a timer permanently', async () => {
     const env = createVirtualEnv({ seed: 1 })
     let ran = false
     const cancel = env.timers.after(10, () => {
@@ -95,7 +95,7 @@ describe('virtual time', () => {
     expect(env.pendingTimers).toBe(0)
   })
 
-  it('stops as soon as a condition holds, and says whether it did', async () => {
+  it('stops as soon as a condition holds, and returns whether it did', async () => {
     const env = createVirtualEnv({ seed: 1 })
     let count = 0
     env.timers.every(10, () => count++)
@@ -118,7 +118,7 @@ describe('virtual time', () => {
     expect(ran).toBe(true)
   })
 
-  it('refuses to be advanced from within', async () => {
+  it('refuses a nested call of advance', async () => {
     const env = createVirtualEnv({ seed: 1 })
     let inner: Promise<unknown> = Promise.resolve()
     env.timers.after(1, () => {
@@ -128,7 +128,7 @@ describe('virtual time', () => {
     await inner
   })
 
-  it('fixes all chance by the seed', () => {
+  it('derives all randomness from the seed', () => {
     const ids = (seed: number) => {
       const { random } = createVirtualEnv({ seed })
       return [random.ulid(), random.ulid(), random.next(), ...random.bytes(3)]

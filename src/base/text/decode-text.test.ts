@@ -5,7 +5,7 @@ import { decodeText, TextEncodingError } from './decode-text.ts'
 const utf16le = (text: string): Uint8Array => Buffer.from(`\ufeff${text}`, 'utf16le')
 
 describe('decodeText', () => {
-  it('reads UTF-8 with and without a byte-order mark, and UTF-16 with one, to the same text', () => {
+  it('decodes UTF-8 with or without a byte-order mark, and UTF-16 with one, to the same text', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'grapheme' }), (text) => {
         fc.pre(!text.startsWith('\ufeff') && !text.includes('\0'))
@@ -18,7 +18,7 @@ describe('decodeText', () => {
     )
   })
 
-  it('has one line end, whichever system wrote the file', () => {
+  it('normalises the line endings of every platform', () => {
     expect(decodeText(Buffer.from('a\r\nb\rc\n'))).toBe('a\nb\nc\n')
   })
 
@@ -44,7 +44,7 @@ describe('decodeText', () => {
       Buffer.from([0xff, 0xfe, 0x61]),
       'begins as UTF-16LE, but is damaged: save it as UTF-8',
     ],
-  ])('refuses %s by name', (_, bytes, message) => {
+  ])('refuses %s and names the problem', (_, bytes, message) => {
     expect(() => decodeText(bytes)).toThrow(new TextEncodingError(message))
   })
 })

@@ -13,7 +13,7 @@ describe('listenAdvice', () => {
     ],
     ['EADDRNOTAVAIL', 'Check that host is an address of this machine.'],
     ['ENOTFOUND', 'Check that host is an address of this machine.'],
-  ])('says what to do about %s', (code, advice) => {
+  ])('gives advice for %s', (code, advice) => {
     expect(
       listenAdvice(Object.assign(new Error('listen'), { code }), { host: 'host', port: 'port' }),
     ).toBe(advice)

@@ -20,7 +20,7 @@ describe('a list of names', () => {
     expect(nameSet(['other', entry]).has(name)).toBe(expected)
   })
 
-  it('covers what a regular expression of its entries covers', () => {
+  it('matches the same names as a regular expression built from its entries', () => {
     const text = (alphabet: string) =>
       fc
         .array(fc.constantFrom(...alphabet), { minLength: 1, maxLength: 8 })
@@ -35,7 +35,7 @@ describe('a list of names', () => {
     )
   })
 
-  it('has no entry of another pattern language', () => {
+  it('refuses entries written in another pattern syntax', () => {
     expect(
       ['queue_?', 'queue_[a-z]', '{a,b}', '^queue', 'a|b'].map(
         (entry) => nameEntryFault(entry) === undefined,

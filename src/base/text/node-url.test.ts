@@ -11,7 +11,7 @@ describe('comparableNodeUrl', () => {
     ['tcp://example.org:9', 'TCP://EXAMPLE.org:9/'],
     ['not a url', ' not a url '],
     ['LocalHost:7400', '127.0.0.1:7400/'],
-  ])('%s is %s', (a, b) => {
+  ])('%s is the same URL as %s', (a, b) => {
     expect(comparableNodeUrl(a)).toBe(comparableNodeUrl(b))
     expect(isSameNodeUrl(a, b)).toBe(true)
   })
@@ -21,7 +21,7 @@ describe('comparableNodeUrl', () => {
     ['localhost:7400', 'tcp://localhost:7400/'],
     ['a.example:443', 'wss://a.example'],
     ['ws://a:1', 'WS://A:1/'],
-  ])('an entry %s covers %s: without a scheme any protocol is meant', (entry, url) => {
+  ])('the entry %s covers %s, and an entry without a scheme matches any protocol', (entry, url) => {
     expect(coversNodeUrl(entry, url)).toBe(true)
     expect(isSameNodeUrl(entry, url)).toBe(entry.includes('://'))
   })
@@ -38,5 +38,5 @@ describe('comparableNodeUrl', () => {
     ['ws://a:1', 'ws://a:2'],
     ['ws://a:1', 'ws://a:1/path'],
     ['tcp://a:1', 'ws://a:1'],
-  ])('%s is not %s', (a, b) => expect(isSameNodeUrl(a, b)).toBe(false))
+  ])('%s is not the same URL as %s', (a, b) => expect(isSameNodeUrl(a, b)).toBe(false))
 })

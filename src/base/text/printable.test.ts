@@ -4,24 +4,24 @@ import { anyCharacter } from '../../../test/support/any-character.ts'
 import { printable, printableJson } from './printable.ts'
 
 describe('printable', () => {
-  it('escapes what would act on a terminal or forge a line', () => {
+  it('escapes characters that would control a terminal or forge a line', () => {
     expect(printable('\u001b[2J\u009b1m ok\r\nno findings\t\u202eevil\u200b')).toBe(
       '\\u001b[2J\\u009b1m ok\\r\\nno findings\\t\\u202eevil\\u200b',
     )
     expect(printable('\ud800 alone')).toBe('\\ud800 alone')
   })
 
-  it('leaves what people write as it is', () => {
+  it('leaves ordinary text unchanged', () => {
     for (const text of ['Zürich, 東京, 👩‍🚀'.replace('\u200d', ''), 'C:\\temp "quoted"', ''])
       expect(printable(text)).toBe(text)
   })
 
-  it('cuts a long text, never within a character, and says how long it was', () => {
+  it('truncates long text without splitting a character, and states the original length', () => {
     expect(printable('a'.repeat(300), 5)).toBe('aaaaa… (300 characters)')
     expect(printable('ab👍'.repeat(2), 3)).toBe('ab… (8 characters)')
   })
 
-  it('is one line of bounded length, whatever is given', () => {
+  it('returns one line of bounded length for any input', () => {
     fc.assert(
       fc.property(
         fc.string({ unit: anyCharacter, maxLength: 500 }),
@@ -37,7 +37,7 @@ describe('printable', () => {
 })
 
 describe('printable JSON', () => {
-  it('has the same value, and no character that printable text has not', () => {
+  it('parses to the same value, and contains only printable characters', () => {
     fc.assert(
       fc.property(
         fc.jsonValue({ stringUnit: anyCharacter }),

@@ -15,7 +15,7 @@ function setup() {
 }
 
 describe('deadline queue', () => {
-  it('expires each item at its deadline with one timer for all', async () => {
+  it('expires each item at its deadline, using one timer for all items', async () => {
     const { env, expired, queue } = setup()
     for (let i = 1; i <= 5; i++) queue.add(`r${i}`, i * 10)
     queue.add('early', 5)
@@ -31,7 +31,7 @@ describe('deadline queue', () => {
     expect(env.pendingTimers).toBe(1)
   })
 
-  it('never expires what was removed, and removes only once', async () => {
+  it('never expires a removed item, and removes an item only once', async () => {
     const { env, expired, queue } = setup()
     const a = queue.add('a', 10)
     const b = queue.add('b', 20)
@@ -42,7 +42,7 @@ describe('deadline queue', () => {
     expect(env.pendingTimers).toBe(0)
   })
 
-  it('is right for any mix of deadlines, removals and times', async () => {
+  it('is correct for any mix of deadlines, removals and elapsed time', async () => {
     const step = fc.oneof(
       { weight: 5, arbitrary: fc.nat(100).map((ms) => ({ kind: 'add' as const, ms })) },
       { weight: 2, arbitrary: fc.nat(200).map((index) => ({ kind: 'remove' as const, index })) },
@@ -83,7 +83,7 @@ describe('deadline queue', () => {
     )
   })
 
-  it('keeps hundreds of unordered deadlines in order, equal ones as they came', async () => {
+  it('sorts hundreds of unordered deadlines, keeping equal ones in insertion order', async () => {
     for (const among of [10, 1000]) {
       const { env, expired, queue } = setup()
       const handles = Array.from({ length: 600 }, (_, i) =>
@@ -99,7 +99,7 @@ describe('deadline queue', () => {
     }
   })
 
-  it('lets callbacks add and remove', async () => {
+  it('lets callbacks add and remove items', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const expired: string[] = []
     const queue: DeadlineQueue<string> = new DeadlineQueue({
@@ -120,7 +120,7 @@ describe('deadline queue', () => {
     expect(expired).toEqual(['a', 'c', 'again'])
   })
 
-  it('goes on with the others when a callback throws', async () => {
+  it('continues with the other items when a callback throws', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const expired: string[] = []
     const queue = new DeadlineQueue<string>({
@@ -136,7 +136,7 @@ describe('deadline queue', () => {
     expect(expired).toEqual(['bad', 'good'])
   })
 
-  it('expires at once what is overdue, and forgets everything when closed', async () => {
+  it('expires overdue items immediately, and drops all items when closed', async () => {
     const { env, expired, queue } = setup()
     await env.advance(100)
     queue.add('overdue', 50)
@@ -154,7 +154,7 @@ describe('deadline queue', () => {
     ])
   })
 
-  it('lets a process sleep that removed what it had to wake for, if asked to', async () => {
+  it('avoids a needless wake-up if settle is called after the earliest item was removed', async () => {
     const env = createVirtualEnv({ seed: 1 })
     let looks = 0
     const timers = { ...env.timers, forgetCancelled: () => void looks++ }
@@ -170,7 +170,7 @@ describe('deadline queue', () => {
     expect([env.pendingTimers, looks]).toEqual([1, 1])
   })
 
-  it('copes with sums of milliseconds that miss by a rounding', async () => {
+  it('tolerates rounding errors in sums of milliseconds', async () => {
     const { env, expired, queue } = setup()
     await env.advance(0.1)
     for (let i = 0; i < 100; i++) {

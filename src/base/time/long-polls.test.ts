@@ -15,7 +15,7 @@ function setUp() {
 }
 
 describe('long polls', () => {
-  it('ask for all that is added one by one with few requests, and join them later', async () => {
+  it('cover items added one by one with few requests, and merge those requests later', async () => {
     const { asked, env, open, polls } = setUp()
     const items = Array.from({ length: 100 }, (_, item) => item)
     for (const item of items) {
@@ -30,7 +30,7 @@ describe('long polls', () => {
     expect(open.size).toBeLessThan(3)
   })
 
-  it('pause after a failure, and ask no more for what was deleted meanwhile', async () => {
+  it('back off after a failure, and stop polling for items deleted in the meantime', async () => {
     const env = createVirtualEnv({ seed: 1 })
     let requests = 0
     const polls = new LongPolls<number>(env, () => Promise.reject(new Error(`${++requests}`)))

@@ -14,7 +14,7 @@ function setup(windowMs: number, buckets: number, startMs = 0) {
 }
 
 describe('sliding window', () => {
-  it('forgets what is older than the window, one bucket at a time', () => {
+  it('drops events older than the window, one bucket at a time', () => {
     const { window, pass } = setup(1000, 10)
     window.record()
     pass(500)
@@ -28,14 +28,14 @@ describe('sliding window', () => {
     expect(window.total()).toBe(0)
   })
 
-  it('forgets everything after a long silence', () => {
+  it('drops all events after a long idle period', () => {
     const { window, pass } = setup(1000, 10)
     window.record(5)
     pass(1e9)
     expect(window.total()).toBe(0)
   })
 
-  it('covers between all of the window and one bucket less, whatever the times', () => {
+  it('always covers the whole window, or at most one bucket less', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(300), fc.nat(5))), fc.nat(5000), (steps, startMs) => {
         const { window, pass } = setup(1000, 5, startMs)
@@ -55,7 +55,7 @@ describe('sliding window', () => {
     )
   })
 
-  it('takes the time of an event from who has already read the clock', () => {
+  it('accepts the time of an event from a caller that has already read the clock', () => {
     const { window, pass } = setup(1000, 10)
     window.record(1, 700)
     window.record(1, 1500)
@@ -65,7 +65,7 @@ describe('sliding window', () => {
     expect(window.total()).toBe(1)
   })
 
-  it('leaves no residue of fractions', () => {
+  it('leaves no rounding residue from fractional amounts', () => {
     const { window, pass } = setup(1000, 10)
     for (let i = 0; i < 1000; i++) {
       window.record(0.1)

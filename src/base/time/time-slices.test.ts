@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { createVirtualEnv } from '../env/virtual-env.ts'
 import { inTimeSlices } from './time-slices.ts'
 
-it('does short work at once, and lets others work during long work', async () => {
+it('runs short work immediately, and yields to other tasks during long work', async () => {
   const { advance, clock, timers } = createVirtualEnv({ seed: 1 })
   const items = Array.from({ length: 1_000 }, (_, item) => item)
   const done: number[] = []

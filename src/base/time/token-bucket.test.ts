@@ -12,7 +12,7 @@ function manualClock() {
 }
 
 describe('token bucket', () => {
-  it('grants the burst at once and then the rate', () => {
+  it('allows the burst immediately, then limits to the rate', () => {
     const clock = manualClock()
     const bucket = new TokenBucket(clock, { ratePerSecond: 10, burst: 3 })
     expect([1, 2, 3, 4].map(() => bucket.tryTake())).toEqual([true, true, true, false])
@@ -21,7 +21,7 @@ describe('token bucket', () => {
     expect([bucket.tryTake(), bucket.tryTake()]).toEqual([true, false])
   })
 
-  it('saves up no more than the burst', () => {
+  it('accumulates no more tokens than the burst size', () => {
     const clock = manualClock()
     const bucket = new TokenBucket(clock, { ratePerSecond: 1000, burst: 2 })
     expect(bucket.tryTake(2)).toBe(true)
@@ -29,7 +29,7 @@ describe('token bucket', () => {
     expect([bucket.tryTake(3), bucket.tryTake(2), bucket.tryTake()]).toEqual([false, true, false])
   })
 
-  it('takes nothing when refused, and says what can never be had', () => {
+  it('takes no tokens on a refusal, and reports an infinite wait for more than the burst size', () => {
     const bucket = new TokenBucket(manualClock(), { ratePerSecond: 1, burst: 5 })
     expect(bucket.tryTake(6)).toBe(false)
     expect(bucket.waitMs(6)).toBe(Number.POSITIVE_INFINITY)
@@ -37,7 +37,7 @@ describe('token bucket', () => {
     expect(bucket.waitMs(2)).toBe(2000)
   })
 
-  it('holds the long-term rate', () => {
+  it('maintains the rate over the long term', () => {
     const clock = manualClock()
     const bucket = new TokenBucket(clock, { ratePerSecond: 50, burst: 5 })
     let granted = 0
@@ -50,7 +50,7 @@ describe('token bucket', () => {
 })
 
 describe('keyed rate limiter', () => {
-  it('limits each key by itself', () => {
+  it('limits each key separately', () => {
     const limiter = new KeyedRateLimiter(manualClock(), { ratePerSecond: 1, burst: 1, keysMax: 10 })
     expect([limiter.tryTake('a'), limiter.tryTake('a'), limiter.tryTake('b')]).toEqual([
       true,
@@ -61,7 +61,7 @@ describe('keyed rate limiter', () => {
     expect(limiter.size).toBe(2)
   })
 
-  it('forgets the key that has asked for nothing the longest', () => {
+  it('evicts the key that has been idle the longest', () => {
     const clock = manualClock()
     const limiter = new KeyedRateLimiter(clock, { ratePerSecond: 1, burst: 1, keysMax: 2 })
     limiter.tryTake('a')

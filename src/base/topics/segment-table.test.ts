@@ -5,7 +5,7 @@ import { hashStep, SegmentTable } from './segment-table.ts'
 const find = (table: SegmentTable, text: string) => table.find(`x.${text}.y`, 2, 2 + text.length)
 
 describe('segment table', () => {
-  it('gives each text in use its own number, and none to others', () => {
+  it('assigns a unique id to each text in use, and none to other texts', () => {
     fc.assert(
       fc.property(
         fc.array(
@@ -37,7 +37,7 @@ describe('segment table', () => {
     )
   })
 
-  it('changes its hash when texts made to collide crowd together', () => {
+  it('reseeds its hash when crafted texts collide', () => {
     const table = new SegmentTable()
     const startBefore = table.hashStart
     const texts = colliding(400, startBefore)

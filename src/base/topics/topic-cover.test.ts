@@ -20,7 +20,7 @@ describe('patterns that cover a pattern', () => {
     expect(coversPattern(allowed, pattern)).toBe(expected)
   })
 
-  it('do so exactly if they match every topic of it', () => {
+  it('do so if and only if they match every topic that it matches', () => {
     const segments = fc.constantFrom('a', 'b', '*', '#')
     const pattern = fc.array(segments, { minLength: 1, maxLength: 4 }).map((list) => list.join('.'))
     // `z` represents any segment that no pattern names. Longer topics would reveal nothing more

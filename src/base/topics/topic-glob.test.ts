@@ -30,7 +30,7 @@ describe('topic glob', () => {
     expect(matchesTopicGlob(pattern, topic)).toBe(expected)
   })
 
-  it('answers as the trie does as soon as the pattern has a dot', () => {
+  it('agrees with the trie if the pattern contains a dot', () => {
     const words = (...list: string[]) =>
       fc
         .array(fc.constantFrom(...list), { minLength: 2, maxLength: 7 })
@@ -50,7 +50,7 @@ describe('topic glob', () => {
     )
   })
 
-  it('answers as a regular expression does when there is no dot', () => {
+  it('agrees with a regular expression if the pattern has no dot', () => {
     const text = (alphabet: string) =>
       fc.array(fc.constantFrom(...alphabet), { maxLength: 8 }).map((list) => list.join(''))
     fc.assert(
@@ -77,13 +77,16 @@ describe('pattern validation', () => {
     expect(validatePattern(pattern)).toEqual({ ok: false, message })
   })
 
-  it.each(['a', 'ord*', 'a#b', 'a.*', '#', 'a.#.b', 'a..b', 'A_1-2.*'])('%j is fine', (pattern) => {
-    expect(validatePattern(pattern)).toEqual({ ok: true })
-  })
+  it.each(['a', 'ord*', 'a#b', 'a.*', '#', 'a.#.b', 'a..b', 'A_1-2.*'])(
+    '%j is valid',
+    (pattern) => {
+      expect(validatePattern(pattern)).toEqual({ ok: true })
+    },
+  )
 })
 
-describe('the matcher of names', () => {
-  it('globs without dots, segments with them, and the complaint about a wildcard inside a segment', () => {
+describe('name matching', () => {
+  it('uses globs for patterns without dots and segments otherwise, and refuses a wildcard inside a segment', () => {
     expect([
       matchesTopicGlob('sub-*', 'sub-queue'),
       matchesTopicGlob('a*.b', 'ax.b'),

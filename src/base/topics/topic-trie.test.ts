@@ -141,7 +141,7 @@ describe('topic trie', () => {
     expect(trie.match('a.b')).toEqual(['only'])
   })
 
-  it('changes nothing when asked to add what is there or to remove what is not', () => {
+  it('changes nothing when adding an existing entry or removing a missing one', () => {
     const trie = new TopicTrie<string>()
     expect(trie.add('a.*', 'x')).toBe(true)
     expect(trie.add('a.*', 'x')).toBe(false)
@@ -154,7 +154,7 @@ describe('topic trie', () => {
     expect(trie.remove('a.*', 'x')).toBe(false)
   })
 
-  it('keeps many values under one pattern and lets any of them go', () => {
+  it('stores many values under one pattern and can remove any of them', () => {
     const trie = new TopicTrie<number>()
     for (let i = 0; i < 1000; i++) trie.add('news.#', i)
     for (let i = 0; i < 1000; i += 2) expect(trie.remove('news.#', i)).toBe(true)
@@ -173,7 +173,7 @@ describe('topic trie', () => {
     expect(trie.match('a.'.repeat(200).slice(0, -1))).toEqual([1])
   }, 1000)
 
-  it('frees nodes, so that coming and going subscriptions do not grow it', () => {
+  it('frees nodes, so that subscription churn does not make it grow', () => {
     const trie = new TopicTrie<number>()
     trie.add('keep.me.#', 0)
     const before = trie.stats()
@@ -191,7 +191,7 @@ describe('topic trie', () => {
     )
   })
 
-  it('hands out arrays the caller may keep and change', () => {
+  it('returns arrays that the caller may keep and modify', () => {
     for (const trie of [new TopicTrie<string>(), new TopicTrie<string>({ cachedTopicsMax: 10 })]) {
       trie.add('a', 'x')
       const first = trie.match('a')
@@ -204,7 +204,7 @@ describe('topic trie', () => {
     }
   })
 
-  it('lets a visitor match', () => {
+  it('lets a visitor run a nested match', () => {
     const trie = new TopicTrie<string>()
     for (const value of ['x', 'y', 'z']) trie.add('a', value)
     for (const value of ['1', '2', '3']) trie.add('b', value)
@@ -230,7 +230,7 @@ describe('topic trie', () => {
     expect(trie.match('a')).toEqual([])
   })
 
-  it('forgets cached results with any change, and the oldest 1000 when full', () => {
+  it('clears its result cache on any change, and evicts the oldest 1000 results when the cache is full', () => {
     const trie = new TopicTrie<string>({ cachedTopicsMax: 2000 })
     trie.add('a.*', 'x')
     trie.match('a.b')
@@ -276,7 +276,7 @@ describe('topic trie', () => {
 })
 
 describe('patterns of the topic exchange', () => {
-  it('overlapping patterns match each on their own terms', () => {
+  it('overlapping patterns match independently of each other', () => {
     const trie = new TopicTrie<string>()
     trie.add('user.*.login', 's1')
     trie.add('user.#', 's2')
@@ -287,7 +287,7 @@ describe('patterns of the topic exchange', () => {
     )
   })
 
-  it('# is any number of segments, * exactly one, which may be empty', () => {
+  it('# matches any number of segments, and * matches exactly one, which may be empty', () => {
     const matches = (pattern: string, topic: string) => {
       const trie = new TopicTrie<number>()
       trie.add(pattern, 1)

@@ -42,8 +42,8 @@ function terminal() {
 
 afterEach(() => vi.restoreAllMocks())
 
-describe('the console at a terminal', () => {
-  it('pages what is shown once, and never what is watched', async () => {
+describe('the console in a terminal', () => {
+  it('sends one-off output to the pager, but never watched output', async () => {
     vi.spyOn(process.stderr, 'write').mockReturnValue(true)
     const { console, paged, written } = terminal()
     expect(await console.run('show nodes')).toBe(0)
@@ -52,13 +52,13 @@ describe('the console at a terminal', () => {
     expect([paged.length, written.length]).toEqual([1, 1])
   })
 
-  it('selects members of a single thing as lines', async () => {
+  it('filters the fields of a single object as lines', async () => {
     const { console, paged } = terminal()
     expect(await console.run('show node web-1 | include status')).toBe(0)
     expect(paged).toEqual(['node.status=unavailable\n'])
   })
 
-  it('says what an action needs before it asks the node', async () => {
+  it('reports the missing arguments of an action before contacting the node', async () => {
     const errors = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
     expect(await terminal().console.run('config queue mails move')).toBe(2)
     expect(errors.mock.calls.join('')).toContain('needs to=VALUE: The other.')

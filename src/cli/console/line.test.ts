@@ -8,8 +8,8 @@ const texts = (line: string) =>
     [words, ...filters].map((part) => part.map(({ text }) => text)),
   )
 
-describe('a line of the console', () => {
-  it('is commands with ; between them, each with its filters', () => {
+describe('a console input line', () => {
+  it('consists of commands separated by semicolons, each with its own filters', () => {
     expect(texts('show nodes | include eu; show routes|x ;; ')).toEqual([
       [
         ['show', 'nodes'],
@@ -19,7 +19,7 @@ describe('a line of the console', () => {
     ])
   })
 
-  it('keeps what stands in quotes together, also within a word', () => {
+  it('keeps quoted text together, even inside a word', () => {
     expect(
       texts(`config queue "a; | b" redrive reason='disk "1" full' error="say \\"no\\""`),
     ).toEqual([
@@ -27,7 +27,7 @@ describe('a line of the console', () => {
     ])
   })
 
-  it('has any name as one word', () => {
+  it('can express any name as a single word', () => {
     fc.assert(
       fc.property(fc.string({ unit: anyCharacter }), (name) => {
         expect(texts(`show ${asWord(name)} | count`)).toEqual([[['show', name], ['count']]])
@@ -35,7 +35,7 @@ describe('a line of the console', () => {
     )
   })
 
-  it('can be completed wherever it ends', () => {
+  it('supports completion wherever the input ends', () => {
     const anyLine = fc.string({ unit: fc.constantFrom(...`ab "'\\;|?`) })
     fc.assert(
       fc.property(anyLine, (line) => {
@@ -50,13 +50,13 @@ describe('a line of the console', () => {
     )
   })
 
-  it('says that a quote is open', () => {
+  it('reports an unclosed quote', () => {
     expect(['show "a', "show 'a b", 'x="1'].map(isInQuotes)).toEqual([true, true, true])
     expect(['show "a"', `show "it's"`, ''].map(isInQuotes)).toEqual([false, false, false])
     expect(() => commandsIn('show "a')).toThrow('quote')
   })
 
-  it('knows which word is typed, and what stands before it', () => {
+  it('identifies the word being typed and the words before it', () => {
     const at = (line: string) => {
       const { isFilter, part, words } = typedAt(line)
       return [isFilter, words.map(({ text }) => text), part]

@@ -6,7 +6,7 @@ const entry = (name: string, content = '') =>
   tarEntry({ name, content: Buffer.from(content), modifiedAt: 1_700_000_000 })
 
 describe('a tar archive', () => {
-  it('consists of whole blocks, whatever is in it', () => {
+  it('consists of whole blocks for any content', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 2000 }), (content) => {
         const bytes = tarEntry({ name: 'x', content, modifiedAt: 0 })

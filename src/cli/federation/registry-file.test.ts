@@ -7,8 +7,8 @@ import { changeRegistry, readRegistry } from './registry-file.ts'
 const directory = mkdtempSync(join(tmpdir(), 'mpreg-registry-file-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
-describe('the lock of a registry', () => {
-  it('is of one change, and gone after it', async () => {
+describe('the lock on a registry file', () => {
+  it('is unique to each change, and is removed afterwards', async () => {
     const file = join(directory, 'one.json')
     const contents: string[] = []
     for (let change = 0; change < 2; change++) {
@@ -23,7 +23,7 @@ describe('the lock of a registry', () => {
     expect(readdirSync(directory).filter((name) => name.startsWith('one.'))).toEqual(['one.json'])
   })
 
-  it('that somebody else has in the meantime is left to them, and nothing is written', async () => {
+  it('is left alone if another process has taken it over, and nothing is written', async () => {
     const file = join(directory, 'lost.json')
     await changeRegistry(file, () => ({}))
     const before = readFileSync(file, 'utf8')
@@ -41,7 +41,7 @@ describe('the lock of a registry', () => {
     expect(readFileSync(file, 'utf8')).toBe(before)
   })
 
-  it('of a process that died is taken over', async () => {
+  it('is taken over if its process has died', async () => {
     const file = join(directory, 'dead.json')
     writeFileSync(`${file}.lock`, '999999999 gone')
     await changeRegistry(file, () => ({}))
@@ -77,7 +77,7 @@ describe('a registry', () => {
     return readRegistry(file).a
   }
 
-  it('is read as every release has written it, and as editors save it', () => {
+  it('can be read in the format of every release, and in the encodings that editors save', () => {
     expect(read(written)).toEqual(written)
     expect(read(written, 'utf16le')).toEqual(written)
     expect(read({ ...cluster, monitoring_url: null })).toEqual({
@@ -95,7 +95,7 @@ describe('a registry', () => {
     ['tags', ['tier']],
     ['resources', [1]],
     ['monitoring_url', 5],
-  ])('is refused by name when %s is %j', (field, value) => {
+  ])('is refused, naming the field, when %s is %j', (field, value) => {
     expect(() => read({ ...written, [field]: value })).toThrow(
       `'${field}' of the cluster 'a' is not`,
     )

@@ -16,7 +16,7 @@ const texts = (value: unknown, verdict: string) =>
     .map(({ text }) => text)
 
 describe('validation of a federation configuration', () => {
-  it('passes a whole one', () => {
+  it('accepts a complete configuration', () => {
     expect(texts(config(cluster), 'failed')).toEqual([])
     expect(texts(config(cluster), 'warning')).toEqual([])
   })
@@ -59,16 +59,16 @@ describe('validation of a federation configuration', () => {
       ["Cluster 0: 'server_url' has port 0, which nothing can be reached at"],
     ],
     [config({ ...cluster, server_url: 'nowhere' }), ["Cluster 0: 'server_url' is no URL: nowhere"]],
-  ])('says what is wrong with %j', (value, failures) => {
+  ])('reports what is wrong with %j', (value, failures) => {
     expect(texts(value, 'failed')).toEqual(failures)
     expect(isValid(validateFederation(value))).toBe(false)
   })
 
-  it('takes the default port of a protocol for one when it is written out', () => {
+  it('accepts the default port of a protocol when it is written explicitly', () => {
     expect(texts(config({ ...cluster, server_url: 'ws://a:80' }), 'failed')).toEqual([])
   })
 
-  it('warns of placeholders and of keys nobody reads, without failing', () => {
+  it('warns about placeholders and unused keys without failing', () => {
     const checks = validateFederation({
       ...config({ ...cluster, server_url: 'ws://a:<port>', colour: 1 }),
       federation: { enable: true },
@@ -83,14 +83,14 @@ describe('validation of a federation configuration', () => {
     ])
   })
 
-  it('passes every template', () => {
+  it('accepts every template', () => {
     for (const template of [federationTemplate(), ...templateNames.map(namedTemplate)])
       expect(isValid(validateFederation(template))).toBe(true)
   })
 })
 
 describe('placeholders', () => {
-  it('are found by line and field, also where the same text stands twice or escaped', () => {
+  it('are located by line and field, even if the same text occurs twice or is escaped', () => {
     const text = '{\n "a": "x:<port>",\n "b": [ "x", "x:<port>",\n {"c": "y\\u003a<port>"} ]\n}'
     expect(placeholdersIn(text)).toEqual([
       { line: 2, field: 'a', value: 'x:<port>' },

@@ -4,7 +4,7 @@ import { answerFailure } from './answers.ts'
 const failureOf = (error: object, status = 404) =>
   answerFailure({ url: 'http://node', status, text: '', body: { error }, latencyMs: 1 }).message
 
-it('prints the reason of a node as a sentence, with what an administrator can do', () => {
+it("prints the node's reason as a sentence, followed by what an administrator can do", () => {
   expect(failureOf({ message: 'there is no node web-3. Did you mean web-2?' })).toBe(
     'Error: there is no node web-3. Did you mean web-2?',
   )

@@ -5,7 +5,7 @@ import { firstNode, thoseThatAnswer } from './first-node.ts'
 const gone = new CommandFailure('nothing listens there')
 const closed = new UsageError('set MPREG_TOKEN')
 
-describe('of several nodes, none answers', () => {
+describe('when none of several nodes answers', () => {
   const ways = {
     'asked one after the other': (failures: readonly Error[]) =>
       firstNode(failures.map((_, at) => `ws://a:${at}`).join(), (url) =>
@@ -16,7 +16,7 @@ describe('of several nodes, none answers', () => {
   }
 
   it.each(Object.entries(ways))(
-    '%s: a token is missing where one of them wants it',
+    '%s: reports a missing token if one of the nodes requires it',
     async (_, ask) => {
       await expect(ask([gone, closed])).rejects.toBeInstanceOf(UsageError)
       await expect(ask([gone, gone])).rejects.toBeInstanceOf(CommandFailure)

@@ -16,7 +16,7 @@ describe('a body in compact form', () => {
     )
   })
 
-  it('keeps its lines whole, whatever the texts are', () => {
+  it('never breaks a line, whatever characters the strings contain', () => {
     fc.assert(
       fc.property(
         fc.array(fc.record({ text: fc.string({ unit: anyCharacter }) }), {
@@ -34,7 +34,7 @@ describe('a body in compact form', () => {
 })
 
 describe('a body as JSON', () => {
-  it('keeps every number as it came', () => {
+  it('preserves every number exactly as received', () => {
     expect(bodyText('{"n":1.0,"big":18446744073709551615}', 'json')).toBe(
       '{\n  "n": 1.0,\n  "big": 18446744073709551615\n}',
     )
@@ -42,7 +42,7 @@ describe('a body as JSON', () => {
 })
 
 describe('a body as a table', () => {
-  it('leaves out what frames every answer, but not what an error says', () => {
+  it('omits the envelope fields of a response, but keeps the details of an error', () => {
     expect(bodyText('{"status":"ok","timestamp":1,"a":2}', 'table')).not.toMatch(/status|timestamp/)
     expect(bodyText('{"status":"error","message":"no"}', 'table')).toMatch(
       /status.*error[\s\S]*message.*no/,
@@ -57,7 +57,7 @@ describe('a body as a table', () => {
 })
 
 describe('a long body', () => {
-  it('is short as a table, and complete on request and for programs', () => {
+  it('is abridged as a table, but complete on request and in machine-readable formats', () => {
     const printed = vi.spyOn(process.stdout, 'write').mockReturnValue(true)
     const hints = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
     const body = '{"log":{"level":"INFO","known_scopes":["server","queue"]}}'

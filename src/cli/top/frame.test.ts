@@ -27,8 +27,8 @@ const view = (count: number, unreachable: readonly string[] = []): TopView => ({
   unmonitored: 0,
 })
 
-describe('the picture of top', () => {
-  it('fits its terminal, whatever its size and the names of the nodes', () => {
+describe('the screen of the top command', () => {
+  it('fits a terminal of any size, whatever the nodes are named', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 200 }),
@@ -44,18 +44,18 @@ describe('the picture of top', () => {
     )
   })
 
-  it('counts the nodes it has no room for', () => {
+  it('shows the number of nodes that do not fit', () => {
     expect(topFrame(view(20), { width: 80, height: 10 }).at(-1)).toBe('… and 15 more')
   })
 
-  it('shows nothing where nothing was measured, and peers by those that are linked', () => {
+  it('shows a dash for missing measurements, and how many peers are connected', () => {
     expect(topFrame(view(1), { width: 140, height: 10 }).at(-1)).toMatch(
       /^ws:\/\/node-0 +golden +- +- +- +- +- +1\/2 +4 +2\.5 +- +-$/,
     )
     expect(topFrame(view(1), { width: 140, height: 10 })[1]).toContain('rpc -/s')
   })
 
-  it('cuts nothing where there is no end of a line', () => {
+  it('truncates nothing when the width is unlimited', () => {
     const long = 'ws://a-node-with-a-rather-long-name.example.org:21010'
     const one = {
       facts: { ...facts(long), cluster_id: 'a-cluster-with-a-long-name' },
@@ -72,7 +72,7 @@ describe('the picture of top', () => {
     expect(lines.at(-1)?.length).toBe(lines.at(-2)?.length)
   })
 
-  it('says which nodes need nobody, because their problems are silenced or acknowledged', () => {
+  it('shows which nodes need no attention because their problems are silenced or acknowledged', () => {
     const marks = new Map([
       ['ws://node-0', 'acknowledged'],
       ['ws://gone', 'silenced'],
@@ -84,7 +84,7 @@ describe('the picture of top', () => {
     expect(lines[6]).toMatch(/^ws:\/\/node-1 +golden +- +- /)
   })
 
-  it('puts nodes that do not answer first', () => {
+  it('lists unresponsive nodes first', () => {
     expect(topFrame(view(1, ['ws://gone']), { width: 80, height: 10 })[4]).toBe(
       'ws://gone  does not answer',
     )

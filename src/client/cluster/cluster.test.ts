@@ -304,7 +304,7 @@ const failure = (promise: Promise<unknown>): Promise<unknown> =>
 const RAN = { code: 'execution_failed', message: expect.stringContaining('NestedCallError') }
 
 describe('connecting', () => {
-  it('takes the first seed that can be reached, and learns the others from it', async () => {
+  it('uses the first reachable seed, and discovers the other nodes through it', async () => {
     const cluster = clusterOf('abc')
     cluster.at('a').isUp = false
     const client = await cluster.connect({ seeds: ['ws://a:1', 'ws://b:1'] })
@@ -317,7 +317,7 @@ describe('connecting', () => {
     expect(client.stats()).toMatchObject({ endpoints: 3, connections: 1, mapRefreshes: 1 })
   })
 
-  it('fails with the last reason when no seed can be reached', async () => {
+  it('fails with the last error when no seed is reachable', async () => {
     const cluster = clusterOf('ab')
     cluster.at('a').isUp = cluster.at('b').isUp = false
     const error = await failure(cluster.connect())
@@ -326,7 +326,7 @@ describe('connecting', () => {
     expect(cluster.env.pendingTimers).toBe(0)
   })
 
-  it('makes do with the seeds when the map is none', async () => {
+  it('falls back to the seeds when the cluster map is invalid', async () => {
     const cluster = clusterOf('ab')
     cluster.mapAnswer = { nodes: 'none' }
     const client = await cluster.connect()
@@ -335,7 +335,7 @@ describe('connecting', () => {
   })
 })
 
-describe('the choice of an endpoint', () => {
+describe('endpoint selection', () => {
   it('is the one with the least load if connections count, and follows the map', async () => {
     const cluster = clusterOf('abc')
     cluster.at('a').listed = { load: { load_score: 9 } }
@@ -370,7 +370,7 @@ describe('the choice of an endpoint', () => {
     expect(answers.sort()).toEqual(['a', 'a', 'c', 'c'])
   })
 
-  it('avoids the slow one, until that experience is stale', async () => {
+  it('avoids a slow endpoint until its latency measurements are stale', async () => {
     const cluster = clusterOf('ab')
     cluster.at('a').delayMs = 500
     const client = await cluster.connect({ refreshIntervalMs: 1_000_000 })
@@ -386,7 +386,7 @@ describe('the choice of an endpoint', () => {
     expect(client.explainEndpoints().map(({ score }) => score.latencyMs)).toEqual([null, null])
   })
 
-  it('prefers a region, but goes elsewhere when that is down', async () => {
+  it('prefers a region, but uses another when that region is down', async () => {
     const cluster = clusterOf('abc')
     for (const name of 'bc')
       cluster.at(name).listed = { region: 'eu', load: { load_score: name === 'b' ? 5 : 7 } }
@@ -405,7 +405,7 @@ describe('the choice of an endpoint', () => {
     expect(await call()).toBe('a')
   })
 
-  it('prefers URLs before any region', async () => {
+  it('ranks preferred URLs above any region', async () => {
     const cluster = clusterOf('abc')
     cluster.at('b').listed = { region: 'eu' }
     cluster.at('c').listed = { load: { load_score: 50 } }
@@ -413,7 +413,7 @@ describe('the choice of an endpoint', () => {
     expect(await cluster.settled(client.call('f'))).toBe('c')
   })
 
-  it('knows every URL a node advertises, and tries none twice that it can not dial', async () => {
+  it('tracks every URL that a node advertises, and does not retry one that it cannot dial', async () => {
     const cluster = clusterOf('ab')
     cluster.at('a').listed = { node_id: 'ws://a:1', advertised_urls: ['tcp://a:2', 'ws://a:1'] }
     cluster.at('b').listed = undefined
@@ -437,7 +437,7 @@ describe('the choice of an endpoint', () => {
 })
 
 describe('failover', () => {
-  it('happens when the connection can not be made, and leaves the endpoint alone for a while', async () => {
+  it('happens when connecting fails, and the endpoint is skipped for a while', async () => {
     const cluster = clusterOf('ab')
     cluster.at('b').listed = { load: { load_score: 5 } }
     const client = await cluster.connect({ seeds: ['ws://b:1'], refreshIntervalMs: 1_000_000 })
@@ -475,17 +475,20 @@ describe('failover', () => {
     ],
     ['has left unanswered', { stop: 'listener shutdown' }],
     ['does not take any more', { stop: 'the node is stopping' }],
-  ])('happens with calls that a stopping node %s: it has not begun them', async (_, answer) => {
-    const cluster = clusterOf('ab')
-    cluster.at('b').listed = { load: { load_score: 5 } }
-    const client = await cluster.connect()
-    cluster.at('a').answer = () => answer
-    expect(await cluster.settled(client.call('pay', 100))).toBe('b')
-    expect([cluster.at('a').calls, cluster.at('b').calls]).toEqual([['pay'], ['pay']])
-    expect(client.stats()).toMatchObject({ resultsUnknown: 0, repeated: 0 })
-  })
+  ])(
+    'happens for calls that a stopping node %s, because it has not started them',
+    async (_, answer) => {
+      const cluster = clusterOf('ab')
+      cluster.at('b').listed = { load: { load_score: 5 } }
+      const client = await cluster.connect()
+      cluster.at('a').answer = () => answer
+      expect(await cluster.settled(client.call('pay', 100))).toBe('b')
+      expect([cluster.at('a').calls, cluster.at('b').calls]).toEqual([['pay'], ['pay']])
+      expect(client.stats()).toMatchObject({ resultsUnknown: 0, repeated: 0 })
+    },
+  )
 
-  it('does not happen when a function met a stopping node: it has run', async () => {
+  it("does not happen when a function's nested call hit a stopping node, because the function has run", async () => {
     const cluster = clusterOf('ab')
     cluster.at('b').listed = { load: { load_score: 5 } }
     const client = await cluster.connect()
@@ -513,7 +516,7 @@ describe('failover', () => {
     expect(cluster.at('b').calls).toEqual([])
   })
 
-  it('leaves a node that is taken out of service, while there is another', async () => {
+  it('avoids a node that is taken out of service as long as another is available', async () => {
     const cluster = clusterOf('ab')
     cluster.at('a').listed = { load: { load_score: 0, status: 'draining' } }
     cluster.at('b').listed = { load: { load_score: 500 } }
@@ -523,7 +526,7 @@ describe('failover', () => {
     expect(await cluster.settled(client.call('f'))).toBe('a')
   })
 
-  it('happens when the function is not known there', async () => {
+  it('happens when the node does not know the function', async () => {
     const cluster = clusterOf('ab')
     cluster.at('b').listed = { load: { load_score: 5 } }
     cluster.at('a').answer = () => ({
@@ -546,7 +549,7 @@ describe('failover', () => {
     expect([...'abcde'].flatMap((name) => cluster.at(name).calls)).toHaveLength(3)
   })
 
-  it('does not ask a node again by another of its URLs whether it knows the function', async () => {
+  it('does not retry an unknown function on another URL of the same node', async () => {
     const cluster = clusterOf('ab')
     cluster.at('a').listed = { node_id: 'A', advertised_urls: ['ws://a:1', 'ws://b:1'] }
     cluster.at('b').listed = undefined
@@ -577,7 +580,7 @@ describe('failover', () => {
     expect([...'abc'].flatMap((name) => cluster.at(name).calls)).toHaveLength(1)
   })
 
-  it('never happens when a graph of several functions lacks one: the others may have run', async () => {
+  it('never happens when one function of a multi-function graph is missing, because the others may have run', async () => {
     const cluster = clusterOf('ab')
     cluster.at('a').answer = () => ({
       error: { code: RPC_CODES.commandNotFound, message: 'Command not found' },
@@ -627,14 +630,14 @@ describe('a function that no node of the cluster knows', () => {
     return { cluster, client: await cluster.connect({ seeds: 'ws://a:1', ...options }) }
   }
 
-  it('is called in a cluster that says it has it, when that is wanted', async () => {
+  it('is called in another cluster that advertises it, if that is enabled', async () => {
     const { client, cluster } = await setUp({ summaryRedirect: true })
     expect(await cluster.settled(client.call('f', 1))).toBe('z')
     expect(cluster.at('a').calls).toEqual(['f', 'summary_query', 'f@full'])
     expect(cluster.at('z').calls).toEqual(['f@far'])
   })
 
-  it('is called by the ways in that a summary names, when the caller brings them', async () => {
+  it('is called through the ingress URLs of a summary when the caller passes them', async () => {
     const { client, cluster } = await setUp()
     expect(
       await cluster.settled(
@@ -644,7 +647,7 @@ describe('a function that no node of the cluster knows', () => {
     expect([cluster.at('z').calls, cluster.at('a').calls]).toEqual([['f@far'], []])
   })
 
-  it('is not found otherwise, nor where the caller has named the cluster', async () => {
+  it('is reported as not found otherwise, or if the caller named the cluster', async () => {
     const { client, cluster } = await setUp()
     expect(await cluster.settled(failure(client.call('f', 1)))).toBeInstanceOf(CommandNotFoundError)
     const { client: redirecting, cluster: other } = await setUp({
@@ -668,7 +671,7 @@ describe('an answer lost with its connection', () => {
     return { cluster, client: await cluster.connect() }
   }
 
-  it('is an error of its own, and the function is not run again', async () => {
+  it('raises a distinct error, and the function is not run again', async () => {
     const { cluster, client } = await setUp()
     const error = (await cluster.settled(failure(client.call('pay', 100)))) as ResultUnknownError
     expect(error).toBeInstanceOf(ResultUnknownError)
@@ -680,18 +683,18 @@ describe('an answer lost with its connection', () => {
     expect(await cluster.settled(client.call('pay', 100))).toBe('b')
   })
 
-  it('is asked for again when the caller allows it', async () => {
+  it('causes a retry if the caller marks the call as idempotent', async () => {
     const { cluster, client } = await setUp()
     expect(await cluster.settled(client.callWith({ idempotent: true }, 'price'))).toBe('b')
     expect(client.stats()).toMatchObject({ resultsUnknown: 0, failovers: 1, repeated: 1 })
   })
 
-  it('is asked for again when it is a value of the cache', async () => {
+  it('causes a retry if the call is a cache read', async () => {
     const { cluster, client } = await setUp()
     expect(await cluster.settled(client.cache.get('price:fig'))).toBe('b')
   })
 
-  it('stays unknown when nobody else can be asked', async () => {
+  it('leaves the result unknown when no other node is available', async () => {
     const { cluster, client } = await setUp()
     cluster.crash('b')
     expect(
@@ -699,7 +702,7 @@ describe('an answer lost with its connection', () => {
     ).toBeInstanceOf(ResultUnknownError)
   })
 
-  it('concerns messages, too: one that is repeated keeps its identity', async () => {
+  it('affects publications too, and a retried publication keeps its id', async () => {
     const { cluster, client } = await setUp()
     cluster.at('a').onPublish = 'lose'
     expect(await cluster.settled(failure(client.publish('t', 1)))).toBeInstanceOf(
@@ -713,8 +716,8 @@ describe('an answer lost with its connection', () => {
   })
 })
 
-describe('patience', () => {
-  it('ends with the signal', async () => {
+describe('waiting for a call', () => {
+  it('ends when the signal aborts', async () => {
     const cluster = clusterOf('a')
     cluster.at('a').answer = () => 'silent'
     const client = await cluster.connect()
@@ -727,7 +730,7 @@ describe('patience', () => {
     ).toMatchObject({ message: 'gone' })
   })
 
-  it('counts for all attempts together', async () => {
+  it('is limited by one timeout across all attempts', async () => {
     const cluster = clusterOf('ab')
     cluster.at('b').listed = { load: { load_score: 5 } }
     const client = await cluster.connect({ refreshIntervalMs: 1_000_000 })
@@ -742,7 +745,7 @@ describe('patience', () => {
   })
 })
 
-describe('topics', () => {
+describe('topic subscriptions', () => {
   it('stay with one endpoint, even when another becomes better', async () => {
     const cluster = clusterOf('ab')
     cluster.at('b').listed = { load: { load_score: 5 } }
@@ -765,7 +768,7 @@ describe('topics', () => {
     ])
   })
 
-  it('move to another endpoint when theirs is lost, with what was missed, and deliver each message once', async () => {
+  it('move to another endpoint when theirs is lost, fetch the missed messages, and deliver each message once', async () => {
     const cluster = clusterOf('abc')
     cluster.at('b').listed = { load: { load_score: 5 } }
     cluster.at('c').listed = { load: { load_score: 9 } }
@@ -804,7 +807,7 @@ describe('topics', () => {
     expect(cluster.at('b').subscriptions).toHaveLength(1)
   })
 
-  it('still hear what was on its way when their node is taken out of service', async () => {
+  it('still receive in-flight messages when their node is taken out of service', async () => {
     const cluster = clusterOf('ab')
     cluster.at('b').listed = { load: { load_score: 5 } }
     const client = await cluster.connect({ refreshIntervalMs: 100 })
@@ -831,7 +834,7 @@ describe('topics', () => {
     for (const name of 'ab') expect(cluster.at(name).subscriptions).toEqual([])
   })
 
-  it('come back when nobody could be reached for a while', async () => {
+  it('are restored after all nodes were unreachable for a while', async () => {
     const cluster = clusterOf('ab')
     const client = await cluster.connect({ refreshIntervalMs: 1_000_000 })
     await cluster.settled(client.subscribe('t', () => {}))
@@ -845,7 +848,7 @@ describe('topics', () => {
     expect(cluster.at('b').subscriptions).toHaveLength(1)
   })
 
-  it('come back within a second after a short outage, however many there were before', async () => {
+  it('are restored within a second after a short outage, regardless of earlier outages', async () => {
     const cluster = clusterOf('a')
     const client = await cluster.connect({ refreshIntervalMs: 1_000_000 })
     await cluster.settled(client.subscribe('t', () => {}))
@@ -858,7 +861,7 @@ describe('topics', () => {
     }
   })
 
-  it('are over when the new home refuses them', async () => {
+  it('end when the new node refuses them', async () => {
     const cluster = clusterOf('ab')
     const client = await cluster.connect({ seeds: 'ws://a:1' })
     cluster.at('b').refusesSubscriptions = true
@@ -876,7 +879,7 @@ describe('topics', () => {
     )
   })
 
-  it('are subscribed to elsewhere when the node is lost just then', async () => {
+  it('are made on another node if the first is lost while subscribing', async () => {
     const cluster = clusterOf('ab')
     cluster.at('b').listed = { load: { load_score: 5 } }
     const client = await cluster.connect({ refreshIntervalMs: 1_000_000 })
@@ -886,7 +889,7 @@ describe('topics', () => {
     expect(cluster.at('b').subscriptions).toHaveLength(1)
   })
 
-  it('are replied on, and iterated', async () => {
+  it('support request-reply and iteration', async () => {
     const cluster = clusterOf('a')
     const client = await cluster.connect()
     const reply = client.publishWithReply('ping', 1, { timeoutMs: 5_000 })
@@ -909,7 +912,7 @@ describe('topics', () => {
 })
 
 describe('connections', () => {
-  it('to endpoints that are not needed any more are closed', async () => {
+  it('are closed when their endpoint is no longer needed', async () => {
     const cluster = clusterOf('ab')
     const client = await cluster.connect()
     for (let i = 0; i < 4; i++) await cluster.settled(client.call('f'))
@@ -923,7 +926,7 @@ describe('connections', () => {
     expect(cluster.at('b').links).toHaveLength(0)
   })
 
-  it('are shared by those who ask at once', async () => {
+  it('are shared by concurrent requests', async () => {
     const cluster = clusterOf('a')
     const client = await cluster.connect()
     cluster.crash('a')
@@ -959,7 +962,7 @@ describe('closing', () => {
     expect(cluster.errors).toEqual([])
   })
 
-  it('while nobody can be reached ends the search', async () => {
+  it('stops the connection attempts while no node is reachable', async () => {
     const cluster = clusterOf('a')
     const client = await cluster.connect()
     await cluster.settled(client.subscribe('t', () => {}))

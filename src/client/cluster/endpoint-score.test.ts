@@ -7,7 +7,7 @@ const WEIGHTS = { latencyWeight: 0.01, errorWeight: 50, healthStaleMs: 30_000 }
 const scored = (url: string, total: number) => ({ url, score: { total } as EndpointScore })
 
 describe('the score of an endpoint', () => {
-  it('is the load its node reports while nothing is known of it', () => {
+  it('equals the load that its node reports until the client has measurements', () => {
     expect(new EndpointHealth(WEIGHTS).score(7, 0)).toEqual({
       total: 7,
       load: 7,
@@ -18,7 +18,7 @@ describe('the score of an endpoint', () => {
     })
   })
 
-  it('adds the share of failures and the mean latency, each times its weight', () => {
+  it('adds the weighted error rate and the weighted mean latency', () => {
     const health = new EndpointHealth(WEIGHTS)
     for (const latencyMs of [100, 200, 300]) health.answered(latencyMs, 0)
     health.failed(0)
@@ -32,7 +32,7 @@ describe('the score of an endpoint', () => {
     })
   })
 
-  it('forgets what is stale', () => {
+  it('ignores stale measurements', () => {
     const health = new EndpointHealth(WEIGHTS)
     health.failed(0)
     expect(health.score(1, 30_001).total).toBe(1)
@@ -69,7 +69,7 @@ describe('the order of endpoints', () => {
     expect(list.sort(byScore).map(({ url }) => url)).toEqual(['d', 'c', 'a', 'b'])
   })
 
-  it('turns only among those as good as the first', () => {
+  it('rotates only among endpoints that tie for the best score', () => {
     const ranked = [
       scored('a', 1),
       scored('b', 1.01),

@@ -45,7 +45,7 @@ function start(handle: BatchHandler<number>, options: ConsumeBatchOptions, heade
   return { cancel: cancelled.resolve, consumer, env, seen, send }
 }
 
-describe('a consumer of batches', () => {
+describe('a batch consumer', () => {
   it('does not run a job that is cancelled before its batch begins', async () => {
     const { cancel, env, seen, send } = start(() => {}, { waitMs: 10_000 }, { [JOB_HEADER]: '[]' })
     await send(1)
@@ -54,7 +54,7 @@ describe('a consumer of batches', () => {
     expect(seen).toEqual({ batches: [], acknowledged: [], failed: [] })
   })
 
-  it('begins a full batch at once, and another one when it has waited for more', async () => {
+  it('starts a full batch immediately, and a partial batch after the wait time', async () => {
     const { env, seen, send } = start(() => {}, { size: 3, waitMs: 100 })
     await send(1, 2, 3, 4)
     await env.advance(99)
@@ -64,7 +64,7 @@ describe('a consumer of batches', () => {
     expect(seen.acknowledged).toEqual(['1,2,3', '4,5'])
   })
 
-  it('runs no more batches at a time than allowed, and fills them again after a small one', async () => {
+  it('respects its concurrency limit, and forms full batches again after a small one', async () => {
     const gate = Promise.withResolvers<void>()
     const { consumer, env, seen, send } = start(() => gate.promise, { size: 3, waitMs: 100 })
     await send(1)
@@ -77,13 +77,13 @@ describe('a consumer of batches', () => {
     expect(seen.batches).toEqual([[1], [2, 3, 4], [5, 6, 7]])
   })
 
-  it('gives all messages back when its function throws', async () => {
+  it('fails all messages of a batch when its handler throws', async () => {
     const { seen, send } = start(() => Promise.reject(new Error('no database')), { size: 2 })
     await send(1, 2)
     expect(seen).toMatchObject({ acknowledged: [], failed: ['1', '2'] })
   })
 
-  it('limits the time of the function, not that of the wait before it', async () => {
+  it('applies its timeout to the handler, not to the wait for a full batch', async () => {
     const aborted: unknown[] = []
     const hang: BatchHandler<number> = (_, { signal }) =>
       new Promise(() => signal.addEventListener('abort', () => aborted.push(signal.reason)))
@@ -95,7 +95,7 @@ describe('a consumer of batches', () => {
     expect([seen.failed, aborted]).toEqual([['1'], [expect.any(HandlerTimeoutError)]])
   })
 
-  it('handles what it has collected when it stops', async () => {
+  it('handles the messages it has collected when it stops', async () => {
     const { consumer, seen, send } = start(() => {}, { waitMs: 60_000 })
     await send(1, 2)
     await consumer.stop()

@@ -66,7 +66,7 @@ describe('a consumer', () => {
     await consumer.stop()
   })
 
-  it('acknowledges together what it handled together, before it asks for more', async () => {
+  it('acknowledges concurrently handled messages in one call, before it fetches more', async () => {
     expect(await consumed(['queue_receive', 'queue_ack_many'])).toEqual([
       'receive 1,2',
       'queue_ack_many [["m1",1],["m2",1]]',
@@ -76,7 +76,7 @@ describe('a consumer', () => {
     ])
   })
 
-  it('asks for as many messages as it handles at a time, once its function has returned', async () => {
+  it('fetches as many messages as its concurrency allows once its handler has returned', async () => {
     const asked: unknown[] = []
     const done = Promise.withResolvers<void>()
     const message = (id: string) => ({
@@ -126,14 +126,14 @@ describe('a consumer', () => {
     expect(asked).toEqual([long, 'queue_job_complete', long])
   })
 
-  it('acknowledges one by one at a node of an older release', async () => {
+  it('acknowledges messages individually on a node of an older release', async () => {
     const asked = await consumed(['queue_receive', 'queue_ack'])
     expect(asked.filter((line) => line.startsWith('queue_ack')).sort()).toEqual(
       [1, 2, 3, 4].map((n) => `queue_ack "m${n}"`),
     )
   })
 
-  it('reports why a queue could not store acknowledgements, and does not ask for them again', async () => {
+  it('reports why a queue could not store acknowledgements, and does not retry them', async () => {
     const asked: string[] = []
     const reported = Promise.withResolvers<unknown>()
     const full = new RpcError({ code: 1003, message: 'RPC execution failed: the disk is full' })
@@ -157,7 +157,7 @@ describe('a consumer', () => {
     expect(asked).not.toContain('queue_ack')
   })
 
-  it('does not blame its function when the answer to an acknowledgement was lost', async () => {
+  it('does not report a handler failure when the answer to an acknowledgement was lost', async () => {
     const warned = Promise.withResolvers<unknown>()
     const log: LogScope = { ...silentLog, scope: () => log, warn: warned.resolve }
     let asked = 0
@@ -187,33 +187,36 @@ describe('a consumer', () => {
       new CommandNotFoundError({ code: 1001, message: 'Command not found' }),
       1,
     ],
-  ])('asks %s for more time as often as that can help', async (_, error, times) => {
-    const env = createVirtualEnv({ seed: 1 })
-    const message = {
-      message_id: 'm1',
-      topic: 't',
-      payload: 1,
-      attempt: 1,
-      created_at: 0,
-      options: { visibility_timeout_seconds: 30 },
-    }
-    const left = [message]
-    let asked = 0
-    new QueueConsumer(
-      {
-        env,
-        async call(_call, fun) {
-          if (fun === 'queue_receive')
-            return left.length > 0 ? left.splice(0) : new Promise(() => {})
-          asked++
-          throw error
+  ])(
+    'asks %s to extend the visibility timeout only as often as a retry can succeed',
+    async (_, error, times) => {
+      const env = createVirtualEnv({ seed: 1 })
+      const message = {
+        message_id: 'm1',
+        topic: 't',
+        payload: 1,
+        attempt: 1,
+        created_at: 0,
+        options: { visibility_timeout_seconds: 30 },
+      }
+      const left = [message]
+      let asked = 0
+      new QueueConsumer(
+        {
+          env,
+          async call(_call, fun) {
+            if (fun === 'queue_receive')
+              return left.length > 0 ? left.splice(0) : new Promise(() => {})
+            asked++
+            throw error
+          },
         },
-      },
-      'jobs',
-      () => new Promise(() => {}),
-      {},
-    )
-    await env.advance(25_000)
-    expect(asked).toBe(times)
-  })
+        'jobs',
+        () => new Promise(() => {}),
+        {},
+      )
+      await env.advance(25_000)
+      expect(asked).toBe(times)
+    },
+  )
 })

@@ -31,8 +31,8 @@ function sampleNode({ isOld = false } = {}) {
   return { calls, send }
 }
 
-describe('messages that are sent to a queue in one turn', () => {
-  it('travel in one call, and each has its own answer', async () => {
+describe('messages sent to a queue in the same event loop turn', () => {
+  it('are sent in one call, and each gets its own result', async () => {
     const { calls, send } = sampleNode()
     const outcomes = await Promise.allSettled([
       send('jobs', 1),
@@ -63,7 +63,7 @@ describe('messages that are sent to a queue in one turn', () => {
     ])
   })
 
-  it('travel in several calls if they are long', async () => {
+  it('are split over several calls if they are large', async () => {
     const { calls, send } = sampleNode()
     const long = 'x'.repeat(20_000)
     await Promise.all([1, 2, 3, 4, 5].map(() => send('jobs', long)))
@@ -76,7 +76,7 @@ describe('messages that are sent to a queue in one turn', () => {
     expect(await Promise.all(sends)).toEqual(['m1', 'm2', 'm3'])
   })
 
-  it('travel one by one to a node that takes them no other way', async () => {
+  it('are sent individually to a node that does not support batches', async () => {
     const { calls, send } = sampleNode({ isOld: true })
     expect(await Promise.all([send('jobs', 1), send('jobs', 2)])).toEqual(['m1', 'm2'])
     await Promise.all([send('jobs', 3), send('jobs', 4)])

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../base/index.ts'
 import { createWorkExtender, type Work } from './work-extender.ts'
 
-describe('while a consumer works', () => {
-  it('its messages are extended well before their time is over, until each is done or lost', async () => {
+describe('while a consumer is handling messages', () => {
+  it('their visibility timeout is extended well before it expires, until each message is done or lost', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const asked: string[] = []
     const extender = createWorkExtender(env, async ({ messageId }: Work) => {

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { SeenIds } from './seen-ids.ts'
 
 describe('the ids that a subscription has seen', () => {
-  it('are exactly the latest ones, in whatever order they come', () => {
+  it('are exactly the most recent ones, in whatever order they arrive', () => {
     // The ids mostly ascend, with steps back to ids that are either still remembered or already
     // evicted.
     const steps = fc.array(fc.oneof(fc.constant(1), fc.integer({ min: -8, max: 8 })), {

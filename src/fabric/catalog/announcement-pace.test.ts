@@ -16,7 +16,7 @@ describe('how often a node announces', () => {
     [2, 10, 3],
     [2, 30, 4],
     [0, 1, 2],
-  ])('ttl %d s in a fabric of %d: again after %d s', (ttl, hint, seconds) => {
+  ])('with a TTL of %d s and %d nodes, it announces again after %d s', (ttl, hint, seconds) => {
     expect(refreshAgeSeconds(ttl, hint)).toBeCloseTo(seconds, 9)
   })
 
@@ -47,7 +47,7 @@ describe('how often a node announces', () => {
     },
   )
 
-  it('waiting messages slow a large fabric down more than a small one', () => {
+  it('queued messages slow down the announcements of a large fabric more than those of a small one', () => {
     const slowedBy = (queuedPerNode: number, hint: number) => {
       const pace = { ttlSeconds: 120, gossipIntervalSeconds: 1, hint, queued: 0 }
       const busy = { ...pace, queued: queuedPerNode * hint }

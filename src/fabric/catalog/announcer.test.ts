@@ -106,7 +106,7 @@ describe('announcer', () => {
     expect(catalog.local.version).toBe(1)
   })
 
-  it('rpc improvement 32: announces services again before their own life ends, however short it is', async () => {
+  it('rpc improvement 32: announces services again before they expire, however short their TTL is', async () => {
     const { env, offered, published, announcer } = announcerSample()
     announcer.start()
     const service = {
@@ -140,7 +140,7 @@ describe('announcer', () => {
     expect(published.filter(({ services }) => services.length > 0)).toEqual([])
   })
 
-  it('makes the registrations of one turn one delta, with the own node', async () => {
+  it('combines the registrations of one event loop turn into one delta, together with the local node', async () => {
     const { env, published, offered, announcer } = announcerSample()
     offered.functions = [offer(functionSample('early'))]
     announcer.changed('functions')
@@ -154,7 +154,7 @@ describe('announcer', () => {
     expect(published.map((delta) => [delta.functions.length, delta.nodes.length])).toEqual([[3, 1]])
   })
 
-  it('announces what one function, subscription or queue adds and removes without a look at the others', async () => {
+  it('announces the addition or removal of one function, subscription or queue without scanning the others', async () => {
     const { env, catalog, published, offered, announcer } = announcerSample()
     const [kept, gone] = [offer(functionSample('kept')), offer(functionSample('gone'))]
     announcer.offer('functions', kept)
@@ -179,7 +179,7 @@ describe('announcer', () => {
     expect(catalog.functionsNamed('kept')).toHaveLength(1)
   })
 
-  it('counts a single function whose name is taken, until it is withdrawn', async () => {
+  it('counts a function with a conflicting name until it is withdrawn', async () => {
     const { env, catalog, offered, announcer } = announcerSample()
     catalog.applyDelta(deltaSample({ functions: [functionSample('echo', { id: 'f1' })] }), 100, {
       kind: 'gossip',
@@ -197,7 +197,7 @@ describe('announcer', () => {
     expect(announcer.snapshot().functions_in_conflict).toBe(0)
   })
 
-  it('removes the previous key with the addition', () => {
+  it('removes the previous key of a changed entry in the same delta that adds the new one', () => {
     const { published, offered, announcer } = announcerSample()
     offered.functions = [offer(functionSample('f', { resources: ['r'] }))]
     announcer.start()
@@ -210,7 +210,7 @@ describe('announcer', () => {
     })
   })
 
-  it('stamps everything anew before it expires; followers of the record see beats only', async () => {
+  it('refreshes every entry before it expires, while followers of the record see only heartbeats', async () => {
     const { env, catalog, published, offered, announcer } = announcerSample()
     offered.functions = [offer(functionSample('f'))]
     offered.topics = [offer(topicSample('s', ['a']))]
@@ -234,7 +234,7 @@ describe('announcer', () => {
     expect(announcer.snapshot()).toMatchObject({ running: true, changes_published: 1 })
   })
 
-  it('finds changes nobody reported when it looks again', async () => {
+  it('finds unreported changes on its next scan', async () => {
     const { env, published, offered, announcer } = announcerSample()
     offered.queues = [offer(queueSample('q'))]
     announcer.start()
@@ -243,7 +243,7 @@ describe('announcer', () => {
     expect(published.some((delta) => delta.queues[0]?.current_subscribers === 3)).toBe(true)
   })
 
-  it('announces the profile of its cache at a quarter of the TTL, however restless it is', async () => {
+  it('announces its cache profile once per quarter of the TTL, however often the profile changes', async () => {
     const { env, catalog, published, offered, announcer } = announcerSample()
     announcer.start()
     for (let i = 0; i < 120; i++) {
@@ -256,7 +256,7 @@ describe('announcer', () => {
     expect(catalog.local.version).toBeLessThanOrEqual(5)
   })
 
-  it('keeps a function back whose name is taken, and announces it when the name is free', async () => {
+  it('holds back a function whose name is taken, and announces it when the name is free', async () => {
     const { env, catalog, published, offered, announcer } = announcerSample()
     catalog.applyDelta(
       deltaSample({ functions: [functionSample('echo', { id: 'f1', ttl_seconds: 10 })] }),
@@ -277,7 +277,7 @@ describe('announcer', () => {
     expect(announcer.snapshot().functions_in_conflict).toBe(0)
   })
 
-  it('takes back everything when it departs, and is silent then', async () => {
+  it('withdraws all entries when the node leaves, and then announces nothing more', async () => {
     const { env, catalog, published, offered, announcer } = announcerSample()
     offered.functions = [offer(functionSample('f'))]
     offered.topics = [offer(topicSample('s', ['a']))]
@@ -301,7 +301,7 @@ describe('announcer', () => {
     expect(env.pendingTimers).toBe(0)
   })
 
-  it('stops without a word', () => {
+  it('announces nothing when it is stopped', () => {
     const { catalog, published, announcer } = announcerSample()
     announcer.start()
     announcer.stop()

@@ -37,7 +37,7 @@ function reasons(applied: { readonly refused: readonly { readonly reason: string
 }
 
 describe('control plane checks of the catalog', () => {
-  it('keeps the latest announcement of an entry until its lifetime is over', async () => {
+  it('keeps the latest announcement of an entry until its TTL expires', async () => {
     const { env, catalog } = catalogSample()
     const register = (advertised_at: number, ttl_seconds: number): boolean =>
       catalog.applyDelta(
@@ -56,7 +56,7 @@ describe('control plane checks of the catalog', () => {
     expect(catalog.findFunctions({ name: 'f' })).toHaveLength(1)
   })
 
-  it('keeps what nodes without versions offer when the clock here is set ahead, until it expires', async () => {
+  it('keeps the entries of unversioned nodes until they expire, even if the local clock jumps forward', async () => {
     const { env, catalog } = catalogSample()
     const offer = (name: string) =>
       catalog.applyDelta(
@@ -76,7 +76,7 @@ describe('control plane checks of the catalog', () => {
     expect(catalog.findFunctions({ name: 'before' })).toEqual([])
   })
 
-  it('maps each function name to one id: a conflicting entry of a delta is left out, a conflicting local function is refused', () => {
+  it('maps each function name to one id, skipping a conflicting entry in a delta and refusing a conflicting local function', () => {
     const { catalog } = catalogSample()
     catalog.applyDelta(
       deltaSample({ functions: [functionSample('echo', { id: 'f1' })] }),
@@ -151,7 +151,7 @@ describe('control plane checks of the catalog', () => {
     expect(changes.map(({ counts }) => counts)).toEqual([first.counts, second.counts])
   })
 
-  it('neither stores nor shows entries that the policy refuses', () => {
+  it('neither stores nor reports entries that the policy refuses', () => {
     let isDeparted = false
     const policy = createCatalogPolicy({
       clusterId: 'A',
@@ -223,8 +223,8 @@ describe('control plane checks of the catalog', () => {
   })
 })
 
-describe('whose word counts', () => {
-  it('nobody speaks for this node', () => {
+describe('which updates the catalog accepts', () => {
+  it('other nodes cannot change the entries of this node', () => {
     const { catalog } = catalogSample()
     catalog.local.set('functions', functionSample('f', { node_id: SELF }))
     catalog.local.commit()
@@ -242,7 +242,7 @@ describe('whose word counts', () => {
     expect(catalog.list('functions')).toHaveLength(1)
   })
 
-  it('a removal older than the announcement is refused, and an announcement older than the removal', () => {
+  it('a removal older than the announcement is refused, and so is an announcement older than the removal', () => {
     const { catalog } = catalogSample()
     const entry = functionSample('f', { advertised_at: 100 })
     catalog.applyDelta(deltaSample({ functions: [entry] }), 100, GOSSIP)
@@ -280,7 +280,7 @@ describe('whose word counts', () => {
     expect(catalog.functionsNamed('f')).toEqual([entry])
   })
 
-  it('a cluster can not end the subscriptions of another', () => {
+  it('a cluster cannot remove the subscriptions of another cluster', () => {
     const policy = createCatalogPolicy({ clusterId: 'moss', allowedClusters: 'any' })
     const { catalog } = catalogSample({ policy })
     catalog.applyDelta(deltaSample({ topics: [topicSample('s', ['a'])] }), 100, GOSSIP)
@@ -309,7 +309,7 @@ describe('whose word counts', () => {
     expect(catalog.list('topics')).toHaveLength(1)
   })
 
-  it('a departed node stays away for one TTL, unless it announces itself anew', async () => {
+  it('a departed node is ignored for one TTL, unless it announces itself again', async () => {
     const { env, catalog } = catalogSample()
     const delta = oneOfEach('x', 100)
     catalog.applyDelta(delta, 100, GOSSIP)
@@ -328,7 +328,7 @@ describe('whose word counts', () => {
     expect(catalog.snapshot().tombstones).toBe(0)
   })
 
-  it('limits are typed refusals', () => {
+  it('exceeding a limit gives a refusal with a typed reason', () => {
     const { catalog } = catalogSample({}, { entriesPerOwnerMax: 2, entriesMax: 3, ownersMax: 3 })
     const functions = ['a', 'b', 'c'].map((name) => functionSample(name))
     expect(reasons(catalog.applyDelta(deltaSample({ functions }), 100, GOSSIP))).toEqual([
@@ -382,7 +382,7 @@ describe('whose word counts', () => {
     expect(catalog.findFunctions({ functionId: 'f1' })).toEqual([other])
   })
 
-  it('a node may take back its descriptor and keep its functions', () => {
+  it('a node may withdraw its descriptor and keep its functions', () => {
     const { catalog } = catalogSample()
     catalog.applyDelta(
       deltaSample({ functions: [functionSample('f')], nodes: [nodeSample()] }),
@@ -394,7 +394,7 @@ describe('whose word counts', () => {
     expect(catalog.functionsNamed('f')).toHaveLength(1)
   })
 
-  it('an observer that fails does not keep the others from hearing', () => {
+  it('a failing observer does not prevent the others from being notified', () => {
     const { catalog } = catalogSample()
     let heard = 0
     catalog.observe(() => {
@@ -409,7 +409,7 @@ describe('whose word counts', () => {
 })
 
 describe('queries', () => {
-  it('functions by name, id, version, resources, cluster and node', () => {
+  it('functions can be found by name, id, version, resources, cluster and node', () => {
     const policy = createCatalogPolicy({ clusterId: 'moss', allowedClusters: 'any' })
     const { catalog } = catalogSample({ policy })
     const functions = [
@@ -430,7 +430,7 @@ describe('queries', () => {
     expect(found({ nodeId: N1 })).toEqual(['1.2.0', '1.0.0'])
   })
 
-  it('the other kinds by their keys', () => {
+  it('other kinds of entries can be found by their keys', () => {
     const { catalog } = catalogSample()
     catalog.applyDelta(
       deltaSample({
@@ -455,7 +455,7 @@ describe('queries', () => {
     expect(catalog.entriesOf(N1)).toHaveLength(6)
   })
 
-  it('the generation rises when a query could notice, not for a refresh', () => {
+  it('the generation increases when query results could change, but not on a refresh', () => {
     const { catalog } = catalogSample()
     const apply = (advertised_at: number, tags: string[]) => {
       catalog.applyDelta(
@@ -502,7 +502,7 @@ describe('the stored catalog', () => {
   })
 })
 
-describe('any row of deltas', () => {
+describe('any sequence of deltas', () => {
   const name = fc.constantFrom('a', 'b', 'c', 'a.b')
   const node_id = fc.constantFrom(N1, N2, 'ws://n3:1')
   const stamp = {
@@ -558,7 +558,7 @@ describe('any row of deltas', () => {
     { weight: 1, arbitrary: node_id },
   )
 
-  it('applied twice changes nothing the second time, and the indices agree with a scan', () => {
+  it('changes nothing when applied a second time, and leaves indices that agree with a full scan', () => {
     fc.assert(
       fc.property(
         fc.array(step, { maxLength: 40 }),

@@ -33,7 +33,7 @@ function linesOf(scope: string, ...updates: readonly Partial<CatalogDelta>[]): s
 }
 
 describe('the log of the catalog', () => {
-  it('has a line for each update that changed something or was refused in part, with numbers and reasons', () => {
+  it('has a line with counts and reasons for each update that changed something or was partly refused', () => {
     const lines = linesOf(
       'fabric.router',
       { functions: [functionSample('echo', { id: 'f1' })], nodes: [nodeSample()] },
@@ -53,7 +53,7 @@ describe('the log of the catalog', () => {
     ])
   })
 
-  it('names functions and nodes as they come and go, the first of many', () => {
+  it('names functions and nodes that are added or removed, and truncates long lists', () => {
     const many = Array.from({ length: 25 }, (_, index) => functionSample(`f${index}`))
     const [come, node, gone] = linesOf(
       'cluster',

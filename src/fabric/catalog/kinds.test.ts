@@ -14,7 +14,7 @@ const service = fc
   })
   .map((more) => serviceSample('feed', more))
 
-it('entries have the same content if they print alike but for their times', () => {
+it('entries have the same content if they serialise identically apart from their timestamps', () => {
   const printed = (entry: ServiceEntry) =>
     catalogRecords.services.write({ ...entry, advertised_at: 0, ttl_seconds: 1 })
   fc.assert(

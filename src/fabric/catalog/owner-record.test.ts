@@ -5,7 +5,7 @@ import { keyText } from './kinds.ts'
 import { OwnerRecord } from './owner-record.ts'
 
 describe('a record of many entries', () => {
-  it('finds what a map would, before and after it keeps one itself', () => {
+  it('finds the same entries as a Map, before and after it builds its own index', () => {
     const command = fc.record({
       name: fc.nat(40),
       isRemoval: fc.nat(2).map((n) => n === 0),
@@ -60,7 +60,7 @@ describe('a record of many entries', () => {
 })
 
 describe('the history of a record', () => {
-  it('that forgets removals which came grouped by kind is whole only from the latest forgotten one on', () => {
+  it('is complete only from the newest dropped removal onwards, even if removals arrived grouped by kind', () => {
     const record = new OwnerRecord('ws://n1:1')
     record.epoch = 1
     record.version = 600

@@ -45,7 +45,7 @@ const reasons = (applied: { readonly refused: readonly { readonly reason: string
   applied.refused.map(({ reason }) => reason)
 
 describe('a versioned record', () => {
-  it('is taken whole, then by its changes', () => {
+  it('is first received in full and then updated incrementally', () => {
     const { env, catalog } = catalogSample()
     const owner = ownerSample(env)
     offer(owner, 'a', 'b')
@@ -67,7 +67,7 @@ describe('a versioned record', () => {
     ])
   })
 
-  it('is passed on as it was received', () => {
+  it('is forwarded exactly as it was received', () => {
     const { env, catalog } = catalogSample()
     const owner = ownerSample(env)
     offer(owner, 'a')
@@ -77,7 +77,7 @@ describe('a versioned record', () => {
     expect(second.ownerState(N1, undefined)).toEqual(owner.ownerState(N1, undefined))
   })
 
-  it('of a later process drops everything of the earlier one', async () => {
+  it('from a newer process replaces all entries of the older process', async () => {
     const { env, catalog } = catalogSample()
     const before = ownerSample(env)
     offer(before, 'a', 'b')
@@ -93,7 +93,7 @@ describe('a versioned record', () => {
     ])
   })
 
-  it('lives by beats on the monotonic clock, however often its content is repeated', async () => {
+  it('is kept alive by heartbeats on the monotonic clock, not by repeats of its content', async () => {
     const { env, catalog } = catalogSample()
     const owner = ownerSample(env)
     offer(owner, 'a')
@@ -119,7 +119,7 @@ describe('a versioned record', () => {
     )
   })
 
-  it('that nobody has heard a beat of for its lease is not taken', () => {
+  it('is refused if its last heartbeat is older than its lease', () => {
     const { env, catalog } = catalogSample()
     const owner = ownerSample(env)
     offer(owner, 'a')
@@ -129,7 +129,7 @@ describe('a versioned record', () => {
     expect(catalog.judge(stateOf(owner), 120_001)).toBe('unwanted')
   })
 
-  it('is not renewed by a beat that was on its way for longer than a lease', () => {
+  it('is not renewed by a heartbeat that was in transit for longer than the lease', () => {
     const { env, catalog } = catalogSample()
     const owner = ownerSample(env)
     offer(owner, 'a')
@@ -149,7 +149,7 @@ describe('a versioned record', () => {
     expect(catalog.ownerState(N1, undefined)?.age_ms).toBe(1500)
   })
 
-  it('makes hearsay about its owner void, but not the word of the owner', () => {
+  it('overrides relayed deltas about its owner, but not deltas sent by the owner itself', () => {
     const { env, catalog } = catalogSample()
     const owner = ownerSample(env)
     offer(owner, 'a')
@@ -168,7 +168,7 @@ describe('a versioned record', () => {
     expect(names(catalog)).toEqual(['b'])
   })
 
-  it('takes the place of what was known by deltas', () => {
+  it('replaces the entries that were learned from deltas', () => {
     const { env, catalog } = catalogSample()
     catalog.applyDelta(
       deltaSample({ functions: [functionSample('a'), functionSample('z')] }),
@@ -182,7 +182,7 @@ describe('a versioned record', () => {
     expect(names(catalog)).toEqual(['a'])
   })
 
-  it('may not contain what is of other nodes', () => {
+  it('may not contain entries of other nodes', () => {
     const { env, catalog } = catalogSample()
     const owner = ownerSample(env)
     offer(owner, 'a')
@@ -195,7 +195,7 @@ describe('a versioned record', () => {
     expect(names(catalog)).toEqual(['a'])
   })
 
-  it('of a departed process does not come back by hearsay; a later process does', async () => {
+  it('is not restored by other nodes after its process has left, but a newer process is accepted', async () => {
     const { env, catalog } = catalogSample()
     const owner = ownerSample(env)
     offer(owner, 'a')
@@ -209,7 +209,7 @@ describe('a versioned record', () => {
     expect(catalog.applyOwner(stateOf(restarted), SYNC).counts.functions_added).toBe(1)
   })
 
-  it('keeps what a policy hides, so that it can be passed on whole', () => {
+  it('keeps entries that a policy hides, so that it can be forwarded in full', () => {
     const policy = createCatalogPolicy({
       clusterId: 'fern',
       allowedClusters: 'any',
@@ -225,7 +225,7 @@ describe('a versioned record', () => {
     expect(catalog.snapshot()).toMatchObject({ hidden_entries: 1, functions: 2 })
   })
 
-  it('of a cluster that is not allowed is refused once, not asked for again and again', () => {
+  it('from a disallowed cluster is refused once and not requested again', () => {
     const { env, catalog } = catalogSample({ clusterId: 'fern' })
     const owner = ownerSample(env)
     offer(owner, 'a')
@@ -235,7 +235,7 @@ describe('a versioned record', () => {
     expect(catalog.judge({ ...state, version: state.version + 1 }, 0)).toBe('content')
   })
 
-  it('shows a function whose name another node held, once that one lets go', () => {
+  it('exposes a function with a conflicting name once the other node releases the name', () => {
     const { env, catalog } = catalogSample()
     const first = ownerSample(env)
     const second = ownerSample(env, N2)
@@ -252,7 +252,7 @@ describe('a versioned record', () => {
     expect(catalog.functionsNamed('echo').map((entry) => entry.node_id)).toEqual([N2])
   })
 
-  it('is asked for whole when its history does not reach back', () => {
+  it('is sent in full when its history does not reach back far enough', () => {
     const { env, catalog } = catalogSample()
     const owner = ownerSample(env)
     offer(owner, 'kept', 'gone')
@@ -265,7 +265,7 @@ describe('a versioned record', () => {
     expect(names(catalog).sort()).toEqual(names(owner).sort())
   })
 
-  it('carries, for nodes that go by time stamps, when its owner was last heard of', async () => {
+  it("carries the time of its owner's last heartbeat for nodes that rely on timestamps", async () => {
     const { env, catalog } = catalogSample()
     const owner = ownerSample(env)
     offer(owner, 'a')
@@ -278,7 +278,7 @@ describe('a versioned record', () => {
     expect(catalog.snapshotDocument(150).functions[0]?.advertised_at).toBe(140)
   })
 
-  it('an entry with a short life does not flicker between two beats', async () => {
+  it('keeps an entry with a short TTL visible between two heartbeats', async () => {
     const { env, catalog } = catalogSample()
     const owner = ownerSample(env)
     owner.local.set('nodes', nodeSample(N1))
@@ -289,7 +289,7 @@ describe('a versioned record', () => {
     expect(names(catalog)).toEqual(['brief'])
   })
 
-  it('malformed stamps are refused', () => {
+  it('is refused if its version stamp is malformed', () => {
     const { env, catalog } = catalogSample()
     const owner = ownerSample(env)
     offer(owner, 'a')
@@ -297,8 +297,8 @@ describe('a versioned record', () => {
   })
 })
 
-describe('the own record', () => {
-  it('is renewed above what others show of an earlier life of this node', () => {
+describe("the local node's record", () => {
+  it('moves to a higher epoch when others hold a record from an earlier run of this node', () => {
     const { env, catalog } = catalogSample()
     offer(catalog, 'a')
     const changes: CatalogChange[] = []
@@ -315,7 +315,7 @@ describe('the own record', () => {
     expect(other.ownerStamp(SELF)).toEqual(catalog.ownerStamp(SELF))
   })
 
-  it('is not moved by its own echo, but by other content under its own version', () => {
+  it('ignores an echo of itself, but refutes different content under its own version', () => {
     const { catalog } = catalogSample()
     offer(catalog, 'a')
     const echo = stateOf(catalog)
@@ -331,7 +331,7 @@ describe('the own record', () => {
     expect(catalog.snapshot().refutations).toBe(2)
   })
 
-  it('changes in batches: a new version removes the key of the old one', () => {
+  it('changes in batches, in which a new function version removes the key of the old one', () => {
     const { catalog } = catalogSample()
     const version = (text: string) => functionSample('f', { node_id: SELF, version: text })
     catalog.local.replace('functions', [version('1.0.0')])
@@ -347,7 +347,7 @@ describe('the own record', () => {
     expect(catalog.local.commit()).toMatchObject({ changed: false, version: 2 })
   })
 
-  it('may give a name another id in one batch', () => {
+  it('may assign a new id to a name within one batch', () => {
     const { catalog } = catalogSample()
     const echo = (id: string) => functionSample('echo', { id, node_id: SELF })
     catalog.local.replace('functions', [echo('f1')])
@@ -358,12 +358,12 @@ describe('the own record', () => {
     expect(catalog.findFunctions({ functionId: 'f2' })).toHaveLength(1)
   })
 
-  it('refuses what is of another node', () => {
+  it('refuses entries that belong to another node', () => {
     const { catalog } = catalogSample()
     expect(() => catalog.local.set('functions', functionSample('f'))).toThrow(TypeError)
   })
 
-  it('takes a subscription over from the node its client left', () => {
+  it('takes over a subscription from the node that its client left', () => {
     const { catalog } = catalogSample()
     catalog.applyDelta(
       deltaSample({ topics: [topicSample('s', ['a'], { advertised_at: 101 })] }),
@@ -377,8 +377,8 @@ describe('the own record', () => {
   })
 })
 
-describe('a record in pieces', () => {
-  it('every piece fits, and together they are the whole', () => {
+describe('a record split into pieces', () => {
+  it('has pieces that each fit the limit and together form the whole record', () => {
     const { env, catalog } = catalogSample()
     const owner = ownerSample(env)
     offer(owner, ...Array.from({ length: 1000 }, (_, i) => `f${i}`))
@@ -393,7 +393,7 @@ describe('a record in pieces', () => {
     expect(names(catalog)).toHaveLength(1000)
   })
 
-  it('replace a record that lost touch, without anything old staying behind', () => {
+  it('replaces an outdated copy without leaving old entries behind', () => {
     const { env, catalog } = catalogSample()
     const owner = ownerSample(env)
     offer(owner, 'old', 'kept')
@@ -420,7 +420,7 @@ describe('any order of owner updates', () => {
     renew: fc.boolean(),
   })
 
-  it('converges to the same content, and again changes nothing', async () => {
+  it('converges to the same content, and changes nothing when applied again', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(edit, { minLength: 1, maxLength: 25 }),

@@ -39,8 +39,8 @@ function reviewed() {
 
 const names = (catalog: Catalog) => catalog.list('functions').map(({ identity }) => identity.name)
 
-describe('a policy of namespaces', () => {
-  it('keeps entries of foreign clusters out, never those of the own one', () => {
+describe('a namespace policy', () => {
+  it('filters the entries of other clusters, but never those of the local cluster', () => {
     const { catalog, denied, refused } = reviewed()
     denied.add('svc')
     const functions = [
@@ -58,7 +58,7 @@ describe('a policy of namespaces', () => {
     expect(refused).toEqual(['namespace_denied', 'namespace_denied'])
   })
 
-  it('that changes drops what was announced by time stamps, notifies observers, and lets it be announced again', () => {
+  it('drops timestamp-based entries when it changes, notifies observers, and lets them be announced again', () => {
     const { catalog, changes, denied } = reviewed()
     const delta = deltaSample({
       cluster_id: 'fern',
@@ -80,7 +80,7 @@ describe('a policy of namespaces', () => {
     expect(names(catalog).sort()).toEqual(['open', 'svc.a'])
   })
 
-  it('hides entries of a versioned record, which stays whole, and shows them again', () => {
+  it('hides entries of a versioned record without removing them, and can show them again', () => {
     const { catalog, denied, env } = reviewed()
     const owner = catalogSample({ env, nodeId: N1, clusterId: 'fern', instanceId: 'i-1' }).catalog
     owner.local.replace('functions', [functionSample('svc.a', FERN), functionSample('open', FERN)])
@@ -100,7 +100,7 @@ describe('a policy of namespaces', () => {
     expect(catalog.snapshot().hidden_entries).toBe(0)
   })
 
-  it('notifies observers when an entry turns into one that is not allowed', () => {
+  it('notifies observers when an update makes an entry disallowed', () => {
     const { catalog, changes, denied, env } = reviewed()
     const owner = catalogSample({ env, nodeId: N1, clusterId: 'fern', instanceId: 'i-1' }).catalog
     const announce = (queue: Partial<QueueEntry>) => {

@@ -44,8 +44,8 @@ function fabric(seeds: readonly string[] = []) {
   return { env, candidates, directory, aliases, departed, lost, enter, compiled }
 }
 
-describe('candidates', () => {
-  it('are the configured peers in order and the nodes of the directory, each once, without this node', () => {
+describe('dial candidates', () => {
+  it('are the configured peers in order, then the nodes in the directory, without duplicates or this node', () => {
     const { enter, compiled } = fabric(['ws://b', 'ws://a', 'ws://b'])
     enter(node('ws://c'), node('ws://a'))
     expect(compiled()).toEqual({
@@ -55,7 +55,7 @@ describe('candidates', () => {
     })
   })
 
-  it('know a configured peer by its node id once that is known, and dial it as configured', () => {
+  it('identify a configured peer by its node id once that is known, but dial its configured URL', () => {
     const { enter, aliases, candidates, compiled } = fabric(['ws://hub', 'ws://hub.lan'])
     enter(node('ws://10.0.0.1'))
     expect(compiled().chosen).toEqual([
@@ -71,7 +71,7 @@ describe('candidates', () => {
     expect(candidates.isSeed('ws://10.0.0.1')).toBe(true)
   })
 
-  it('leave out, for good, what leads back to this node', () => {
+  it('permanently exclude URLs that lead back to this node', () => {
     const { enter, aliases, compiled } = fabric(['ws://localhost', 'ws://127.0.0.1', self])
     aliases.set('ws://localhost', self)
     aliases.set('ws://127.0.0.1', self)
@@ -89,7 +89,7 @@ describe('candidates', () => {
     )
   })
 
-  it('leave out departed nodes, configured ones too, and clusters the federation rejects, saying by what rule', () => {
+  it('exclude departed nodes, even configured ones, and clusters that the federation rejects, and name the rule', () => {
     const { enter, departed, candidates, compiled } = fabric(['ws://seed'])
     enter(node('ws://gone'), node('ws://far', 'abroad'))
     departed.add('ws://gone')
@@ -104,7 +104,7 @@ describe('candidates', () => {
 })
 
 describe('a node that vanished without a goodbye', () => {
-  it('stays a candidate of its own kind for an hour', async () => {
+  it('remains a candidate, marked as lost, for an hour', async () => {
     const { env, directory, enter, lost, compiled, candidates } = fabric()
     enter(node('ws://a'), node('ws://b'))
     compiled()
@@ -123,7 +123,7 @@ describe('a node that vanished without a goodbye', () => {
     })
   })
 
-  it('is an ordinary candidate again when it is back', () => {
+  it('is an ordinary candidate again when it returns', () => {
     const { directory, enter, compiled } = fabric()
     enter(node('ws://a'))
     compiled()
@@ -133,7 +133,7 @@ describe('a node that vanished without a goodbye', () => {
     expect(compiled()).toEqual({ chosen: ['directory ws://a'], lost: [], skipped: [] })
   })
 
-  it('is not looked for when it left in good order, before or after it went from the directory', () => {
+  it('is not redialed if it turns out to have left cleanly, before or after its removal from the directory', () => {
     const { directory, enter, candidates, departed, compiled } = fabric()
     enter(node('ws://a'), node('ws://b'), node('ws://c'))
     compiled()
@@ -145,7 +145,7 @@ describe('a node that vanished without a goodbye', () => {
     expect(compiled().lost).toEqual([])
   })
 
-  it('and was configured stays what it was', () => {
+  it('remains a seed if it is a configured peer', () => {
     const { directory, enter, aliases, lost, compiled } = fabric(['ws://hub'])
     aliases.set('ws://hub', 'ws://10.0.0.1')
     enter(node('ws://10.0.0.1'))
@@ -155,7 +155,7 @@ describe('a node that vanished without a goodbye', () => {
     expect(lost).toEqual([])
   })
 
-  it('is one of a bounded number: the one lost first is forgotten first', () => {
+  it('is kept in a bounded list that evicts the node lost first', () => {
     const { directory, enter, compiled } = fabric()
     for (let i = 0; i < LOST_MAX + 2; i++) enter(node(`ws://n${i}`))
     compiled()

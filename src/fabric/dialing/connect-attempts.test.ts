@@ -40,8 +40,8 @@ function attempts(
   return { env, lines, tried, closed, connect }
 }
 
-describe('a connection that is tried several times', () => {
-  it('gives each attempt more time, and pauses twice as long after each', async () => {
+describe('connecting with retries', () => {
+  it('gives each attempt more time, and doubles the pause after each', async () => {
     const { env, tried, connect } = attempts(['refuses', 'is silent', 'is silent'])
     const failed = connect(url, policy, new AbortController().signal).catch(
       (error: unknown) => error,
@@ -76,7 +76,7 @@ describe('a connection that is tried several times', () => {
     ['before it begins', 0],
     ['during an attempt', 700],
     ['between two attempts', 100],
-  ])('ends when it is aborted %s', async (_, afterMs) => {
+  ])('stops when it is aborted %s', async (_, afterMs) => {
     const { env, tried, connect } = attempts(['refuses', 'is silent'])
     const abort = new AbortController()
     if (afterMs === 0) abort.abort()
@@ -90,7 +90,7 @@ describe('a connection that is tried several times', () => {
     expect(env.pendingTimers).toBeLessThanOrEqual(1)
   })
 
-  it('closes a connection that comes after the abort', async () => {
+  it('closes a connection that is established after the abort', async () => {
     const closed: number[] = []
     const abort = new AbortController()
     const { connect } = attempts([], {
@@ -103,7 +103,7 @@ describe('a connection that is tried several times', () => {
     expect(closed).toEqual([1])
   })
 
-  it('waits a moment, and says so once, while the process is short of file descriptors', async () => {
+  it('waits briefly, and warns once, while the process is short of file descriptors', async () => {
     const warnings: string[] = []
     const log: LogScope = {
       ...silentLog,

@@ -163,8 +163,8 @@ function fabric({
   }
 }
 
-describe('dialing that is paused', () => {
-  it('links to nobody, and to all again when it goes on', async () => {
+describe('paused dialing', () => {
+  it('connects to no peer, and reconnects to all of them when resumed', async () => {
     const { dialing, dialsOf, enter, env, links } = fabric({ peers: [peer] })
     const [other = ''] = enter(1)
     void dialing.start()
@@ -183,7 +183,7 @@ describe('dialing that is paused', () => {
   })
 })
 
-describe('diagnostics of dialing', () => {
+describe('dialing diagnostics', () => {
   const attempt = `node=${self} name=test_node outcome=(\\w+) context=startup_seed peer=${peer} dial=${peer} fast_connect=true targets=1 connected_ratio=0\\.00 failures=0 retries=3 base_delay=0\\.115s connect_timeout=3\\.000s open_timeout=3\\.000s`
 
   it('log each step of a successful dial with MPREG_DEBUG_PEER_DIAL=Yes', async () => {
@@ -255,7 +255,7 @@ describe('diagnostics of dialing', () => {
     )
   })
 
-  it('leave out an idle loop line within a second of the last one, but none that selected somebody', async () => {
+  it('skip an idle loop line within a second of the previous one, but never a line that selected a peer', async () => {
     const { env, dialing, lines, enter } = fabric({
       gossipIntervalSeconds: 0.2,
       debugScopes: ['peer_dial'],
@@ -284,8 +284,8 @@ describe('diagnostics of dialing', () => {
   })
 })
 
-describe('the start', () => {
-  it('dials the configured peers, then works round after round', async () => {
+describe('dialing at startup', () => {
+  it('dials the configured peers, then continues in rounds', async () => {
     const it = fabric({ peers: ['ws://a', 'ws://b'], connect: 'ws://c' })
     let tried = false
     void it.dialing.start().then(() => (tried = true))
@@ -297,7 +297,7 @@ describe('the start', () => {
     expect(it.rounds).toBeGreaterThan(5)
   })
 
-  it('does not let a configured peer that swallows packets hold up the others', async () => {
+  it('does not let a configured peer that drops packets delay the others', async () => {
     const { env, dialing, behaviours, links, enter } = fabric({ peers: ['ws://a'] })
     behaviours.set('ws://a', { does: 'swallow packets' })
     const [other] = enter(1)
@@ -308,7 +308,7 @@ describe('the start', () => {
     expect(started).toBe(true)
   })
 
-  it('shows of such a peer what each attempt met, although the first dial takes minutes', async () => {
+  it('reports the outcome of each attempt at a peer that drops packets, although the first dial takes minutes', async () => {
     const { env, dialing, behaviours } = fabric({ peers: ['ws://a'], gossipIntervalSeconds: 5 })
     behaviours.set('ws://a', { does: 'swallow packets' })
     void dialing.start()
@@ -328,7 +328,7 @@ describe('the start', () => {
     })
   })
 
-  it('tries configured peers again and again while the fabric comes up', async () => {
+  it('keeps retrying configured peers while the fabric starts', async () => {
     const { env, dialing, behaviours, links } = fabric({ peers: [peer] })
     behaviours.set(peer, { does: 'refuse connections' })
     void dialing.start()
@@ -339,8 +339,8 @@ describe('the start', () => {
   })
 })
 
-describe('a round', () => {
-  it('links a small fabric completely, with bounded parallelism', async () => {
+describe('a dial round', () => {
+  it('connects a small fabric as a full mesh, with bounded parallelism', async () => {
     const it = fabric()
     const nodes = it.enter(12)
     void it.dialing.start()
@@ -368,7 +368,7 @@ describe('a round', () => {
     expect(it.dialing.snapshot().reasons).toEqual({ linked: 13, enough_links: 87 })
   })
 
-  it('counts accepted links only in a large fabric, or when the peer needs no second one', async () => {
+  it('counts inbound links only in a large fabric, or when the peer needs no second link', async () => {
     const small = fabric({ preferAccepted: (nodeId) => nodeId.endsWith('0') })
     const nodes = small.enter(2)
     for (const nodeId of nodes) small.links.set(nodeId, { dialed: false, accepted: true })
@@ -384,7 +384,7 @@ describe('a round', () => {
     expect(large.dials).toEqual([])
   })
 
-  it('does not wait for a peer that swallows packets', async () => {
+  it('does not wait for a peer that drops packets', async () => {
     const it = fabric()
     const [bad] = it.enter(1)
     it.behaviours.set(bad as string, { does: 'swallow packets' })
@@ -404,7 +404,7 @@ describe('a round', () => {
     expect(it.runningMax).toBe(3)
   })
 
-  it('does not dial what it chose once its time is over: by then the node may be gone', async () => {
+  it('does not start its remaining dials after its time is up, because those nodes may have left', async () => {
     const it = fabric()
     const nodes = it.enter(9)
     for (const nodeId of nodes) it.behaviours.set(nodeId, { does: 'swallow packets' })
@@ -417,7 +417,7 @@ describe('a round', () => {
     expect(new Set(it.dials.map(({ url }) => url))).toEqual(begun)
   })
 
-  it('backs off from a peer that can not be reached, and reports that', async () => {
+  it('backs off from an unreachable peer, and reports the failure', async () => {
     const it = fabric()
     const [bad] = it.enter(1)
     it.behaviours.set(bad as string, { does: 'refuse connections' })
@@ -443,7 +443,7 @@ describe('a round', () => {
     ])
   })
 
-  it('shows who had to be dialed again', async () => {
+  it('shows how often a peer had to be redialed', async () => {
     const it = fabric()
     const [shaky] = it.enter(1)
     void it.dialing.start()
@@ -459,7 +459,7 @@ describe('a round', () => {
     })
   })
 
-  it('leaves out foreign clusters and the departed, each for its reason', async () => {
+  it('skips foreign clusters and departed nodes, and gives the reason for each', async () => {
     const it = fabric({ peers: [peer] })
     const [foreign] = it.enter(1, 'abroad')
     it.departed.add(peer)
@@ -473,7 +473,7 @@ describe('a round', () => {
     })
   })
 
-  it('survives facts that can not be had', async () => {
+  it('survives an error while reading the directory', async () => {
     const it = fabric()
     it.enter(1)
     let broken = true
@@ -493,10 +493,10 @@ describe('a round', () => {
   })
 })
 
-describe('a peer that refuses', () => {
+describe('a refusal by a peer', () => {
   const refusal = { does: 'refuse us', text: 'Connection rejected: cluster_id mismatch.' } as const
 
-  it('counts as a failed dial, is logged once, and is left alone longer and longer', async () => {
+  it('counts as a failed dial, is logged once, and leads to an increasing back-off', async () => {
     const it = fabric()
     const [bad] = it.enter(1)
     it.behaviours.set(bad as string, refusal)
@@ -513,7 +513,7 @@ describe('a peer that refuses', () => {
     })
   })
 
-  it('is dialed at once when its process changes', async () => {
+  it("is followed by an immediate dial when the peer's process changes", async () => {
     const it = fabric()
     const [bad] = it.enter(1)
     it.instances.set(bad as string, 'one')
@@ -529,7 +529,7 @@ describe('a peer that refuses', () => {
   it.each([
     ['because of a goodbye', 'Peer is marked departed'],
     ['while the peer is detached', 'Node is detached'],
-  ])('%s is dialed again soon', async (_when, text) => {
+  ])('%s is followed by a quick retry', async (_when, text) => {
     const it = fabric()
     const [back] = it.enter(1)
     it.behaviours.set(back as string, { does: 'refuse us', text })
@@ -542,8 +542,8 @@ describe('a peer that refuses', () => {
   })
 })
 
-describe('a configured peer under another name', () => {
-  it('is one candidate and one link once its id is known', async () => {
+describe('a peer configured under an alias', () => {
+  it('counts as one candidate and one link once its id is known', async () => {
     const it = fabric({ peers: ['ws://hub'] })
     it.behaviours.set('ws://hub', { does: 'answer', as: peer })
     it.directory.set(peer, 'home')
@@ -558,7 +558,7 @@ describe('a configured peer under another name', () => {
     expect(it.dialsOf('ws://hub')).toBe(2)
   })
 
-  it('is dropped for good when it is this node', async () => {
+  it('is dropped permanently if it is this node', async () => {
     const it = fabric({ peers: ['ws://localhost:9001'] })
     it.behaviours.set('ws://localhost:9001', { does: 'lead back' })
     void it.dialing.start()
@@ -569,7 +569,7 @@ describe('a configured peer under another name', () => {
   })
 })
 
-describe('a node that answers as another one', () => {
+describe('a node that answers with another node id', () => {
   it('counts as not reached', async () => {
     const it = fabric()
     const [old] = it.enter(1)
@@ -584,8 +584,8 @@ describe('a node that answers as another one', () => {
   })
 })
 
-describe('a node that vanished', () => {
-  it('is dialed at most every half minute, and does not count as a candidate', async () => {
+describe('a vanished node', () => {
+  it('is dialed at most every 30 s, and does not count as a candidate', async () => {
     const it = fabric()
     const [lost] = it.enter(1)
     void it.dialing.start()
@@ -607,7 +607,7 @@ describe('a node that vanished', () => {
     expect(it.links.get(lost as string)?.dialed).toBe(true)
   })
 
-  it('is not looked for when it left in good order', async () => {
+  it('is not redialed if it left cleanly', async () => {
     const it = fabric()
     const [gone] = it.enter(1)
     void it.dialing.start()
@@ -622,8 +622,8 @@ describe('a node that vanished', () => {
   })
 })
 
-describe('a dial that a request asks for', () => {
-  it('is none when there is a link of any kind', async () => {
+describe('an on-demand dial for a request', () => {
+  it('is skipped if a link already exists in either direction', async () => {
     const it = fabric()
     it.links.set(peer, { dialed: false, accepted: true })
     expect(await it.dialing.dial(peer, 'rpc_remote_execute')).toEqual({
@@ -633,7 +633,7 @@ describe('a dial that a request asks for', () => {
     expect(it.dials).toEqual([])
   })
 
-  it('is shared by all who ask meanwhile, and held back for a second after a failure', async () => {
+  it('is shared by concurrent callers, and delayed for a second after a failure', async () => {
     const it = fabric()
     it.behaviours.set(peer, { does: 'refuse connections' })
     const outcomes = Promise.all([1, 2, 3].map(() => it.dialing.dial(peer, 'rpc_remote_execute')))
@@ -649,7 +649,7 @@ describe('a dial that a request asks for', () => {
     expect(await second).toEqual({ kind: 'linked', nodeId: peer })
   })
 
-  it('of this node, or of one that said goodbye, is refused', async () => {
+  it('is refused for this node itself, and for a node that said goodbye', async () => {
     const it = fabric()
     it.departed.add(peer)
     expect(await it.dialing.dial(self, 'cluster_get_or_open')).toMatchObject({
@@ -663,8 +663,8 @@ describe('a dial that a request asks for', () => {
   })
 })
 
-describe('nodes that were found outside the fabric', () => {
-  it('are dialed soon, whatever their names, and kept though they are not found any more', async () => {
+describe('nodes found through external discovery', () => {
+  it('are dialed promptly under any name, and stay connected when discovery no longer lists them', async () => {
     const it = fabric({ gossipIntervalSeconds: 5 })
     void it.dialing.start()
     await it.env.advance(10_000)
@@ -678,7 +678,7 @@ describe('nodes that were found outside the fabric', () => {
     expect(it.dials).toHaveLength(1)
   })
 
-  it('that do not answer hold up no others, and are tried less and less often', async () => {
+  it('do not delay other dials if they do not answer, and are retried less and less often', async () => {
     const it = fabric()
     const dead = Array.from({ length: 7 }, (_, i) => `ws://10.0.0.${i}:1`)
     for (const url of dead) it.behaviours.set(url, { does: 'refuse connections' })
@@ -693,7 +693,7 @@ describe('nodes that were found outside the fabric', () => {
     expect(it.reasonOf(dead[0] as string)).toBe('backing_off')
   })
 
-  it('and swallow packets leave the dials of the own cluster alone', async () => {
+  it('do not delay dials within the local cluster if they drop packets', async () => {
     const it = fabric()
     const dead = Array.from({ length: 40 }, (_, i) => `ws://10.0.0.${i}:1`)
     for (const url of dead) it.behaviours.set(url, { does: 'swallow packets' })
@@ -705,7 +705,7 @@ describe('nodes that were found outside the fabric', () => {
     expect(it.links.size).toBe(3)
   })
 
-  it('and start a little later than a node without links are reached soon', async () => {
+  it('are reached quickly if they start shortly after a node that has no links', async () => {
     const it = fabric({ gossipIntervalSeconds: 5 })
     it.behaviours.set(peer, { does: 'refuse connections' })
     void it.dialing.start()
@@ -716,7 +716,7 @@ describe('nodes that were found outside the fabric', () => {
     expect(it.links.get(peer)?.dialed).toBe(true)
   })
 
-  it('and refuse this node say why, and are dialed again when they are other processes', async () => {
+  it('have their reason reported if they refuse this node, and are redialed after they restart', async () => {
     const it = fabric()
     it.behaviours.set(peer, { does: 'refuse us', text: 'no strangers' })
     void it.dialing.start()
@@ -738,7 +738,7 @@ describe('nodes that were found outside the fabric', () => {
     expect(it.links.get(peer)?.dialed).toBe(true)
   })
 
-  it('of another cluster are linked with two of its nodes, though no bridge leads there', async () => {
+  it('get two links per foreign cluster, even if no bridge to that cluster is configured', async () => {
     const it = fabric()
     const abroad = it.enter(5, 'abroad')
     void it.dialing.start()
@@ -751,7 +751,7 @@ describe('nodes that were found outside the fabric', () => {
 })
 
 describe('stopping', () => {
-  it('ends running dials at once; none begins after it, and no timer is left', async () => {
+  it('aborts running dials immediately, starts no new ones, and leaves no timer', async () => {
     const it = fabric({ peers: ['ws://a', 'ws://b', 'ws://c', 'ws://d', 'ws://e', 'ws://f'] })
     for (const url of ['ws://a', 'ws://b', 'ws://c', 'ws://d'])
       it.behaviours.set(url, { does: 'swallow packets' })
@@ -775,7 +775,7 @@ describe('stopping', () => {
     expect(it.dials.length).toBe(before)
   })
 
-  it('in the middle of rounds ends them', async () => {
+  it('ends a round that is in progress', async () => {
     const it = fabric()
     it.enter(5)
     void it.dialing.start()

@@ -35,13 +35,13 @@ describe('the order of dials', () => {
     expect(sorted(ranks)).toEqual(['new seed', 'reached seed', 'other'])
   })
 
-  it('puts strangers before acquaintances while links are missing', () => {
+  it('puts peers that were never reached before previously reached ones while links are missing', () => {
     const ranks = [rank('acquaintance', { everReached: true }), rank('stranger', { failures: 3 })]
     expect(sorted(ranks, 0.69)).toEqual(['stranger', 'acquaintance'])
     expect(sorted(ranks, 0.7)).toEqual(['acquaintance', 'stranger'])
   })
 
-  it('then goes by failures, by how long ago the last dial was, and by spread', () => {
+  it('then sorts by failures, by time since the last dial, and by jitter', () => {
     const ranks = [
       rank('failed', { failures: 1 }),
       rank('recent', { lastAttemptMs: 2000 }),

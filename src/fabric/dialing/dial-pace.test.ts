@@ -14,7 +14,7 @@ describe('the pace of dialing', () => {
     [49, 0.8, 3, 1.161],
     [20, 0.1, 2, 2.673],
   ])(
-    'with g=5, n=%d, c=%d: %d dials at once, a round every %d s',
+    'with a gossip interval of 5 s, %d candidates and a connected ratio of %d is %d parallel dials and a round every %d s',
     (n, c, parallelism, interval) => {
       expect(dialParallelism(mesh(n, c)).dials).toBe(parallelism)
       expect(rounded(reconcileIntervalSeconds(n, c, 5))).toBe(interval)
@@ -29,11 +29,14 @@ describe('the pace of dialing', () => {
     [36, 0.14, 3],
     [1, 0, 1],
     [400, 0, 3],
-  ])('n=%d, c=%d still makes %d dials at once when links are missing', (n, c, parallelism) => {
-    expect(dialParallelism(mesh(n, c)).dials).toBe(parallelism)
-  })
+  ])(
+    'with %d candidates and a connected ratio of %d is still %d parallel dials when links are missing',
+    (n, c, parallelism) => {
+      expect(dialParallelism(mesh(n, c)).dials).toBe(parallelism)
+    },
+  )
 
-  it('has a round every gossip interval, at least 0.2 s apart, when there is nobody', () => {
+  it('is one round per gossip interval, at least 0.2 s apart, when there are no candidates', () => {
     expect([reconcileIntervalSeconds(0, 0, 5), reconcileIntervalSeconds(0, 0, 0.05)]).toEqual([
       5, 0.2,
     ])

@@ -17,9 +17,12 @@ describe('the policy of one dial', () => {
     [25, 0, 0.25, 1, 0.255, 2.333],
     [25, 8, 0.8, 2, 0.495, 3.34],
     [49, 0, 0.1, 0, 0.325, 2.733],
-  ])('fast, n=%d, f=%d, c=%d: %d retries, base delay %d s, timeout %d s', (n, f, c, ...policy) => {
-    expect(shown(dialPolicy('fast', { targets: n, connectedRatio: c }, f))).toEqual(policy)
-  })
+  ])(
+    'in fast mode with %d candidates, %d failures and a connected ratio of %d has %d retries, base delay %d s, timeout %d s',
+    (n, f, c, ...policy) => {
+      expect(shown(dialPolicy('fast', { targets: n, connectedRatio: c }, f))).toEqual(policy)
+    },
+  )
 
   it.each([
     [1, 0, 1, 2, 0.35, 2.5],
@@ -29,13 +32,13 @@ describe('the policy of one dial', () => {
     [25, 12, 0.5, 2, 0.97, 5.1],
     [10000, 12, 1, 2, 2.2, 10],
   ])(
-    'steady, n=%d, f=%d, c=%d: %d retries, base delay %d s, timeout %d s',
+    'in steady mode with %d candidates, %d failures and a connected ratio of %d has %d retries, base delay %d s, timeout %d s',
     (n, f, c, ...policy) => {
       expect(shown(dialPolicy('steady', { targets: n, connectedRatio: c }, f))).toEqual(policy)
     },
   )
 
-  it('is more patient while the node starts', () => {
+  it('allows more time while the node is starting', () => {
     const policy = dialPolicy('fast', { targets: 2, connectedRatio: 0 }, 0)
     expect(policyFor('startup_seed', policy, 0, 5)).toEqual({
       ...policy,
@@ -52,7 +55,7 @@ describe('the policy of one dial', () => {
 })
 
 describe('an attempt', () => {
-  it('may take longer the later it comes, up to three times as long as the first', () => {
+  it('gets a longer timeout with each retry, up to three times that of the first', () => {
     const policy = { retries: 4, timeoutSeconds: 2 }
     expect([0, 1, 2, 3, 4].map((attempt) => attemptTimeoutSeconds(policy, attempt))).toEqual([
       2, 3, 4, 5, 6,

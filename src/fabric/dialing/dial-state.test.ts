@@ -20,8 +20,8 @@ function fresh() {
   return { env, states, waitSeconds }
 }
 
-describe('the state of a peer', () => {
-  it('doubles the wait with each failure; a success clears it', () => {
+describe('the dial state of a peer', () => {
+  it('doubles the back-off with each failure, and resets it on success', () => {
     const { states, waitSeconds } = fresh()
     states.failed(peer, failure)
     expect(waitSeconds()).toBeCloseTo((5 / 3) * spread, 6)
@@ -38,7 +38,7 @@ describe('the state of a peer', () => {
     expect(waitSeconds()).toBe(0)
   })
 
-  it('waits less for a configured peer until it was reached once', () => {
+  it('backs off less for a configured peer until it has been reached once', () => {
     const { states, waitSeconds } = fresh()
     const hard = { ...failure, source: 'seed' as const, mesh: { targets: 9, connectedRatio: 0 } }
     states.failed(peer, hard)
@@ -48,7 +48,7 @@ describe('the state of a peer', () => {
     expect(waitSeconds()).toBeCloseTo(2.9167 * spread, 3)
   })
 
-  it('waits longer after a refusal, which is news once', () => {
+  it('backs off longer after a refusal, and reports the same refusal only once', () => {
     const { states, waitSeconds } = fresh()
     const refusal = { ...failure, error: 'cluster_id mismatch', refused: { instanceId: 'one' } }
     expect(states.failed(peer, refusal)).toBe(true)
@@ -61,7 +61,7 @@ describe('the state of a peer', () => {
     expect(states.snapshot()).toMatchObject({ peers: 1, failing: 1, refused: 1 })
   })
 
-  it('forgets a refusal when another process answers for the url', () => {
+  it('clears a refusal when another process answers at the URL', () => {
     const { states, waitSeconds } = fresh()
     states.failed(peer, { ...failure, refused: { instanceId: 'one' } })
     states.seenInstance(peer, 'one')
@@ -72,7 +72,7 @@ describe('the state of a peer', () => {
     expect(waitSeconds()).toBe(0)
   })
 
-  it('takes the first process it learns of for the one that refused', () => {
+  it('attributes a refusal to the first process id that it learns', () => {
     const { states } = fresh()
     states.failed(peer, { ...failure, refused: { instanceId: '' } })
     states.seenInstance(peer, 'one')
@@ -81,21 +81,21 @@ describe('the state of a peer', () => {
     expect(states.get(peer)?.refusedBy).toBeUndefined()
   })
 
-  it('keeps an ordinary failure whatever process answers', () => {
+  it('keeps an ordinary failure even if the process changes', () => {
     const { states } = fresh()
     states.failed(peer, failure)
     states.seenInstance(peer, 'two')
     expect(states.get(peer)?.failures).toBe(1)
   })
 
-  it('forgets its failures once the other node has dialled this one', () => {
+  it('clears its failures once the other node has dialled this one', () => {
     const { states } = fresh()
     states.failed(peer, failure)
     states.reached(peer)
     expect(states.get(peer)).toMatchObject({ failures: 0, lastError: '' })
   })
 
-  it('moves with a url that turned out to be a node id', () => {
+  it('is transferred from an alias URL to the node id that it resolves to', () => {
     const { states } = fresh()
     states.failed('ws://localhost:9001', failure)
     states.rename('ws://localhost:9001', peer)
@@ -103,7 +103,7 @@ describe('the state of a peer', () => {
     expect(states.get(peer)?.failures).toBe(1)
   })
 
-  it('is dropped with its candidate, and the table has a bound', () => {
+  it('is dropped together with its candidate, and the table is bounded', () => {
     const { states } = fresh()
     for (let i = 0; i < DIAL_STATES_MAX + 5; i++) states.attempted(`ws://n${i}`)
     expect(states.snapshot()).toMatchObject({ peers: DIAL_STATES_MAX, evicted_total: 5 })

@@ -10,7 +10,7 @@ const endpoint = (
   return { connection_type, protocol, host, port, endpoint: `${protocol}://${host}:${port}` }
 }
 
-describe('the url a node is dialed at', () => {
+describe('the URL used to dial a node', () => {
   it('is the endpoint of the best protocol', () => {
     expect(
       dialUrlOf('id', [
@@ -29,7 +29,7 @@ describe('the url a node is dialed at', () => {
     )
   })
 
-  it('is one meant for nodes, if there is any', () => {
+  it('is an endpoint meant for nodes, if there is one', () => {
     expect(
       dialUrlOf('id', [endpoint('wss', 1, { connection_type: 'client' }), endpoint('tcp', 2)]),
     ).toBe('tcp://node.example.org:2')
@@ -49,7 +49,7 @@ describe('the url a node is dialed at', () => {
     ).toBe('ws://id:1')
   })
 
-  it('writes an IPv6 address as a url does', () => {
+  it('puts an IPv6 address in brackets', () => {
     expect(dialUrlOf('id', [endpoint('ws', 1, { host: '::1' })])).toBe('ws://[::1]:1')
     expect(dialUrlOf('id', [endpoint('ws', 1, { host: '[::1]' })])).toBe('ws://[::1]:1')
   })

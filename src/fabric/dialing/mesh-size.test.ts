@@ -19,11 +19,14 @@ describe('the number of links a node wants', () => {
     [30, 0.6, 0.6, 16],
     [49, 0.8, 0.8, 18],
     [50, 0.1, 0.1, 28],
-  ])('D(n=%d, c=%d, d=%d) is %d', (n, c, d, desired) => {
-    expect(desiredConnections(mesh(n, c), d)).toBe(desired)
-  })
+  ])(
+    'with %d candidates, a connected ratio of %d and a discovery ratio of %d is %d',
+    (n, c, d, desired) => {
+      expect(desiredConnections(mesh(n, c), d)).toBe(desired)
+    },
+  )
 
-  it('is all of a small fabric, and never more than there are candidates', () => {
+  it('covers every node of a small fabric, and never exceeds the number of candidates', () => {
     fc.assert(
       fc.property(anyMesh, ratio, (each, d) => {
         const desired = desiredConnections(each, d)
@@ -34,7 +37,7 @@ describe('the number of links a node wants', () => {
     )
   })
 
-  it('of a settled fabric of a thousand is about the root of its size', () => {
+  it('is about the square root of the size in a settled fabric of a thousand nodes', () => {
     expect(desiredConnections(mesh(1000, 0.5), 1)).toBe(33)
   })
 })
@@ -49,25 +52,28 @@ describe('exploration', () => {
     [49, 0.5, 0, 3],
     [25, 0.4, 0, 2],
     [25, 0.5, 0, 2],
-  ])('of n=%d, c=%d, d=%d has %d slots', (n, c, d, slots) => {
-    expect(explorationSlots(mesh(n, c), d)).toBe(slots)
-  })
+  ])(
+    'with %d candidates, a connected ratio of %d and a discovery ratio of %d has %d slots',
+    (n, c, d, slots) => {
+      expect(explorationSlots(mesh(n, c), d)).toBe(slots)
+    },
+  )
 })
 
-describe('pressure', () => {
+describe('dial pressure', () => {
   it.each([
     [4, 0, 0],
     [9, 0, 0.5],
     [25, 0.4, 0.9],
     [49, 0.3, 1.75],
     [49, 1, 0],
-  ])('of n=%d, c=%d is %d', (n, c, pressure) => {
+  ])('with %d candidates and a connected ratio of %d is %d', (n, c, pressure) => {
     expect(dialPressure(mesh(n, c))).toBeCloseTo(pressure, 10)
   })
 })
 
 describe('the discovery ratio', () => {
-  it('is the lesser of the two shares, never above 1', () => {
+  it('is the smaller of the two fractions, and never above 1', () => {
     expect(discoveryRatio(10, 8, 5)).toBe(0.5)
     expect(discoveryRatio(10, 5, 8)).toBe(0.5)
     expect(discoveryRatio(10, 12, 11)).toBe(1)

@@ -16,31 +16,31 @@ function fresh() {
 }
 
 describe('the pause between rounds', () => {
-  it('takes its time when nothing happens', async () => {
+  it('lasts the full interval when nothing happens', async () => {
     expect(await fresh().pausedMs(5)).toBe(5_000)
   })
 
-  it('ends early when asked to, and only the next one', async () => {
+  it('ends early on request, without affecting later pauses', async () => {
     const { env, pausedMs, timer } = fresh()
     env.timers.after(1_000, () => timer.hurry(0.5))
     expect(await pausedMs(5)).toBe(1_500)
     expect(await pausedMs(5)).toBe(5_000)
   })
 
-  it('is short after a round that asked for haste', async () => {
+  it('is shortened when a round calls hurry', async () => {
     const { pausedMs, timer } = fresh()
     timer.hurry(0.2)
     timer.hurry(0.4)
     expect(await pausedMs(5)).toBe(200)
   })
 
-  it('is not made longer by haste', async () => {
+  it('is never lengthened by hurry', async () => {
     const { pausedMs, timer } = fresh()
     timer.hurry(60)
     expect(await pausedMs(5)).toBe(5_000)
   })
 
-  it('ends with the stop, and leaves no timer', async () => {
+  it('ends on stop, and leaves no timer', async () => {
     const { env, timer } = fresh()
     const pause = timer.pause(5)
     timer.stop()

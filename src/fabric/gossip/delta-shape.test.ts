@@ -35,7 +35,7 @@ const names = fc.array(fc.string({ minLength: 1, maxLength: 60, unit: 'grapheme'
 })
 
 describe('deltas', () => {
-  it('are cut into parts that fit and that together say the same, removals first', () => {
+  it('are split into parts that fit the size limit and together are equivalent, with removals first', () => {
     fc.assert(
       fc.property(
         names,
@@ -70,7 +70,7 @@ describe('deltas', () => {
     )
   })
 
-  it('name the entries that fit nowhere', () => {
+  it('report the entries that are too large for any part', () => {
     const draft = draftDelta()
     draft.add('functions', functionOf('a', 'x'.repeat(5_000)))
     draft.add('functions', functionOf('a', 'y'))
@@ -79,7 +79,7 @@ describe('deltas', () => {
     expect(oversized.map(({ kind, bytes }) => [kind, bytes > 5_000])).toEqual([['functions', true]])
   })
 
-  it('are reduced to some owners, and stay as they are when that is all', () => {
+  it('can be filtered by owner, and are returned unchanged if all owners match', () => {
     const draft = draftDelta()
     draft.add('nodes', nodeOf('a'))
     draft.add('functions', functionOf('b', 'f'))
@@ -95,7 +95,7 @@ describe('deltas', () => {
     })
   })
 
-  it('are stamped with the last sign of life, never earlier than announced, and entries are not touched', () => {
+  it("are stamped with the owner's last heartbeat, never earlier than the announcement, without modifying the original entries", () => {
     const draft = draftDelta()
     const [a, b, c] = [nodeOf('a'), nodeOf('b'), nodeOf('c')]
     for (const entry of [a, b, c]) draft.add('nodes', entry)

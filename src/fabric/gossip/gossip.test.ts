@@ -242,7 +242,7 @@ describe('gossip messages', () => {
     })
   })
 
-  it('are passed on while hops, ttl and time are left', () => {
+  it('are forwarded until their hop limit, TTL or lifetime runs out', () => {
     const now = 1_700_000_000
     expect(canTravel(message(), now)).toBe(true)
     expect(canTravel(message({ hop_count: 5 }), now)).toBe(false)
@@ -251,7 +251,7 @@ describe('gossip messages', () => {
     expect(canTravel(message(), now + 300.001)).toBe(false)
   })
 
-  it('are not passed on if they carry a snapshot', async () => {
+  it('are not forwarded if they carry a snapshot', async () => {
     const net = fabric()
     const [a, b, c] = ['a', 'b', 'c'].map((id) => net.add(id)) as [Member, Member, Member]
     offer(a, 'press.start')
@@ -269,7 +269,7 @@ describe('gossip messages', () => {
     expect(c.seen.every(({ message_id }) => message_id !== snapshot?.message_id)).toBe(true)
   })
 
-  it('are passed on once', () => {
+  it('are forwarded only once', () => {
     const filter = createForwardFilter('self')
     const now = 1_700_000_000
     expect(filter.decide(message(), now)).toBe('forward')
@@ -296,7 +296,7 @@ describe('gossip messages', () => {
     })
   })
 
-  it('a filter forgets the oldest tenth when it is full', () => {
+  it('are deduplicated by a filter that evicts its oldest tenth when full', () => {
     const filter = createForwardFilter('self')
     const offered = (i: number) =>
       filter.decide(message({ message_id: `m${i}`, digest: `d${i}` }), 1_700_000_000)
@@ -321,7 +321,7 @@ describe('gossip messages', () => {
   })
 })
 
-describe('the spread of a change', () => {
+describe('a gossiped change', () => {
   it('reaches the far end of a line of nodes within 1.5 s', async () => {
     const net = fabric()
     const [a, , c] = ['A', 'B', 'C'].map((id) => net.add(id)) as [Member, Member, Member]
@@ -340,7 +340,7 @@ describe('the spread of a change', () => {
     ).toEqual([['B', 2, ['A', 'B']]])
   })
 
-  it('is not sent to peers that have it, and at most once to each', async () => {
+  it('is not sent to peers that already have it, and is sent at most once to each peer', async () => {
     const net = fabric()
     for (let i = 0; i < 8; i++) net.add(`n${i}`)
     for (const a of net.members) for (const b of net.members) net.bus.link(a.id, b.id)
@@ -402,7 +402,7 @@ describe('the spread of a change', () => {
     expect(got).toHaveLength(9)
   })
 
-  it('brings 10000 functions to a peer that accepts 1 MiB per message', async () => {
+  it('delivers 10000 functions to a peer that accepts 1 MiB per message', async () => {
     const net = fabric()
     const frameBytesMax = 1024 * 1024
     const a = net.add('a', { frameBytesMax })
@@ -444,7 +444,7 @@ describe('the spread of a change', () => {
 })
 
 describe('the scheduler', () => {
-  it('shortens its interval while many messages wait, and lengthens it while few do', () => {
+  it('shortens its interval while many messages are queued, and lengthens it while few are', () => {
     const { clock } = createVirtualEnv({ seed: 1 })
     const diagnostics = { enabled: () => false, line: () => {} }
     const create = () =>
@@ -466,7 +466,7 @@ describe('the scheduler', () => {
     [100, 300, 256],
     [100, 900, 512],
     [0, 5, 0],
-  ])('with %i peers and %i waiting messages takes %i', (peers, pending, budget) => {
+  ])('with %i peers and %i queued messages dequeues %i', (peers, pending, budget) => {
     expect(dequeueBudget(peers, pending)).toBe(budget)
   })
 
@@ -501,7 +501,7 @@ describe('the scheduler', () => {
     expect(reached).toHaveLength(3)
   })
 
-  it('explains itself', async () => {
+  it('logs its decisions as diagnostics', async () => {
     const net = fabric()
     const [a] = [net.add('a'), net.add('b')]
     net.bus.link('a', 'b')
@@ -520,7 +520,7 @@ describe('the scheduler', () => {
     )
   })
 
-  it('explains snapshots', async () => {
+  it('logs diagnostics for snapshots', async () => {
     const net = fabric()
     const [a, b] = [net.add('a'), net.add('b')]
     offer(a, 'press.start')
@@ -579,7 +579,7 @@ describe('a received message', () => {
     expect(remembered()).toBeLessThan(20)
   })
 
-  it('above the rate limit of a peer is dropped, without harm to other peers', () => {
+  it("is dropped if it exceeds the peer's rate limit, without affecting other peers", () => {
     const net = fabric()
     const a = net.add('a')
     for (let i = 0; i < 2_500; i++) a.gossip.receive('b', message({ message_id: `b${i}` }))
@@ -622,8 +622,8 @@ describe('a received message', () => {
   })
 })
 
-describe('between nodes that sync records and nodes that do not', () => {
-  it('records reach both kinds, and stay as long as their owners live', async () => {
+describe('in a fabric where only some nodes sync records', () => {
+  it('records reach both kinds of node, and remain as long as their owners are alive', async () => {
     const net = fabric()
     const [r1, r2] = [net.add('r1'), net.add('r2')]
     const [t1, t2] = [net.add('t1', { syncs: true }), net.add('t2', { syncs: true })]
@@ -664,7 +664,7 @@ describe('between nodes that sync records and nodes that do not', () => {
     expect(r2.catalog.isVersioned('t1')).toBe(false)
   })
 
-  it('two bridges announce identical entries, so that these spread once beyond them', async () => {
+  it('two bridges announce identical entries, so that the entries spread only once beyond them', async () => {
     const net = fabric()
     const far = net.add('far')
     const near = net.add('near')
@@ -708,7 +708,7 @@ function offerAgain(member: Member): void {
 }
 
 describe('statistics', () => {
-  it('have the shapes of the protocol, and real counts', async () => {
+  it('have the format of the protocol, and contain real counts', async () => {
     const net = fabric()
     const [a, b] = [net.add('a'), net.add('b')]
     net.bus.link('a', 'b')
@@ -742,7 +742,7 @@ describe('statistics', () => {
 })
 
 describe('gossip in any mesh', () => {
-  it('brings every change to every node that is connected', async () => {
+  it('delivers every change to every connected node', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.tuple(fc.nat(7), fc.nat(7)), { maxLength: 12 }),
@@ -765,7 +765,7 @@ describe('gossip in any mesh', () => {
   })
 })
 
-it('an empty delta is no news', async () => {
+it('does not send an empty delta', async () => {
   const net = fabric()
   const [a, b] = [net.add('a'), net.add('b')]
   net.bus.link('a', 'b')

@@ -37,7 +37,7 @@ function idsOf(items: readonly Outgoing[]): string[] {
 }
 
 describe('the outbox', () => {
-  it('puts local control messages first, each kind in its order', () => {
+  it('puts local control messages first, and keeps the order within each kind', () => {
     const outbox = createOutbox(10)
     for (const next of [
       item('r'),
@@ -52,7 +52,7 @@ describe('the outbox', () => {
     expect([outbox.length, outbox.catalogUpdates]).toEqual([0, 0])
   })
 
-  it('keeps of equal updates the one that travelled less, and never drops an unrelated one', () => {
+  it('keeps the duplicate update with fewer hops, and never drops an unrelated update', () => {
     const outbox = createOutbox(10)
     for (const next of [
       update('far', 'u', 3),
@@ -73,7 +73,7 @@ describe('the outbox', () => {
     expect(idsOf(outbox.take(10))).toEqual(['again'])
   })
 
-  it('refuses what does not fit, and drops what is too old', () => {
+  it('refuses messages when it is full, and drops expired ones', () => {
     const outbox = createOutbox(2)
     expect(
       ['a', 'b', 'c'].map((id) => outbox.put(item(id, { expires_at: id === 'a' ? 5 : 50 }))),

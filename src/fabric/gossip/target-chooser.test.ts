@@ -6,13 +6,13 @@ import { TargetChooser } from './target-chooser.ts'
 const createChooser = () => new TargetChooser(createVirtualEnv({ seed: 1 }).random)
 
 describe('the choice of peers for a message', () => {
-  it('comes round to everybody before it repeats itself', () => {
+  it('picks every peer once before it repeats one', () => {
     const chooser = createChooser()
     const peers = ['a', 'b', 'c', 'd', 'e', 'f']
     expect([...chooser.choose(peers, 3), ...chooser.choose(peers, 3)].sort()).toEqual(peers)
   })
 
-  it('takes as many different peers as asked for, or all', () => {
+  it('picks the requested number of distinct peers, or all of them if there are fewer', () => {
     fc.assert(
       fc.property(
         fc.uniqueArray(fc.string()),

@@ -34,7 +34,7 @@ describe('great-circle distance', () => {
 })
 
 describe('distance', () => {
-  it('is symmetric, and no shorter over a third place', () => {
+  it('is symmetric and satisfies the triangle inequality', () => {
     fc.assert(
       fc.property(place, place, place, (a, b, c) => {
         expect(greatCircleKm(a, b)).toBeCloseTo(greatCircleKm(b, a), 6)

@@ -69,13 +69,13 @@ function node(role: 'hub' | 'leaf', own = 'oslo', list: readonly string[] = HUBS
 }
 
 describe('a list of hubs', () => {
-  it('is the same on all nodes: a node that finds itself there is a hub, every other one uses them', () => {
+  it('is the same on all nodes, making a listed node a hub and every other node a leaf', () => {
     expect(hubRole(HUBS, ['ws://0.0.0.0:7400', 'ws://HUB-2:7400/'])).toBe('hub')
     expect(hubRole(HUBS, ['ws://hub-9:7400'])).toBe('leaf')
     expect(hubRole([], ['ws://hub-9:7400'])).toBeUndefined()
   })
 
-  it('is turned to in an order of its own by each cluster, so that clusters spread over the hubs', () => {
+  it('is tried in a different order by each cluster, so that clusters spread over the hubs', () => {
     const first = new Map<string, number>()
     for (let i = 0; i < 300; i++) {
       const [hub = ''] = hubsInOrder(`c${i}`, HUBS)
@@ -84,7 +84,7 @@ describe('a list of hubs', () => {
     for (const hub of HUBS) expect(first.get(hub)).toBeGreaterThan(70)
   })
 
-  it('may grow: only clusters that turn to the new hub change theirs', () => {
+  it('can grow, and only the clusters that prefer the new hub switch', () => {
     for (let i = 0; i < 100; i++) {
       const more = hubsInOrder(`c${i}`, [...HUBS, 'ws://hub-4:7400'])
       expect(more.filter((hub) => HUBS.includes(hub))).toEqual(hubsInOrder(`c${i}`, HUBS))
@@ -95,7 +95,7 @@ describe('a list of hubs', () => {
 describe('a leaf', () => {
   const [first = '', second = '', third = ''] = hubsInOrder('oslo', HUBS)
 
-  it('shares its whole catalog with its cluster, and not with its hubs', () => {
+  it('shares its whole catalog with its cluster, but not with its hubs', () => {
     const { hubs, link } = node('leaf')
     link('ws://oslo:7401', 'leaf/1')
     link(first, 'hub/1')
@@ -103,7 +103,7 @@ describe('a leaf', () => {
     expect(hubs.uplinks()).toEqual([first])
   })
 
-  it('uses its first hub, and the second one at once when the link to the first is lost', () => {
+  it('uses its first hub, and switches to the second immediately when that link is lost', () => {
     const { hubs, link, lose } = node('leaf')
     link(second, 'hub/1')
     link(first, 'hub/1')
@@ -113,7 +113,7 @@ describe('a leaf', () => {
     expect(hubs.snapshot().takeovers).toBeGreaterThan(0)
   })
 
-  it('closes the link to a silent hub, and uses another one before that', async () => {
+  it('switches away from an unresponsive hub, and then closes the link to it', async () => {
     const { done, env, hubs, link, silent } = node('leaf')
     link(first, 'hub/1')
     link(second, 'hub/1')
@@ -126,7 +126,7 @@ describe('a leaf', () => {
     expect(done[0]).toBe(`give up ${first}`)
   })
 
-  it('links to a third hub while one of its two is missing, and leaves it when both are back', async () => {
+  it('links to a third hub while one of its two is down, and drops that link when both are back', async () => {
     const { done, env, hubs, link, lose } = node('leaf')
     link(first, 'hub/1')
     link(second, 'hub/1')
@@ -139,7 +139,7 @@ describe('a leaf', () => {
     expect(hubs.uplinks()).toEqual([first, second])
   })
 
-  it('finds the hubs that are left, however many before them are dead', async () => {
+  it('finds the remaining hubs, however many earlier ones in its list are down', async () => {
     const many = Array.from({ length: 8 }, (_, i) => `ws://hub-${i}:7400`)
     const order = hubsInOrder('oslo', many)
     const { dead, env, hubs } = node('leaf', 'oslo', many)
@@ -148,7 +148,7 @@ describe('a leaf', () => {
     expect(hubs.uplinks()).toEqual(order.slice(6))
   })
 
-  it('keeps the link to a hub whose heartbeats wait behind a large message', async () => {
+  it('keeps the link to a hub whose heartbeats are queued behind a large message', async () => {
     const { done, env, link, received, silent } = node('leaf')
     link(first, 'hub/1')
     link(second, 'hub/1')
@@ -162,7 +162,7 @@ describe('a leaf', () => {
     expect(done[0]).toBe(`give up ${first}`)
   })
 
-  it('in the cluster of a hub depends on no other one', async () => {
+  it('depends on no other hub if its own cluster contains one', async () => {
     const { done, env, hubs, link } = node('leaf', 'hub-1')
     link('ws://hub-2:7400', 'hub/1')
     link('ws://hub-1:7400', 'hub/1')
@@ -175,7 +175,7 @@ describe('a leaf', () => {
     ])
   })
 
-  it('passes nothing on from one hub to another', () => {
+  it('forwards nothing from one hub to another', () => {
     const { hubs, link } = node('leaf')
     link(first, 'hub/1')
     link(second, 'hub/1')
@@ -183,7 +183,7 @@ describe('a leaf', () => {
     expect(hubs.uplinkFor(['ws://bergen:7400', second])).toBeUndefined()
   })
 
-  it('sends publications to both hubs while these are split from each other', () => {
+  it('sends publications to both hubs while they are partitioned from each other', () => {
     const { hubs, link } = node('leaf')
     link(first, 'hub/1')
     link(second, 'hub/1')
@@ -194,7 +194,7 @@ describe('a leaf', () => {
     expect(hubs.publicationHubs()).toEqual([first, second])
   })
 
-  it('does not take another node for a hub because it claims to be one', () => {
+  it('does not treat a node as a hub just because it claims to be one', () => {
     const { hubs, link } = node('leaf')
     link('ws://elsewhere:7400', 'hub/1')
     expect(hubs.uplinks()).toEqual([])
@@ -215,7 +215,7 @@ describe('a leaf', () => {
 })
 
 describe('a hub', () => {
-  it('shares everything with the other hubs and its own cluster, and little with leaves', () => {
+  it('shares everything with the other hubs and its own cluster, but little with leaves', () => {
     const { hubs, link } = node('hub', 'hub-1')
     link('ws://hub-2:7400', 'hub/1')
     link('ws://hub-1:7401', 'leaf/1')
@@ -230,7 +230,7 @@ describe('a hub', () => {
     expect(hubs.uplinks()).toEqual([])
   })
 
-  it('sends its leaves the hubs that it reaches, whenever these change', () => {
+  it('sends its leaves the list of hubs that it can reach whenever that list changes', () => {
     const { link, lose, announced } = node('hub', 'hub-1')
     link('ws://oslo:7400', 'leaf/1')
     link('ws://hub-2:7400', 'hub/1')
@@ -244,7 +244,7 @@ describe('a hub', () => {
     ])
   })
 
-  it('links to hubs by itself, and waits for everybody else', () => {
+  it('dials other hubs, and waits for all other nodes to dial it', () => {
     const { hubs } = node('hub', 'hub-1')
     expect(hubs.mayDial('ws://hub-3:7400')).toBe(true)
     expect(hubs.mayDial('ws://oslo:7400')).toBe(false)

@@ -96,7 +96,7 @@ describe('a registry of hubs', () => {
     )
   })
 
-  it('moves the clusters of a hub after three bad checks in a row', () => {
+  it('reassigns the clusters of a hub after three failed health checks in a row', () => {
     const overloaded = registered('a', { load: 0.7 })
     const first = checkHub(overloaded, 0, 1000)
     expect(first).toMatchObject({ badChecks: 1, movesClusters: false })
@@ -145,7 +145,7 @@ describe('a hierarchy of hubs', () => {
   const oslo = { region: 'eu-north', coordinates: OSLO }
   const boston = { region: 'us', coordinates: BOSTON }
 
-  it('leads through one hub within its reach, and up and down again to another region', () => {
+  it('routes through a single hub within its range, and up and down the tiers to another region', () => {
     expect(ids(hubRoute(hubs, oslo, oslo)?.hubs)).toEqual(['oslo'])
     const route = hubRoute(hubs, oslo, boston)
     expect(ids(route?.hubs)).toEqual(['oslo', 'eu', 'world', 'us', 'boston'])
@@ -160,13 +160,13 @@ describe('a hierarchy of hubs', () => {
     expect(route && hubRouteScore(route)).toBeCloseTo((0.95 * 1000 * 0.7 * 0.5 * 0.7) / 25)
   })
 
-  it('has no way where a tier has no hub, or the way is too long or too slow', () => {
+  it('has no route if a tier has no hub, or if the route is too long or too slow', () => {
     expect(hubRoute(hubs.slice(0, 4), oslo, boston)).toBeUndefined()
     expect(hubRoute(hubs, oslo, boston, { ...HIERARCHY_POLICY, hopsMax: 4 })).toBeUndefined()
     expect(hubRoute(hubs, oslo, boston, { ...HIERARCHY_POLICY, latencyMsMax: 24 })).toBeUndefined()
   })
 
-  it('selects by strategy, and never a hub that is ill or loaded', () => {
+  it('selects by strategy, and never an unhealthy or overloaded hub', () => {
     const idle = hub('idle', 'local', 'eu', { utilization: 0, members: 9, coordinates: ROME })
     const near = hub('near', 'local', 'eu', { utilization: 0.7 })
     expect(
@@ -180,7 +180,7 @@ describe('a hierarchy of hubs', () => {
     ).toBeUndefined()
   })
 
-  it('has the load of its scarcest resource', () => {
+  it("rates a hub's utilization by its most heavily used resource", () => {
     expect(hubUtilization({ cpuPercent: 10, memoryGb: 8, inMbps: 100, outMbps: 4000 })).toBeCloseTo(
       0.4,
     )
@@ -204,7 +204,7 @@ describe('zones', () => {
     ].map((one) => [one.id, one]),
   )
 
-  it('lead up to the lowest common ancestor and down', () => {
+  it('are connected by a path through their lowest common ancestor', () => {
     expect(zonePath(zones, 'oslo', 'rome')).toEqual(['oslo', 'eu', 'rome'])
     expect(zonePath(zones, 'oslo', 'world')).toEqual(['oslo', 'eu', 'world'])
     expect(zonePath(zones, 'oslo', 'oslo')).toEqual(['oslo'])
@@ -212,26 +212,26 @@ describe('zones', () => {
     expect(zoneDepth(zones)).toBe(3)
   })
 
-  it('contain a place, or are the nearest to it', () => {
+  it('are matched to a location that they contain, or else by distance', () => {
     expect(zoneOf(zones, ROME)?.id).toBe('rome')
     expect(zoneOf(zones, { latitude: 30, longitude: -60 })?.id).toBe('apart')
     expect(zoneLatencyMs(zones.get('oslo') as HubZone, zones.get('eu') as HubZone)).toBe(100)
   })
 })
 
-describe('what clusters subscribe to', () => {
+describe('the subscriptions of clusters', () => {
   const patterns = new Map([
     ['oslo', ['orders.*', 'alerts.#']],
     ['rome', ['alerts.#']],
   ])
 
-  it('is matched as patterns, not compared as text', () => {
+  it('are matched as patterns, not compared as text', () => {
     expect(interestedIn('orders.new', patterns)).toEqual(['oslo'])
     expect(interestedIn('alerts.fire.hall', patterns)).toEqual(['oslo', 'rome'])
     expect(interestedIn('orders.new.late', patterns)).toEqual([])
   })
 
-  it('is counted once for each pattern', () => {
+  it('are counted once per pattern', () => {
     expect(aggregateInterest(patterns)).toMatchObject({
       total: 3,
       popular: ['alerts.#'],

@@ -36,7 +36,7 @@ function stallable() {
 }
 
 describe('an alarm', () => {
-  it('fires once, in time, unless cancelled', async () => {
+  it('fires once, on time, unless cancelled', async () => {
     const { env, alarms, pausesMs } = stallable()
     const rung: [string, number][] = []
     alarms.set(50, (late) => rung.push(['a', late]))
@@ -48,7 +48,7 @@ describe('an alarm', () => {
     expect(pausesMs).toEqual([])
   })
 
-  it('reports its lateness, and a pause of the process once, before the delayed callbacks', async () => {
+  it('reports its lateness, and reports a process pause once, before the delayed callbacks run', async () => {
     const { alarms, pausesMs, standStill } = stallable()
     const rung: [string, number, number][] = []
     alarms.set(200, (late) => rung.push(['second', late, pausesMs.length]))
@@ -71,7 +71,7 @@ describe('an alarm', () => {
     expect(pausesMs).toEqual([])
   })
 
-  it('can repeat, and then notices pauses too', async () => {
+  it('can repeat, and still detects pauses', async () => {
     const { env, alarms, pausesMs, standStill } = stallable()
     const rungMs: number[] = []
     alarms.repeat(1_000, () => rungMs.push(env.clock.monotonic()))

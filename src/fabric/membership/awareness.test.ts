@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { createAwareness } from './awareness.ts'
 
 describe('local health', () => {
-  it('falls with unanswered probes, missing nacks and refutations, and recovers with answers', () => {
+  it('worsens with unanswered probes, missing nacks and refutations, and recovers with answers', () => {
     const awareness = createAwareness({ max: 8, probeTimeoutMs: 500 })
     awareness.probeFailed(undefined)
     awareness.refuted()
@@ -19,7 +19,7 @@ describe('local health', () => {
     })
   })
 
-  it('does not suffer from a failed probe when all relays say that they are well', () => {
+  it('is not affected by a failed probe if all relays respond', () => {
     const awareness = createAwareness({ max: 8, probeTimeoutMs: 500 })
     awareness.probeFailed(0)
     expect(awareness.score).toBe(0)
@@ -31,7 +31,7 @@ describe('local health', () => {
     [250, 1],
     [1_000, 3],
     [60_000, 3],
-  ])('a timer late by %d ms costs %d points', (lateness, points) => {
+  ])('is charged for a timer that is %d ms late with %d points', (lateness, points) => {
     const awareness = createAwareness({ max: 8, probeTimeoutMs: 500 })
     awareness.timerLate(lateness)
     expect(awareness.score).toBe(points)

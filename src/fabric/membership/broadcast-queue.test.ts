@@ -13,7 +13,7 @@ describe('the broadcast queue', () => {
     [4, 99, 8],
     [4, 100, 12],
     [1, 999, 3],
-  ])('lambda %d, %d members: sent %d times', (lambda, members, times) => {
+  ])('with lambda %d and %d members sends an event %d times', (lambda, members, times) => {
     expect(retransmitLimit(lambda, members)).toBe(times)
   })
 

@@ -20,7 +20,7 @@ const why = (incarnation = 0): StateReason => ({
   },
 })
 
-describe('the order of claims', () => {
+describe('the precedence of membership claims', () => {
   it.each<
     [
       state: MemberState,
@@ -42,7 +42,7 @@ describe('the order of claims', () => {
     ['alive', 2, 'left', 1, true],
     ['failed', 1, 'alive', 2, false],
     ['suspect', 2, 'failed', 1, true],
-  ])('%s@%d over %s@%d: %s', (state, incarnation, held, heldIncarnation, wins) => {
+  ])('%s@%d supersedes %s@%d: %s', (state, incarnation, held, heldIncarnation, wins) => {
     expect(supersedes(state, incarnation, { state: held, incarnation: heldIncarnation })).toBe(wins)
   })
 })
@@ -72,7 +72,7 @@ describe('the members', () => {
     expect(members.snapshot().forgotten_total).toBe(1)
   })
 
-  it('are bounded: the member gone longest is dropped first, never a living one', () => {
+  it('are bounded by evicting the member that has been gone longest, never a live one', () => {
     const members = new Members()
     for (let i = 0; i < MEMBERS_MAX - 1; i++) members.create(`n${i}`, 'alive', why(), 0)
     members.create('gone', 'failed', why(), 0)

@@ -134,7 +134,7 @@ async function suspectB(options: MembershipOptions = {}) {
 }
 
 describe('a member', () => {
-  it('becomes suspect by one event when a probe fails', async () => {
+  it('becomes suspect, with a single event, when a probe fails', async () => {
     const { eventTypes, membership } = await suspectB()
     expect(eventTypes(B)).toEqual(['node_joined', 'node_suspected'])
     expect(membership.members()[1]).toMatchObject({
@@ -167,7 +167,7 @@ describe('a member', () => {
     expect(membership.explain(B)?.reason.reason).toBe('suspicion_consensus')
   })
 
-  it('is alive again when a suspect answers a probe', async () => {
+  it('goes from suspect to alive when it answers a probe', async () => {
     const { env, answer, probesOf, membership } = await suspectB()
     const before = probesOf(B).length
     await until(env, () => probesOf(B).length > before)
@@ -203,8 +203,8 @@ describe('a member', () => {
   })
 })
 
-describe('a claim of another node', () => {
-  it('suspect and failed win at an equal incarnation, alive only at a higher one', () => {
+describe('a claim from another node', () => {
+  it('of suspect or failed wins at an equal incarnation, while alive wins only at a higher one', () => {
     const { hear, membership } = lone()
     hear(C, [event('node_suspected', B, 0)])
     expect(membership.stateOf(B)).toBe('suspect')
@@ -232,7 +232,7 @@ describe('a claim of another node', () => {
     expect(membership.snapshot().updates_heard).toMatchObject({ applied: 2, unknown_node: 1 })
   })
 
-  it('is refused with too long a text or too high an incarnation', () => {
+  it('is refused if its text is too long or its incarnation too high', () => {
     const { hear, membership } = lone()
     hear(C, [
       event('node_failed', B, INCARNATION_MAX + 1),
@@ -282,7 +282,7 @@ describe('a claim of another node', () => {
     )
   })
 
-  it('is passed on only if it changed something here', async () => {
+  it('is forwarded only if it changed the local view', async () => {
     const { env, hear, newsTo, membership } = lone()
     await env.advance(3_000)
     const claim = event('node_suspected', B, 5)
@@ -305,7 +305,7 @@ describe('a claim of another node', () => {
 })
 
 describe('a probe', () => {
-  it('is acknowledged, together with waiting broadcasts', () => {
+  it('is acknowledged, with queued broadcasts piggybacked on the ack', () => {
     const { sent, hear, membership } = lone()
     hear(B, [], 'direct')
     expect(sent.at(-1)).toMatchObject({
@@ -335,7 +335,7 @@ describe('a probe', () => {
     expect(roundTrips).toEqual([{ peer: B, ms: 12 }])
   })
 
-  it('is repeated through k other nodes when the target does not answer, and their ack counts', async () => {
+  it('is retried through k other nodes when the target does not answer, and their ack counts', async () => {
     const { env, sent, membership, from, roundTrips } = lone({}, [B, C, D, 'ws://e:1', 'ws://f:1'])
     const indirect = () =>
       sent.filter(({ message }) => message.message_type === 'membership_indirect_probe')
@@ -409,7 +409,7 @@ describe('a probe', () => {
     expect(membership.stateOf(B)).toBe('alive')
   })
 
-  it('of another node is relayed, and so is its ack', () => {
+  it('from another node is relayed, and so is its ack', () => {
     const { membership, sent, from, probesOf } = lone()
     membership.receive(B, from(B).indirectProbe('p1', SELF, C, []))
     const relayed = probesOf(C, 'relayed').at(-1)?.message as SwimMessage
@@ -421,7 +421,7 @@ describe('a probe', () => {
     expect(sent.at(-1)?.message.payload).not.toHaveProperty('nack')
   })
 
-  it('of another node gets a nack: at once without a link to the target, otherwise after a timeout', async () => {
+  it('from another node gets a nack immediately if there is no link to the target, and otherwise after a timeout', async () => {
     const { env, membership, sent, from } = lone()
     membership.receive(B, from(B).indirectProbe('p1', SELF, 'ws://nobody:1', []))
     expect(sent.at(-1)).toMatchObject({
@@ -463,7 +463,7 @@ describe('a suspect', () => {
     })
   })
 
-  it('gets less time to refute with each confirmation, and confirmations are passed on', () => {
+  it('gets less time to refute with each confirmation, and confirmations are forwarded', () => {
     const peers = Array.from({ length: 8 }, (_, i) => `ws://p${i}:1`)
     const { hear, membership } = lone({}, peers)
     const subject = peers[0] as string
@@ -496,8 +496,8 @@ describe('a suspect', () => {
   })
 })
 
-describe('an event that a broadcast missed', () => {
-  it('reaches a neighbour that repeats a refuted accusation', () => {
+describe('an event that a neighbour missed in the broadcast', () => {
+  it('is sent to a neighbour that repeats a refuted suspicion', () => {
     const { hear, newsTo, membership } = lone()
     hear(B, [event('node_confirmed', B, 1, B)])
     hear(C, [event('node_suspected', B, 0)])
@@ -509,7 +509,7 @@ describe('an event that a broadcast missed', () => {
     expect(membership.snapshot().messages.corrections_sent_total).toBe(1)
   })
 
-  it('reaches a neighbour that takes a departed node for present', () => {
+  it('is sent to a neighbour that believes a departed node is still present', () => {
     const { hear, newsTo, membership } = lone()
     hear(C, [event('node_left', B, 3)])
     const before = newsTo(D).length
@@ -519,7 +519,7 @@ describe('an event that a broadcast missed', () => {
     expect(newsTo(D).at(-1)).toMatchObject({ node_id: B, event_type: 'node_left', incarnation: 3 })
   })
 
-  it('reaches a neighbour by push/pull of suspects and recent failures', async () => {
+  it('reaches the neighbour through the push/pull exchange of suspects and recent failures', async () => {
     const { env, hear, probesOf, answer } = lone({}, [D], [B, C])
     const views = () => probesOf(D, 'view').flatMap(({ message }) => message.payload.updates ?? [])
     let answered = 0
@@ -560,14 +560,14 @@ describe('a paused process', () => {
     expect(sent).toHaveLength(count)
   })
 
-  it('lowers its local health by the length of the pause', async () => {
+  it('worsens its local health according to the length of the pause', async () => {
     const { standStill, membership } = lone({}, [B])
     await standStill(2_500)
     expect(membership.snapshot().awareness.local_health).toBeGreaterThan(2)
     expect(membership.snapshot().pause_longest_ms).toBeGreaterThan(1_500)
   })
 
-  it('postpones the failure of a suspect a bounded number of times, to read a refutation first', async () => {
+  it('postpones the failure of a suspect a limited number of times, so that it can read a refutation first', async () => {
     const { env, standStill, hear, membership } = lone({}, [B])
     hear(C, [event('node_suspected', B, 0)])
     await standStill(6_000)
@@ -595,7 +595,7 @@ describe('a link', () => {
     ])
   })
 
-  it('to another part of the fabric makes members that failed there suspect here, so that they can refute', () => {
+  it('to another part of the fabric turns failures reported from there into suspicions, so that the members can refute them', () => {
     const { hear, membership, newsTo } = lone({}, [B, C])
     hear(D, [event('node_failed', B, 0, 'ws://far:1')], 'view')
     expect(membership.stateOf(B)).toBe('suspect')
@@ -627,7 +627,7 @@ describe('a link', () => {
     expect(membership.explain(B)?.reason.reason).toBe('link_established')
   })
 
-  it('that breaks at several nodes lets them confirm each other', async () => {
+  it("that breaks at several nodes lets them confirm each other's suspicion", async () => {
     const peers = Array.from({ length: 8 }, (_, i) => `ws://p${i}:1`)
     const { env, linked, membership, hear } = lone({}, [B, ...peers])
     linked.delete(B)
@@ -639,7 +639,7 @@ describe('a link', () => {
   })
 
   it.each(['goodbye', 'dropped', 'departed', 'restarted', 'stopping'] as const)(
-    'that ends by %s says nothing about life',
+    'that ends by %s does not affect the liveness of the peer',
     async (why) => {
       const { env, linked, membership } = lone({}, [B])
       linked.delete(B)
@@ -701,8 +701,8 @@ describe('departures', () => {
   })
 })
 
-describe('evidence from outside', () => {
-  it('sets the state of nodes without failure detection', () => {
+describe('external evidence of liveness', () => {
+  it('sets the state of nodes that do not run failure detection', () => {
     const { membership } = lone()
     const reference = 'ws://reference:1'
     membership.reportAlive(reference, 'linked')
@@ -720,7 +720,7 @@ describe('evidence from outside', () => {
     expect(membership.explain(reference)).toMatchObject({ state: 'alive', incarnation: 1 })
   })
 
-  it('refutes claims of others about such a node', () => {
+  it('refutes claims about a node that does not run failure detection', () => {
     const { membership, hear } = lone()
     const reference = 'ws://reference:1'
     membership.reportAlive(reference, 'linked')
@@ -736,7 +736,7 @@ describe('evidence from outside', () => {
     expect(membership.stateOf(reference)).toBe('failed')
   })
 
-  it('of a failure only makes a linked neighbour suspect, since it can refute', () => {
+  it('makes a linked neighbour suspect instead of failed, since it can refute', () => {
     const { membership } = lone()
     membership.reportFailed(B, 'no status')
     expect(membership.stateOf(B)).toBe('suspect')
@@ -746,7 +746,7 @@ describe('evidence from outside', () => {
 })
 
 describe('the statistics', () => {
-  it('have the shape of the protocol, and count what happened', async () => {
+  it('have the format of the protocol, and count what happened', async () => {
     const { membership } = await suspectB()
     expect(membership.snapshot()).toMatchObject({
       membership_info: {
@@ -775,7 +775,7 @@ describe('the statistics', () => {
     })
   })
 
-  it('show the own node alive with incarnation 0', () => {
+  it('show the local node as alive with incarnation 0', () => {
     const { membership } = lone()
     expect(membership.members()[0]).toMatchObject({
       node_id: SELF,
@@ -785,7 +785,7 @@ describe('the statistics', () => {
     })
   })
 
-  it('count observers that fail, without harm to the others', () => {
+  it('count failing observers, which do not affect the other observers', () => {
     const { membership, hear } = lone()
     const changes: string[] = []
     membership.observe(() => {

@@ -6,7 +6,7 @@ const random = () => createSeededRandom(4, () => 0)
 const anybody = () => true
 
 describe('the order of probes', () => {
-  it('has each target once in each pass, shuffled anew', () => {
+  it('includes each target once per pass, reshuffled for every pass', () => {
     const targets = Array.from({ length: 20 }, (_, i) => `n${i}`)
     const order = createProbeOrder(random())
     const pass = () => targets.map(() => order.next(() => targets, anybody))
@@ -37,7 +37,7 @@ describe('the order of probes', () => {
     ).toBeUndefined()
   })
 
-  it('inserts a new target into the running pass once', () => {
+  it('inserts a new target into the current pass once', () => {
     const order = createProbeOrder(random())
     const targets = ['a', 'b', 'c', 'd']
     order.next(() => targets, anybody)

@@ -33,7 +33,7 @@ describe('the suspicion timeout', () => {
     [4, 3, 2_000],
     [40, 3, 2_000],
     [0, 0, 2_000],
-  ])('%d confirmations of %d expected: %d ms', (confirmations, expected, ms) => {
+  ])('with %d of %d expected confirmations is %d ms', (confirmations, expected, ms) => {
     expect(suspicionTimeoutMs(confirmations, expected, 2_000, 30_000)).toBeCloseTo(ms, -1)
   })
 
@@ -59,11 +59,11 @@ describe('the suspicion timeout', () => {
     [10, 5_000, 30_000],
     [100, 10_000, 60_000],
     [1_000, 15_000, 90_000],
-  ])('a group of %d waits from %d to %d ms', (members, minMs, maxMs) => {
+  ])('in a group of %d ranges from %d to %d ms', (members, minMs, maxMs) => {
     expect(suspicionBoundsMs(members, 1_000, 5, 6)).toEqual({ minMs, maxMs })
   })
 
-  it('has a least that equals the most when beta is 1', () => {
+  it('has equal minimum and maximum when beta is 1', () => {
     expect(suspicionBoundsMs(100, 2_000, 4, 1)).toEqual({ minMs: 16_000, maxMs: 16_000 })
   })
 })
@@ -78,7 +78,7 @@ describe('a suspicion', () => {
     extensions: 0,
   })
 
-  it('is shortened by others, not by the same member again', () => {
+  it('is shortened by confirmations from other members, but not by repeats from the same one', () => {
     const open = suspicion()
     expect(confirmSuspicion(open, 'a', 'e1', 1)).toBe(true)
     expect(suspicionDeadlineMs(open)).toBe(6_100)
@@ -88,7 +88,7 @@ describe('a suspicion', () => {
     expect(suspicionDeadlineMs(open)).toBe(3_600)
   })
 
-  it('remembers a bounded number of suspecters', () => {
+  it('remembers a limited number of suspecting members', () => {
     const open = suspicion()
     for (let i = 0; i < 100; i++) confirmSuspicion(open, `n${i}`, 'e', 1)
     expect(open.suspecters.size).toBe(SUSPECTERS_MAX)

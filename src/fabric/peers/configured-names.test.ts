@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { createConfiguredNames } from './configured-names.ts'
 
 describe('configured peers', () => {
-  it('become aliases of the node they name in another spelling, once it is heard of', () => {
+  it('become aliases of the node that they name with a different spelling, once that node is known', () => {
     const aliases: string[] = []
     const names = createConfiguredNames(
       ['WS://localhost:7400/', 'ws://127.0.0.1:7400', 'ws://b:1'],

@@ -20,7 +20,7 @@ function setUp() {
 }
 
 describe('the history of a link', () => {
-  it('counts as flapping what broke without a word and came back as the same process', () => {
+  it('counts a flap when the link breaks without a goodbye and the same process reconnects', () => {
     const { come, flaps, go } = setUp()
     come()
     for (let i = 0; i < 3; i++) {
@@ -43,7 +43,7 @@ describe('the history of a link', () => {
     expect(reconnects()).toBe(4)
   })
 
-  it('notes when a process is back that another one had replaced: two have one URL', () => {
+  it('records when a replaced process returns, which means that two processes share one URL', () => {
     const { come, go, returned } = setUp()
     for (const instance of ['one', 'two', 'three']) {
       come(instance)
@@ -57,7 +57,7 @@ describe('the history of a link', () => {
     expect(returned()).toHaveLength(3)
   })
 
-  it('starts anew with a new process: a restart mends a link', () => {
+  it('resets the flap count when the peer restarts', () => {
     const { come, flaps, go } = setUp()
     come()
     go()
@@ -70,7 +70,7 @@ describe('the history of a link', () => {
     expect(flaps()).toBe(1)
   })
 
-  it('shows when a process came after one that ended without a word, until one says goodbye', async () => {
+  it('lists the restarts that followed a crash, until a process says goodbye', async () => {
     const { come, crashRestarts, env, go } = setUp()
     come('one')
     go('closed')
@@ -93,7 +93,7 @@ describe('the history of a link', () => {
     expect(crashRestarts()).toHaveLength(32)
   })
 
-  it('forgets after 10 minutes, and keeps a bounded number', async () => {
+  it('expires entries after 10 minutes, and keeps a limited number', async () => {
     const { come, env, flaps, go } = setUp()
     come()
     for (let i = 0; i < 100; i++) {

@@ -11,7 +11,7 @@ const departure = (node_url: string, instance_id = 'i1') => ({
 })
 
 describe('departures', () => {
-  it('hold for the grace period from reception, whatever the wall clock does', async () => {
+  it('last for the grace period from the time of receipt, regardless of the wall clock', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const departures = createDepartures(env.clock, 5)
     departures.record(departure('ws://a:1'))
@@ -24,7 +24,7 @@ describe('departures', () => {
     expect(departures.snapshot()).toMatchObject({ remembered: 0, expired_total: 1 })
   })
 
-  it('let a new process in at once, and only that', () => {
+  it('admit a new process immediately, but only if it is known to be a different one', () => {
     const departures = createDepartures(createVirtualEnv({ seed: 1 }).clock, 5)
     departures.record(departure('ws://a:1'))
     expect(departures.isDeparted('ws://a:1')).toBe(true)

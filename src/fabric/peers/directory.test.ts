@@ -31,7 +31,7 @@ const change = (
 })
 
 describe('the peer directory', () => {
-  it('follows additions and removals, removals first, and knows clusters', () => {
+  it('applies removals before additions, and tracks clusters', () => {
     const directory = new Directory({
       log: silentLog,
       nodeId: 'self',
@@ -48,7 +48,7 @@ describe('the peer directory', () => {
     expect(directory.node('a')?.region).toBe('r')
   })
 
-  it('replaces the entry of a node that moves to another cluster; a removal under the old one changes nothing', () => {
+  it('replaces the entry of a node that moves to another cluster, and ignores a removal under the old cluster', () => {
     const directory = new Directory({ log: silentLog, nodeId: 'self', isConnected: () => false })
     directory.apply(change([entry('a', 'old')]))
     directory.apply(change([entry('a', 'new')]))
@@ -57,7 +57,7 @@ describe('the peer directory', () => {
     expect(directory.snapshot()).toMatchObject({ nodes: 1, clusters: 1 })
   })
 
-  it('ignores expired descriptors, except where a lease decides', () => {
+  it('ignores expired descriptors, except synced ones, which expire by their lease', () => {
     const directory = new Directory({ log: silentLog, nodeId: 'self', isConnected: () => false })
     directory.apply(change([entry('a')], [], 'gossip', 220.001))
     directory.apply(change([entry('b')], [], 'gossip', 220))
@@ -65,7 +65,7 @@ describe('the peer directory', () => {
     expect([...directory.nodes()].map(({ node_id }) => node_id)).toEqual(['b', 'c'])
   })
 
-  it('keeps a linked node whose descriptor lapsed until its link goes', () => {
+  it('keeps a linked node with an expired descriptor until its link closes', () => {
     let connected = true
     const directory = new Directory({
       log: silentLog,

@@ -11,7 +11,7 @@ const explicit = (
 })
 
 describe('the federation decision', () => {
-  it('admits the own cluster in every mode', () => {
+  it('admits the local cluster in every mode', () => {
     for (const federationMode of [
       'strict_isolation',
       'explicit_bridging',
@@ -27,7 +27,7 @@ describe('the federation decision', () => {
     }
   })
 
-  it('refuses every other cluster in isolation, with the text the peer gets', () => {
+  it('refuses every other cluster in isolation mode, with the message that the peer receives', () => {
     expect(decideFederation(STRICT_ISOLATION, 'home', 'abroad', 'ws://a:1')).toEqual({
       verdict: 'rejected_cluster_mismatch',
       allowed: false,

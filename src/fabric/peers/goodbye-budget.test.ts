@@ -14,7 +14,7 @@ describe('the goodbye budget', () => {
     [64, 64, 0, 0, 8],
     [400, 20, 380, 18, 8],
   ])(
-    'of %d known, %d linked, %d not: %d dials, %d at once',
+    'with %d known, %d linked and %d unlinked peers is %d dials, %d at a time',
     (known, active, unconnected, temporaryDials, concurrency) => {
       expect(goodbyeBudget(known, active, unconnected)).toEqual({ temporaryDials, concurrency })
     },

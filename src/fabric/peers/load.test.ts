@@ -16,7 +16,7 @@ describe('the load of a peer', () => {
     expect(loadScore(3, 'disconnected', true)).toBe(1503)
   })
 
-  it('prints time stamps and score as floats', () => {
+  it('encodes timestamps and the score as floats', () => {
     const facts = {
       status: 'ok',
       timestamp: 5,
@@ -29,7 +29,7 @@ describe('the load of a peer', () => {
     )
   })
 
-  it('knows when a peer is stale', () => {
+  it("defines the age at which a peer's status is stale", () => {
     expect(targetHint(0, 0)).toBe(1)
     expect(targetHint(3, 7)).toBe(7)
     expect(disconnectedStaleSeconds(0.5, 3)).toBe(2)

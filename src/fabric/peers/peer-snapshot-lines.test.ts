@@ -41,8 +41,8 @@ function views(
   return { hidden: shown.hiddenPeers(), lines }
 }
 
-describe('the line about a peer that is no longer listed', () => {
-  it('says of one without a link how old its status is, and at which age that was too old', () => {
+describe('the log line about a peer that is no longer listed', () => {
+  it("gives the age of a disconnected peer's status, and the age limit", () => {
     expect(views('disconnected', 2)).toMatchObject({
       lines: [
         `[DIAG_PEER_SNAPSHOT] node=${SELF} action=exclude_disconnected peer=${PEER} age=2.000 stale_after=2.000`,
@@ -51,7 +51,7 @@ describe('the line about a peer that is no longer listed', () => {
     expect(views('disconnected', 1.999)).toEqual({ hidden: [], lines: [] })
   })
 
-  it('says of one that fell silent also what it said last, and how many peers there ought to be', () => {
+  it("also gives a silent peer's last status, and the expected number of peers", () => {
     expect(views('ok', 6.25)).toMatchObject({
       hidden: [{ url: PEER, reason: 'silent', age_seconds: 6.25, stale_after_seconds: 6 }],
       lines: [

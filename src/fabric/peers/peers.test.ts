@@ -308,7 +308,7 @@ describe('accepting a peer', () => {
     ['wss', true],
     ['tcps', true],
   ])(
-    'of another cluster over %s, where TLS is demanded of those: taken is %s',
+    'from another cluster over %s, when TLS is required for foreign clusters, succeeds: %s',
     async (protocol, isTaken) => {
       const { env, node, raw } = world()
       const federation = {
@@ -373,7 +373,7 @@ describe('accepting a peer', () => {
     expect(a.peers.sender.connected()).toEqual([RAW])
   })
 
-  it('prints floats of the metrics as floats', async () => {
+  it('encodes floating-point metrics as floats', async () => {
     const { env, node, network } = world()
     const a = await node(9001)
     const connection = await network.dial(a.url)
@@ -384,7 +384,7 @@ describe('accepting a peer', () => {
     expect(texts[0]).toContain('"queue_metrics":{"total_queues":0,"success_rate":1.0}')
   })
 
-  it('refuses a foreign cluster with the reason, closes the connection and keeps no state of it', async () => {
+  it('refuses a foreign cluster with a reason, closes the connection and keeps no state for it', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     const peer = await raw(a.url)
@@ -402,7 +402,7 @@ describe('accepting a peer', () => {
     ])
   })
 
-  it('answers every STATUS of a link, and keeps its identity whatever later frames say', async () => {
+  it("answers every STATUS on a link, and keeps the link's identity whatever later frames claim", async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     const peer = await raw(a.url)
@@ -423,7 +423,7 @@ describe('accepting a peer', () => {
     expect(a.peers.snapshot().rebinds_refused).toBe(2)
   })
 
-  it('answers what is no server frame with its number and keeps the connection', async () => {
+  it('answers an invalid server frame with an error code, and keeps the connection open', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     const peer = await raw(a.url)
@@ -440,7 +440,7 @@ describe('accepting a peer', () => {
     expect(peer.closed).toBeUndefined()
   })
 
-  it('serves frames of the fabric that come before a STATUS after it, in order', async () => {
+  it('buffers fabric frames that arrive before a STATUS, and handles them afterwards in order', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     const peer = await raw(a.url)
@@ -460,7 +460,7 @@ describe('accepting a peer', () => {
     expect(brief(peer.frames).at(-1)).toBe('1004 Invalid RPC request role')
   })
 
-  it('holds little of what comes before a STATUS', async () => {
+  it('buffers only a few frames before a STATUS', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     const peer = await raw(a.url)
@@ -472,7 +472,7 @@ describe('accepting a peer', () => {
     expect(a.received).toHaveLength(2)
   })
 
-  it('serves them at once on another connection of a linked node: the address and the credential show it, not the frame', async () => {
+  it('handles frames immediately on a second connection of a linked node, identified by address and credential, not by the frame', async () => {
     const { env, node, raw } = world()
     const a = await node(9001, { tokens: { one: 'first-token', two: 'second-token' } })
     const linked = await raw(a.url, 'first-token')
@@ -508,7 +508,7 @@ describe('accepting a peer', () => {
     expect(await served('first-token')).toBe(false)
   })
 
-  it('contains a handler that throws', async () => {
+  it('isolates a handler that throws', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     a.roles.set('fabric-message', () => {
@@ -522,7 +522,7 @@ describe('accepting a peer', () => {
     expect(peer.connection.isOpen).toBe(true)
   })
 
-  it('refuses its own id in the mouth of another', async () => {
+  it('refuses a peer that claims the id of this node', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     const peer = await raw(a.url)
@@ -533,7 +533,7 @@ describe('accepting a peer', () => {
     ])
   })
 
-  it('stays bounded under 4,000 invented urls', async () => {
+  it('stays bounded when given 4,000 made-up URLs', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     for (let i = 0; i < 4_000; i++) {
@@ -555,14 +555,14 @@ describe('accepting a peer', () => {
   })
 })
 
-describe('recorded frames of reference nodes', () => {
+describe('recorded frames of Python nodes', () => {
   const recorded = (name: string): string =>
     readFileSync(
       new URL(`../../../test/vectors/peer-frames/${name}.json`, import.meta.url),
       'utf8',
     ).trim()
 
-  it('are understood: a STATUS links a reference node, a GOODBYE of another is recorded', async () => {
+  it('are understood, so that a STATUS links one Python node and a GOODBYE from another is recorded', async () => {
     const { env, node, raw } = world()
     const a = await node(9001, { clusterId: 'p2p' })
     const peer = await raw(a.url)
@@ -588,7 +588,7 @@ describe('recorded frames of reference nodes', () => {
     ])
   })
 
-  it('fail a dial when they refuse it', async () => {
+  it('make a dial fail when they contain a refusal', async () => {
     const { node, network } = world()
     const a = await node(9001, { clusterId: 'p2p' })
     await network.listen({ protocol: 'ws', host: 'x', port: 9100 }, (connection) => {
@@ -640,7 +640,7 @@ describe('connections inside one process', () => {
     return ends as unknown as readonly [Connection, Connection]
   }
 
-  it('shake hands and carry frames without printing them', async () => {
+  it('complete the handshake and carry frames without serialising them', async () => {
     const { env, node } = world()
     const [a, b] = [await node(9001), await node(9002)]
     const [near, far] = objectPair(env)
@@ -661,7 +661,7 @@ describe('connections inside one process', () => {
     expect(b.received).toMatchObject([{ from: a.url, frame: { payload: { sender_id: a.url } } }])
   })
 
-  it('have the round trip of their pings where nothing better was measured', async () => {
+  it('use the round-trip time of their pings until a better measurement exists', async () => {
     const { env, node } = world()
     const [a, b] = [await node(9001), await node(9002)]
     const [near, far] = objectPair(env)
@@ -701,7 +701,7 @@ describe('dialing a peer', () => {
     expect(a.peers.sender.clusterOf(b.url)).toBe('c')
   })
 
-  it('fails the dial with the text of a refusal', async () => {
+  it("fails with the peer's message when it is refused", async () => {
     const { node } = world()
     const [a, b] = [await node(9001), await node(9002, { clusterId: 'abroad' })]
     const error = await a.dial(b.url)
@@ -711,7 +711,7 @@ describe('dialing a peer', () => {
     expect(a.peers.sender.connected()).toEqual([])
   })
 
-  it('refuses a foreign cluster that would have taken it', async () => {
+  it('refuses a foreign cluster even if that cluster would accept the link', async () => {
     const { node } = world()
     const permissive = {
       federationMode: 'permissive_bridging',
@@ -725,7 +725,7 @@ describe('dialing a peer', () => {
     expect(await a.dial(b.url)).toMatchObject({ reason: 'refused_by_federation' })
   })
 
-  it('gives up on a peer that says nothing, and on one that hangs up', async () => {
+  it('gives up on a peer that does not answer, and on one that closes the connection', async () => {
     const { env, node, network } = world()
     const a = await node(9001)
     await network.listen({ protocol: 'ws', host: 'x', port: 9100 }, (connection) => {
@@ -750,7 +750,7 @@ describe('dialing a peer', () => {
     expect(env.pendingTimers).toBe(0)
   })
 
-  it('holds gossip that overtakes the status it should follow, and never answers', async () => {
+  it("buffers gossip that arrives before the peer's STATUS, and never replies to the peer's frames", async () => {
     const { env, node, network } = world()
     const a = await node(9001)
     const heard: string[] = []
@@ -797,7 +797,7 @@ describe('dialing a peer', () => {
     })
   })
 
-  it('keeps a peer under its own name when it was dialed under another, and links it once', async () => {
+  it('stores a peer under its node id when it was dialed under an alias, and links it once', async () => {
     const { env, node } = world()
     const [a, b] = [await node(9001), await node(9002)]
     const first = await a.dial('ws://localhost:9002')
@@ -821,7 +821,7 @@ describe('dialing a peer', () => {
     })
   })
 
-  it('drops a dial that leads back to itself, and remembers the alias as its own', async () => {
+  it('drops a dial that leads back to this node, and remembers the URL as an alias of this node', async () => {
     const { env, node } = world()
     const a = await node(9001)
     expect(await a.dial('ws://localhost:9001')).toMatchObject({ reason: 'self' })
@@ -831,7 +831,7 @@ describe('dialing a peer', () => {
     expect(a.events).toEqual([])
   })
 
-  it('makes no link any more once it stops', async () => {
+  it('creates no more links once the node is stopping', async () => {
     const { env, node } = world()
     const [a, b, c] = [await node(9001), await node(9002), await node(9003)]
     await a.dial(b.url)
@@ -846,7 +846,7 @@ describe('dialing a peer', () => {
 })
 
 describe('connection events', () => {
-  it('come once per peer however many links there are, and say why', async () => {
+  it('fire once per peer, however many links it has, and include the reason', async () => {
     const { env, node } = world()
     const [a, b] = [await node(9001), await node(9002)]
     await a.dial(b.url)
@@ -870,7 +870,7 @@ describe('connection events', () => {
     })
   })
 
-  it('reports a killed connection once, lists the peer as disconnected, and identifies it anew on the next dial', async () => {
+  it('report a killed connection once, list the peer as disconnected, and identify it again on the next dial', async () => {
     const { env, node } = world()
     const [a, b] = [await node(9001), await node(9002)]
     a.hear(descriptor(a.url, 'c'), descriptor(b.url, 'c'))
@@ -905,7 +905,7 @@ describe('connection events', () => {
     ])
   })
 
-  it('reach every listener though one throws', async () => {
+  it('reach every listener even if one throws', async () => {
     const { node } = world()
     const [a, b] = [await node(9001), await node(9002)]
     const seen: string[] = []
@@ -918,7 +918,7 @@ describe('connection events', () => {
     expect(a.peers.snapshot().events.listener_failures).toBe(1)
   })
 
-  it('notice that another process answers for a url, even before the old link has ended', async () => {
+  it('detect that another process answers at a URL, even before the old link has closed', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     const old = await raw(a.url)
@@ -938,7 +938,7 @@ describe('connection events', () => {
     expect(a.peers.snapshot().statuses.restarts_total).toBe(1)
   })
 
-  it('do not come when a link is replaced by a newer one of the same process', async () => {
+  it('do not fire when a link is replaced by a newer one from the same process', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     const first = await raw(a.url)
@@ -1001,7 +1001,7 @@ describe('goodbye', () => {
     expect(a.peers.views.listPeers()).toMatchObject([{ url: b.url, status: 'ok' }])
   })
 
-  it('is answered before the connection closes, also as the first frame', async () => {
+  it('is answered before the connection closes, even if it is the first frame', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     const linked = await raw(a.url)
@@ -1018,7 +1018,7 @@ describe('goodbye', () => {
     expect(a.peers.departures.isDeparted(RAW, 'i1')).toBe(true)
   })
 
-  it('lets the departed process in again after the grace period', async () => {
+  it('admits the departed process again after the grace period', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     const peer = await raw(a.url)
@@ -1030,7 +1030,7 @@ describe('goodbye', () => {
     expect(brief(again.frames)).toEqual(['STATUS', 'r:STATUS'])
   })
 
-  it('of an unknown url changes nothing, and without a grace period nothing is recorded', async () => {
+  it('from an unknown URL changes nothing, and nothing is recorded without a grace period', async () => {
     const { env, node, raw } = world()
     const a = await node(9001, { goodbyeGraceSeconds: 0 })
     a.hear(descriptor(a.url, 'c'))
@@ -1044,7 +1044,7 @@ describe('goodbye', () => {
     expect(a.peers.departures.isDeparted(RAW)).toBe(false)
   })
 
-  it('reaches linked peers over their links and known nodes by a short dial', async () => {
+  it('reaches linked peers over their links, and other known nodes over a temporary connection', async () => {
     const { env, node } = world()
     const [a, b, c] = [await node(9001), await node(9002), await node(9003)]
     a.hear(
@@ -1069,7 +1069,7 @@ describe('goodbye', () => {
     expect(env.pendingTimers).toBe(0)
   })
 
-  it('of somebody else, of another process, or of the node asked itself is ignored, counted and said so', async () => {
+  it('is ignored, counted and answered with an error if it names a third party, another process or the receiver itself', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     a.hear(descriptor(RAW, 'c'))
@@ -1096,7 +1096,7 @@ describe('goodbye', () => {
     expect(a.peers.departures.list()).toEqual([])
   })
 
-  it('also takes a linked node out of the directory whose descriptor had lapsed', async () => {
+  it('also removes a linked node with an expired descriptor from the directory', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     a.hear(descriptor(RAW, 'c'))
@@ -1110,7 +1110,7 @@ describe('goodbye', () => {
     expect(a.peers.directory.has(RAW)).toBe(false)
   })
 
-  it('of a foreign cluster is refused like its status', async () => {
+  it('from a foreign cluster is refused, just like its STATUS', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     const peer = await raw(a.url)
@@ -1122,7 +1122,7 @@ describe('goodbye', () => {
 })
 
 describe('sending to peers', () => {
-  it('takes the dialed link, falls back to the accepted one, and is false without any', async () => {
+  it('uses the outbound link, falls back to the inbound one, and returns false if there is none', async () => {
     const { env, node, raw } = world()
     const [a, b] = [await node(9001), await node(9002)]
     expect(a.peers.sender.send(b.url, gossip(a.url))).toBe(false)
@@ -1143,7 +1143,7 @@ describe('sending to peers', () => {
     })
   })
 
-  it('never sends more than 1 MiB to a reference node on a link it dialed', async () => {
+  it('never sends more than 1 MiB to a Python node on a link that it dialed', async () => {
     const { env, node, raw } = world()
     const a = await node(9001, { frameBytesMax: 20 * 1024 * 1024 })
     const peer = await raw(a.url)
@@ -1162,7 +1162,7 @@ describe('sending to peers', () => {
     expect(a.peers.snapshot().links).toMatchObject({ sends_too_large: 1, sends_failed: 0 })
   })
 
-  it('leaves a peer alone after failures, until it has a new link', async () => {
+  it('stops after repeated failures, until the peer has a new link', async () => {
     const { env, node, raw } = world()
     const a = await node(9001, { breaker: { failureThreshold: 2, recoveryTimeoutMs: 60_000 } })
     const peer = await raw(a.url)
@@ -1186,7 +1186,7 @@ describe('sending the status', () => {
   const statuses = (peer: RawPeer): number =>
     brief(peer.frames).filter((frame) => frame === 'STATUS').length
 
-  it('goes to reference nodes every round, to others when something changed, after 20 s, or after 100 s if they agree', async () => {
+  it('happens every round for Python nodes, and for others on a change or after 20 s, or 100 s if they support that', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     const [reference, modern, resting] = [await raw(a.url), await raw(a.url), await raw(a.url)]
@@ -1210,7 +1210,7 @@ describe('sending the status', () => {
     expect([modern, resting].map(statuses)).toEqual([7, 3])
   })
 
-  it('tells others at once that the wall clock was set', async () => {
+  it('happens immediately when the wall clock jumps', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     const peer = await raw(a.url)
@@ -1225,7 +1225,7 @@ describe('sending the status', () => {
     expect(statuses(peer)).toBe(2)
   })
 
-  it('leaves no more than 25 s between two, however long the rounds are', async () => {
+  it('happens at least every 25 s, however long the rounds are', async () => {
     const { env, node, raw } = world()
     const a = await node(9001)
     const peer = await raw(a.url)
@@ -1239,7 +1239,7 @@ describe('sending the status', () => {
     expect(statuses(peer)).toBe(5)
   })
 
-  it('goes over the dialed link where there is one', async () => {
+  it('uses the outbound link if there is one', async () => {
     const { env, node } = world()
     const [a, b] = [await node(9001), await node(9002)]
     await a.dial(b.url)
@@ -1253,7 +1253,7 @@ describe('sending the status', () => {
   })
 })
 
-describe('peers that must show a credential', () => {
+describe('peers that must present a credential', () => {
   it('are refused without one', async () => {
     const { env, node, raw } = world()
     const a = await node(9001, { requirePeerIdentity: true })
@@ -1269,7 +1269,7 @@ describe('peers that must show a credential', () => {
     expect(a.peers.snapshot().refused.identity_required).toBe(2)
   })
 
-  it('can not be two nodes with one credential, nor take the place of a linked node with another', async () => {
+  it('cannot use one credential for two nodes, or replace a linked node by using another credential', async () => {
     const { env, node, raw } = world()
     const tokens = { first: 'a'.repeat(40), second: 'b'.repeat(40) }
     const a = await node(9001, { requirePeerIdentity: true, tokens })
@@ -1302,7 +1302,7 @@ describe('peers that must show a credential', () => {
     expect(brief(later.frames)).toEqual(['STATUS', 'r:STATUS'])
   })
 
-  it('may share a credential where the operator says so', async () => {
+  it('may share a credential if the operator allows it', async () => {
     const { env, node, raw } = world()
     const tokens = { shared: 'a'.repeat(40) }
     const a = await node(9001, { requirePeerIdentity: true, credentialPerNode: false, tokens })
@@ -1315,11 +1315,11 @@ describe('peers that must show a credential', () => {
   })
 })
 
-describe('what clients are shown', () => {
+describe('the client view of peers', () => {
   const own = (a: TestNode, more: Partial<NodeEntry> = {}) => descriptor(a.url, 'c', more)
   const printed = (value: unknown): Json => JSON.parse(encodeJson(value)) as Json
 
-  it('lists no node for scope local, the own cluster for zone, and shows the scope of foreign peers', async () => {
+  it('lists no node for scope local and the local cluster for scope zone, and shows the scope of foreign peers', async () => {
     const { node } = world()
     const a = await node(9001)
     a.hear(
@@ -1419,7 +1419,7 @@ describe('what clients are shown', () => {
     )
   })
 
-  it('demotes a peer at once when the loop can not dial it', async () => {
+  it('demotes a peer immediately when the dial loop cannot reach it', async () => {
     const { node } = world()
     const a = await node(9001)
     a.hear(own(a), descriptor(RAW, 'c'))
@@ -1435,7 +1435,7 @@ describe('what clients are shown', () => {
     expect(a.peers.statusOf('ws://never-heard-of:1')).toBeUndefined()
   })
 
-  it('hides whom failure detection gave up', async () => {
+  it('hides peers that failure detection has declared failed', async () => {
     const { node } = world()
     const a = await node(9001)
     a.hear(own(a), descriptor('ws://b:1', 'c'), descriptor('ws://d:1', 'c'))
@@ -1447,7 +1447,7 @@ describe('what clients are shown', () => {
     ])
   })
 
-  it('maps the cluster with the own node in it, even before it is announced', async () => {
+  it('includes the local node in the cluster map, even before it is announced', async () => {
     const { node } = world()
     const a = await node(9001)
     a.clients = 2

@@ -20,7 +20,7 @@ function table(listed: ReadonlySet<string> = new Set()) {
 }
 
 describe('the peer status table', () => {
-  it('keeps the moment a peer was first found disconnected, and what was last known of it', async () => {
+  it('keeps the time at which a peer was first found disconnected, and its last known status', async () => {
     const { env, statuses } = table()
     statuses.set(status('a', { funs: ['f'], locs: ['cpu'], active_clients: 4, instance_id: 'i' }))
     await env.advance(1000)
@@ -40,7 +40,7 @@ describe('the peer status table', () => {
     expect(found && statuses.ageSeconds(found)).toBe(1)
   })
 
-  it('counts ages from reception, whatever clock the sender has', async () => {
+  it("measures ages from the time of receipt, regardless of the sender's clock", async () => {
     const { env, statuses } = table()
     const { status: heard } = statuses.set(status('a', { timestamp: 5 }))
     env.shiftWall(-600)
@@ -49,7 +49,7 @@ describe('the peer status table', () => {
     expect(statuses.ageSeconds(heard)).toBe(1.5)
   })
 
-  it('notices another process only when both are known', () => {
+  it('detects a restart only when both the old and the new process id are known', () => {
     const { statuses } = table(new Set(['a']))
     expect(statuses.set(status('a')).restarted).toBe(false)
     expect(statuses.set(status('a', { instance_id: 'i1' })).restarted).toBe(false)
@@ -58,7 +58,7 @@ describe('the peer status table', () => {
     expect(statuses.snapshot().restarts_total).toBe(1)
   })
 
-  it('keeps few of those who are neither linked nor in the directory, the latest, and all others', () => {
+  it('keeps only the latest few peers that are neither linked nor in the directory, and keeps all others', () => {
     const listed = new Set(['kept'])
     const { statuses } = table(listed)
     statuses.set(status('kept'))
@@ -73,7 +73,7 @@ describe('the peer status table', () => {
     expect(statuses.get('kept')).toBeDefined()
   })
 
-  it('keeps of a status what the protocol knows, in bounded number', () => {
+  it('stores only the status fields that the protocol defines, and limits the number of names', () => {
     const { statuses } = table()
     const { status: heard } = statuses.set(
       status('a', {

@@ -4,8 +4,8 @@ import { nextHeaders, originHeaders } from './headers.ts'
 
 const at = (nodeId: string, hopsMax = 5) => ({ nodeId, clusterId: `of-${nodeId[0]}`, hopsMax })
 
-describe('headers of a message on its way', () => {
-  it('end at the third node with a budget of 1', () => {
+describe('the routing headers of a message in transit', () => {
+  it('stop the message at the third node with a hop budget of 1', () => {
     const inbound = { ...originHeaders(at('a1'), 'c'), routing_path: ['a1', 'a2'], hop_budget: 1 }
     expect(nextHeaders(at('a3'), inbound)).toBe('hop_budget')
   })
@@ -14,14 +14,14 @@ describe('headers of a message on its way', () => {
     expect(nextHeaders(at('a1'), originHeaders(at('a1'), 'c'))).toBe('loop')
   })
 
-  it('keep the smaller budget, and without one the limit of the node', () => {
+  it("keep the smaller hop budget, and use the node's limit if there is none", () => {
     expect(nextHeaders(at('b1', 2), originHeaders(at('a1'), 'c'))).toMatchObject({ hop_budget: 2 })
     expect(
       nextHeaders(at('b1', 3), { ...originHeaders(at('a1'), 'c'), hop_budget: null }),
     ).toMatchObject({ hop_budget: 3 })
   })
 
-  it('adds this node and, once, its cluster', () => {
+  it('record each node, and each cluster only once', () => {
     const second = nextHeaders(at('a2'), originHeaders(at('a1'), 'c'))
     expect(second).toMatchObject({ routing_path: ['a1', 'a2'], federation_path: ['of-a'] })
     expect(nextHeaders(at('b1'), second as never)).toMatchObject({
@@ -30,7 +30,7 @@ describe('headers of a message on its way', () => {
     })
   })
 
-  it('no journey is longer than the smallest budget on it, and none visits a node twice', () => {
+  it('keep every route within the smallest hop budget on it, and never let it visit a node twice', () => {
     fc.assert(
       fc.property(
         fc.array(

@@ -95,8 +95,8 @@ function messageOf(
 const message = { id: 'm', topic: 't', type: 'queue', payload: new RawJson('{"a":1.0}') } as const
 const to = (node: string) => ({ metadata: new RawJson(`{"target_node":"${node}"}`) })
 
-describe('a message of a system', () => {
-  it('goes over the link to its node, and names it', () => {
+describe('an outgoing system message', () => {
+  it('is sent over the link to its target, with the target in its headers', () => {
     const { router, sent } = setUp()
     expect(router.send({ ...message, metadata: ',"acknowledges":true' }, { node: NEAR })).toBe(NEAR)
     expect(router.send(message, { cluster: 'away' })).toBe(FAR)
@@ -108,13 +108,13 @@ describe('a message of a system', () => {
     ])
   })
 
-  it('reaches a node whose URL settings spell in another way', () => {
+  it('reaches a node whose URL is spelled differently in the settings', () => {
     const { receive, router } = setUp()
     expect(router.send(message, { node: 'ws://NEAR:1/' })).toBe(NEAR)
     expect(receive({}, to('WS://localhost:1/'))).toBe(true)
   })
 
-  it('takes a way around where there is no link: first the one given, and none by a node that would take it for its own', () => {
+  it('is relayed if there is no direct link, preferably by the given node, and never by one that would treat it as its own', () => {
     const { linked, router } = setUp()
     expect(router.send(message, { node: UNLINKED }, PYTHON)).toBe(PYTHON)
     expect(router.send(message, { node: UNLINKED })).toBe(NEAR)
@@ -124,7 +124,7 @@ describe('a message of a system', () => {
     expect(router.send({ ...message, type: 'cache' }, { node: UNLINKED })).toBe(PYTHON)
   })
 
-  it('that can not leave is counted and logged with the reason', () => {
+  it('that cannot be sent is counted and logged with the reason', () => {
     const { lines, linked, router } = setUp()
     linked.delete(FAR)
     for (const node of [SELF, FAR]) router.send(message, { node })
@@ -145,8 +145,8 @@ describe('a message of a system', () => {
   })
 })
 
-describe('a message that comes in', () => {
-  it('is for this node where it names it, or any of its cluster', () => {
+describe('an incoming message', () => {
+  it('is handled locally if it targets this node or any node of its cluster', () => {
     const { receive, sent } = setUp()
     expect([receive({}), receive({}, { target_cluster: 'home' }), receive({}, to(SELF))]).toEqual([
       true,
@@ -156,7 +156,7 @@ describe('a message that comes in', () => {
     expect(sent).toEqual([])
   })
 
-  it('is passed on to the node or cluster it names, and only its headers are printed anew', () => {
+  it('is forwarded to its target node or cluster, and only its headers are re-encoded', () => {
     const { receive, sent } = setUp()
     expect([receive({}, to(FAR)), receive({}, { target_cluster: 'away' })]).toEqual([false, false])
     expect(sent.map((one) => one.to)).toEqual([FAR, FAR])
@@ -164,7 +164,7 @@ describe('a message that comes in', () => {
     expect(sent[0]?.message.headers).toMatchObject({ routing_path: [NEAR, SELF], ...to(FAR) })
   })
 
-  it('is passed on to the node that only its payload names, as those of Python nodes do', () => {
+  it('is forwarded to a target named only in its payload, as in messages from Python nodes', () => {
     const { receive, sent } = setUp()
     const cache = { message_type: 'cache' } as const
     receive({
@@ -193,7 +193,7 @@ describe('a message that comes in', () => {
     ).toBe(true)
   })
 
-  it('ends where it was before, where it has no hops left, and where no way leads on', () => {
+  it('is dropped if it loops, has no hops left, or has no route', () => {
     const { linked, outOfHops, receive, router, sent } = setUp()
     expect(receive({}, { routing_path: [SELF, NEAR] })).toBe(false)
     receive({}, { ...to(FAR), routing_path: [FAR, NEAR] })
@@ -208,7 +208,7 @@ describe('a message that comes in', () => {
     expect(outOfHops).toEqual(['away'])
   })
 
-  it('that can not be read, or says something else than it may, is counted, and logged once a minute for each sender', () => {
+  it('that is unreadable or of an unexpected kind is counted, and logged once a minute per sender', () => {
     const { lines, router } = setUp()
     const read = (text: string) =>
       router.read(messageOf({ payload: new RawJson(text) }), queuePayloads)
@@ -224,7 +224,7 @@ describe('a message that comes in', () => {
     expect(lines).toEqual([expect.stringContaining(`ignored a message of ${NEAR}`)])
   })
 
-  it('can be left to another node, which it names from then on beside all else that it says', () => {
+  it('can be handed to another node, which replaces its target and keeps its other metadata', () => {
     const { router, sent } = setUp()
     const traced = messageOf(
       {},

@@ -95,7 +95,7 @@ describe('functions that two nodes have in common', () => {
     )
   })
 
-  it('take a few bytes together', () => {
+  it('take only a few bytes in total', () => {
     const many = Array.from({ length: 50 }, (_, i) => ({
       name: `orders.number-${i}`,
       words: 'What it does, in a few words.',
@@ -110,7 +110,7 @@ describe('functions that two nodes have in common', () => {
     expect(short.length).toBeLessThan(700)
   })
 
-  it('are asked for in full when the record they refer to is not here in that state', () => {
+  it('are requested in full if the receiver lacks that version of the record they refer to', () => {
     const model = modelOf(recordOf('own', [{ name: 'a', words: '', version: 1 }]))
     const state = shortened(recordOf('theirs', [{ name: 'a', words: '', version: 1 }]), model)
     expect(restored(state, model.stamp, () => model)?.entries).toHaveLength(1)
@@ -121,7 +121,7 @@ describe('functions that two nodes have in common', () => {
     expect(restored(beyond, model.stamp, () => model)).toBeUndefined()
   })
 
-  it('spread through a fabric in short records, also to a node that joins later', async () => {
+  it('spread through a fabric as shortened records, including to a node that joins later', async () => {
     const net = fabric()
     const names = Array.from({ length: 40 }, (_, i) => `orders.number-${i}`)
     const first = net.add('first', { printed: true })
@@ -148,7 +148,7 @@ describe('functions that two nodes have in common', () => {
     expect(bytes).toBeLessThan((9 * 8 * 40 * 300) / 2)
   })
 
-  it('are sent in full to an older node, and wanted again from one whose record has changed', async () => {
+  it('are sent in full to an older node, and requested again from a node whose record has changed', async () => {
     const net = fabric()
     const node = net.add('node')
     const other = net.add('other')

@@ -23,7 +23,7 @@ function digestOf(list: readonly OwnerStamp[], digester = new Digester()) {
 const bucketOf = (nodeId: string) => new Digester().bucketOf(nodeId)
 
 describe('digests', () => {
-  it('agree whatever the order and the beats', () => {
+  it('are equal regardless of record order and heartbeats', () => {
     fc.assert(
       fc.property(stamps, (list) => {
         const shuffled = list.toReversed().map((stamp) => ({ ...stamp, beat: stamp.beat + 1 }))
@@ -51,7 +51,7 @@ describe('digests', () => {
     )
   })
 
-  it('follow a catalog that changes, as if each were the first', () => {
+  it('track a changing catalog with the same result as computing them from scratch', () => {
     const digester = new Digester()
     fc.assert(
       fc.property(stamps, fc.nat({ max: 3 }), (list, gone) => {

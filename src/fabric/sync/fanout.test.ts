@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { chooseTargets, fanoutOf, linkRanks } from './fanout.ts'
 
-describe('the choice of who gets news', () => {
+describe('the choice of peers for an update', () => {
   it.each([
     [0, 3],
     [1, 3],
@@ -11,11 +11,11 @@ describe('the choice of who gets news', () => {
     [100, 6],
     [300, 7],
     [1000, 8],
-  ])('takes, among %i nodes, %i', (nodes, targets) => {
+  ])('in a fabric of %i nodes picks %i', (nodes, targets) => {
     expect(fanoutOf(nodes)).toBe(targets)
   })
 
-  it('leaves out nobody while there are few', () => {
+  it('picks every peer while there are only a few', () => {
     expect(chooseTargets(['a', 'b'], 3, () => 'c', linkRanks('x', 0))).toEqual(['a', 'b'])
   })
 
@@ -34,7 +34,7 @@ describe('the choice of who gets news', () => {
     }
   })
 
-  it('is mutual for most, and another one soon after', () => {
+  it('is mutual for most peers, and changes soon afterwards', () => {
     const ids = Array.from({ length: 300 }, (_, i) => `ws://10.0.0.${i}:9000`)
     const steps = [1, 2, 3, 5, 8, 13, 21, 34, 55, 89]
     const peersOf = (at: number) =>

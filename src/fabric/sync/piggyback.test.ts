@@ -48,8 +48,8 @@ async function atRest() {
   return { net, state, agesMs }
 }
 
-describe('beats and comparisons', () => {
-  it('go along with other frames, and reach every node', async () => {
+describe('heartbeats and digest comparisons', () => {
+  it('are piggybacked on other frames, and reach every node', async () => {
     const { agesMs, net, state } = await atRest()
     const seenMs: number[] = []
     for (let second = 0; second < 90; second++) {
@@ -65,7 +65,7 @@ describe('beats and comparisons', () => {
     expect(state.alone).toBeLessThan(state.along / 2)
   })
 
-  it('go by themselves where nothing else is sent', async () => {
+  it('are sent separately when there is no other traffic', async () => {
     const { agesMs, net, state } = await atRest()
     state.isTalking = false
     await net.time.advance(4 * BEAT_MS)

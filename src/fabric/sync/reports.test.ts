@@ -11,8 +11,8 @@ function nodes(count: number) {
   return { net, members: net.members as [Member, ...Member[]] }
 }
 
-describe('what a node reports of itself', () => {
-  it('reaches every node with its beat, by way of others, and the time of it', async () => {
+describe("a node's self-report", () => {
+  it('is relayed to every node with its heartbeat, together with its age', async () => {
     const { members, net } = nodes(4)
     for (const [a, b] of ['01', '12', '23']) net.bus.link(`n${a}`, `n${b}`)
     await net.time.advance(5_000)
@@ -36,7 +36,7 @@ describe('what a node reports of itself', () => {
     }
   })
 
-  it('comes with the record where that is new, and ends with its process', async () => {
+  it('arrives with a new record, and is dropped when its process is replaced', async () => {
     const { members, net } = nodes(2)
     const [owner, other] = members as [Member, Member]
     owner.catalog.local.renew(QUIET)
@@ -61,7 +61,7 @@ describe('what a node reports of itself', () => {
     expect(other.catalog.reportOf('n0')).toBeUndefined()
   })
 
-  it('is taken from a second node where the first one passed on the beat without it', async () => {
+  it('is taken from a second node if the first one relayed the heartbeat without it', async () => {
     const { members, net } = nodes(2)
     mesh(net)
     await net.time.advance(2_000)

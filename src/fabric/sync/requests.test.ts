@@ -17,7 +17,7 @@ function setup(refuses: readonly string[] = []) {
 }
 
 describe('requests for a record', () => {
-  it('are one at a time', () => {
+  it('are sent one at a time', () => {
     const { requests, wanted } = setup()
     expect([wanted('a', 2), wanted('b', 2), wanted('a', 2)]).toEqual([true, false, false])
     requests.arrived('o', 'a', 1, 2)
@@ -25,7 +25,7 @@ describe('requests for a record', () => {
     expect(wanted('b', 3)).toBe(true)
   })
 
-  it('go on to those who announced more meanwhile', () => {
+  it('continue with peers that announced a newer version in the meantime', () => {
     const { asked, requests, wanted } = setup()
     wanted('a', 2)
     wanted('b', 2)
@@ -36,7 +36,7 @@ describe('requests for a record', () => {
     expect(requests.size).toBe(0)
   })
 
-  it('pass over who does not answer, refuses or is gone', async () => {
+  it('skip a peer that does not answer, refuses or has disconnected', async () => {
     const { env, asked, requests, wanted } = setup(['b'])
     for (const peer of ['a', 'b', 'c', 'd', 'e']) wanted(peer, 2)
     await env.advance(REQUEST_TIMEOUT_MS)
@@ -48,7 +48,7 @@ describe('requests for a record', () => {
     expect([requests.size, requests.timeouts]).toEqual([0, 1])
   })
 
-  it('get more time as pieces come', async () => {
+  it('get more time as pieces arrive', async () => {
     const { env, requests, wanted } = setup()
     wanted('a', 9)
     for (let version = 1; version < 9; version++) {

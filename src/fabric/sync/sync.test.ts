@@ -26,7 +26,7 @@ import {
 describeSyncAmong(30)
 
 describe('a record', () => {
-  it('of an owner that died vanishes everywhere, and does not come back', async () => {
+  it('disappears everywhere when its owner dies, and does not return', async () => {
     const net = fabric()
     for (let i = 0; i < 12; i++) net.add(`n${i}`)
     mesh(net)
@@ -57,7 +57,7 @@ describe('a record', () => {
     expect(stampCount(late.catalog)).toBe(12)
   })
 
-  it('lives on while its owner does, however the clocks differ', async () => {
+  it('stays alive as long as its owner does, regardless of clock skew', async () => {
     const net = fabric()
     for (let i = 0; i < 6; i++)
       net.add(`n${i}`, { clockOffset: [0, 600, -600, 86_400, -86_400, 0][i] as number })
@@ -69,7 +69,7 @@ describe('a record', () => {
         expect([member.id, id, knows(member, `f.${id}`)]).toEqual([member.id, id, true])
   })
 
-  it('crosses a single link between two groups, and its beats too', async () => {
+  it('crosses a single link between two groups, and so do its heartbeats', async () => {
     const net = fabric()
     for (let i = 0; i < 40; i++) net.add(`n${String(i).padStart(2, '0')}`)
     for (const group of [net.members.slice(0, 20), net.members.slice(20)]) {
@@ -91,7 +91,7 @@ describe('a record', () => {
     }
   })
 
-  it('removed in part reaches those who were cut off meanwhile', async () => {
+  it('with removed entries reaches nodes that were partitioned in the meantime', async () => {
     const net = fabric()
     const [a, b] = [net.add('a'), net.add('b')]
     net.bus.link('a', 'b')
@@ -112,7 +112,7 @@ describe('a record', () => {
     expect(['one', 'two', 'three'].map((name) => knows(b, name))).toEqual([false, true, true])
   })
 
-  it('forged by a liar is refuted by its owner', async () => {
+  it('forged by another node is refuted by its owner', async () => {
     const net = fabric()
     for (let i = 0; i < 10; i++) net.add(`n${i}`)
     mesh(net)
@@ -219,13 +219,13 @@ describe('a record', () => {
     return { asked, snapshot: a.sync.snapshot() }
   }
 
-  it('asked of a peer that does not answer is asked of the next', async () => {
+  it('is requested from the next peer if the first does not answer', async () => {
     const { asked, snapshot } = await askedAfter('does not answer')
     expect(asked).toEqual(['first 5', 'other 2005'])
     expect(snapshot).toMatchObject({ in_flight: 0, request_timeouts: 2 })
   })
 
-  it('that could not be asked for is asked of the next at once', async () => {
+  it('is requested from the next peer immediately if the first request could not be sent', async () => {
     expect((await askedAfter('is gone already')).asked).toEqual(['other 5'])
   })
 })
@@ -257,7 +257,7 @@ describe('rumors', () => {
 })
 
 describe('sync', () => {
-  it('drops what a peer sends beyond its rate, and skips what it can not read', () => {
+  it("drops messages beyond a peer's rate limit, and skips unreadable ones", () => {
     const net = fabric()
     const a = net.add('a')
     a.sync.receiveFrame('b', { payload: { kind: 'gift' } }, '{"payload":{"kind":"gift"}}')
@@ -266,7 +266,7 @@ describe('sync', () => {
     expect(a.sync.snapshot().messages_received.have).toBe(1_999)
   })
 
-  it('says nothing when stopped', async () => {
+  it('sends nothing once it is stopped', async () => {
     const net = fabric()
     const [a] = [net.add('a'), net.add('b')]
     net.bus.link('a', 'b')
@@ -278,7 +278,7 @@ describe('sync', () => {
     expect(a.sync.snapshot().messages_sent).toEqual(sent)
   })
 
-  it('brings all catalogs together whatever is offered, withdrawn, lost and cut off', async () => {
+  it('makes all catalogs converge after any mix of offers, withdrawals, message loss and partitions', async () => {
     const step = fc.oneof(
       fc.record({ kind: fc.constant('offer' as const), node: fc.nat(5), name: fc.nat(3) }),
       fc.record({ kind: fc.constant('withdraw' as const), node: fc.nat(5), name: fc.nat(3) }),

@@ -23,13 +23,13 @@ const actors = (options: Partial<ActorOptions> = {}) =>
 const shown = (token: string, holder?: FoundHolder) =>
   ({ address: '10.0.0.1', authorization: `Bearer ${token}`, holder }) as Credentials
 
-describe('whoever shows', () => {
-  it('monitoring_token is an operator, as in earlier versions, and may do all', () => {
+describe('a caller that presents', () => {
+  it('monitoring_token is an operator, as in earlier versions, and has all permissions', () => {
     const actor = actors().identify(shown('secret'))
     expect([actor.role, actor.permissions.includes('administer')]).toEqual(['operator', true])
   })
 
-  it('an expired token keeps nobody else from its address out, unlike one who guesses', () => {
+  it('an expired token does not lock out others at its address, unlike one that guesses tokens', () => {
     const all = actors()
     const refusal = 'the token of anna has expired'
     for (let i = 0; i < 20; i++)
@@ -58,7 +58,7 @@ describe('after too many wrong tokens from the address of a proxy', () => {
     expect(() => all.identify(shown(`${LONG}0`))).toThrow('too many wrong tokens')
   })
 
-  it('a short one does not become long by spaces, or by a token beside it', async () => {
+  it('a short token does not count as long when it is padded with spaces or sent along with a long one', async () => {
     const ada = { name: 'ada', role: 'admin', isValid: () => true } as const
     const all = blocked({ findHolder: async () => ada })
 
@@ -66,7 +66,7 @@ describe('after too many wrong tokens from the address of a proxy', () => {
     expect(() => all.identify({ ...shown(LONG, ada), apiKey: 'short' })).toThrow('too many wrong')
   })
 
-  it('a session that another process has opened goes on', async () => {
+  it('a session opened by another process remains valid', async () => {
     const records = new Map<string, SharedSession>()
     const sharedSessions = {
       put: records.set.bind(records),

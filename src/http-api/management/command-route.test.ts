@@ -22,14 +22,14 @@ function ask(permission: string, address: string, allowInsecure = false) {
     } as unknown as ManagementRequest))()
 }
 
-describe('orders over plain HTTP', () => {
-  it('change a node only from its own machine, or where a setting allows it', async () => {
+describe('management commands over plain HTTP', () => {
+  it('change a node only from its own host, unless a setting allows more', async () => {
     await expect(ask('operate', '10.0.0.9')).rejects.toMatchObject({ status: 403 })
     expect(await ask('operate', '::ffff:127.0.0.1')).toMatchObject({ permissions: ALL })
     expect(await ask('operate', '10.0.0.9', true)).toMatchObject({ permissions: ALL })
   })
 
-  it('from elsewhere acknowledge, and lead to nothing that changes a node', async () => {
+  it('from other hosts can acknowledge, but get no permission to change a node', async () => {
     expect(await ask('acknowledge', '10.0.0.9')).toMatchObject({ permissions: ['acknowledge'] })
   })
 })

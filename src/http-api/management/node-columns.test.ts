@@ -25,7 +25,7 @@ const row = (id: string, calls: number): NodeRow => ({
 })
 
 describe('the list of nodes as columns', () => {
-  it('is what the rows say, whatever was written before', () => {
+  it('matches the rows, regardless of what was encoded before', () => {
     const write = createNodeColumns()
     const lists = [[], [row('a', 1), row('b"', 2)], [row('a', 1), row('b"', 3)], [row('c', 3)], []]
     for (const rows of lists) {
@@ -36,7 +36,7 @@ describe('the list of nodes as columns', () => {
     }
   })
 
-  it('is written once for all who ask while nothing changes', () => {
+  it('is encoded once for all requests while nothing changes', () => {
     const write = createNodeColumns()
     const rows = [row('a', 1)]
     expect(write(rows)).toBe(write(rows))

@@ -4,8 +4,8 @@ import { createSeriesBook } from './series-book.ts'
 
 const MAX = 4
 
-describe('series of a counter', () => {
-  it('never fall, whichever come and go, and are never too many', () => {
+describe('the series of a counter', () => {
+  it('never decrease as series come and go, and never exceed the limit', () => {
     const step = fc.dictionary(fc.constantFrom(...'abcdefgh', 'other'), fc.nat(9), { maxKeys: 9 })
     fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
@@ -32,7 +32,7 @@ describe('series of a counter', () => {
     )
   })
 
-  it('do not fall when one that is really called "other" goes as the others become too many', () => {
+  it('do not decrease when a series really named "other" disappears just as the limit is exceeded', () => {
     const book = createSeriesBook(MAX, 'other')
     const other = (names: string, value: number) =>
       book
@@ -45,7 +45,7 @@ describe('series of a counter', () => {
     expect(other('abcdef', 1)?.value).toBe(8)
   })
 
-  it('lose nothing of their sum', () => {
+  it('keep their total sum', () => {
     const book = createSeriesBook(MAX, 'other')
     const samples = [...'abcdefgh'].map((name, at) => ({ labels: [name], value: at }))
     const shown = book.bounded('m', samples)

@@ -8,7 +8,7 @@ const points = fc
   .map((list): TimeseriesPoint[] => list.sort(([a], [b]) => a - b))
 
 describe('resolution of a time series', () => {
-  it('gives each bucket one point: the mean, at the time of the last', () => {
+  it('gives each bucket one point, the mean at the time of its last sample', () => {
     expect(
       meanPerBucket(
         [
@@ -25,7 +25,7 @@ describe('resolution of a time series', () => {
     ])
   })
 
-  it('loses no value, whatever the points', () => {
+  it('includes every value, for any points', () => {
     fc.assert(
       fc.property(points, fc.integer({ min: 1, max: 300 }), (list, seconds) => {
         const buckets = Map.groupBy(list, ([time]) => Math.floor(time / seconds))

@@ -13,8 +13,8 @@ const CASES: Readonly<
   },
 }
 
-describe('the doctor on the record of who changes what', () => {
-  it.each(Object.entries(CASES))('judges %s', (_name, { audit, finds }) => {
+describe('the doctor on the audit log', () => {
+  it.each(Object.entries(CASES))('examines %s', (_name, { audit, finds }) => {
     const facts = { audit }
     expect(auditDoctor.facts(facts)).toBeUndefined()
     const nodes = [{ node_id: 'a', ...facts }, { node_id: 'b' }]

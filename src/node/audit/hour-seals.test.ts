@@ -38,8 +38,8 @@ function sealing(times: readonly number[]) {
   return { add, env, sealed, seals, fill: (full: boolean) => (isFull = full) }
 }
 
-describe('the seals of the audit', () => {
-  it('are one for each hour, also after a clock that was wrong, and leave out no record', async () => {
+describe('the seals of the audit log', () => {
+  it('are created once per hour and cover every record, even after the clock was wrong', async () => {
     const { add, env, sealed, seals } = sealing([
       10,
       20,
@@ -61,7 +61,7 @@ describe('the seals of the audit', () => {
     seals.stop()
   })
 
-  it('are made later if the ledger can not be written, and leave no timer behind when the node stops', async () => {
+  it('are retried if the ledger cannot be written, and leave no timer when the node stops', async () => {
     const { add, env, fill, sealed, seals } = sealing([])
     fill(true)
     add(10)

@@ -18,15 +18,15 @@ async function actorOf(caller: Partial<Caller>, by?: string): Promise<unknown> {
   return actors[0]
 }
 
-describe('who changed something', () => {
+describe('the actor of a change', () => {
   const client = { connectionId: '1', remote: '127.0.0.1:7' }
 
-  it('is the name of the credential, whatever the caller calls itself', async () => {
+  it('is the name of the credential, whatever name the caller gives', async () => {
     expect(await actorOf({ ...client, credential: 'ops', identity: 'ops' }, 'ada')).toBe('ops')
     expect(await actorOf({ ...client, identity: 'apac/ops' }, 'ada')).toBe('apac/ops')
   })
 
-  it('is marked where the caller alone says it', async () => {
+  it('is marked as unverified if only the caller supplies the name', async () => {
     expect(await actorOf(client, 'ada')).toBe('ada (name not proved)')
     expect(await actorOf({ ...client, isAdmin: true }, 'ada')).toBe('admin (ada)')
     expect(await actorOf({}, 'ada')).toBe('this node (ada)')
@@ -37,7 +37,7 @@ describe('who changed something', () => {
 it.each([
   ['can be taken back', {}, { action: 'queue.pause', undo: 'resume mails' }],
   ['has nothing to take back where it was so before', { unchanged: true }, { undo: null }],
-])('a change by a function %s', async (_, answer, expected) => {
+])('is recorded for a change by a function, which %s', async (_, answer, expected) => {
   const records: { readonly action?: string }[] = []
   const audit = { record: async (one: object) => void records.push(one) }
   const { run } = recorded(

@@ -45,7 +45,7 @@ function control(
 const message = (id: string, isLast = false): HeldMessage => ({ id, attempt: 1, isLast })
 
 describe('disconnecting a client', () => {
-  it('says before what becomes of its messages and calls, and changes nothing', async () => {
+  it('can be previewed, which describes the effect on its messages and calls and changes nothing', async () => {
     const { clients, log } = control(row([{}, { node_id: 'ws://elm', messages: 2 }], 1), {
       [OWN]: [message('a'), message('b', true)],
     })
@@ -60,7 +60,7 @@ describe('disconnecting a client', () => {
     )
   })
 
-  it('closes the connection first, so that it gets no further message, and counts what went back', async () => {
+  it('closes the connection first, so that it gets no further message, and counts the requeued messages', async () => {
     const { clients, log } = control(row([{}]), { [OWN]: [message('acknowledged'), message('b')] })
     expect(await clients.disconnect('', 'hangs')).toEqual({
       summary:
@@ -70,7 +70,7 @@ describe('disconnecting a client', () => {
     expect(log).toEqual(['disconnected by an operator: hangs', 'acknowledged', 'b'])
   })
 
-  it('is refused for one that has gone', async () => {
+  it('is refused if the client has already disconnected', async () => {
     await expect(control(undefined).clients.disconnect('', null)).rejects.toThrow(
       'the client is not connected any more',
     )

@@ -37,7 +37,7 @@ function clientsOf(
 
 const ALL = { node: null, text: '' }
 
-it('names a client by its consumer if it has not said its program, and lists no nodes', () => {
+it('names a client after its consumer if it has not reported its application, and does not list nodes', () => {
   const consumer = consumerOf('mailer')
   const clients = clientsOf([session('1'), session('2', 'peer', { isPeer: true })], {
     [consumer]: ['1', OWN],
@@ -52,12 +52,12 @@ it('names a client by its consumer if it has not said its program, and lists no 
   expect(clients.list({ node: OWN, text: 'other' }).rows).toEqual([])
 })
 
-it('finds the new connection of a consumer that has hung since before the old one was lost', () => {
+it('finds the new connection of a consumer that has been stuck since before the old one was lost', () => {
   const clients = clientsOf([session('2', 'mailer')], { [consumerOf('mailer')]: ['1', OWN] })
   expect(clients.list(ALL).rows).toMatchObject([{ in_hand: [{ messages: 2 }] }])
 })
 
-it('leaves messages of consumers that are connected elsewhere to the node that lists these', () => {
+it('leaves the messages of a consumer connected elsewhere to the node that lists that consumer', () => {
   const consumer = consumerOf('mailer')
   const clients = clientsOf([session('2', 'mailer')], { [consumer]: ['ws://elm', 'ws://elm'] })
   expect(clients.list(ALL)).toMatchObject({

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { withFunctions } from './blocking-calls.ts'
 
-it('names the functions that ran for as long as the event loop was blocked, the one that ended first before the others', () => {
+it('names the functions that ran for as long as the event loop was blocked, in the order in which they ended', () => {
   const calls = [
     { function: 'patient', at: 900, duration_ms: 200_000 },
     { function: 'waited', at: 1_000.1, duration_ms: 8_100 },

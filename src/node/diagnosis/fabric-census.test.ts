@@ -45,7 +45,7 @@ async function censusOf(nodeId: string, nodes: Readonly<Record<string, Known>>, 
 }
 
 describe('a census of the fabric', () => {
-  it('names the nodes with the name of this one, unless they are gone, or nobody named them', async () => {
+  it("lists the nodes that share this node's name, unless they are down or were not named explicitly", async () => {
     const nodes = {
       a: { name: 'shop' },
       b: { name: 'shop' },
@@ -59,7 +59,7 @@ describe('a census of the fabric', () => {
     expect(await censusOf('e', nodes)).not.toHaveProperty('namesakes')
   })
 
-  it('knows whether a namesake has lived since this node started, or is the one whose place it took', async () => {
+  it('distinguishes a node of the same name that was alive after this one started from the one that it replaced', async () => {
     const name = 'shop'
     const beside = await censusOf('a', { a: { name }, b: { name } }, 5)
     expect(beside.namesakes).toMatchObject({ since: beside.now - 5, answered_at: beside.now })
@@ -67,7 +67,7 @@ describe('a census of the fabric', () => {
     expect(after.namesakes).not.toHaveProperty('answered_at')
   })
 
-  it('has the releases at one node only, since the latest of them came', async () => {
+  it('lists the releases on one node only, with the time since the newest release appeared', async () => {
     const nodes = {
       a: { name: 'a', version: '0.2.0', up: 900 },
       b: { name: 'b', version: '0.3.0', up: 60 },

@@ -56,8 +56,8 @@ function reporting(nodes: number) {
   return { env, sent, signs, stop, beat, find }
 }
 
-describe('what a node reports of itself', () => {
-  it.each([3, 100])('comes every few seconds in a fabric of %i nodes', async (nodes) => {
+describe("a node's self-report", () => {
+  it.each([3, 100])('is sent every few seconds in a fabric of %i nodes', async (nodes) => {
     const { env, sent } = reporting(nodes)
     await env.advance(60_000)
     expect(sent).toHaveLength(
@@ -66,7 +66,7 @@ describe('what a node reports of itself', () => {
     expect(reportedVitals(sent[0]?.report ?? '')).toEqual({ ...VITALS, started_at: undefined })
   })
 
-  it('comes at once when its problems change, though not again and again', async () => {
+  it('is sent immediately when its problems change, subject to a rate limit', async () => {
     const { env, find, sent, signs } = reporting(1_000)
     await env.advance(20_000)
     expect([sent, signs]).toEqual([[], []])
@@ -85,7 +85,7 @@ describe('what a node reports of itself', () => {
     expect(sent).toHaveLength(1 + Math.floor(30_000 / reportPauseMs(1_000)))
   })
 
-  it('says since when, however often it is looked at, and ends with the monitoring', async () => {
+  it('keeps the start time of a problem across checks, and ends when monitoring stops', async () => {
     const { beat, env, find, sent, stop } = reporting(1_000)
     find(suspicion('queue_full', 'orders'))
     beat()
@@ -100,7 +100,7 @@ describe('what a node reports of itself', () => {
   })
 })
 
-describe('what others report', () => {
+describe('the reports of other nodes', () => {
   const QUIET = 'Tg1SA1@pCLUd%7'
   const problem = (code: string, severity = 'warning') =>
     [QUIET, [severity, code, '', 1]] as unknown as SelfReport
@@ -112,7 +112,7 @@ describe('what others report', () => {
     },
   })
 
-  it('is read once, and has the time at which it was true', () => {
+  it('are parsed once, and carry the time of observation', () => {
     const reports: Record<string, SelfReport | undefined> = { a: QUIET, b: undefined }
     const about = { name: 'till' }
     const read = createReportReader(
@@ -126,7 +126,7 @@ describe('what others report', () => {
     expect(read('b')).toBe(about)
   })
 
-  it('says whom to ask: a few with each fault, the worst first', () => {
+  it('select the nodes to query: a few for each fault, the worst first', () => {
     const many = Object.fromEntries(
       Array.from({ length: 20 }, (_, at) => [`m${at}`, problem('clock_skewed')]),
     )

@@ -37,8 +37,8 @@ function createLinks(
   return { dialed, env, links, pinged }
 }
 
-describe('links over which nothing comes', () => {
-  it('are asked for an answer after four seconds, and not before', async () => {
+describe('links without incoming traffic', () => {
+  it('are probed after four seconds, and not before', async () => {
     const { dialed, env, pinged } = createLinks(['quiet', 'talking'], { talking: ['talking'] })
     await env.advance(4_500)
     expect(pinged).toEqual([])
@@ -49,14 +49,14 @@ describe('links over which nothing comes', () => {
     expect(dialed).toEqual([])
   })
 
-  it('are silent without an answer: a further connection shows why, before failure detection has probed the node', async () => {
+  it('count as silent if unanswered, and an extra connection finds the cause before failure detection probes the node', async () => {
     const { dialed, env, links } = createLinks(['cut', 'quiet'], { cut: ['cut'] })
     await env.advance(8_000)
     expect(new Set(dialed)).toEqual(new Set(['cut']))
     expect([links.addressOf('cut'), links.addressOf('quiet')]).toEqual(['unanswered', undefined])
   })
 
-  it('are left to failure detection where several are silent at once', async () => {
+  it('are left to failure detection when several are silent at once', async () => {
     const { dialed, env } = createLinks(['a', 'b'], { cut: ['a', 'b'] })
     await env.advance(30_000)
     expect(dialed).toEqual([])

@@ -24,15 +24,15 @@ function route(
 const best = route({})
 const why = (other: RouteCandidate) => whySkipped(other, best, undefined)
 
-describe('a route that is passed over', () => {
-  it('has a worse score', () => {
+describe('a skipped route', () => {
+  it('is explained by its worse score', () => {
     expect(why(route({ score: 26 }))).toEqual({
       code: 'passed_over',
       text: 'has the score 26; lower is better, and the best has 23',
     })
   })
 
-  it('or has the same score, and loses by the tie-break that is named', () => {
+  it('is explained by the tie-breaker that it lost if it has the same score', () => {
     const text = (other: RouteCandidate) => why(other).text
     expect(text(route({}, { latency_ms: 3, advertiser: 'delta' }))).toBe(
       'has the same score, 23, and loses by latency_ms: 3, the best has 1',
@@ -49,7 +49,7 @@ describe('a route that is passed over', () => {
     expect(why(route({ via_node: 'ws://b' })).code).toBe('tie_break')
   })
 
-  it('or is the best, where another source of ways was asked before', () => {
+  it('is explained by an earlier source of routes if it was the best of its own source', () => {
     expect(whySkipped(best, best, { step: 'link_state', outcome: 'chosen', path: [] }).text).toBe(
       'is the best of the routes announced, and link_state was asked before',
     )

@@ -3,7 +3,7 @@ import { NamespacePolicy, readRules } from '../../authorization/index.ts'
 import { resolveSettings, shownSettings } from '../../settings/index.ts'
 import { changedUntilRestart } from './changed-by-hand.ts'
 
-it('namespace rules are shown as settings, whether a file or an operator gave them', () => {
+it('namespace rules are shown as settings, whether they came from a file or an operator', () => {
   const given = [{ namespace: 'pay', cutover_windows: [{ starts_at: 1 }] }]
   const { settings } = resolveSettings({
     discoveryPolicyRules: given,

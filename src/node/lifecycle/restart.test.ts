@@ -24,7 +24,7 @@ function node() {
   return { drain, env, restart, signal, stops }
 }
 
-it('ends the process when the latest order says so, and not before that', async () => {
+it('ends the process at the deadline of the latest restart request, and not before', async () => {
   const { drain, env, restart, stops } = node()
   restart.begin(60_000)
   await env.advance(1_000)
@@ -38,7 +38,7 @@ it('ends the process when the latest order says so, and not before that', async 
   expect(stops).toHaveLength(1)
 })
 
-it('is over when somebody lets the node take work again', async () => {
+it('cancels the restart when the node is put back into service', async () => {
   const { drain, env, restart, stops } = node()
   restart.begin(30_000)
   await env.advance(2_000)
@@ -50,7 +50,7 @@ it('is over when somebody lets the node take work again', async () => {
   expect(drain.state()).not.toHaveProperty('restarting')
 })
 
-it('leaves a node alone that was stopped meanwhile, and is to stay so', async () => {
+it('does not restart a node that was deliberately stopped in the meantime', async () => {
   const { env, restart, signal, stops } = node()
   restart.begin(30_000)
   await env.advance(2_000)

@@ -32,7 +32,7 @@ describe('an acknowledged alert', () => {
     }
   }
 
-  it('stays so after a restart while its cause lasts, and is active again when the cause returns', async () => {
+  it('stays acknowledged after a restart while its cause lasts, and is active again when the cause returns', async () => {
     const { start } = createNode()
     const first = await start()
     expect(await first.measure(2)).toEqual([WARNING])
@@ -50,7 +50,7 @@ describe('an acknowledged alert', () => {
     expect(await (await start()).measure(2)).toEqual([WARNING])
   })
 
-  it('is active again when it got worse meanwhile, or when its cause was gone for long', async () => {
+  it('is active again if it got worse in the meantime, or if its cause was absent for a long time', async () => {
     const { env, start } = createNode()
     const first = await start()
     await first.measure(2)

@@ -63,14 +63,14 @@ describe('an alert on a rate', () => {
     )
   })
 
-  it('names queues where their messages die', () => {
+  it('names queues if the failures are their dead-lettered messages', () => {
     expect(errors({ rpc: 4, quote: 4, queue: 46 })).toMatchObject({
       facts: { system: 'queue' },
       text: '46 of 50 failures are dead letters of queues',
     })
   })
 
-  it('names the largest part without making it the cause, where it is less than half', () => {
+  it('names the largest contributor without calling it the cause if its share is less than half', () => {
     const shares = [
       { function: 'quote', share: 0.3 },
       { function: 'buy', share: 0.7 },
@@ -81,18 +81,18 @@ describe('an alert on a rate', () => {
     })
   })
 
-  it('names nothing where nothing has failed, or no call has a part in the figure', () => {
+  it('names nothing if nothing has failed, or if calls do not contribute to the metric', () => {
     expect(errors({})).toBeUndefined()
     expect(contributorTo('cpu_usage_percent', measured({ rpc: 9, quote: 9 }))).toBeUndefined()
   })
 
-  it('names the function that takes most time', () => {
+  it('names the function that takes the most time', () => {
     expect(contributorTo('avg_latency_ms', measured({}))?.text).toBe(
       "'resize' takes 1235 ms a call, and 87 % of the time of all",
     )
   })
 
-  it('says when a call last was slow, where no function takes most time', () => {
+  it('gives the time of the last slow call if no single function dominates', () => {
     expect(contributorTo('avg_latency_ms', measured({ share: 0.3 }))).toEqual({
       facts: { last_at: NOW - 7 },
     })

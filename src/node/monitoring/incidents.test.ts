@@ -4,7 +4,7 @@ import { createMemoryData, openMemoryStorage } from '../../storage/index.ts'
 import { ALERT_PRESETS, Alerts, Notifier } from '../../telemetry/index.ts'
 import { keepIncidents } from './incidents.ts'
 
-it('an incident is resolved after a restart if its cause ended meanwhile, and once', async () => {
+it('an incident is resolved exactly once after a restart if its cause ended in the meantime', async () => {
   const env = createVirtualEnv({ seed: 1 })
   const data = createMemoryData()
   const actions: string[] = []

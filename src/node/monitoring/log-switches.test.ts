@@ -27,8 +27,8 @@ function changeable() {
   return { act, env, state, switches }
 }
 
-describe('a change of the log for a time', () => {
-  it('ends by itself, after ten minutes unless another time is given', async () => {
+describe('a temporary change of log settings', () => {
+  it('expires after ten minutes unless another duration is given', async () => {
     const { act, env, state, switches } = changeable()
     const done = await act('log')
     expect(done).toMatchObject({
@@ -45,7 +45,7 @@ describe('a change of the log for a time', () => {
     expect(state()).toEqual(['WARNING', 'goodbye'])
   })
 
-  it('can be ended before, once', async () => {
+  it('can be ended early, but only once', async () => {
     const { act, env, state } = changeable()
     await act('log', { level: 'TRACE' })
     expect(await act('restore-log')).toMatchObject({
@@ -57,7 +57,7 @@ describe('a change of the log for a time', () => {
     expect(state()).toEqual(['WARNING', 'goodbye'])
   })
 
-  it('keeps the state from before the first one when a second follows', async () => {
+  it('restores the state from before the first change when a second one follows', async () => {
     const { act, env, state } = changeable()
     await act('log', { level: 'DEBUG', scopes: ['fabric.sync'] })
     await env.advance(9 * MINUTE_MS)
@@ -68,7 +68,7 @@ describe('a change of the log for a time', () => {
     expect(state()).toEqual(['WARNING', 'goodbye'])
   })
 
-  it('leaves alone at its end what was meanwhile changed for good', async () => {
+  it('does not revert settings that were changed permanently in the meantime', async () => {
     const { act, env, state, switches } = changeable()
     await act('log', { level: 'DEBUG', scopes: ['fabric.sync'] })
     switches.change({ level: 'INFO' })

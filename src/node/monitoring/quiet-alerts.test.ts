@@ -25,7 +25,7 @@ function createNode() {
   return { env, alerts, silenced, sent, quiet, raise }
 }
 
-it('an alert of planned work notifies nobody, and does so when the silence ends before it', async () => {
+it('an alert about planned work sends no notification, unless it outlasts the silence', async () => {
   const { alerts, env, raise, sent, silenced } = createNode()
   silenced.add('a')
   const over = raise('a')
@@ -42,7 +42,7 @@ it('an alert of planned work notifies nobody, and does so when the silence ends 
   expect(sent).toEqual(['resolved a', 'fired a', 'resolved a'])
 })
 
-it('an alert of other things comes a few seconds later meanwhile', async () => {
+it('an unrelated alert is delayed by a few seconds during a silence', async () => {
   const { env, raise, sent, silenced } = createNode()
   silenced.add('a')
   raise('b')
@@ -52,7 +52,7 @@ it('an alert of other things comes a few seconds later meanwhile', async () => {
   expect(sent).toEqual(['fired b'])
 })
 
-it('nobody else is called about an alert that is silenced later', async () => {
+it('an alert that is silenced after it fired is not escalated further', async () => {
   const { env, quiet, raise, sent, silenced } = createNode()
   raise('a')
   await env.advance(1_000)

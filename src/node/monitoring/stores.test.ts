@@ -143,8 +143,8 @@ const NOBODY = {
   isAdmin: false,
 }
 
-describe('what telemetry remembers', () => {
-  it('stays within its bounds through ten idle minutes and ten under load, and so does memory', async () => {
+describe('stored telemetry', () => {
+  it('stays within its limits through ten idle minutes and ten minutes under load, and so does memory', async () => {
     const { env, telemetry, work } = setup()
     const stores = () => telemetryStores(telemetry)
     const beyond = () =>

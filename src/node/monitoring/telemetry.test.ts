@@ -29,7 +29,7 @@ const NOBODY = {
 }
 
 describe('links to peers of other clusters', () => {
-  it('are judged by the policy on their cluster and node', () => {
+  it('are checked against the policy by cluster and node', () => {
     const asked: string[] = []
     const { telemetry } = telemetryBesidePeers((cluster, id) => asked.push(`${cluster} ${id}`))
     telemetry.start()
@@ -57,7 +57,7 @@ describe('decisions of the federation policy', () => {
 })
 
 describe('the latency of a node', () => {
-  it('leaves out consumers that wait for a message, here and on other nodes', () => {
+  it('excludes consumers that are waiting for a message, locally and on other nodes', () => {
     const { meters, telemetry } = telemetryBesidePeers()
     telemetry.start()
     const answered = (fun: string, ms: number, error?: Error) => {

@@ -28,7 +28,7 @@ function scene() {
 }
 
 describe('a peer', () => {
-  it('that vanished is an alert until the moment in which it is back', async () => {
+  it('that vanishes raises an alert, which is resolved as soon as the peer is back', async () => {
     const { alerts, becomes, env } = scene()
     becomes('failed')
     await env.advance(15_000)
@@ -46,7 +46,7 @@ describe('a peer', () => {
     expect(alerts.history()).toMatchObject([{ node_id: PEER, state: 'resolved' }])
   })
 
-  it('that says goodbye, or is started again at once, is none', async () => {
+  it('that says goodbye or restarts immediately raises no alert', async () => {
     const { alerts, becomes, env } = scene()
     becomes('left')
     await env.advance(60_000)

@@ -36,19 +36,22 @@ const CASES: Readonly<Record<string, Case>> = {
   },
 }
 
-describe('the doctor on machines', () => {
-  it.each(Object.entries(CASES))('judges %s once, whoever reports it', (_name, given) => {
-    const { finds, reloadFailure = null, second } = given
-    const processes = [{ number: 2, url: 'ws://oak:7402', failuresInRow: 0, ...second }]
-    const view = { sharedUrl: 'ws://oak:7400', report: { processes, reloadFailure } }
-    const facts = machineFacts(view as unknown as MachineView)
-    const nodes = [{ node_id: 'a', ...facts }, { node_id: 'b', ...facts }, { node_id: 'alone' }]
+describe('the doctor on multi-process hosts', () => {
+  it.each(Object.entries(CASES))(
+    'reports %s once, regardless of which process sees it',
+    (_name, given) => {
+      const { finds, reloadFailure = null, second } = given
+      const processes = [{ number: 2, url: 'ws://oak:7402', failuresInRow: 0, ...second }]
+      const view = { sharedUrl: 'ws://oak:7400', report: { processes, reloadFailure } }
+      const facts = machineFacts(view as unknown as MachineView)
+      const nodes = [{ node_id: 'a', ...facts }, { node_id: 'b', ...facts }, { node_id: 'alone' }]
 
-    const findings = machineDoctor.examine({ nodes } as unknown as Examination)
+      const findings = machineDoctor.examine({ nodes } as unknown as Examination)
 
-    expect(machineDoctor.facts(facts)).toBeUndefined()
-    expect(findings.map(({ code, severity, subject }) => `${severity} ${code} ${subject}`)).toEqual(
-      finds,
-    )
-  })
+      expect(machineDoctor.facts(facts)).toBeUndefined()
+      expect(
+        findings.map(({ code, severity, subject }) => `${severity} ${code} ${subject}`),
+      ).toEqual(finds)
+    },
+  )
 })

@@ -17,7 +17,7 @@ function of(number: number, input: SettingsInput, running: number[] = []) {
 }
 
 describe('the settings of a process', () => {
-  it('leave name, storage and DNS gateway to the first, and give the others their own', () => {
+  it('give the name, storage and DNS gateway to the first process, and separate values to the others', () => {
     const dataDir = join('/', 'state')
     const input: SettingsInput = {
       name: 'oak',
@@ -36,7 +36,7 @@ describe('the settings of a process', () => {
   })
 
   it.each(['coordinationMembers', 'raftMembers'] as const)(
-    'have %s only where it lists the process',
+    'include %s only if that list contains the process',
     (list) => {
       const members = ['ws://127.0.0.1:7401', 'ws://127.0.0.1:7403', 'ws://10.0.0.2:7402']
 
@@ -46,14 +46,14 @@ describe('the settings of a process', () => {
     },
   )
 
-  it('dial other machines and the other processes, but not the shared port', () => {
+  it('list other hosts and the other processes as peers, but not the shared port', () => {
     const peers = ['ws://127.0.0.1:7400', 'ws://10.0.0.2:7400']
 
     expect(of(2, { peers }).settings.peers).toEqual(['ws://10.0.0.2:7400', 'ws://127.0.0.1:7401'])
     expect(of(1, { host: '0.0.0.0' }, [3]).settings.peers).toEqual(['ws://127.0.0.1:7403'])
   })
 
-  it('share every listener, and add an own one where it is advertised', () => {
+  it('share every listener, and add a per-process listener for each advertised one', () => {
     const { settings, sharedUrls } = of(2, {
       host: '0.0.0.0',
       listen: ['wss://0.0.0.0:9443', 'tcp://127.0.0.1:9001'],
@@ -77,10 +77,10 @@ describe('the settings of a process', () => {
   })
 })
 
-describe('the ports of a machine', () => {
+describe('the ports of a multi-process host', () => {
   const wanted = { host: '127.0.0.1', port: 7400, monitoringPort: 7480 }
 
-  it('follow the configured ones, and do not change while it runs', async () => {
+  it('follow the configured ports, and do not change while it is running', async () => {
     const portsFor = createPortPlan(silentLog, 3)
 
     expect(await portsFor(wanted)).toEqual(ports)
@@ -93,7 +93,7 @@ describe('the ports of a machine', () => {
     )
   })
 
-  it('are chosen below those that Linux gives to outgoing connections', async () => {
+  it('are chosen below the ephemeral port range of Linux', async () => {
     const wanted = { host: '127.0.0.1', port: null, monitoringPort: null }
 
     const { monitoring, own, shared } = await createPortPlan(silentLog, 2)(wanted)

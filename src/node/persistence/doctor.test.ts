@@ -20,7 +20,7 @@ const CASES: Readonly<
 }
 
 describe('the doctor on storage', () => {
-  it.each(Object.entries(CASES))('judges %s', (_name, { finds, ...storage }) => {
+  it.each(Object.entries(CASES))('examines %s', (_name, { finds, ...storage }) => {
     const nodes = [
       { node_id: 'a', storage: { path: '/state', bytes_max: 1_000, ...storage } },
       { node_id: 'b' },
@@ -32,7 +32,7 @@ describe('the doctor on storage', () => {
   })
 
   it.for([{ finds: ['critical storage_unavailable a: ECONNREFUSED'] }])(
-    'reports a node that can not use its database',
+    'reports a node that cannot use its database',
     ({ finds }) => {
       const outage = { place: 'PostgreSQL at db/mpreg', error: 'ECONNREFUSED' }
       const nodes = [{ node_id: 'a', database_outage: outage }, { node_id: 'b' }]
@@ -43,7 +43,7 @@ describe('the doctor on storage', () => {
     },
   )
 
-  it('knows a disk that others have filled from one that is full of messages', () => {
+  it('distinguishes a disk filled by other files from one that is full of messages', () => {
     const examined = (bytes: number, free: number) => {
       const disk = { bytes: 1_000, free_bytes: free, kept_free_bytes: 64 }
       const nodes = [
@@ -63,7 +63,7 @@ describe('the doctor on storage', () => {
     ])
   })
 
-  it('finds a full disk although the file has room inside', () => {
+  it('detects a full disk even if the storage file has free space inside', () => {
     const disk = { bytes: 1_000, free_bytes: 0, kept_free_bytes: 64 }
     const nodes = [{ node_id: 'a', storage: { path: '/state', bytes: 50, bytes_max: 100, disk } }]
     const found = storageDoctor.examine({ nodes } as unknown as Examination<StorageNodeFacts>)
@@ -77,21 +77,21 @@ describe('the doctor on storage', () => {
     return storageDoctor.examine(exam as unknown as Examination<StorageNodeFacts>)[0]
   }
 
-  it('names the room in a drained file, and blames neither consumers nor other files', () => {
+  it('reports the free space in a drained file, and blames neither consumers nor other files', () => {
     expect(findingOn(72e6, 6e6)).toMatchObject({
       summary: expect.stringContaining('fit into the 5.9 MB that are free'),
       remedy: 'Free space on the disk of /state, or move it to a larger one.',
     })
   })
 
-  it('asks for a larger disk if this one is smaller than the reserve', () => {
+  it('recommends a larger disk if the disk is smaller than the reserve', () => {
     expect(findingOn(4e6, 1e5)).toMatchObject({
       summary: expect.stringContaining('rejects new messages'),
       remedy: expect.stringContaining('smaller than what nodes leave free'),
     })
   })
 
-  it('takes a disk that is full, free and full again for a new problem', async () => {
+  it('treats a disk that is full, then free, then full again as a new problem', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const book = new ProblemBook(env)
     const look = (fullSince?: number) => {
@@ -113,7 +113,7 @@ describe('the doctor on storage', () => {
     expect(look(second)).toEqual([second])
   })
 
-  it('reads the facts of nodes that keep nothing, and refuses strange ones', () => {
+  it('accepts the facts of nodes without storage, and refuses malformed facts', () => {
     expect(storageDoctor.facts({})).toBeUndefined()
     expect(
       storageDoctor.facts({ storage: { path: '/state', bytes: 1, bytes_max: 2 } }),

@@ -5,7 +5,7 @@ import { createMemoryData, openMemoryStorage } from '../../storage/index.ts'
 import type { FabricHost, SystemHost } from '../../systems/contract/index.ts'
 import { createPersistence } from './running-persistence.ts'
 
-it('what a node knows of others is stored fresh, also after quiet hours and at its end', async () => {
+it('the stored catalog of a node stays fresh, even after idle hours and at shutdown', async () => {
   const env = createVirtualEnv({ seed: 1 })
   const storage = openMemoryStorage(createMemoryData())
   const persistence = createPersistence({

@@ -20,8 +20,8 @@ function sample() {
   return { offers, entry, pass }
 }
 
-describe('offers of clusters that are not allowed', () => {
-  it('are remembered by cluster, until taken back or not heard of any more', () => {
+describe('offers from clusters that are not allowed', () => {
+  it('are remembered per cluster until they are withdrawn or expire', () => {
     const { entry, offers, pass } = sample()
     const clusters = () => offers.of('functions', 'price').map(({ cluster_id }) => cluster_id)
     offers.note('functions', entry('price', 'beta'))
@@ -34,7 +34,7 @@ describe('offers of clusters that are not allowed', () => {
     expect(clusters()).toEqual([])
   })
 
-  it('are bounded: the name heard of longest ago is forgotten', () => {
+  it('are bounded by evicting the least recently announced name', () => {
     const { entry, offers } = sample()
     for (let i = 0; i <= 10_000; i++) offers.note('functions', entry(`f${i}`, 'beta'))
     expect(offers.of('functions', 'f0')).toEqual([])

@@ -120,8 +120,8 @@ const brief = (problems: readonly Problem[]) =>
     [code, ...consequences.map((one) => one.code)].join(' > '),
   )
 
-describe('the problems that a node knows', () => {
-  it('are those that any node sees, below their cause, whoever saw that', async () => {
+describe('the problems known to a node', () => {
+  it('include those seen by any node, grouped under their cause even if another node saw it', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const { failed, found, join } = createFabric(env, 'a', 'b', 'c')
     const { problems } = join('a')
@@ -148,7 +148,7 @@ describe('the problems that a node knows', () => {
     expect(env.pendingTimers).toBe(0)
   })
 
-  it('have the ages of now, also where another node said so a while ago', async () => {
+  it('show current ages, even if another node reported them a while ago', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const { found, join } = createFabric(env, 'a', 'b', 'c')
     const { problems } = join('a')
@@ -163,7 +163,7 @@ describe('the problems that a node knows', () => {
     await problems.stop()
   })
 
-  it('have the alerts about them, also while these look back on a cause that is over', async () => {
+  it('own the alerts that they cause, but only while the cause lasts', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const { found, join } = createFabric(env, 'a')
     const { problems } = join('a')
@@ -180,7 +180,7 @@ describe('the problems that a node knows', () => {
     await problems.stop()
   })
 
-  it('end in the moment in which somebody has mended them', async () => {
+  it('end as soon as they are fixed', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const { changed, found, join } = createFabric(env, 'a')
     const { problems } = join('a')
@@ -196,7 +196,7 @@ describe('the problems that a node knows', () => {
     expect(changed.size).toBe(0)
   })
 
-  it('are those of now when somebody asks', async () => {
+  it('are brought up to date on request', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const { found, join } = createFabric(env, 'a')
     const { problems } = join('a')
@@ -210,7 +210,7 @@ describe('the problems that a node knows', () => {
     await problems.stop()
   })
 
-  it('are not known before all nodes have said what they suspect', async () => {
+  it('are incomplete until all nodes have reported their findings', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const { failed, join } = createFabric(env, 'a', 'b', 'c')
     const { problems } = join('a')
@@ -227,7 +227,7 @@ describe('the problems that a node knows', () => {
     await later.stop()
   })
 
-  it('include what a node said of itself shortly before its end', async () => {
+  it('include what a node reported about itself shortly before it stopped', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const { failed, found, join } = createFabric(env, 'a', 'b')
     const { problems } = join('a')
@@ -248,7 +248,7 @@ describe('the problems that a node knows', () => {
     await problems.stop()
   })
 
-  it('are not what others still believe of a node that is there', async () => {
+  it('exclude outdated reports that a live node has vanished', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const { found, join } = createFabric(env, 'a', 'b', 'c')
     const { problems } = join('a')
@@ -263,7 +263,7 @@ describe('the problems that a node knows', () => {
     await problems.stop()
   })
 
-  it('are acknowledged for everybody, at whichever node that is done', async () => {
+  it('are acknowledged on all nodes, whichever node receives the acknowledgement', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const ids = ['a', 'b', 'c']
     const { found, join } = createFabric(env, ...ids)
@@ -372,8 +372,8 @@ describe('the problems that a node knows', () => {
   })
 })
 
-describe('what a node says of its problems', () => {
-  it('is said once to who knows it', () => {
+describe('the problem report of a node', () => {
+  it('is not repeated to a caller that already has it', () => {
     const env = createVirtualEnv({ seed: 1 })
     const { run } = problemsFunction({
       clock: env.clock,
@@ -389,7 +389,7 @@ describe('what a node says of its problems', () => {
     expect(ask(state)).toEqual({ state, observed_at: env.clock.wall() })
   })
 
-  it('has the figures of now, though not at each question', async () => {
+  it('is refreshed with current figures, but not on every request', async () => {
     const env = createVirtualEnv({ seed: 1 })
     let messages = 12
     const { run } = problemsFunction({
@@ -409,7 +409,7 @@ describe('what a node says of its problems', () => {
     expect(ask(state).suspicions).toMatchObject([{ summary: '98 messages wait.' }])
   })
 
-  it('is news when a fault is over and only explains others', async () => {
+  it('changes when a fault is over and is kept only to explain others', async () => {
     const env = createVirtualEnv({ seed: 1 })
     let minor = false
     const { run } = problemsFunction({
@@ -427,7 +427,7 @@ describe('what a node says of its problems', () => {
     expect(ask(state).suspicions).toMatchObject([{ minor: true }])
   })
 
-  it('does not make a stall the cause of something where nobody says when it was', () => {
+  it('does not treat a stall as a cause unless it says when the stall happened', () => {
     const read = (more: object) =>
       readProblemsAnswer(
         {
@@ -441,7 +441,7 @@ describe('what a node says of its problems', () => {
     expect(read({ acted: [{ from: -9, until: -7 }] })).toMatchObject([{ causes: ['peer:b'] }])
   })
 
-  it('has times of the clock of who reads it, and no commands but those of mpreg', () => {
+  it("has its times converted to the reader's clock, and may suggest only known commands", () => {
     const said = (more: object) => ({
       state: 'x',
       observed_at: 1_000,

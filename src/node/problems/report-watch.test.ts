@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import type { SelfReport } from '../../wire/index.ts'
 import { watchReports } from './report-watch.ts'
 
-it('notices that a neighbour reports another problem, and not that its load changes', () => {
+it('notices when a neighbour reports a different problem, but not when only its load changes', () => {
   let report: SelfReport = 'load 1'
   const hasNews = watchReports({ reportOf: () => ({ report }) as never }, () => ['b'])
   expect(hasNews()).toBe(false)

@@ -3,7 +3,7 @@ import { supervisorOf } from './supervisor.ts'
 
 const OWN = { pid: 700, ppid: 600 }
 
-describe('what starts a process again', () => {
+describe('the detected process supervisor', () => {
   it.each([
     ['systemd', { INVOCATION_ID: 'a', SYSTEMD_EXEC_PID: '700' }, OWN],
     ['systemd', { NOTIFY_SOCKET: '/run/systemd/notify', SYSTEMD_EXEC_PID: '600' }, OWN],
@@ -15,13 +15,13 @@ describe('what starts a process again', () => {
     expect(supervisorOf(null, environment, own)).toBe(name)
   })
 
-  it('is not that of the terminal in which somebody has started it', () => {
+  it('is not inherited from the terminal in which the process was started', () => {
     const inherited = { INVOCATION_ID: 'a', SYSTEMD_EXEC_PID: '55' }
     expect(supervisorOf(null, inherited, OWN)).toBeUndefined()
     expect(supervisorOf(null, { container: 'podman' }, OWN)).toBeUndefined()
   })
 
-  it('is what the setting says', () => {
+  it('can be overridden by the setting', () => {
     expect(supervisorOf(true, {}, OWN)).toBe('its supervisor')
     expect(supervisorOf(false, { pm_id: '0' }, OWN)).toBeUndefined()
   })

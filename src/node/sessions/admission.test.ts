@@ -11,8 +11,8 @@ function admission(securityPolicy: Policy = {}) {
   return { env, admission: createAdmission(env.clock, settings, (cluster) => cluster === 'friend') }
 }
 
-describe('what other clusters may ask', () => {
-  it('is everything for the own cluster, and for requests that do not say where they come from', () => {
+describe('admission of requests by cluster', () => {
+  it('allows everything for the local cluster, and for requests that name no source cluster', () => {
     const { admission: rules } = admission({
       allowedFunctionsCrossFederation: ['add'],
       maxCrossFederationRequestsPerMinute: 0,
@@ -22,7 +22,7 @@ describe('what other clusters may ask', () => {
     expect(rules.admits('home')).toBe(true)
   })
 
-  it('is nothing for a cluster that is not admitted', () => {
+  it('allows nothing for a cluster that is not admitted', () => {
     const { admission: rules } = admission()
     expect(rules.requestRefusal('stranger', 'add')).toBe('cluster_not_admitted')
     expect(rules.admits('stranger')).toBe(false)
@@ -30,7 +30,7 @@ describe('what other clusters may ask', () => {
     expect(rules.snapshot()).toMatchObject({ cluster_not_admitted: 2 })
   })
 
-  it('follows the lists of functions; blocked wins', () => {
+  it('follows the lists of allowed and blocked functions, and blocking wins', () => {
     const { admission: rules } = admission({
       allowedFunctionsCrossFederation: ['add', 'wipe'],
       blockedFunctionsCrossFederation: ['wipe'],
@@ -42,7 +42,7 @@ describe('what other clusters may ask', () => {
     ])
   })
 
-  it('is limited to so many requests a minute for each cluster', async () => {
+  it('limits the requests per minute for each cluster', async () => {
     const { admission: rules, env } = admission({ maxCrossFederationRequestsPerMinute: 2 })
     const ask = () => rules.requestRefusal('friend', 'add')
     expect([ask(), ask(), ask()]).toEqual([undefined, undefined, 'rate_limited'])

@@ -22,7 +22,7 @@ function trustFor(settings: SettingsInput, identity?: Identity, extensions = ['c
 
 const peers = { peerAuthTokens: { fabric: 'N' }, peerAuthToken: 'N' }
 
-describe('a neighbour that says who calls', () => {
+describe('a neighbour that names the caller', () => {
   it.each<[string, boolean, SettingsInput, (Identity | undefined)?, string[]?]>([
     ['showed a token of nodes', true, peers, { method: 'bearer', name: 'fabric', role: 'node' }],
     ['was dialed with one', true, peers],
@@ -35,11 +35,11 @@ describe('a neighbour that says who calls', () => {
       { method: 'bearer', name: 'ops' },
     ],
     ['was dialed where nodes need no credentials of their own', false, { authTokens: { a: 'T' } }],
-  ])('%s: believed %s', (_, isBelieved, ...given) => {
+  ])('and %s is trusted: %s', (_, isBelieved, ...given) => {
     expect(trustFor(...given).isBelieved).toBe(isBelieved)
   })
 
-  it('sends names only where another node may believe them', () => {
+  it('sends caller names only if another node can trust them', () => {
     expect(trustFor({})).toMatchObject({ namesCallers: false, asksForCredentials: false })
     expect(trustFor({ authTokens: { a: 'T' } })).toMatchObject({
       namesCallers: false,

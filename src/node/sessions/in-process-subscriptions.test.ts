@@ -3,7 +3,7 @@ import { createVirtualEnv } from '../../base/index.ts'
 import { TopicExchange } from '../../pubsub/index.ts'
 import { subscribeProgram } from './in-process-subscriptions.ts'
 
-it('a program learns at once that its subscription is refused', () => {
+it('an application learns immediately that its subscription is refused', () => {
   const env = createVirtualEnv({ seed: 1 })
   let room = 1
   const exchange = new TopicExchange(env, {

@@ -18,8 +18,8 @@ function sent(replay: Replay): string[] {
   return all
 }
 
-describe('a backlog on its way to a subscription', () => {
-  it('is sent before live messages, with what other nodes have, each message once', () => {
+describe('a backlog that is replayed to a subscription', () => {
+  it('is sent before live messages, merged with the backlogs of other nodes, without duplicates', () => {
     const replay = new Replay(subscription, [message(2)])
     replay.addLive(message(4), 100)
     replay.addMissed([message(1), message(2), message(3), message(4)])
@@ -28,7 +28,7 @@ describe('a backlog on its way to a subscription', () => {
     expect(replay.liveCharacters).toBe(0)
   })
 
-  it('may have any length: only live messages that wait are limited', () => {
+  it('may have any length, because only buffered live messages are limited', () => {
     const one = message(1)
     const replay = new Replay(subscription, new Array<Message>(100_001).fill(one))
     expect(replay.addLive(one, 2)).toBe(true)

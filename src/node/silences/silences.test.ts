@@ -51,7 +51,7 @@ function createRow(env: Env) {
 const disks = { subject: 'node', id: 'ws://web-1', by: 'eve', reason: 'new disks' } as const
 
 describe('silences', () => {
-  it('are known to all nodes, also those that join later, and end everywhere', async () => {
+  it('are known to all nodes, including those that join later, and end everywhere', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const { link, start } = createRow(env)
     const [a, b] = [start('a'), start('b')]
@@ -74,7 +74,7 @@ describe('silences', () => {
     expect(b.running()).toEqual([])
   })
 
-  it('outlive a restart of any node while another one runs, and with storage of all', async () => {
+  it('survive the restart of one node while another is running, and of all nodes if they have storage', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const data = createMemoryData()
     const { link, start } = createRow(env)
@@ -90,7 +90,7 @@ describe('silences', () => {
     expect(alone.running()).toMatchObject([disks])
   })
 
-  it('are the same at all nodes, in whatever order these hear of them', () => {
+  it('converge on all nodes, in whatever order they arrive', () => {
     const silence = fc.record({
       subject: fc.constant('kind' as const),
       id: fc.constantFrom('clock_skewed', 'peer_vanished'),
@@ -130,7 +130,7 @@ describe('silences', () => {
     )
   })
 
-  it('last a week at most, whatever another node says', async () => {
+  it('last at most a week, whatever another node claims', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const one = createRow(env).start('a')
     const part = one.join({

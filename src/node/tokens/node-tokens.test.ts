@@ -32,7 +32,7 @@ function start() {
   return { env, receive, sent, tokens }
 }
 
-it('a token that can not be remembered as revoked is not said to be', async () => {
+it('a revocation fails instead of reporting success if it cannot be stored', async () => {
   const { env, receive, tokens } = start()
   const now = env.clock.wall()
   const one = { name: '', by: '', at: now, expires_at: now + 60 }
@@ -42,14 +42,14 @@ it('a token that can not be remembered as revoked is not said to be', async () =
   expect(await tokens.revoke(ID, 'eve')).toBe(true)
 })
 
-it('a revocation by somebody with a very long name is one that other nodes read', async () => {
+it('a revocation by an actor with a very long name can still be read by other nodes', async () => {
   const { receive, sent, tokens } = start()
   await tokens.revoke(ID, `spiffe://${'x'.repeat(500)}`)
   expect(sent).toHaveLength(1)
   expect(() => receive(sent)).not.toThrow()
 })
 
-it('a plan to create a token fails as its creation would', async () => {
+it('a dry run of creating a token fails just as the creation would', async () => {
   const { tokens } = start()
   const wanted = { name: 'ada', by: 'eve', days: 1, role: 'reader' } as const
   await expect(tokens.refuseImpossible(wanted)).rejects.toThrow('no key to sign a token with')

@@ -34,7 +34,7 @@ function exchange(known: readonly RevokedToken[] = []) {
   return { env, exchange: started, frames, link, sent }
 }
 
-it('a neighbour gets all revoked tokens when it links, unless it is of an earlier release', () => {
+it('a neighbour receives all revoked tokens when it links, unless it runs an earlier release', () => {
   const { exchange: one, sent } = exchange([lost])
   one.linked('near', true)
   one.linked('old', true)
@@ -42,7 +42,7 @@ it('a neighbour gets all revoked tokens when it links, unless it is of an earlie
   expect(sent).toEqual([['near', [lost]]])
 })
 
-it('what is new is passed on to all but the one that sent it, to other clusters without names', async () => {
+it('new revocations are forwarded to all neighbours but the sender, and without names to other clusters', async () => {
   const { exchange: one, sent } = exchange([lost])
   one.receiveFrame('near', { revoked: [lost, other] })
   expect(sent).toEqual([
@@ -54,13 +54,13 @@ it('what is new is passed on to all but the one that sent it, to other clusters 
   expect(sent).toHaveLength(2)
 })
 
-it('is printed once for all neighbours of a cluster', () => {
+it('a revocation is encoded once for all neighbours in a cluster', () => {
   const { exchange: one, frames, sent } = exchange()
   one.spread([lost])
   expect([sent.length, frames.size]).toEqual([3, 2])
 })
 
-it('a neighbour that could not be sent a revocation gets it a second later', async () => {
+it('a revocation that could not be sent to a neighbour is retried a second later', async () => {
   const { env, exchange: one, link, sent } = exchange([lost])
   link.isOpen = false
   one.spread([lost], 'far')

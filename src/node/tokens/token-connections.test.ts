@@ -3,7 +3,7 @@ import { createVirtualEnv } from '../../base/index.ts'
 import type { NodeTokens } from './node-tokens.ts'
 import { endWithTokens, signedTokenReader } from './token-connections.ts'
 
-it('a name that every object has as a member is no name with rights', async () => {
+it('an inherited object property name is not treated as a token name with rights', async () => {
   const name = 'constructor'
   const token = { id: '1', name, role: 'reader', issuedAt: 0, expiresAt: 1 } as const
   const tokens = { areAccepted: true, read: async () => token } as unknown as NodeTokens
@@ -11,7 +11,7 @@ it('a name that every object has as a member is no name with rights', async () =
   expect(await read?.('eyJ')).toEqual({ reason: expect.stringContaining('token_rights') })
 })
 
-it('a connection whose token was revoked gives up its requests too', () => {
+it('a connection whose token is revoked also aborts its requests', () => {
   const reasons: string[] = []
   const identity = { method: 'bearer', name: 'anna', token: { id: '1', expiresAt: 1 } }
   const session = {

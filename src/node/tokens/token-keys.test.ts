@@ -38,21 +38,21 @@ const files = {
 
 describe('signed tokens', () => {
   it.each(['secret', 'private'] as const)(
-    'say whose they are, signed with a %s key',
+    'identify their holder when signed with a %s key',
     async (key) => {
       const keys = await TokenKeys.load([files[key]])
       expect(await keys.read(await keys.sign(token), NOW)).toEqual(token)
     },
   )
 
-  it('are checked with the public half of their key, which signs none', async () => {
+  it('can be verified with the public key, which cannot sign', async () => {
     const text = await (await TokenKeys.load([files.private])).sign(token)
     const checking = await TokenKeys.load([files.public])
     expect(await checking.read(text, NOW)).toEqual(token)
     await expect(checking.sign(token)).rejects.toThrow('only public keys')
   })
 
-  it('are nobody’s where no key has signed them, nor with a public key as the secret', async () => {
+  it('are refused if no known key signed them, or if a public key was used as the secret', async () => {
     const keys = await TokenKeys.load([files.secret, files.public])
     const forge = (secret: string) =>
       new SignJWT({ role: 'admin', iat: NOW, exp: NOW + DAY, jti: 'x', sub: 'eve' })
@@ -68,7 +68,7 @@ describe('signed tokens', () => {
     expect(await keys.read(unsigned, NOW)).toBeUndefined()
   })
 
-  it('end, within a minute by which clocks may differ', async () => {
+  it('expire, with a tolerance of one minute for clock skew', async () => {
     const keys = await TokenKeys.load([files.secret])
     const text = await keys.sign(token)
     expect(await keys.read(text, token.expiresAt + 59)).toEqual(token)
@@ -79,7 +79,7 @@ describe('signed tokens', () => {
     expect(await keys.read(text, NOW - 61)).toHaveProperty('refusal')
   })
 
-  it('last a year at most, and have a name that fits into a record', async () => {
+  it('last at most a year, and have a name that fits in the audit log', async () => {
     const keys = await TokenKeys.load([files.secret])
     const refused = (changes: Partial<SignedToken>) => keys.sign({ ...token, ...changes })
     await expect(refused({ expiresAt: NOW + 367 * DAY })).rejects.toThrow('up to 366 days, not 367')
@@ -88,7 +88,7 @@ describe('signed tokens', () => {
       await expect(refused({ name })).rejects.toThrow('can not be the name in a token')
   })
 
-  it('need a role, an id and an end', async () => {
+  it('need a role, an id and an expiry', async () => {
     const keys = await TokenKeys.load([files.secret])
     const whole = { sub: 'eve', role: 'admin', iat: NOW, exp: NOW + DAY, jti: token.id }
     const read = async (claims: object) => {
@@ -105,7 +105,7 @@ describe('signed tokens', () => {
     expect(await read({ ...whole, jti: 'x' })).toHaveProperty('refusal')
   })
 
-  it('end after 366 days, whatever another program has signed', async () => {
+  it('expire after 366 days at most, whatever expiry another application has signed', async () => {
     const keys = await TokenKeys.load([files.secret])
     const claims = { sub: 'eve', role: 'admin', iat: NOW, exp: NOW + 3_650 * DAY, jti: token.id }
     const text = await new SignJWT(claims)
@@ -114,12 +114,12 @@ describe('signed tokens', () => {
     expect(await keys.read(text, NOW)).toMatchObject({ expiresAt: NOW + 366 * DAY })
   })
 
-  it('need a key, and a node without one says how to get it', async () => {
+  it('need a key, and a node without one explains how to configure it', async () => {
     await expect((await TokenKeys.load([])).sign(token)).rejects.toThrow('set token_key_files')
   })
 })
 
-it('a file without a key says what is wrong with it', async () => {
+it('report what is wrong with a key file that has no usable key', async () => {
   const load = (name: string, text: string) => TokenKeys.load([file(name, text)])
   await expect(load('short.key', 'secret')).rejects.toThrow('at least 32 characters')
   await expect(load('broken.pem', '-----BEGIN PUBLIC KEY-----\nxx\n')).rejects.toThrow('broken.pem')

@@ -39,8 +39,8 @@ function batches(writtenAtOnce = 1) {
   return { stop, add: (text: string) => add({ text: () => text }) }
 }
 
-describe('spans on their way to an exporter', () => {
-  it('leave after the interval, or at once when they fill a batch', async () => {
+describe('spans queued for an exporter', () => {
+  it('are sent after the interval, or immediately when they fill a batch', async () => {
     const one = batches()
     one.add('0')
     expect(sent).toEqual([])
@@ -52,7 +52,7 @@ describe('spans on their way to an exporter', () => {
     expect(sent).toEqual(['[0]', '[1,2,3]'])
   })
 
-  it('wait while a batch is under way, and are counted as lost when there are too many', async () => {
+  it('wait while a batch is being sent, and are counted as lost when there are too many', async () => {
     const one = batches()
     for (let i = 0; i < 3 + 3 + 3 + 2; i++) one.add(`${i}`)
     expect(sent).toEqual(['[0,1,2]'])
@@ -67,7 +67,7 @@ describe('spans on their way to an exporter', () => {
     expect(sent).toEqual(['[0,1,2]', '[3,4,5]', '[6,7,8]', '[11]'])
   })
 
-  it('are written some at a time, and all before a request leaves', async () => {
+  it('are serialised a few at a time, and all of them before a request is sent', async () => {
     const one = batches(2)
     for (let i = 0; i < 3; i++) one.add(`${i}`)
     expect(sent).toEqual([])
@@ -75,7 +75,7 @@ describe('spans on their way to an exporter', () => {
     expect(sent).toEqual(['[0,1,2]'])
   })
 
-  it('go on gathering while the exporter is slow', async () => {
+  it('keep accumulating while the exporter is slow', async () => {
     const one = batches()
     one.add('0')
     await env.advance(1000)
@@ -87,7 +87,7 @@ describe('spans on their way to an exporter', () => {
     expect(sent).toEqual(['[0]', '[1,2]'])
   })
 
-  it('begin a new batch when they are large, and one that fits none is lost alone', async () => {
+  it('start a new batch when they are large, and only a span too large for any batch is lost', async () => {
     const one = batches()
     const long = `"${'é'.repeat(10)}"`
     one.add(long)
@@ -100,7 +100,7 @@ describe('spans on their way to an exporter', () => {
     expect(lost).toBe(1)
   })
 
-  it('are all sent before a stop ends, and none after it', async () => {
+  it('are all sent before a stop completes, and none afterwards', async () => {
     const one = batches()
     for (let i = 0; i < 4; i++) one.add(`${i}`)
     let isOver = false

@@ -70,14 +70,14 @@ function world(costs: GraphSourcesDeps['neighbors']['costs'] = {}) {
   }
 }
 
-describe('what a node measures of the clusters next door', () => {
-  it('is half the round trip of the fastest link, at the time it was measured', () => {
+describe('measurements of neighbouring clusters', () => {
+  it('give latency as half the round trip of the fastest link, with the time of measurement', () => {
     expect(world().said('latency')).toEqual([
       { kind: 'latency', sourceId: 'a', targetId: 'b', value: 10, measuredAtMs: 4, confidence: 1 },
     ])
   })
 
-  it('is what the operator says where the operator says it', () => {
+  it("use the operator's values where those are configured", () => {
     const { said } = world({
       b: { latency_ms: 80, bandwidth_mbps: 200, reliability_score: null, cost_score: 0 },
     })
@@ -86,7 +86,7 @@ describe('what a node measures of the clusters next door', () => {
     expect(world().said('bandwidth')).toEqual([])
   })
 
-  it('is how full the emptiest send buffer is', () => {
+  it('give utilization as the fill level of the emptiest send buffer', () => {
     const { buffered, said } = world()
     expect(said('utilization').find(({ targetId }) => targetId === 'b')).toMatchObject({ value: 0 })
     buffered.b1 = 2 * MIB
@@ -95,7 +95,7 @@ describe('what a node measures of the clusters next door', () => {
     })
   })
 
-  it('is the part of the probes without a direct answer, the more certain the more probes there were', () => {
+  it('give packet loss as the share of probes without a direct answer, with a confidence that grows with their number', () => {
     const { probe, said } = world()
     expect(said('packet_loss')).toEqual([])
     probe('b1', undefined)
@@ -106,7 +106,7 @@ describe('what a node measures of the clusters next door', () => {
     expect(said('packet_loss')).toMatchObject([{ value: 0, confidence: 0.5 }])
   })
 
-  it('is how much one-way times differ from answer to answer', () => {
+  it('give jitter as the variation in one-way time between answers', () => {
     const { probe, said } = world()
     probe('b1', 4)
     expect(said('jitter')).toEqual([])
@@ -114,14 +114,14 @@ describe('what a node measures of the clusters next door', () => {
     expect(said('jitter')).toMatchObject([{ targetId: 'b', value: 8 / 3 }])
   })
 
-  it('is nothing that a node could not measure: it stood still, or the link was gone', () => {
+  it('ignore probes made while this node was frozen or the link was lost', () => {
     const { probe, said } = world()
     probe('b1', undefined, { extended: true })
     probe('b1', undefined, { cause: 'link_lost' })
     expect(said('packet_loss')).toEqual([])
   })
 
-  it('is who of a cluster is alive, and how much of its room for clients is taken by the announcements of its nodes', () => {
+  it("give health as the share of a cluster's nodes that are alive, and load as the client capacity in use according to their announcements", () => {
     const { dead, said } = world()
     dead.add('b2')
     const ofNodes = (kind: MetricSample['kind']) =>

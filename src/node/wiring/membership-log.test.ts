@@ -3,7 +3,7 @@ import { type LogScope, silentLog } from '../../base/index.ts'
 import type { MemberState, MembershipChange } from '../../fabric/index.ts'
 import { logPeers } from './membership-log.ts'
 
-it('says who joined, vanished, is back and left, and warns of those that vanished only', () => {
+it('logs nodes that join, vanish, return and leave, and warns only about those that vanish', () => {
   const lines: string[] = []
   const log: LogScope = {
     ...silentLog,

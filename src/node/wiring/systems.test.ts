@@ -6,7 +6,7 @@ import { definitions } from '../definitions.ts'
 
 const { components } = createLogScopes(...definitions.map(({ logScopes = {} }) => logScopes))
 
-describe('the table of components', () => {
+describe('the table of log components', () => {
   const sources = join(import.meta.dirname, '../..')
   const used = readdirSync(sources, { recursive: true, encoding: 'utf8' })
     .filter((path) => path.endsWith('.ts') && !path.endsWith('.test.ts'))
@@ -18,11 +18,11 @@ describe('the table of components', () => {
       }))
     })
 
-  it('knows every scope that the sources log under', () => {
+  it('contains every scope that the source code logs under', () => {
     expect(used.filter(({ scope }) => !Object.hasOwn(components, scope))).toEqual([])
   })
 
-  it('has no scope that nothing logs under', () => {
+  it('contains no unused scope', () => {
     const scopes = new Set(used.map(({ scope }) => scope))
     // The scope `mpreg` is the root logger itself.
     expect(

@@ -56,8 +56,8 @@ function subscription(id: number, key = id): Subscription {
   }
 }
 
-describe('a node that follows the members of another', () => {
-  it('reports no member twice and ends with the true list, whatever is lost, repeated or overtaken', async () => {
+describe('a node that watches the members of another', () => {
+  it('reports no member twice and converges on the true list, even if messages are lost, repeated or reordered', async () => {
     const step = fc.tuple(
       fc.constantFrom('join', 'leave', 'deliver', 'repeat', 'lose', 'wait'),
       fc.nat(5),
@@ -84,7 +84,7 @@ describe('a node that follows the members of another', () => {
     await fc.assert(property, { numRuns: 50 })
   })
 
-  it('repairs a gap at once, with one question', async () => {
+  it('repairs a gap immediately, with one request', async () => {
     const { deliverAll, env, members, seen, underWay, watches } = twoNodes()
     deliverAll()
     await env.advance(1)
@@ -97,7 +97,7 @@ describe('a node that follows the members of another', () => {
     expect(watches.snapshot().gaps).toBe(1)
   })
 
-  it('drops the members of a node that no longer answers, which then sends no more changes', async () => {
+  it('drops the members of a node that stops answering, and that node sends no more changes', async () => {
     const { deliverAll, env, members, seen, underWay } = twoNodes()
     members.added(subscription(1))
     deliverAll()

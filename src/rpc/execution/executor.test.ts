@@ -129,7 +129,7 @@ describe('requests', () => {
     expect(answer.r).toEqual({ z: [1, 3] })
   })
 
-  it('field paths walk objects, anything else stays the literal text', () => {
+  it('field paths look into objects, and anything else stays literal text', () => {
     const { register, run } = setUp()
     register('make', () => ({ n: 1, list: [10], none: null }))
     const answer = run(
@@ -143,7 +143,7 @@ describe('requests', () => {
     expect(answer.r).toEqual({ e: [1, 'p.list.0', 'p.miss', null, 'xp.n', { k: [1] }] })
   })
 
-  it('names of commands may have dots: the longest that fits is meant', () => {
+  it('command names may contain dots, and a reference means the longest matching name', () => {
     const { register, run } = setUp()
     register('price', (item: string) => ({ item, amount: item.length }))
     const price = (item: string) => ({ name: `shop.${item}`, fun: 'price', args: [item] })
@@ -169,7 +169,7 @@ describe('requests', () => {
     })
   })
 
-  it('commands in a circle fail before anything runs', () => {
+  it('commands with a dependency cycle fail before anything runs', () => {
     const { register, run } = setUp()
     let calls = 0
     register('count', (value: unknown) => [++calls, value])
@@ -185,14 +185,14 @@ describe('requests', () => {
     expect(calls).toBe(0)
   })
 
-  it('of two commands with one name the last counts', () => {
+  it('if two commands have the same name, the last one wins', () => {
     const { run } = setUp()
     expect(
       run({ name: 'p', fun: 'echo', args: [1] }, { name: 'p', fun: 'echo', args: [2] }).r,
     ).toEqual({ p: 2 })
   })
 
-  it('unknown functions and unsatisfied versions are not found, with every candidate explained', () => {
+  it('unknown functions and unsatisfied versions are reported as not found, with every candidate explained', () => {
     const { register, run } = setUp()
     register('scale', () => 1, { version: '2.1.0', resources: ['cpu'] })
     expect(run({ name: 'x', fun: 'nope' }).error).toMatchObject({
@@ -213,7 +213,7 @@ describe('requests', () => {
     })
   })
 
-  it('suggests a known name for a misspelt one', () => {
+  it('a misspelt function name gets a known name as a suggestion', () => {
     const { run } = setUp()
     expect(run({ name: 'x', fun: 'ecko' }).error?.explanation).toMatchObject({
       similar: ['echo', 'echos'],
@@ -221,7 +221,7 @@ describe('requests', () => {
     })
   })
 
-  it('what a local function throws becomes one line of details', () => {
+  it('an error thrown by a local function becomes one line of details', () => {
     const { register, run } = setUp()
     register('boom', () => {
       throw new RangeError('bad 1')
@@ -232,7 +232,7 @@ describe('requests', () => {
     })
   })
 
-  it('a structured error is answered verbatim, thrown as a plain object or as RpcError', async () => {
+  it('a structured error is returned verbatim, whether thrown as a plain object or as an RpcError', async () => {
     const { register, run, send } = setUp()
     const plain: unknown = { code: 77, message: 'custom' }
     register('plain', () => Promise.reject(plain))
@@ -252,7 +252,7 @@ describe('requests', () => {
     })
   })
 
-  it('what another node refused to a function, because it is stopping, does not seem to be said of the function', () => {
+  it('a refusal of a nested call by a stopping node is not presented as a refusal of the function itself', () => {
     const { register, run } = setUp()
     const details = 'OverloadedError: the node is stopping; retry after 1 s'
     register('pay', () => {
@@ -297,7 +297,7 @@ describe('requests', () => {
     )
   })
 
-  it('commands of a level overlap in time', async () => {
+  it('commands of the same level run concurrently', async () => {
     const { env, register, send } = setUp()
     register(
       'wait',
@@ -319,7 +319,7 @@ describe('requests', () => {
     })
   })
 
-  it('a function still running at the deadline is answered for, and its signal aborts', async () => {
+  it('a function still running at the deadline gets a timeout answer, and its signal aborts', async () => {
     const { env, executor, register, send, source } = setUp()
     let aborted = false
     register(
@@ -346,7 +346,7 @@ describe('requests', () => {
     expect(executor.snapshot()).toMatchObject({ requests_timed_out: 1, requests_in_flight: 0 })
   })
 
-  it('names the functions that still run at the deadline, and none that is done', async () => {
+  it('only the functions that are still running at the deadline are reported', async () => {
     const { env, expired, register, send } = setUp()
     register('stuck', () => new Promise(() => {}))
     send({ cmds: [{ name: 'x', fun: 'stuck' }] })
@@ -380,14 +380,14 @@ describe('requests', () => {
     expect(published[1]?.payload).toMatchObject({ level_index: 1, level_results: { b: 1 } })
   })
 
-  it('answers an empty request with an empty result', () => {
+  it('an empty request gets an empty result', () => {
     const { send } = setUp()
     expect(send({ cmds: [] }).text).toBe(
       '{"r":{},"error":null,"u":"u1","intermediate_results":[],"execution_summary":null}',
     )
   })
 
-  it("a command's own name is plain text", () => {
+  it("a command's own name is treated as plain text, not as a reference", () => {
     const { run } = setUp()
     expect(run({ name: 'echo', fun: 'echo', args: ['echo'] }).r).toEqual({ echo: 'echo' })
     expect(
@@ -395,7 +395,7 @@ describe('requests', () => {
     ).toEqual({ e: 'e.x', f: 'f' })
   })
 
-  it('orders commands by references in kwargs too', () => {
+  it('references in kwargs also determine the order of commands', () => {
     const { register, run } = setUp()
     register('add', (a: number, b: number) => a + b)
     expect(
@@ -406,7 +406,7 @@ describe('requests', () => {
     ).toEqual({ sum: 3 })
   })
 
-  it('gives each consumer its own copy of a result', () => {
+  it('each command that uses a result gets its own copy', () => {
     const { register, run } = setUp()
     register('make', () => ({ list: [1] }))
     register('push', (o: { list: number[] }) => o.list.push(2))
@@ -418,7 +418,7 @@ describe('requests', () => {
     expect(answer.r).toEqual({ a: 2, b: 2 })
   })
 
-  it('rejects too many commands in one request with the number allowed', () => {
+  it('a request with too many commands is rejected, and the error states the limit', () => {
     const { run } = setUp({ commandsMax: 2 })
     const cmd = (name: string) => ({ name, fun: 'echo', args: [1] })
     expect(run(cmd('a'), cmd('b'), cmd('c')).error?.details).toBe(
@@ -432,7 +432,7 @@ describe('a function that throws', () => {
     throw new Error('down')
   }
 
-  it('is reported with its caller, at once or later, in requests of one command and of several', async () => {
+  it('is reported with its caller, whether it is synchronous or not, in single-command and multi-command requests', async () => {
     const { env, register, run, threw } = setUp()
     register('fail', fail)
     register('failLater', async () => fail())
@@ -453,7 +453,7 @@ describe('a function that throws', () => {
     ])
   })
 
-  it('has its calls counted by whoever watches it', () => {
+  it('still has its calls reported to its watcher', () => {
     const { register, registry, run } = setUp()
     register('fail', fail)
     const [fn] = registry.list().filter(({ name }) => name === 'fail')
@@ -463,7 +463,7 @@ describe('a function that throws', () => {
     expect(callers).toEqual(['test'])
   })
 
-  it('that another node waits for in vain is reported where it runs', async () => {
+  it('is reported on the node that runs it when a remote caller times out', async () => {
     const { env, executor, expired, register, source } = setUp()
     register('stuck', () => new Promise(() => {}))
     const cmd = requestOf({ cmds: [{ name: 'x', fun: 'stuck' }] }).cmds[0] as Command
@@ -478,7 +478,7 @@ describe('a function that throws', () => {
 })
 
 describe('numbers', () => {
-  it('echoed lexemes stay as they came', () => {
+  it('echoed number literals stay exactly as written', () => {
     const { send } = setUp()
     for (const lexeme of [
       '18446744073709551615',
@@ -498,7 +498,7 @@ describe('numbers', () => {
     }
   })
 
-  it('keeps lexemes across references and field paths', () => {
+  it('number literals are preserved across references and field paths', () => {
     const { send } = setUp()
     const answer = send(
       '{"role":"rpc","u":"a","cmds":[{"name":"a","fun":"echo","args":[{"v":1.0,"w":[18446744073709551615]}]},{"name":"b","fun":"echos","args":["a.v",{"k":"a.w"},"a"]}]}',
@@ -508,7 +508,7 @@ describe('numbers', () => {
     )
   })
 
-  it('hands ordinary functions plain numbers, and integers beyond 2^53 as bigint', () => {
+  it('ordinary functions get plain numbers, and integers beyond 2^53 as bigint', () => {
     const { register, send } = setUp()
     register('kinds', (...values: unknown[]) => values.map((value) => typeof value))
     const answer = send(
@@ -517,7 +517,7 @@ describe('numbers', () => {
     expect(answer.json.r).toEqual({ x: ['number', 'bigint', 'object'] })
   })
 
-  it('NaN is answered as null, a value without a JSON form as an error', () => {
+  it('NaN is returned as null, and a value without a JSON form as an error', () => {
     const { register, run } = setUp()
     register('nan', () => Number.NaN)
     register('fn', () => ({ deep: [() => 1] }))
@@ -534,7 +534,7 @@ describe('numbers', () => {
 })
 
 describe('arguments', () => {
-  it('the wrong number of arguments is refused in the words of a Python caller', () => {
+  it("are refused with Python's error messages if their number is wrong", () => {
     const { register, run } = setUp()
     register('add', (a: number, b: number) => a + b, { params: { a: 'float', b: 'float' } })
     expect(run({ name: 'x', fun: 'add', args: [1] }).error?.details).toBe(
@@ -551,7 +551,7 @@ describe('arguments', () => {
     )
   })
 
-  it('are those of JavaScript where none are declared, whatever the function is wrapped in', () => {
+  it('follow the JavaScript signature if none are declared, however the function is wrapped', () => {
     const { register, run } = setUp()
     const find = (query: string, limit?: number) => `${query} ${limit ?? 10}`
     const functions: Readonly<Record<string, (...args: never[]) => unknown>> = {
@@ -585,7 +585,7 @@ describe('arguments', () => {
     )
   })
 
-  it('that are misspelt are named, and not only what is missing for it', () => {
+  it('that are misspelt are named in the error, instead of only the argument that is then missing', () => {
     const { register, run } = setUp()
     register('reserve', (item: string, count: number) => [item, count], {
       params: { item: 'str', count: 'int' },
@@ -595,7 +595,7 @@ describe('arguments', () => {
     ).toBe("TypeError: reserve() got an unexpected keyword argument 'cuont'")
   })
 
-  it('may be left out where the function has a default, also when its parameters are declared', () => {
+  it('may be omitted if the function has a default, even when its parameters are declared', () => {
     const { register, run } = setUp()
     const params = { query: 'str', limit: 'int' }
     register('find', (query: string, limit = 10) => `${query} ${limit}`, { params })
@@ -617,7 +617,7 @@ describe('arguments', () => {
     )
   })
 
-  it('places keyword arguments by parameter name and fills in declared defaults', () => {
+  it('given by keyword are matched by parameter name, and declared defaults are filled in', () => {
     const { register, run } = setUp()
     register('kw', (a: unknown, b: unknown, c: unknown) => ({ a, b, c }), {
       params: { a: 'int', b: { type: 'integer', default: 2 }, c: { default: [] } },
@@ -632,7 +632,7 @@ describe('arguments', () => {
 })
 
 describe('versions and resources', () => {
-  it('versions of one function live side by side, contradictions are refused', () => {
+  it('versions of one function coexist, and conflicting registrations are refused', () => {
     const { register, run } = setUp()
     register('f', () => 'one', { version: '1.0.0' })
     register('f', () => 'one-two', { version: '1.2' })
@@ -649,7 +649,7 @@ describe('versions and resources', () => {
     expect(run({ name: 'x', fun: 'f', version_constraint: '<1.2' }).r).toEqual({ x: 'one' })
   })
 
-  it('required resources must all be offered, and choose among versions', () => {
+  it('required resources must all be offered, and they select among versions', () => {
     const { register, run } = setUp()
     register('r', () => 'cpu', { version: '2.1.0', resources: ['cpu'] })
     register('r', () => 'both', { version: '1.0.0', resources: ['cpu', 'gpu'] })
@@ -659,7 +659,7 @@ describe('versions and resources', () => {
     expect(run({ name: 'x', fun: 'r', version_constraint: '>=3.0' }).error?.code).toBe(1001)
   })
 
-  it('wrong id, foreign cluster and malformed constraint', () => {
+  it('a wrong id or a foreign cluster is not found, and a malformed constraint is an error', () => {
     const { run } = setUp()
     expect(run({ name: 'x', fun: 'echo', args: [1], function_id: 'other' }).error?.code).toBe(1001)
     expect(run({ name: 'x', fun: 'echo', args: [1], target_cluster: 'nowhere' }).error?.code).toBe(
@@ -673,7 +673,7 @@ describe('versions and resources', () => {
     })
   })
 
-  it('forgets a removed function and its id', () => {
+  it('removing a function also frees its id', () => {
     const { register, registry, run } = setUp()
     register('tmp', () => 1, { functionId: 'id.tmp' })
     expect(registry.remove('tmp')).toHaveLength(1)
@@ -683,8 +683,8 @@ describe('versions and resources', () => {
   })
 })
 
-describe('limits', () => {
-  it('bounds what references can build from a short request', () => {
+describe("the executor's limits", () => {
+  it('cap the data that references can build from a short request', () => {
     const { run } = setUp({ resultCharactersMax: 10_000 })
     const cmds: object[] = [{ name: 'l0', fun: 'echo', args: ['x'.repeat(100)] }]
     for (let level = 1; level < 6; level++)
@@ -699,14 +699,14 @@ describe('limits', () => {
     })
   })
 
-  it('bounds what all commands of a request return together', () => {
+  it('cap the combined results of all commands in a request', () => {
     const { run } = setUp({ resultCharactersMax: 1_000 })
     const cmds = ['a', 'b', 'c'].map((name) => ({ name, fun: 'echo', args: ['x'.repeat(400)] }))
     expect(run(...cmds.slice(1)).error).toBeNull()
     expect(run(...cmds).error?.details).toContain('results and references of this request exceed')
   })
 
-  it('counts intermediate results too: a small request with many levels would repeat them all in each record', () => {
+  it('count intermediate results too, because a request with many levels repeats them in each record', () => {
     const { run, send } = setUp({ resultCharactersMax: 3000 })
     const cmds = [{ name: 'l0', fun: 'echo', args: ['x'.repeat(100)] }]
     for (let level = 1; level < 10; level++)
@@ -720,7 +720,7 @@ describe('limits', () => {
   it.each([
     ['more time than this node gives', 1e9, 30_000],
     ['less time', 500, 500],
-  ])('ends a command that came from another node with %s', async (_, grantedMs, limitMs) => {
+  ])('time out a command that came from another node with %s', async (_, grantedMs, limitMs) => {
     const { env, executor, register, source } = setUp()
     register('stuck', () => new Promise(() => {}))
     const failures: RpcErrorObject[] = []
@@ -736,7 +736,7 @@ describe('limits', () => {
     expect(executor.snapshot().requests_in_flight).toBe(0)
   })
 
-  it('looks through a result once, however many references reach into it', () => {
+  it('are checked by scanning a result once, however many references point into it', () => {
     const { register, run } = setUp({ resultCharactersMax: 10_000_000 })
     const size = 5000
     register('make', () =>
@@ -747,7 +747,7 @@ describe('limits', () => {
     expect(r).toEqual({ e: Array.from({ length: size }, (_, i) => i) })
   })
 
-  it('answers a full connection with overloaded and when to come back', async () => {
+  it('give a saturated connection an overloaded error with a retry time', async () => {
     const { executor, register, run, send, source } = setUp({ requestsInFlightMax: 2 })
     let finish = () => {}
     const gate = new Promise<void>((resolve) => {
@@ -771,7 +771,7 @@ describe('limits', () => {
     expect(executor.snapshot().requests_overloaded).toBe(1)
   })
 
-  it('aborts what a closed connection has running and answers nobody', async () => {
+  it('are released when a connection closes, which aborts its calls without an answer', async () => {
     const { env, executor, register, send, source } = setUp()
     let reason = ''
     register(
@@ -795,7 +795,7 @@ describe('limits', () => {
 })
 
 describe('hooks', () => {
-  it('run around a call, may refuse it, and can not break it afterwards', async () => {
+  it('run around a call, may refuse it, and cannot make it fail afterwards', async () => {
     const seen: string[] = []
     const middleware: CallMiddleware[] = [
       {
@@ -830,7 +830,7 @@ describe('hooks', () => {
     )
   })
 
-  it('ask the function itself who may call', async () => {
+  it("consult the function's own rule on who may call it", async () => {
     const { register, send } = setUp()
     register('mine', () => 1, { authorize: async (call) => call.caller.credential === 'me' })
     const answer = send({ cmds: [{ name: 'x', fun: 'mine' }] })
@@ -844,7 +844,7 @@ describe('hooks', () => {
 })
 
 describe('the summary of a function', () => {
-  it('the summary counts parameters', () => {
+  it('counts its parameters', () => {
     const fn = describeFunction(
       'math.add',
       (a: number, b = 2) => a + b,
@@ -859,14 +859,14 @@ describe('the summary of a function', () => {
   })
 })
 
-describe('requests whose caller wants to know what was done', () => {
+describe('requests that ask for an execution report', () => {
   const trace = {
     traceparent: '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01',
     trace_hops: true,
   }
   const traceIn = (answer: object) => (answer as { readonly trace?: readonly TraceHop[] }).trace
 
-  it('get a report with their answer, and others do not', () => {
+  it('get the report with their answer, while other requests do not', () => {
     const { send } = setUp()
     const cmds = [{ name: 'a', fun: 'echo', args: [1] }]
     const { json } = send({ cmds, ...trace })
@@ -895,7 +895,7 @@ describe('requests whose caller wants to know what was done', () => {
     }
   })
 
-  it('learn of each command in which level it ran, and of one that hangs that it is not finished', async () => {
+  it('show the level in which each command ran, and mark a hanging command as unfinished', async () => {
     const { env, register, send } = setUp()
     register('hang', (_value: unknown) => new Promise(() => {}))
     const answer = send({
@@ -921,8 +921,8 @@ describe('requests whose caller wants to know what was done', () => {
   })
 })
 
-describe('what is measured of requests', () => {
-  it('is the time of functions, without that for which a command waited', async () => {
+describe('request metrics', () => {
+  it('measure the run time of functions, excluding the time that a command waited', async () => {
     const times: number[] = []
     const observer: RequestObserver = {
       level: () => {},
@@ -949,7 +949,7 @@ describe('what is measured of requests', () => {
     expect(times).toEqual([100])
   })
 
-  it('is one end of each, whether it is answered, refused or abandoned, and whatever its function does later', async () => {
+  it('record exactly one end per request, whether it is answered, refused or abandoned, whatever its function does later', async () => {
     const ended: unknown[] = []
     const observer: RequestObserver = {
       level: () => {},
@@ -987,7 +987,7 @@ describe('what is measured of requests', () => {
     })
   })
 
-  it('begins with the end of the one before in the same turn, for which it waited, else with itself', async () => {
+  it('time a request from the end of the previous one in the same event loop turn, and otherwise from its own start', async () => {
     const ended: number[] = []
     let nowMs = 0
     const env = createVirtualEnv({ seed: 1 })
@@ -1017,7 +1017,7 @@ describe('what is measured of requests', () => {
   })
 })
 
-describe('a command of another node', () => {
+describe('a command from another node', () => {
   /**
    * @returns The setup, plus the outcome of each command as the text of its answer or the code of
    *   its error.
@@ -1035,7 +1035,7 @@ describe('a command of another node', () => {
     return { ...all, ask, ended }
   }
 
-  it('is answered once, whether its function returns, resolves, rejects or gives what has no JSON form', async () => {
+  it('is answered once, whether its function returns, resolves, rejects or returns a value without a JSON form', async () => {
     const { ask, ended, executor, register, source } = serving()
     register('later', async (value: unknown) => value)
     register('odd', async () => () => 1)
@@ -1048,7 +1048,7 @@ describe('a command of another node', () => {
     expect([source.inFlight.size, executor.snapshot().requests_in_flight]).toEqual([0, 0])
   })
 
-  it('ends without an answer when it is called off, and its function learns of it', async () => {
+  it('ends without an answer when it is cancelled, and its function is notified', async () => {
     const { ask, ended, env, executor, register, source } = serving()
     const reasons: string[] = []
     register(
@@ -1069,7 +1069,7 @@ describe('a command of another node', () => {
     expect(executor.snapshot()).toMatchObject({ requests_in_flight: 0, requests_timed_out: 0 })
   })
 
-  it('is refused where as many run for its neighbour as may', () => {
+  it('is refused when its neighbour has reached the limit of running commands', () => {
     const { ask, ended, register } = serving({ requestsInFlightMax: 1 })
     register('hold', () => new Promise(() => {}))
     const stop = ask('hold')
@@ -1081,8 +1081,8 @@ describe('a command of another node', () => {
   })
 })
 
-describe('a node that stops', () => {
-  it('begins nothing new, lets what runs go on, and fails what is left at the end', async () => {
+describe('a stopping node', () => {
+  it('starts no new calls, lets running calls continue, and finally fails those that remain', async () => {
     const { env, executor, register, run, send } = setUp()
     register(
       'wait',
@@ -1106,7 +1106,7 @@ describe('a node that stops', () => {
   })
 })
 
-describe('a request that handles much data', () => {
+describe('a request that handles a lot of data', () => {
   const large = (register: ReturnType<typeof setUp>['register']) => {
     const steps: string[] = []
     register('make', () => 'x'.repeat(1_200_000))
@@ -1118,7 +1118,7 @@ describe('a request that handles much data', () => {
     { name: 'b', fun: 'use', args: ['a'] },
   ]
 
-  it('gives others a turn between its levels', async () => {
+  it('yields to the event loop between its levels', async () => {
     const { env, register, send } = setUp({ resultCharactersMax: 10_000_000 })
     const steps = large(register)
     const answer = send({ cmds })
@@ -1128,7 +1128,7 @@ describe('a request that handles much data', () => {
     expect(answer.json.r).toEqual({ b: 1 })
   })
 
-  it('does not go on after its turn for a caller that has gone', async () => {
+  it('does not continue after yielding if its caller has disconnected', async () => {
     const { env, executor, register, send, source } = setUp({ resultCharactersMax: 10_000_000 })
     const steps = large(register)
     send({ cmds })

@@ -38,10 +38,10 @@ const throwing = (text: string) => () => {
   throw new Error(text)
 }
 
-describe('a call that is aborted while hooks are awaited', () => {
+describe('a call that is aborted during an asynchronous hook', () => {
   const reason = new Error('the caller disconnected')
 
-  it('does not run when its authorisation was slow', async () => {
+  it('does not run if it was aborted during authorisation', async () => {
     const gate = Promise.withResolvers<boolean>()
     const { cancellation, run, said } = setUp({ authorize: () => gate.promise })
     const running = run({
@@ -54,7 +54,7 @@ describe('a call that is aborted while hooks are awaited', () => {
     expect(said).toEqual(['the caller disconnected'])
   })
 
-  it('does not run when a before hook was slow, nor do the hooks after that one', async () => {
+  it('does not run if it was aborted during a before hook, and neither do the later hooks', async () => {
     const gate = Promise.withResolvers<void>()
     const { cancellation, run, said } = setUp()
     const running = run({ before: () => gate.promise }, { before: () => void said.push('second') })
@@ -64,7 +64,7 @@ describe('a call that is aborted while hooks are awaited', () => {
     expect(said).toEqual([])
   })
 
-  it('does not run when the last before hook was the slow one', async () => {
+  it('does not run if it was aborted during the last before hook', async () => {
     const gate = Promise.withResolvers<void>()
     const { cancellation, run, said } = setUp()
     const running = run({ before: () => gate.promise })
@@ -75,7 +75,7 @@ describe('a call that is aborted while hooks are awaited', () => {
   })
 })
 
-describe('hooks that fail after the fact', () => {
+describe('hooks that fail after the call', () => {
   it('are reported, whether they throw or reject, and the call succeeds', async () => {
     const { failed, run, said } = setUp()
     expect(
@@ -85,7 +85,7 @@ describe('hooks that fail after the fact', () => {
     expect(said).toEqual(['ran', 'failed now', 'failed later'])
   })
 
-  it('leave the error of the call as it was', async () => {
+  it('leave the error of the call unchanged', async () => {
     const { failed, run, said } = setUp()
     const hooks = { before: throwing('no'), error: rejecting('later'), failed }
     await expect(run(hooks)).rejects.toThrow('no')
@@ -93,7 +93,7 @@ describe('hooks that fail after the fact', () => {
     expect(said).toEqual(['failed later'])
   })
 
-  it('may fail to be reported: that is dropped', async () => {
+  it('are ignored if reporting their failure also fails', async () => {
     const { failed, run, said } = setUp()
     const result = await run(
       { after: throwing('1'), failed },

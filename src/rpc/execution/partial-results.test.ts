@@ -30,8 +30,8 @@ function setUp(window: number) {
   return { env, flow, part, sent, settled }
 }
 
-describe('partial results on their way', () => {
-  it('leave at once when they come one by one, and together when they come in a burst', async () => {
+describe('outgoing partial results', () => {
+  it('are sent immediately when they come one by one, and batched when they come in a burst', async () => {
     const { env, part, sent } = setUp(10)
     for (const value of [1, 2, 3]) part(value)
     await env.advance(5)
@@ -39,7 +39,7 @@ describe('partial results on their way', () => {
     expect(sent.map(({ parts }) => parts)).toEqual([['1'], ['2', '3'], ['4']])
   })
 
-  it('are never more than their caller has room for: the function waits', async () => {
+  it("never exceed the caller's window, because the function is made to wait", async () => {
     const { env, flow, part, sent, settled } = setUp(2)
     for (const value of [1, 2, 3]) part(value)
     await env.advance(5)
@@ -53,7 +53,7 @@ describe('partial results on their way', () => {
     expect(settled).toEqual(['1', '2', '3'])
   })
 
-  it('all leave before the result, and whoever reports after the caller has gone learns of it', async () => {
+  it('are all sent before the result, and reporting one after the caller has gone fails', async () => {
     const { env, flow, part, sent, settled } = setUp(1)
     part(1)
     part(2)
@@ -70,7 +70,7 @@ describe('partial results on their way', () => {
     expect(env.pendingTimers).toBe(0)
   })
 
-  it('leave apart when the way does not carry them together', () => {
+  it('are sent separately when together they exceed the frame limit', () => {
     const { flow, part, sent } = setUp(10)
     for (const length of [1, 60, 30, 5, 90]) part('x'.repeat(length))
     flow.finish()
@@ -82,7 +82,7 @@ describe('partial results on their way', () => {
     ])
   })
 
-  it('of a function that does not wait for its caller are refused before they fill the memory', () => {
+  it('are refused before they exhaust memory if the function does not await them', () => {
     const flow = new PartialResultSender(createVirtualEnv({ seed: 1 }).timers, {
       window: 1,
       charactersMax: Number.POSITIVE_INFINITY,
@@ -93,14 +93,14 @@ describe('partial results on their way', () => {
     expect(() => flow.part(part)).toThrow('await each report')
   })
 
-  it('are refused when they are more than the way carries', () => {
+  it('are refused when they exceed the frame limit', () => {
     expect(() => setUp(1).flow.part('x'.repeat(100))).toThrow(
       'a partial result has 102 characters, and the way to the caller carries 100',
     )
   })
 })
 
-describe('partial results of another node', () => {
+describe('partial results from another node', () => {
   const received: unknown[] = []
   const reporter = {
     takesParts: true,
@@ -109,7 +109,7 @@ describe('partial results of another node', () => {
   }
   beforeEach(() => void received.splice(0))
 
-  it('are handed on as text, and room is answered when they are taken', async () => {
+  it('are passed on as text, and acknowledged once they are consumed', async () => {
     const reception = new PartialResultReceiver(reporter, () => {})
     const rooms: unknown[] = []
     reception.receive(partsText(0, ['1.0', '{"a":[1]}'], undefined, false), (taken) =>
@@ -132,7 +132,7 @@ describe('partial results of another node', () => {
     await expect(reception.finished()).rejects.toThrow('partial results were lost on the way')
   })
 
-  it('have ids that no answer has', () => {
+  it('use ids that cannot collide with those of answers', () => {
     expect(reportIn(roomId('01X'))).toEqual({ kind: 'room', requestId: '01X' })
     expect(reportIn('01X')).toBeUndefined()
   })

@@ -39,13 +39,13 @@ const client = (name: string | null): Caller => ({
   identity: name,
 })
 
-describe('the name of a caller between nodes', () => {
-  it.each(['pages', 'a "quoted" one', 'schlüssel', '🔑'])('arrives as it was sent: %s', (name) => {
+describe('a caller name passed between nodes', () => {
+  it.each(['pages', 'a "quoted" one', 'schlüssel', '🔑'])('arrives unchanged: %s', (name) => {
     const caller = heard('near', `{"deadline_ms":5${names.memberFor(client(name))}}`)
     expect(caller).toMatchObject({ credential: name, identity: name })
   })
 
-  it('has its cluster before it in another one, and goes on as such', () => {
+  it('is prefixed with its cluster in another cluster, and forwarded with that prefix', () => {
     const caller = heard('far', '{"caller":["pages"]}', 'emea')
     expect(caller.identity).toBe('emea/pages')
     expect(() => caller.credential).toThrow('client of another cluster')
@@ -53,7 +53,7 @@ describe('the name of a caller between nodes', () => {
     expect(next.identity).toBe('emea/pages')
   })
 
-  it('is none for the program of a node, and for all where nodes ask for no credentials', () => {
+  it("is null for a node's own calls, and for all callers if nodes require no credentials", () => {
     const program = heard('near', `{${names.memberFor(ownCaller('apac')).slice(1)}}`)
     expect(program).toMatchObject({ credential: null, identity: null })
     expect(names.memberFor(program)).toBe(names.memberFor(ownCaller('apac')))
@@ -63,7 +63,7 @@ describe('the name of a caller between nodes', () => {
     expect(new CallerNames('apac', undefined).memberFor(client('pages'))).toBe('')
   })
 
-  it('is none where only nodes call: those of older releases name nobody', () => {
+  it('defaults to null for calls that only nodes make, because older releases send no name', () => {
     const unnamed = headers('{"deadline_ms":5}')
     expect(names.callerOf('old', unnamed, null, true)).toMatchObject({ credential: null })
     const client = headers('{"caller":["pages"]}')
@@ -80,7 +80,7 @@ describe('the name of a caller between nodes', () => {
     ['it stands in the report of a trace', 'near', '{"trace_hops":[{"caller":["services"]}]}'],
     ['it is no name', 'near', '{"caller":[7]}'],
     ['the metadata are no JSON', 'near', '{"caller":["services"'],
-  ])('is not believed where %s', (_, from, metadata, source) => {
+  ])('is not trusted if %s', (_, from, metadata, source) => {
     const caller = heard(from, metadata, source)
     expect(() => caller.credential).toThrow('nobody proves')
     expect(() => caller.identity).toThrow('nobody proves')
@@ -89,7 +89,7 @@ describe('the name of a caller between nodes', () => {
     expect(JSON.stringify({ ...caller })).not.toContain('credential')
   })
 
-  it('does not pass a node that can not believe it', () => {
+  it('is removed from a call that comes from an untrusted node', () => {
     const { metadata } = names.believed(
       'old',
       headers('{"a":1,"\\u0063aller":["x"],"caller":["y"]}'),
@@ -100,7 +100,7 @@ describe('the name of a caller between nodes', () => {
     expect(names.believed('old', plain)).toBe(plain)
   })
 
-  it('is that of all calls of a bundle, whatever each of them says', () => {
+  it('applies to all calls of a bundle, whatever each call claims', () => {
     const member = callerMemberIn(new RawJson('{"traces":[{"caller":["x"]}],"caller":["pages"]}'))
     expect(member).toBe(',"caller":["pages"]')
     const own = new RawJson('{"traceparent":"t","caller":["services"]}')

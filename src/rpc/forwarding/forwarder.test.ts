@@ -259,8 +259,8 @@ async function busy(): Promise<void> {
 
 const many = Array.from({ length: 100 }, (_, n) => `x${n}`)
 
-describe('calls of one turn', () => {
-  it('travel together over every hop, run once each, and come back together', async () => {
+describe('calls made in the same event loop turn', () => {
+  it('are bundled over every hop, run once each, and are answered in a bundle', async () => {
     await busy()
     expect(await Promise.all(many.map((x) => call(x)))).toEqual(many)
     expect(runs).toEqual(many)
@@ -276,7 +276,7 @@ describe('calls of one turn', () => {
     })
   })
 
-  it('one that names a topic goes by itself, under that topic', async () => {
+  it('are sent individually, under their topic, if they name a topic', async () => {
     await busy()
     const cancellation = new Cancellation()
     expect(
@@ -292,7 +292,7 @@ describe('calls of one turn', () => {
     ])
   })
 
-  it('a call alone goes in the common form', async () => {
+  it('use the ordinary frame format if there is only one', async () => {
     for (const x of ['one', 'two']) expect(await call(x)).toBe(x)
     expect(said).toHaveLength(12)
     expect(said.every(({ text }) => text.startsWith('{"role":"fabric-message",'))).toBe(true)
@@ -304,7 +304,7 @@ describe('calls of one turn', () => {
     ['ws://d', 'at the end'],
     ['ws://a', 'itself the caller'],
   ])(
-    'a node that knows no bundles (%s, %s) gets each by itself, and all are answered',
+    'are sent individually to a node that does not support bundles (%s, %s), and all are answered',
     async (node) => {
       plain.add(node)
       await busy()
@@ -314,7 +314,7 @@ describe('calls of one turn', () => {
     },
   )
 
-  it('each has its own outcome: one that fails or finds no function does not touch the others', async () => {
+  it('have separate outcomes, so one that fails or finds no function does not affect the others', async () => {
     await busy()
     const [good, bad, unknown] = await Promise.all([call('good'), call('bad'), call('x', 'other')])
     expect(good).toBe('good')
@@ -329,7 +329,7 @@ describe('calls of one turn', () => {
     expect(unknown).toEqual({ error: 'fabric_route_not_found', command: 'other' })
   })
 
-  it('a copy of a bundle is not run again', async () => {
+  it('are not run again when their bundle arrives twice', async () => {
     await busy()
     const done = Promise.all(many.map((x) => call(x)))
     const first = said.length
@@ -341,7 +341,7 @@ describe('calls of one turn', () => {
     expect(forwarders.get('ws://d')?.snapshot().requests_duplicate).toBe(32)
   })
 
-  it('answers find another way when the link they came over is gone, and the calls of a cut link fail', async () => {
+  it('are answered over another route if their link is gone, and fail if their link is cut', async () => {
     await busy()
     cut.add('ws://a ws://b')
     expect(await Promise.all(['p', 'q'].map((x) => call(x)))).toMatchObject([
@@ -351,7 +351,7 @@ describe('calls of one turn', () => {
     expect(runs).toEqual([])
   })
 
-  it('a call that is called off while it waits for the end of its turn leaves, followed by its cancellation', async () => {
+  it('are still sent, followed by the cancellation, if one is cancelled before the turn ends', async () => {
     await busy()
     const cancellation = new Cancellation()
     const answers = Promise.allSettled([
@@ -370,7 +370,7 @@ describe('calls of one turn', () => {
     )
   })
 
-  it('a call that got lost on a way around, which nobody ran, is sent once more over a link of its own', async () => {
+  it('are retried once over a direct link if they were lost on an indirect route without running', async () => {
     // The second to last node has no route onward.
     cut.add('ws://c ws://d')
     dialled = 0
@@ -388,7 +388,7 @@ describe('calls of one turn', () => {
     expect(runs).toEqual(['found'])
   })
 
-  it('a call with much data goes by itself, and calls that are too much for a link together go one by one', async () => {
+  it("are sent individually if one is large, or if together they exceed the link's limit", async () => {
     await busy()
     const big = 'b'.repeat(9_000)
     expect(await Promise.all([call('p'), call(big), call('q')])).toEqual(['p', big, 'q'])
@@ -406,7 +406,7 @@ describe('calls of one turn', () => {
     expect(runs).toEqual(['r', 's', 't', 'u'])
   })
 
-  it('a request whose metadata are no JSON is malformed, and so is a bundle of more calls than anybody sends', async () => {
+  it('count as malformed if their metadata is not JSON, or if their bundle has too many calls', async () => {
     await busy()
     await Promise.all(['p', 'q'].map((x) => call(x)))
     const { text } = said.find(({ to }) => to === 'ws://d') as { readonly text: string }
@@ -427,7 +427,7 @@ describe('calls of one turn', () => {
     expect(runs).toEqual(['p', 'q', 'lone'])
   })
 
-  it('a bundle for another cluster, or of more calls than may travel together, runs none of them', async () => {
+  it('do not run if their bundle is for another cluster or exceeds the bundle limit', async () => {
     await busy()
     await Promise.all(['p', 'q'].map((x) => call(x)))
     const { text } = said.find(({ to }) => to === 'ws://d') as { readonly text: string }
@@ -456,7 +456,7 @@ describe('calls of one turn', () => {
     expect(runs).toHaveLength(256)
   })
 
-  it('a bundle of another cluster, or one that can not be read, is counted and changes nothing', async () => {
+  it('are counted and ignored if their bundle is from another cluster or unreadable', async () => {
     await busy()
     const done = Promise.all(['p', 'q'].map((x) => call(x)))
     await done
@@ -470,7 +470,7 @@ describe('calls of one turn', () => {
   })
 })
 
-describe('a call of another node', () => {
+describe('a call from another node', () => {
   const headers: FabricHeaders = {
     correlation_id: 'r',
     source_cluster: 'moss',
@@ -510,7 +510,7 @@ describe('a call of another node', () => {
     })
   const at = (node: string) => forwarders.get(node) as Forwarder
 
-  it('is called off by the node that made it, and by no other that knows its id', async () => {
+  it('can be cancelled by the node that made it, but not by another node that knows its id', async () => {
     void call('hold')
     while (runs.length === 0) await macroTurn()
     const sent = said.find(({ to }) => to === 'ws://d') as { readonly text: string }
@@ -536,7 +536,7 @@ describe('a call of another node', () => {
     ['few hops left', 50, 2, 2],
     ['a small budget', 3, null, 3],
   ])(
-    'that claims %s goes on with what this node allows',
+    "that claims %s is forwarded within this node's hop limit",
     (_, hop_budget, federation_remaining_hops, expected) => {
       const payload = request({
         target_cluster: 'fern',
@@ -550,7 +550,7 @@ describe('a call of another node', () => {
   )
 
   it.each(['x', 'later'])(
-    'is over once it is answered: calling it off changes nothing (%s)',
+    'is not affected by a cancellation once it is answered (%s)',
     async (argument) => {
       const cancel = rpcPayloads.encode({
         kind: 'rpc-cancel',
@@ -571,7 +571,7 @@ describe('a call of another node', () => {
     },
   )
 
-  it('is called off over the nodes on the way, once', async () => {
+  it('is cancelled once, through the nodes on its route', async () => {
     const cancellation = new Cancellation()
     const answer = call('hold', 'echo', cancellation)
     while (runs.length === 0) await macroTurn()
@@ -585,7 +585,7 @@ describe('a call of another node', () => {
     expect(said.map(({ to }) => to)).toEqual(['ws://b', 'ws://c', 'ws://d'])
   })
 
-  it('is not begun by a node that stops, nor answered where nobody waits for an answer', async () => {
+  it('is not started by a stopping node, and is not answered if no answer is expected', async () => {
     at('ws://d').receive(
       'ws://c',
       message(request({ reply_to: '' }), { routing_path: ['ws://a', 'ws://c'] }),
@@ -596,7 +596,7 @@ describe('a call of another node', () => {
     expect(runs).toEqual(['x'])
   })
 
-  it('is not passed on to a cluster that is closed, nor by a node that is to pass on nothing', async () => {
+  it('is not forwarded to a closed cluster, or by a node with routing disabled', async () => {
     closed.add('fern')
     at('ws://b').receive(
       'ws://a',
@@ -617,7 +617,7 @@ describe('a call of another node', () => {
     expect(runs).toEqual([])
   })
 
-  it('runs at a neighbour, also where the caller is to pass on nothing', async () => {
+  it('runs on a direct neighbour even if the calling node has routing disabled', async () => {
     isolated.add('ws://a')
     direct.add('ws://a ws://d')
     dialled = 1
@@ -626,14 +626,14 @@ describe('a call of another node', () => {
     expect(runs).toEqual(['x'])
   })
 
-  it('is run once, by whatever ways its copies come', () => {
+  it('runs once, even if copies arrive by several routes', () => {
     at('ws://d').receive('ws://c', message(request(), { routing_path: ['ws://a', 'ws://c'] }))
     at('ws://d').receive('ws://b', message(request(), { routing_path: ['ws://a', 'ws://b'] }))
     expect(runs).toEqual(['x'])
     expect(at('ws://d').snapshot()).toMatchObject({ requests_executed: 1, requests_duplicate: 1 })
   })
 
-  it('goes no further where it has been before, nor back to a node it came past', () => {
+  it('is not forwarded by a node that it has already visited, or back to such a node', () => {
     at('ws://b').receive(
       'ws://c',
       message(request(), { routing_path: ['ws://a', 'ws://b', 'ws://c'] }),
@@ -649,13 +649,13 @@ describe('a call of another node', () => {
     expect(at('ws://b').snapshot()).toMatchObject({ loops: 2, relayed: 0 })
   })
 
-  it('that nobody can read is counted, and answered by nobody', () => {
+  it('that is unreadable is counted and not answered', () => {
     at('ws://d').receive('ws://c', message(new RawJson('{"kind":"rpc-gossip"}'), {}))
     expect(at('ws://d').snapshot().malformed).toBe(1)
     expect(said).toEqual([])
   })
 
-  it('whose answer has no way back is counted', async () => {
+  it('whose answer has no return route is counted', async () => {
     cut.add('ws://d ws://c')
     at('ws://d').receive(
       'ws://c',
@@ -666,7 +666,7 @@ describe('a call of another node', () => {
     expect(at('ws://d').snapshot().replies_undeliverable).toBe(1)
   })
 
-  it('gets an answer to its refusal only if it is a request that waits for one', () => {
+  it('is told of a refusal only if it is a request that expects an answer', () => {
     const refused = (payload: RawJson) =>
       at('ws://d').refusedCall(message(payload, {}), 'too many')?.text
     expect(refused(request())).toContain('too many')
@@ -684,7 +684,7 @@ describe('a call of another node', () => {
     expect(at('ws://d').snapshot().requests_refused).toBe(1)
   })
 
-  it('leaves nothing with its caller once it is answered: no cancellation follows', async () => {
+  it('leaves no state on the caller once it is answered, so no cancellation follows', async () => {
     const cancellation = new Cancellation()
     expect(await call('x', 'echo', cancellation)).toBe('x')
     said = []
@@ -700,14 +700,14 @@ describe('a call that does not succeed', () => {
   const on = (node_id: string) => ({ ...entry, node_id }) as FunctionEntry
   const callOn = (node: string) => call('x', 'echo', undefined, undefined, null, on(node))
 
-  it('is made on another node where the first had no such function', async () => {
+  it('is retried on another node if the first did not have the function', async () => {
     others = [on('ws://c'), on('ws://d')]
     expect(await callOn('ws://c')).toBe('x')
     expect(runs).toEqual(['x'])
     expect(at('ws://a').snapshot()).toMatchObject({ calls_moved: 1, calls_pending: 0 })
   })
 
-  it('is made on no other node where the first refuses it', async () => {
+  it('is not retried on another node if the first refuses it', async () => {
     others = [on('ws://c'), on('ws://d')]
     barred.add('ws://c')
     expect(await callOn('ws://c')).toMatchObject({
@@ -729,19 +729,22 @@ describe('a call that does not succeed', () => {
     ],
     ['ws://d was found dead', (node) => node.nodeLost('ws://b'), (node) => node.nodeLost('ws://d')],
     ['this node stopped', () => {}, (node) => node.close()],
-  ])('fails at once when %s, and not for the sake of another', async (why, loseAnother, lose) => {
-    const answer = call('hold')
-    while (runs.length === 0) await macroTurn()
-    loseAnother(at('ws://a'))
-    expect(at('ws://a').snapshot()).toMatchObject({ calls_pending: 1, calls_lost: 0 })
-    lose(at('ws://a'))
-    await expect(answer).rejects.toThrow(
-      `${why} before ws://d answered; the call may or may not have been executed`,
-    )
-    expect(at('ws://a').snapshot()).toMatchObject({ calls_pending: 0, calls_lost: 1 })
-  })
+  ])(
+    'fails immediately when %s, but not because of an unrelated loss',
+    async (why, loseAnother, lose) => {
+      const answer = call('hold')
+      while (runs.length === 0) await macroTurn()
+      loseAnother(at('ws://a'))
+      expect(at('ws://a').snapshot()).toMatchObject({ calls_pending: 1, calls_lost: 0 })
+      lose(at('ws://a'))
+      await expect(answer).rejects.toThrow(
+        `${why} before ws://d answered; the call may or may not have been executed`,
+      )
+      expect(at('ws://a').snapshot()).toMatchObject({ calls_pending: 0, calls_lost: 1 })
+    },
+  )
 
-  it('fails at once when its arguments, or its answer, are more than a link carries', async () => {
+  it("fails immediately when its arguments or its answer exceed the link's limit", async () => {
     const fits = 'x'.repeat(LINK_BYTES_MAX / 2)
     expect(await call(fits)).toBe(fits)
     await expect(call('x'.repeat(LINK_BYTES_MAX))).rejects.toThrow(
@@ -755,7 +758,7 @@ describe('a call that does not succeed', () => {
   })
 })
 
-describe('a call that is traced', () => {
+describe('a traced call', () => {
   const traceparent = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01'
   const begin = (hops: string | undefined) =>
     tracerOf('ws://a').start(
@@ -765,7 +768,7 @@ describe('a call that is traced', () => {
   const reported = (span: TraceSpan) =>
     (JSON.parse(span.context.hops as string) as TraceHop[])[0]?.hops[0] as TraceHop
 
-  it('goes by itself with its context in the metadata beside the deadline', async () => {
+  it('when sent alone, carries its trace context in the metadata next to the deadline', async () => {
     expect(await call('z', 'echo', undefined, begin(undefined))).toBe('z')
     const texts = said
       .filter(({ from, text }) => from === 'ws://a' && text.includes('traceparent'))
@@ -789,7 +792,7 @@ describe('a call that is traced', () => {
   const wayOf = ({ hops }: TraceHop) =>
     hops.map((hop) => `${hop.event} ${hop.node}`).filter((step) => !step.startsWith('dial'))
 
-  it('goes with others, its context in the metadata of the bundle, and only it is reported', async () => {
+  it("when bundled, carries its trace context in the bundle's metadata, and only that call is reported", async () => {
     await busy()
     const spans = [begin('[]'), begin('[]')] as const
     const [y, z] = spans
@@ -817,7 +820,7 @@ describe('a call that is traced', () => {
   })
 
   it.each([['ws://b'], ['ws://c'], ['ws://d'], ['ws://a']])(
-    'is reported though %s knows no bundles',
+    'is reported even if %s does not support bundles',
     async (node) => {
       plain.add(node)
       await busy()
@@ -828,7 +831,7 @@ describe('a call that is traced', () => {
     },
   )
 
-  it('takes others along past nodes that know nothing of traces', async () => {
+  it('is bundled with other calls through nodes that do not support tracing', async () => {
     untraced = new Set(['ws://c'])
     forwarders.set('ws://c', forwarder('ws://c', forwarders))
     await busy()
@@ -838,7 +841,7 @@ describe('a call that is traced', () => {
     expect(wayOf(reported(span))).toEqual(WAY.filter((step) => !step.endsWith('c')))
   })
 
-  it('is reported by every hop there and back, if that is asked for', async () => {
+  it('is reported by every hop in both directions, on request', async () => {
     const span = begin('[]')
     await call('x', 'echo', undefined, span)
     span.end()
@@ -855,7 +858,7 @@ describe('a call that is traced', () => {
     ])
   })
 
-  it('passes nodes that know nothing of it, which do not report', async () => {
+  it('passes through nodes that do not support tracing, which do not report', async () => {
     untraced = new Set(['ws://c'])
     forwarders.set('ws://c', forwarder('ws://c', forwarders))
     const span = begin('[]')
@@ -871,7 +874,7 @@ describe('a call that is traced', () => {
     ])
   })
 
-  it('reports how far it came when it fails on the way', async () => {
+  it('reports how far it got when it fails in transit', async () => {
     cut.add('ws://c ws://d')
     const span = begin('[]')
     await call('x', 'echo', undefined, span)

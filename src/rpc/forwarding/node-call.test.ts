@@ -54,8 +54,8 @@ function setUp() {
   return { env, cancellation, parent, waiting, callNode, listeners }
 }
 
-describe('a call on one node', () => {
-  it('leaves neither timer nor listener behind, whether it succeeds or fails', async () => {
+describe('a call to a specific node', () => {
+  it('leaves no timer or listener behind, whether it succeeds or fails', async () => {
     const { callNode, env, listeners, parent, waiting } = setUp()
     const calls = [callNode(target, {}, parent), callNode(target, {}, parent)]
     expect([env.pendingTimers, listeners()]).toEqual([2, 2])
@@ -84,7 +84,7 @@ describe('a call on one node', () => {
     ])
   })
 
-  it('ends with the call that made it, also where that had ended before', async () => {
+  it('is aborted with its parent call, even if that had already ended', async () => {
     const { callNode, cancellation, parent } = setUp()
     const running = callNode(target, {}, parent)
     cancellation.abort(new Error('the caller disconnected'))

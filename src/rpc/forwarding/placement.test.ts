@@ -99,8 +99,8 @@ function among(
   })
 }
 
-describe('a command nobody serves', () => {
-  it('is not answered with the very name that was asked for, which has just gone', () => {
+describe('a command that no node serves', () => {
+  it('does not get its own name as a suggestion when that function has just been removed', () => {
     const placed = withNames('quote', 'quota', 'quota').place(selector('quote'), undefined, caller)
     expect(placed).toMatchObject({
       kind: 'none',
@@ -111,7 +111,7 @@ describe('a command nobody serves', () => {
     })
   })
 
-  it('comes with how to get it, if nodes have it only on request', () => {
+  it('gets advice on how to enable it if the function is optional', () => {
     const withQueues = placements({
       remedy: (name) => (name === 'queue_send' ? 'start a node with --enable-queue' : undefined),
     })
@@ -123,7 +123,7 @@ describe('a command nobody serves', () => {
     })
   })
 
-  it('is said to be perhaps on a node that can not be reached', () => {
+  it('gets a hint that the function may be on an unreachable node', () => {
     const unreached = placements({ unreached: () => ['ws://b', 'ws://c'] })
     expect(unreached.place(selector('quote'), undefined, caller)).toMatchObject({
       explanation: {
@@ -134,7 +134,7 @@ describe('a command nobody serves', () => {
   })
 })
 
-describe('another node for a command', () => {
+describe('the remote node chosen for a command', () => {
   it.each<[string, Partial<Selector>, Partial<Given>]>([
     ["is in cluster 'beta', the command asks for 'alpha'", { targetCluster: 'alpha' }, {}],
     [
@@ -150,7 +150,7 @@ describe('another node for a command', () => {
     ],
     ["does not offer the resource 'gpu'", { resources: ['cpu', 'gpu'] }, {}],
     ['was found dead', {}, { problemOf: () => ({ code: 'node_failed', text: 'was found dead' }) }],
-  ])('is none that %s, and the caller gets the reason', (reason, asked, given) => {
+  ])('is never one that %s, and the caller gets the reason', (reason, asked, given) => {
     expect(among([['b', 'beta']]).place(selector('f'), undefined, caller)).toMatchObject({
       kind: 'remote',
       fn: { clusterId: 'beta' },
@@ -166,13 +166,13 @@ describe('another node for a command', () => {
     })
   })
 
-  it('is none that was tried, and never this one', () => {
+  it('is never one that was already tried, and never this node', () => {
     const nodes = among([['self'], ['a'], ['b']])
     expect(nodes.next(selector('f'), new Set(['ws://a']))?.node_id).toBe('ws://b')
     expect(nodes.next(selector('f'), new Set(['ws://a', 'ws://b']))).toBeUndefined()
   })
 
-  it('is of the own cluster, then has the least load, then the highest version; equals take turns', () => {
+  it('is picked by local cluster, then lowest load, then highest version, and ties rotate', () => {
     const loads: Readonly<Record<string, number>> = {
       'ws://busy': 50,
       'ws://old': 5,
@@ -217,13 +217,16 @@ describe('another node for a command', () => {
     [150, 50, 'local'],
     [151, 50, 'remote'],
     [900, undefined, 'local'],
-  ])('takes over from this one, which has load %d, with load %s: %s', (own, other, kind) => {
-    const here = {} as RegisteredFunction
-    const nodes = among([['b']], { ownLoad: () => own, loadOf: () => other })
-    expect(nodes.place(selector('f'), here, caller).kind).toBe(kind)
-  })
+  ])(
+    'takes over depending on load: with %d here and %s there, the call is %s',
+    (own, other, kind) => {
+      const here = {} as RegisteredFunction
+      const nodes = among([['b']], { ownLoad: () => own, loadOf: () => other })
+      expect(nodes.place(selector('f'), here, caller).kind).toBe(kind)
+    },
+  )
 
-  it('does not answer for this one what is asked about a node', () => {
+  it('does not answer questions about this node on its behalf', () => {
     const nodes = among([['b'], ['c', 'beta']], { ownLoad: () => 1_000, loadOf: () => 0 })
     const here = {} as RegisteredFunction
     expect(nodes.place(selector('list_peers'), here, caller).kind).toBe('local')

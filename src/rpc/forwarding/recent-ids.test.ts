@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { RecentIds } from './recent-ids.ts'
 
 describe('recent ids', () => {
-  it('knows the last ones, forgets the oldest, and keeps no more than it may', () => {
+  it('remembers the latest ids, evicts the oldest, and stays within its capacity', () => {
     const ids = new RecentIds(10)
     const known = (to: number) =>
       Array.from({ length: to }, (_, n) => n).filter((n) => ids.has(`id${n}`))
@@ -16,7 +16,7 @@ describe('recent ids', () => {
     }
   })
 
-  it('knows exactly the ids that were added, however alike they are', () => {
+  it('recognises exactly the ids that were added, however similar they are', () => {
     const alike = fc.string({ unit: fc.constantFrom('\0', 'a', 'b', '\uffff'), maxLength: 4 })
     fc.assert(
       fc.property(fc.array(alike, { maxLength: 60, size: 'max' }), (list) => {

@@ -11,13 +11,13 @@ const metadata = (tenant: string | null) =>
   new RawJson(`{"deadline_ms":1${tenantMember(proofs, tenant, 'r1', 'rpc_describe')}}`)
 
 describe('the tenant of a call', () => {
-  it('is known on the other side, for that command of that request only', () => {
+  it('is known to the receiver, but only for that command of that request', () => {
     expect(provenTenant(proofs, metadata('t1'), 'r1', 'rpc_describe')).toBe('t1')
     expect(provenTenant(proofs, metadata('t1'), 'r2', 'rpc_describe')).toBeNull()
     expect(provenTenant(proofs, metadata('t1'), 'r1', 'queue_delete')).toBeNull()
   })
 
-  it('is nobody without a proof, or where none can be judged', () => {
+  it('is null without a valid proof, or if proofs cannot be verified', () => {
     expect(metadata('t2').text).toBe('{"deadline_ms":1}')
     expect(metadata(null).text).toBe('{"deadline_ms":1}')
     for (const shown of ['"t1"', '["t1"]', '["t1",7]', '["t1","made up"]', 'null']) {

@@ -19,8 +19,8 @@ async function busyTurn(): Promise<void> {
   sent = []
 }
 
-describe('what is said within a turn', () => {
-  it('leaves at once when it is alone, in every quiet turn', async () => {
+describe('items sent within one event loop turn', () => {
+  it('go out immediately when there is only one, in every idle turn', async () => {
     for (const n of [1, 2, 3]) {
       groups.add('a', n, 1)
       expect(sent.at(-1)).toBe(`a:${n}`)
@@ -29,7 +29,7 @@ describe('what is said within a turn', () => {
     expect(sent).toEqual(['a:1', 'a:2', 'a:3'])
   })
 
-  it('leaves in groups of what belongs together when the turn ends', async () => {
+  it('go out in groups, by key, when the turn ends', async () => {
     await busyTurn()
     for (const n of [1, 2, 3]) groups.add('a', n, 1)
     groups.add('b', 4, 1)
@@ -39,7 +39,7 @@ describe('what is said within a turn', () => {
     expect(sent).toEqual(['a:1,2,3,5', 'b:4'])
   })
 
-  it('does not wait for the end when there is much of it, and is never lost or repeated', async () => {
+  it('go out before the turn ends when there are many, and are never lost or repeated', async () => {
     await busyTurn()
     for (let n = 0; n < 1000; n++) groups.add(`to${n % 40}`, n, n % 7 === 0 ? 40_000 : 10)
     await macroTurn()
@@ -49,7 +49,7 @@ describe('what is said within a turn', () => {
       expect((line.split(':')[1] as string).split(',').length).toBeLessThanOrEqual(32)
   })
 
-  it('leaves before what is to follow it', async () => {
+  it('can be flushed so that they precede what is sent next', async () => {
     await busyTurn()
     groups.add('a', 1, 1)
     groups.flush()

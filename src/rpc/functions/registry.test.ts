@@ -7,7 +7,7 @@ const fn = (name: string): RegisteredFunction => {
   return { name, functionId: name, versionText, version: parseVersion(versionText) } as never
 }
 
-it('a function for which there is no room is refused, until another one has gone', () => {
+it('a full registry refuses a function until another one is removed', () => {
   const registry = new Registry({
     ...{ nodeId: () => 'ws://a', clusterId: 'a', log: silentLog },
     full: () => (registry.size < 2 ? undefined : 'two are enough'),

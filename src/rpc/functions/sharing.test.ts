@@ -11,13 +11,13 @@ const spec = (name: string) =>
   ).spec
 
 describe('sharing of specifications', () => {
-  it('namespaces cover what lies below them, at dot boundaries', () => {
+  it('a namespace covers the names below it, at dot boundaries', () => {
     const policy = { mode: 'full', namespaces: ['svc'], bytesMax: null }
     expect(sharesSpec(policy, spec('svc.alpha.echo'))).toBe(true)
     expect(sharesSpec(policy, spec('svc2.alpha.echo'))).toBe(false)
   })
 
-  it('needs mode full, and respects the size limit', () => {
+  it('requires "full" mode, and respects the size limit', () => {
     expect(sharesSpec({ mode: 'summary', namespaces: [], bytesMax: null }, spec('f'))).toBe(false)
     expect(sharesSpec({ mode: 'full', namespaces: [], bytesMax: 10 }, spec('f'))).toBe(false)
     expect(sharesSpec({ mode: 'full', namespaces: [], bytesMax: 10_000 }, spec('f'))).toBe(true)

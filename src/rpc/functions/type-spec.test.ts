@@ -17,12 +17,12 @@ describe('a type', () => {
     expect([accepts(type, fitting), accepts(type, other)]).toEqual([true, false])
   })
 
-  it('in the words of the wire keeps its text', () => {
+  it('written in wire notation keeps its text', () => {
     for (const text of ['dict[str,int]', 'int|None', 'Order', 'shop.Order', 'constructor'])
       expect(typeSpecOf(text).display).toBe(text)
   })
 
-  it('of a program is not checked, alone or among others', () => {
+  it('defined by an application is not checked, alone or in a union', () => {
     expect(accepts(typeSpecOf('Order'), 1)).toBe(true)
     expect(accepts(typeSpecOf('Order | null'), { no: 1 })).toBe(true)
   })

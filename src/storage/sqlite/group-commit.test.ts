@@ -4,8 +4,8 @@ import type { Call } from '../calls.ts'
 import { GroupCommit } from './group-commit.ts'
 import { type Packed, packAnswers, unpackCalls } from './packing.ts'
 
-describe('calls to the thread with the file', () => {
-  it('that may wait share the transaction of the next one, or have their own soon', async () => {
+describe('calls to the SQLite thread', () => {
+  it('that can wait share the transaction of the next call, or soon get their own', async () => {
     const { port1, port2 } = new MessageChannel()
     const groups: (readonly Call[])[] = []
     port2.on('message', (packed: Packed) => {
@@ -35,7 +35,7 @@ describe('calls to the thread with the file', () => {
     port1.close()
   })
 
-  it('that carry much text go to the thread as soon as it is free, within the turn', async () => {
+  it('that carry a lot of text are posted as soon as the thread is free, within the same event loop turn', async () => {
     const { add, port, posted } = await withLongMessages()
 
     const first = add()
@@ -51,7 +51,7 @@ describe('calls to the thread with the file', () => {
     expect(await Promise.all([first, second])).toEqual([1, 2])
   })
 
-  it('share a transaction with all others of their callback and its promises, however long they are', async () => {
+  it('share one transaction with all calls from the same callback and its promises, however large they are', async () => {
     const { add, group, posted } = await withLongMessages()
     const note = () => void group.ask(['keys', 'put', 'notes', 'key', '', null])
 

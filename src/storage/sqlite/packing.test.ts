@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest'
 import type { Call } from '../calls.ts'
 import { type PostedAnswer, packAnswers, packCalls, unpackAnswers, unpackCalls } from './packing.ts'
 
-describe('on its way between threads', () => {
-  it('each call stays what it was', () => {
+describe('packing for transfer between threads', () => {
+  it('preserves every call', () => {
     const message = { body: 'x', rank: 1, sentMs: 2.5, dueMs: null, keep: true }
     const calls: readonly Call[] = [
       ['queues', 'add', 'jobs', message],
@@ -34,7 +34,7 @@ describe('on its way between threads', () => {
     expect(unpackCalls(packCalls(calls))).toEqual(calls)
   })
 
-  it('each answer stays what it was', () => {
+  it('preserves every answer', () => {
     const answers: readonly PostedAnswer[] = [
       { value: { id: 1, isKept: false } },
       { value: undefined },

@@ -17,8 +17,8 @@ function slowDisk() {
   return { syncs, writeBack }
 }
 
-describe('the write-ahead log at NORMAL', () => {
-  it('goes to the disk after 2 MB, one write-back at a time, also after one has failed', async () => {
+describe('the write-ahead log with synchronous=NORMAL', () => {
+  it('is flushed after 2 MB, one write-back at a time, even after one has failed', async () => {
     const { syncs, writeBack } = slowDisk()
     writeBack.committed(put(MB))
     expect(syncs).toHaveLength(0)
@@ -33,7 +33,7 @@ describe('the write-ahead log at NORMAL', () => {
     expect(syncs).toHaveLength(2)
   })
 
-  it('counts the texts of every store', () => {
+  it('counts the text written by every store', () => {
     const text = 'x'.repeat(2 * MB)
     const calls: Call[] = [
       ['queues', 'add', 'jobs', { body: text }],
@@ -47,12 +47,12 @@ describe('the write-ahead log at NORMAL', () => {
     }
   })
 
-  it('is longer than by default only while the disk has room besides what stays free', () => {
+  it('grows beyond its default size only while the disk has space above the reserve', () => {
     const disks = [10, 78, 200].map((free) => ({ freeBytes: free * MB, keptFreeBytes: 64 * MB }))
     expect(disks.map(checkpointPages)).toEqual([1_000, 1_000, 4_000])
   })
 
-  it('goes to the disk after many small transactions too', () => {
+  it('is also flushed after many small transactions', () => {
     const { syncs, writeBack } = slowDisk()
     for (let count = 0; count < 200; count++) writeBack.committed(put(0))
     expect(syncs).toHaveLength(1)

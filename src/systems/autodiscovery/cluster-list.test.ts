@@ -4,7 +4,7 @@ import { listedClusters } from './cluster-list.ts'
 const urls = { server_url: 'ws://a:1', bridge_url: 'ws://a:2' }
 
 describe('listed clusters', () => {
-  it('are taken with their health, however it is written', () => {
+  it('are read with their health, in any notation', () => {
     const { clusters, omitted } = listedClusters(
       { clusters: [{ cluster_id: 'a', ...urls, health_status: 'Healthy', health_score: '95' }] },
       'file',
@@ -33,7 +33,7 @@ describe('listed clusters', () => {
     })
   })
 
-  it('are missed when there is no list of them', () => {
+  it('cause an error when the list itself is missing', () => {
     expect(() => listedClusters({ cluster: [] }, 'file')).toThrow('it has no list "clusters"')
   })
 })

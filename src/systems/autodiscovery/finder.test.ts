@@ -62,7 +62,7 @@ function finding(...answers: (readonly FoundCluster[] | Error | Partial<SourceAn
 }
 
 describe('a finder', () => {
-  it('merges what its sources list, each node once, and leaves out unhealthy and unwanted clusters', async () => {
+  it('merges the lists of its sources without duplicate nodes, and omits unhealthy and unwanted clusters', async () => {
     const it = finding(
       [cluster('a'), cluster('b')],
       [cluster('b', 'WS://B:1/'), cluster('c'), cluster('ill', 'ws://ill:1', 49)],
@@ -94,7 +94,7 @@ describe('a finder', () => {
     ])
   })
 
-  it('asks a source that fails less and less often, but a lone node asks soon', async () => {
+  it('backs off from a failing source, but polls sooner while the node has no peers', async () => {
     const it = finding(new Error('away'), [cluster('a')])
     it.finder.start()
     await it.env.advance(600_000)
@@ -108,7 +108,7 @@ describe('a finder', () => {
     expect(it.env.pendingTimers).toBe(0)
   })
 
-  it('uses the good part of an answer, and says what is wrong with the rest', async () => {
+  it('uses the valid part of an answer, and reports what is wrong with the rest', async () => {
     const it = finding({
       clusters: [cluster('a'), cluster('odd', 'http://odd')],
       omitted: ['clusters[2] is not an object'],
@@ -123,7 +123,7 @@ describe('a finder', () => {
     expect(it.finder.sources[0]?.trouble).toBeUndefined()
   })
 
-  it('gives each node an order of its own', async () => {
+  it('gives each node its own order', async () => {
     const it = finding(Array.from({ length: 20 }, (_, index) => cluster(`c${index}`)))
     it.finder.start()
     await it.env.advance(0)

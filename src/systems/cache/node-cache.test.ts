@@ -53,7 +53,7 @@ describe('the cache of a node', () => {
     expect([await cache.invalidate('quotes'), await cache.get(key)]).toEqual([1, undefined])
   })
 
-  it('refuses what no cache can have, and says what to do', async () => {
+  it('refuses invalid input, and says what to do', async () => {
     const { cache } = created()
     await expect(cache.put(key, null)).rejects.toThrow(CacheInputError)
     await expect(cache.put({ namespace: '', identifier: 'x' }, 1)).rejects.toThrow(

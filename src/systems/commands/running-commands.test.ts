@@ -17,7 +17,7 @@ function createCommands(rights?: TokenRights) {
   return new RunningCommands({ env, exchange, settings, visibility } as unknown as SystemHost)
 }
 
-it('a call waits only for requests whose progress its caller may read', () => {
+it('a call may wait only for requests whose progress its caller is allowed to read', () => {
   const subscribe = ['mpreg.rpc.request.*.progress']
   const tokenRights = { pages: { call: [], publish: [], subscribe } }
   const commands = createCommands(TokenRights.of({ clusterId: 'c', tokenRights }))
@@ -32,7 +32,7 @@ it('a call waits only for requests whose progress its caller may read', () => {
   )
 })
 
-it('a call that has ended, or never began, leaves room for others to wait', () => {
+it('a call that has ended, or never started, frees its wait slots for other calls', () => {
   const commands = createCommands()
   const waitFor = Object.fromEntries(
     Array.from({ length: 100 }, (_, at) => [`w${at}`, { topic: 'never' }]),

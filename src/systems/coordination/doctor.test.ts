@@ -113,13 +113,13 @@ describe('the doctor on coordination groups', () => {
     expect(said.sort()).toEqual(finds.toSorted())
   })
 
-  it('blames the members that are away for a group without a leader', () => {
+  it('attributes a group without a leader to its unreachable members', () => {
     expect(examined([{ missing: ['n1', 'n2'] }])).toMatchObject([
       { effects: ['member:n1', 'peer:n1', 'member:n2', 'peer:n2'] },
     ])
   })
 
-  it('blames a cut link between two members for what comes of it', () => {
+  it('attributes the effects of a cut link between two members to that link', () => {
     const cut = linkBetween('n0', 'n1')
     const [noLeader] = examined([{ missing: [], members: ['n0', 'n1', 'n2'] }])
     expect(noLeader?.effects).toContain(cut)
@@ -127,7 +127,7 @@ describe('the doctor on coordination groups', () => {
     expect(away?.effects).toContain(cut)
   })
 
-  it('gives a member that is started again time to come back', () => {
+  it('gives a restarting member time to come back', () => {
     const leader = { leader: 'n0', missing: ['n1'] }
     const awayFor = (seconds: number) => examined([leader], seconds).map(({ code }) => code)
     expect(awayFor(2)).toEqual([])

@@ -16,7 +16,7 @@ import { mixedTiming, RAFT_TIMES } from './raft/mixed-timing.ts'
 const BEST = { cacheHitRate: 1, activeConnections: 5000 }
 
 describe('the fitness of a cluster', () => {
-  it('follows from its metrics', () => {
+  it('is computed from its metrics', () => {
     expect(clusterFitness({})).toBe(60)
     const some = {
       cpuUsage: 0.2,
@@ -30,8 +30,8 @@ describe('the fitness of a cluster', () => {
   })
 })
 
-describe('a preference', () => {
-  it('is for the fittest cluster that was known first, or comes last by name', async () => {
+describe('the preferred leader', () => {
+  it('is the fittest cluster, with ties going to the first known (metric election) or the last by name (quorum election)', async () => {
     const byMetrics = metricElection('a')
     for (const cluster of ['c', 'b']) byMetrics.updateMetrics(cluster, BEST)
     expect(await byMetrics.electLeader('shop')).toBe('c')
@@ -42,7 +42,7 @@ describe('a preference', () => {
     expect(await byQuorum.electLeader('shop')).toBe('c')
   })
 
-  it('holds for each namespace until it is given up', async () => {
+  it('is kept for each namespace until it steps down', async () => {
     const election = metricElection('a')
     const leaders = namespaceLeaders(election)
     expect(await leaders.leaderOf('shop')).toBe('a')
@@ -55,7 +55,7 @@ describe('a preference', () => {
     expect(election.currentLeader('shop')).toBeNull()
   })
 
-  it('needs names and metrics that can be', async () => {
+  it('requires valid names and metrics', async () => {
     const election = metricElection('a')
     expect(() => election.updateMetrics('b', { cpuUsage: 80 })).toThrow(
       "'cpuUsage' of the metrics of cluster b must be a number from 0 to 1",
@@ -68,7 +68,7 @@ describe('a preference', () => {
 })
 
 describe('the leader that a Raft group elects', () => {
-  it('is nobody while the other members do not answer', async () => {
+  it('does not exist while the other members do not answer', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const program = createProgramGroup(env, () => 'a', {
       apply: () => undefined,

@@ -20,8 +20,8 @@ function apply(machine: CoordinationMachine, command: Command): Result {
   return machine.apply(JSON.stringify([command]), 1)[0] as Result
 }
 
-describe('tokens of a lock', () => {
-  it('only rise, also where a group begins anew from a backup or from one member that is left', () => {
+describe('the fencing tokens of a lock', () => {
+  it('only increase, even when a group restarts from a backup or from its last surviving member', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         let machine = new CoordinationMachine()
@@ -54,7 +54,7 @@ describe('tokens of a lock', () => {
 })
 
 describe('a write', () => {
-  it('counts once when it is repeated, also after a snapshot', () => {
+  it('is applied once when it is repeated, even after a snapshot', () => {
     const write: Command = {
       op: 'write',
       id: 'w1',
@@ -71,7 +71,7 @@ describe('a write', () => {
   })
 })
 
-describe('a log with one command an entry, as it was written between two releases', () => {
+describe('a log in the interim format with one command per entry', () => {
   it('gives the same values, and locks with the same tokens', () => {
     const machine = new CoordinationMachine()
     const write = { op: 'write', id: 'w1', expected: [], writes: [{ key: 'a', value: '1' }] }
@@ -86,8 +86,8 @@ describe('a log with one command an entry, as it was written between two release
   })
 })
 
-describe('places of locks', () => {
-  it('are free again after they were given back', () => {
+describe('the slots of locks', () => {
+  it('are free again after they are released', () => {
     const locks = new Locks()
     const full = new Set<string>()
     for (let at = 0; at < 110_000; at++) {

@@ -24,7 +24,7 @@ function node(entries?: number) {
   return { action: triedActions(discoveryActions, discovery), policy: deps.policy }
 }
 
-it('namespace rules are replaced by an operator, who can take that back', async () => {
+it('an operator can replace the namespace rules, and undo that', async () => {
   const { action, policy } = node()
   const rules = [{ namespace: 'a' }, { namespace: 'b', visibility: ['oslo'] }]
   const names = () => policy.rules.map(({ namespace }) => namespace)
@@ -45,7 +45,7 @@ it('namespace rules are replaced by an operator, who can take that back', async 
   expect(names()).toEqual([])
 })
 
-it('wrong namespace rules change nothing', async () => {
+it('invalid namespace rules change nothing', async () => {
   const { action, policy } = node()
   for (const name of ['preview', 'run'] as const)
     await expect(action('namespace-policy')[name]({ rules: ['x'] })).rejects.toThrow(
@@ -57,7 +57,7 @@ it('wrong namespace rules change nothing', async () => {
   expect(policy.rules).toHaveLength(1)
 })
 
-it('the copy of a resolver is made anew, where there is one', async () => {
+it("a resolver's copy of the catalog can be rebuilt, if the node has one", async () => {
   expect(await node(5).action('resync-resolver').preview()).toContain('3 announced things')
   expect(await node(5).action('resync-resolver').run()).toMatchObject({ details: { entries: 5 } })
   for (const name of ['preview', 'run'] as const)

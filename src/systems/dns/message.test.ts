@@ -11,7 +11,7 @@ const QUESTION = Buffer.from(
  */
 const COUNTS = [4, 6, 8, 10]
 
-describe('a question of the DNS', () => {
+describe('a DNS question', () => {
   it('is read with its name and type', () => {
     expect(readQuestion(QUESTION)).toMatchObject({
       id: 0x1234,
@@ -22,7 +22,7 @@ describe('a question of the DNS', () => {
   })
 
   it.each(COUNTS)(
-    'is refused before anything else is read, if its header promises more than it can have (byte %i)',
+    'is refused before further parsing if its header claims more records than can fit (byte %i)',
     (at) => {
       const message = Buffer.from(QUESTION)
       message.writeUInt16BE(0xffff, at)
@@ -32,7 +32,7 @@ describe('a question of the DNS', () => {
     },
   )
 
-  it('is refused if it ends in the header', () => {
+  it('is refused if it is truncated within the header', () => {
     expect(() => readQuestion(QUESTION.subarray(0, 11))).toThrow('at least 12 bytes, not 11')
   })
 })

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { addressLabel, askedName, nodeIdOf, nodeLabel, zonedName } from './names.ts'
 
-describe('names of the DNS', () => {
-  it('a node and its label stand for each other', () => {
+describe('DNS names', () => {
+  it('map a node to its label and back', () => {
     expect(nodeLabel('ws://10.9.8.7:6500')).toBe('b32-o5ztulzpgeyc4ojohaxdoorwguyda')
     expect(nodeIdOf('b32-O5ZTULZPGEYC4OJOHAXDOORWGUYDA')).toBe('ws://10.9.8.7:6500')
     expect([nodeIdOf('bad_label'), nodeIdOf('b32-!'), nodeIdOf('zzz'), nodeLabel('')]).toEqual([
@@ -19,7 +19,7 @@ describe('names of the DNS', () => {
     )
   })
 
-  it('lie in the longest zone that they end with', () => {
+  it('belong to the longest zone that they end with', () => {
     const zones = ['mpreg', 'corp.mpreg']
     expect(zonedName('Feed.Market.Corp.MPREG', zones)).toEqual({
       zone: 'corp.mpreg',
@@ -38,7 +38,7 @@ describe('names of the DNS', () => {
     ['_queue._tcp.jobs.ops', { kind: 'queue', name: 'ops.jobs', namespace: '', protocol: 'tcp' }],
     ['zzz.node', { kind: 'node', name: 'zzz', namespace: '', protocol: undefined }],
     ['feed.market', { kind: 'service', name: 'feed', namespace: 'market', protocol: undefined }],
-  ])('ask for what their labels say: %s', (name, asked) => {
+  ])('are parsed into a query by their labels: %s', (name, asked) => {
     expect(askedName(name.split('.'))).toEqual(asked)
   })
 
@@ -47,7 +47,7 @@ describe('names of the DNS', () => {
     ['::1', 'ip6-00000000000000000000000000000001'],
     ['fe80::a:0:2', 'ip6-fe800000000000000000000a00000002'],
     ['::ffff:10.0.1.7', 'ip6-00000000000000000000ffff0a000107'],
-  ])('are there for addresses too: %s', (address, label) => {
+  ])('also exist for IP addresses: %s', (address, label) => {
     expect(addressLabel(address)).toBe(label)
   })
 })

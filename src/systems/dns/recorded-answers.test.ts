@@ -111,7 +111,7 @@ describe('an answer of the DNS gateway', () => {
   const { settings } = resolveSettings({ dnsZones: ['mpreg', 'corp.internal'] })
 
   it.each(recorded)(
-    'is that of a Python node: $name over $transport',
+    'matches that of a Python node: $name over $transport',
     ({ answer, question: asked, transport }) => {
       const directory = new Directory({
         clock,

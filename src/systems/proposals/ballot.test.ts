@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest'
 import { type Ballot, requiredVotes, statusAfterVote } from './ballot.ts'
 
-describe('the votes a proposal needs', () => {
+describe('the number of votes that a proposal needs', () => {
   it.each([
     [3, 0.6, 1],
     [3, 0.67, 2],
     [3, 0.5, 1],
     [1, 0.6, 1],
     [5, 1, 5],
-  ])('are, of %d nodes with threshold %d, %d', (nodes, threshold, votes) =>
+  ])('with %d nodes and a threshold of %d is %d', (nodes, threshold, votes) =>
     expect(requiredVotes(nodes, threshold, false)).toBe(votes),
   )
 
@@ -17,7 +17,7 @@ describe('the votes a proposal needs', () => {
     [2, 2],
     [3, 2],
     [4, 3],
-  ])('are, of %d nodes by majority, %d', (nodes, votes) =>
+  ])('with %d nodes and a majority rule is %d', (nodes, votes) =>
     expect(requiredVotes(nodes, 0.1, true)).toBe(votes),
   )
 })
@@ -29,11 +29,11 @@ describe('a proposal that needs two of three votes', () => {
       new Set(['a', 'b', 'c']),
     )
 
-  it('is open after one, committed after two', () => {
+  it('is open after one vote and committed after two', () => {
     expect(outcome({ a: true })).toBe('proposed')
     expect(outcome({ a: true, b: true })).toBe('committed')
   })
-  it('is rejected when two are against it, not before', () => {
+  it('is rejected when two votes are against it, and not before', () => {
     expect(outcome({ a: true, b: false })).toBe('proposed')
     expect(outcome({ a: false, b: false })).toBe('rejected')
   })

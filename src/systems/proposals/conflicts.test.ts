@@ -22,38 +22,38 @@ const value = (
 const settled = (values: readonly StateValue[], rule?: ConflictRule) => settle(values, rule).value
 
 describe('two values for a key', () => {
-  it('are in conflict when neither has seen the other', () => {
+  it('conflict when they are concurrent', () => {
     const [first, second] = [value('a', 1, 1), value('b', 2, 2)]
     expect(causalOrder(first, second)).toBe('concurrent')
     expect(withValue([first], second)).toEqual([first, second])
   })
 
-  it('are in none when one has seen the other: the later one holds, whenever it comes', () => {
+  it('do not conflict when one causally follows the other, and the later one wins in any arrival order', () => {
     const first = value('a', 5, 'old')
     const second = value('b', 1, 'new', { a: 1, b: 1 })
     expect(withValue([first], second)).toEqual([second])
     expect(withValue([second], first)).toEqual([second])
   })
 
-  it('without clocks are ordered where one node wrote both, and are in conflict otherwise', () => {
+  it('without clocks are ordered if one node wrote both, and conflict otherwise', () => {
     const [first, second] = [value('a', 1, 1, {}), value('a', 2, 2, {})]
     expect(withValue([first], second)).toEqual([second])
     expect(causalOrder(first, value('b', 2, 2, {}))).toBe('concurrent')
   })
 })
 
-describe('values in conflict', () => {
-  it('become the last write, unless a rule says otherwise', () => {
+describe('conflicting values', () => {
+  it('resolve to the last write, unless a rule says otherwise', () => {
     const values = [value('b', 7, 'late'), value('a', 3, 'early')]
     expect(settled(values)).toBe('late')
     expect(settled(values, { policy: 'first_write_wins' })).toBe('early')
     expect(settled(values, { policy: 'consensus_required' })).toBe('late')
   })
 
-  it('of the same time become that of the greater node', () =>
+  it('with equal timestamps resolve to the value of the node with the greater id', () =>
     expect(settled([value('b', 1, 'b'), value('a', 1, 'a')])).toBe('b'))
 
-  it('are united as sets, added as counters, and merged as maps', () => {
+  it('are combined by union for sets, by addition for counters, and by merging for maps', () => {
     const merge = (type: StateType, ...given: unknown[]) =>
       settled(
         given.map((one, index) => value(`n${index}`, index, one)),
@@ -66,7 +66,7 @@ describe('values in conflict', () => {
     expect(merge('counter_state', 3, 'four')).toBe('four')
   })
 
-  it('go to a rule of the program first, and to its policy if that fails', () => {
+  it("are passed to the application's rule first, and fall back to its policy if the rule throws", () => {
     const values = [value('a', 1, 2), value('b', 2, 5)]
     const errors: unknown[] = []
     const greatest = (all: readonly StateValue[]) =>
@@ -82,7 +82,7 @@ describe('values in conflict', () => {
     expect(errors).toEqual([new Error('no')])
   })
 
-  it('that another has seen are dropped by vector clock dominance, however late they were written', () => {
+  it('that another value supersedes are dropped by vector clock dominance, however late they were written', () => {
     const values = [value('a', 9, 'seen'), value('b', 1, 'has seen it', { a: 1, b: 1 })]
     expect(settled(values, { policy: 'vector_clock_dominance' })).toBe('has seen it')
   })
@@ -97,7 +97,7 @@ describe('all nodes', () => {
     value: fc.nat(9),
   })
 
-  it('come to the same value from the same values, in whatever order they came', () => {
+  it('resolve the same values to the same result, in whatever order they arrived', () => {
     const rule = fc.record({
       policy: fc.constantFrom(...CONFLICT_POLICIES),
       type: fc.constantFrom(...STATE_TYPES),

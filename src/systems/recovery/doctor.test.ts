@@ -42,7 +42,7 @@ describe('the doctor on other clusters', () => {
     ).toEqual(finds)
   })
 
-  it('has the way between the two clusters explain what is wrong with links', () => {
+  it('names the network path between the two clusters as the cause of link problems', () => {
     const nodes = [
       {
         node_id: 'a',

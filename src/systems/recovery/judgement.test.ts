@@ -80,14 +80,14 @@ const CASES: Readonly<
   'dials this node, and is gone': [[{ ...gone, dial: undefined }], {}, 'awaited', undefined],
 }
 
-describe('the judgement of a cluster that', () => {
+describe('the assessment of a cluster that', () => {
   it.each(Object.entries(CASES))('%s', (_what, [nodes, circumstances, condition, strategy]) => {
     expect(judge(nodes, { ...usual, ...circumstances })).toMatchObject({ condition, strategy })
   })
 })
 
-describe('what is next', () => {
-  it('is the soonest of the dials, with its time', () => {
+describe('the next recovery step', () => {
+  it('is the earliest dial, with its time', () => {
     const later = {
       ...gone,
       nodeId: 'ws://beta:2',
@@ -97,9 +97,9 @@ describe('what is next', () => {
   })
 })
 
-describe('the trouble with a node', () => {
+describe("the description of a node's problem", () => {
   it('says how its link ended, how often it was dialled, and the last error', () => {
     expect(troubleOf(gone, 300)).toBe('its link ended: reset; 3 dials failed: nobody listens')
   })
-  it('is none where it answers in time', () => expect(troubleOf(node(), 300)).toBeUndefined())
+  it('is absent if the node answers in time', () => expect(troubleOf(node(), 300)).toBeUndefined())
 })

@@ -24,7 +24,7 @@ const fabric = {
   planFor: () => ({ next_peer_url: null, planned_path: [], reason: 'no_route' }),
 } as unknown as FabricHost
 
-it('a node that stops still explains what is wrong with another cluster', () => {
+it('a stopping node still explains what is wrong with another cluster', () => {
   const env = createVirtualEnv({ seed: 1 })
   const settings = { clusterId: 'alpha', recoverySlowRoundTripMs: 300 }
   const recovery = new RunningRecovery({ env, settings } as unknown as SystemHost)

@@ -16,22 +16,22 @@ function setUp(answersOf: (nodeId: string, round: number) => number | undefined)
   return { env, asked, check }
 }
 
-describe('the check of the way to a cluster', () => {
-  it('takes the best link, so that one busy node is no slow cluster', async () => {
+describe('the latency check of the path to a cluster', () => {
+  it('uses the best link, so that one busy node does not make the cluster look slow', async () => {
     const { check, env } = setUp((id) => (id === 'a' ? 900 : 2))
     check.begin('us', ['a', 'b'])
     await env.advance(0)
     expect(check.roundTripMs('us')).toBe(2)
   })
 
-  it('measures again, so that a node that stood still for a moment is none either', async () => {
+  it('measures again, so that a briefly frozen node does not make the cluster look slow', async () => {
     const { check, env } = setUp((_, round) => (round === 1 ? 2_500 : 2))
     check.begin('us', ['a'])
     await env.advance(0)
     expect(check.roundTripMs('us')).toBe(2)
   })
 
-  it('knows nothing where nobody answers, or of long ago, and spares links for a while', async () => {
+  it('has no result if no node answers or the measurement is old, and waits before probing again', async () => {
     let ms: number | undefined
     const { asked, check, env } = setUp(() => ms)
     check.begin('us', ['a'])

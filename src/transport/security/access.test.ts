@@ -34,13 +34,13 @@ describe('origin check', () => {
     ['file:///etc/passwd', false],
     ['ftp://localhost', false],
     ['chrome-extension://abc', false],
-  ])('of %s by default: %s', (origin, allowed) => {
+  ])('admits %s by default: %s', (origin, allowed) => {
     expect(originAllowed(origin, [])).toBe(allowed)
     const verdict = DEFAULT_ACCESS.check(request(origin === undefined ? {} : { origin }))
     expect('status' in verdict ? verdict.status : verdict.method).toBe(allowed ? 'none' : 403)
   })
 
-  it('lets in listed origins exactly, and everybody on request', () => {
+  it('admits exactly the listed origins, and any origin if so configured', () => {
     const access = createAccess(env, {
       allowedOrigins: ['https://App.example/', 'https://app.example:8443'],
     })
@@ -67,12 +67,12 @@ describe('origin check', () => {
     ['http://shop.example.org', false],
     ['https://shop.example.org:8443', false],
     ['https://shop.example.org.evil.example', false],
-  ])('with https://*.example.org listed lets in %s: %s', (origin, allowed) => {
+  ])('with https://*.example.org listed admits %s: %s', (origin, allowed) => {
     const access = createAccess(env, { allowedOrigins: ['https://*.example.org'] })
     expect('status' in access.check(request({ origin }))).toBe(!allowed)
   })
 
-  it('refuses a star that would match nothing', () => {
+  it('refuses a wildcard that would match nothing', () => {
     for (const origin of [
       'https://shop.*.org',
       'https://shop*.example.org',
@@ -96,7 +96,7 @@ describe('the role of a credential', () => {
     return 'status' in verdict ? verdict.status : (verdict.role ?? 'any')
   }
 
-  it('is any while nodes have none of their own, but for tenants', () => {
+  it('is "any" while nodes have no credentials of their own, except for those of tenants', () => {
     const access = createAccess(env, {
       tokens: { shared: 'T1', acme: 'T2' },
       apiKeys: { bolt: 'K1' },
@@ -108,14 +108,14 @@ describe('the role of a credential', () => {
     expect(role(access, {}, { path: '/?access_token=T2' })).toBe('client')
   })
 
-  it('is client for the names that are said to be those of clients', () => {
+  it('is "client" for the names that are configured as clients', () => {
     const access = createAccess(env, { tokens: { pages: 'T1', ops: 'T2' }, clientNames: ['pages'] })
     expect(role(access, { authorization: 'Bearer T1' })).toBe('client')
     expect(role(access, { authorization: 'Bearer T2' })).toBe('any')
     expect(role(access, {}, { clientCertificate: 'pages' })).toBe('client')
   })
 
-  it('is client for all others once nodes have their own, certificates included', () => {
+  it('is "client" for all other credentials, including certificates, once nodes have their own', () => {
     const access = createAccess(env, {
       tokens: { app: 'T1' },
       peerTokens: { old: 'N1', new: 'N2' },
@@ -167,7 +167,7 @@ describe('credential check', () => {
       request({}, { clientCertificate: 'node-1' }),
       { method: 'client-cert', name: 'node-1' },
     ],
-  ])('admits %s and says whose it is', (_name, asked, identity) => {
+  ])('admits %s and identifies its holder', (_name, asked, identity) => {
     expect(access.check(asked)).toMatchObject(identity)
   })
 
@@ -184,19 +184,19 @@ describe('credential check', () => {
     expect(access.check(asked)).toMatchObject({ status: 401 })
   })
 
-  it('refuses a foreign page even with a token', () => {
+  it('refuses a foreign web page even with a token', () => {
     expect(
       access.check(request({ origin: 'https://evil.example', authorization: 'Bearer tok-a' })),
     ).toMatchObject({ status: 403 })
   })
 
-  it('asks for nothing when nothing is configured', () => {
+  it('requires nothing when no credentials are configured', () => {
     const open = createAccess(env, {})
     expect(open.credentialsRequired).toBe(false)
     expect(open.check(request({ authorization: 'Bearer whatever' }))).toEqual({ method: 'none' })
   })
 
-  it('accepts nothing but certificates when they are required', () => {
+  it('accepts only certificates when they are required', () => {
     const strict = createAccess(env, {
       tokens: { a: 'tok' },
       requireClientCertificate: true,
@@ -230,7 +230,7 @@ describe('token file', () => {
   })
   afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
-  it('holds one name and token a line', () => {
+  it('holds one name and token per line', () => {
     expect(parseTokenFile('# people\nalice: tok:with:colons \r\n\n bob:b\n', 'f')).toEqual([
       ['alice', 'tok:with:colons'],
       ['bob', 'b'],
@@ -242,11 +242,11 @@ describe('token file', () => {
     ['a:1\n:secret', 'f line 2: expected name:token'],
     ['a:', 'f line 1: expected name:token'],
     ['a:1\na:2', 'f line 2: the name a is used twice'],
-  ])('that is broken is refused without quoting it: %j', (text, message) => {
+  ])('that is malformed is refused without quoting its content: %j', (text, message) => {
     expect(() => parseTokenFile(text, 'f')).toThrow(message)
   })
 
-  it('changes take effect without restart; a broken change keeps the old tokens', async () => {
+  it('can be changed without a restart, and a malformed change keeps the old tokens', async () => {
     writeFileSync(file, 'alice:one\n')
     const access = createAccess(env, { tokenFile: file })
     const admitted = (token: string) =>
@@ -261,7 +261,7 @@ describe('token file', () => {
     access.close()
   })
 
-  it('emptied or missing does not open the door', async () => {
+  it('that is emptied or missing does not disable authentication', async () => {
     writeFileSync(file, '')
     const access = createAccess(env, { tokenFile: file })
     expect(access.check(request())).toMatchObject({ status: 401 })
@@ -276,7 +276,7 @@ describe('token file', () => {
 })
 
 describe('refusal', () => {
-  it('is a whole HTTP answer, with a challenge for 401', () => {
+  it('is a complete HTTP response, with a challenge for 401', () => {
     expect(refusalResponse(401, 'Credential required')).toMatch(
       /^HTTP\/1\.1 401 Unauthorized\r\n.*WWW-Authenticate: Bearer.*\r\n\r\nCredential required\n$/s,
     )

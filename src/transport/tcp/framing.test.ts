@@ -60,7 +60,7 @@ describe('length framing', () => {
     expect(PONG_FRAME).toEqual(hex('00000004 504f4e47'))
   })
 
-  it('cuts data of known length into full chunks, the last of them flagged END', () => {
+  it('splits data of known length into full chunks, and flags the last one END', () => {
     const digits = '01234567890123456789012345678' + '9'
     expect(Buffer.concat([...encodeStream(Buffer.from(digits), 8)])).toEqual(
       hex(`ffffffff
@@ -86,7 +86,7 @@ describe('length framing', () => {
     )
   })
 
-  it('sends pieces of unknown number as CONTINUE, then an empty END or ERROR chunk', () => {
+  it('sends an unknown number of pieces as CONTINUE chunks, then an empty END or ERROR chunk', () => {
     expect(Buffer.concat([...encodePiece(Buffer.from('abc'), 2)])).toEqual(
       hex('00000002 00000001 6162 00000001 00000001 63'),
     )
@@ -96,7 +96,7 @@ describe('length framing', () => {
 })
 
 describe('frame parser', () => {
-  it('reads a recorded request whole and byte by byte', () => {
+  it('reads a recorded request both whole and byte by byte', () => {
     const body =
       '{"role":"rpc","cmds":[{"name":"echo","fun":"echo","args":["hello tcp"],"kwargs":{},"locs":[]}],"u":"01M85RTE6DYQVWPQWNFKC9HESC"}'
     const bytes = Buffer.concat([hex('00000005 68656c6c6f'), frame(body)])
@@ -122,13 +122,13 @@ describe('frame parser', () => {
     expect(events).toEqual(['ping', 'message PONG?', 'pong', 'message PIN', 'message pong'])
   })
 
-  it('does not take a ping inside a stream for one', () => {
+  it('does not mistake the text PING inside a stream for a ping', () => {
     const { events, parser } = record()
     parser.push(Buffer.concat([...encodeStream(Buffer.from('PING'), 64)]))
     expect(events).toEqual(['message PING'])
   })
 
-  it('goes on after a stream its sender gave up', () => {
+  it('continues after a stream that its sender aborted', () => {
     const { events, parser } = record()
     parser.push(
       Buffer.concat([
@@ -145,7 +145,7 @@ describe('frame parser', () => {
     expect(parser.atBoundary).toBe(true)
   })
 
-  it('knows whether the stream may end here', () => {
+  it('reports whether the input is at a frame boundary', () => {
     const { parser } = record()
     expect(parser.atBoundary).toBe(true)
     parser.push(hex('00 00'))
@@ -167,13 +167,13 @@ describe('frame parser', () => {
     expect(events).toEqual(['message 1234567890123456'])
   })
 
-  it('does not take the stream marker for a length whatever the limit', () => {
+  it('does not mistake the stream marker for a length, whatever the limit', () => {
     const { events, parser } = record({ messageBytesMax: 2 ** 32, streamBytesMax: 100 })
     parser.push(Buffer.concat([STREAM_START, encodeChunk(Buffer.from('x'), FLAG_END)]))
     expect(events).toEqual(['message x'])
   })
 
-  it('bounds the sum of a stream, not its chunks', () => {
+  it('limits the total size of a stream, not the size of its chunks', () => {
     const { parser } = record({ messageBytesMax: 16, streamBytesMax: 1024 })
     parser.push(STREAM_START)
     parser.push(encodeChunk(Buffer.alloc(1000), FLAG_CONTINUE))
@@ -182,7 +182,7 @@ describe('frame parser', () => {
     )
   })
 
-  it('reports nothing after it was stopped, even from the same bytes', () => {
+  it('reports nothing after it is stopped, even from the same buffer', () => {
     const events: string[] = []
     const parser: FrameParser = new FrameParser(ROOMY, {
       message: (data) => {
@@ -204,7 +204,7 @@ describe('frame parser', () => {
     expect(events).toEqual([`message ${'x'.repeat(900_000)}`])
   })
 
-  it('reports the same events however the bytes are cut', () => {
+  it('reports the same events however the bytes are split', () => {
     const text = anyText({ maxLength: 300 })
     const item = fc.oneof(
       text.map((value) => ({ bytes: frame(value), event: eventOf(value) })),
@@ -244,7 +244,7 @@ describe('frame parser', () => {
     )
   })
 
-  it('survives any bytes: it reports or throws a typed error, and holds no more than the limits', () => {
+  it('either reports events or throws a typed error for any bytes, and buffers no more than the limits', () => {
     fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 64 }), { maxLength: 20 }), (pieces) => {
         const { parser } = record({ messageBytesMax: 64, streamBytesMax: 64 })

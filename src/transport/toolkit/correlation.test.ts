@@ -5,7 +5,7 @@ import { createCorrelationTracker } from './correlation.ts'
 const DONE = { endpoint: 'ws://a:1', connectionId: 'ws-1', success: true }
 
 describe('correlation tracker', () => {
-  it('measures from start to completion and keeps what was said', async () => {
+  it('measures the time from start to completion and records the response', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const tracker = createCorrelationTracker(env)
     const id = tracker.start()
@@ -26,7 +26,7 @@ describe('correlation tracker', () => {
     expect(tracker.complete(id, DONE)).toBeUndefined()
   })
 
-  it('forgets what nobody completes, by itself, and rests when nothing is open', async () => {
+  it('expires requests that are never completed, and runs no timer when none is open', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const tracker = createCorrelationTracker(env)
     tracker.start('old')
@@ -41,7 +41,7 @@ describe('correlation tracker', () => {
     expect(env.pendingTimers).toBe(0)
   })
 
-  it('draws statistics from the last hundred operations', async () => {
+  it('computes statistics from the last hundred operations', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const tracker = createCorrelationTracker(env)
     expect(tracker.statistics()).toMatchObject({
@@ -64,7 +64,7 @@ describe('correlation tracker', () => {
     })
   })
 
-  it('bounds history and open requests', () => {
+  it('limits its history and the number of open requests', () => {
     const tracker = createCorrelationTracker(createVirtualEnv({ seed: 1 }), { historyMax: 3 })
     const ids = Array.from({ length: 5 }, () => tracker.start())
     expect(tracker.statistics().active_correlations).toBe(3)

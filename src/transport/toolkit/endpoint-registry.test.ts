@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { createEndpointRegistry } from './endpoint-registry.ts'
 
 describe('endpoint registry', () => {
-  it('shows endpoints by what they serve, and nothing for what has none', () => {
+  it('lists endpoints by connection type, and omits types that have none', () => {
     let now = 100
     const registry = createEndpointRegistry(() => now)
     expect(registry.snapshot()).toEqual({})
@@ -36,7 +36,7 @@ describe('endpoint registry', () => {
     })
   })
 
-  it('keeps the newer entry of a key, and releases only what the caller recorded', () => {
+  it('keeps the newer entry for a key, and releases only the endpoint that the caller recorded', () => {
     const registry = createEndpointRegistry()
     registry.record({ connectionType: 'client', protocol: 'ws', host: 'a', port: 1 })
     registry.record({ connectionType: 'client', protocol: 'ws', host: 'a', port: 2 })

@@ -35,7 +35,7 @@ describe('protocol descriptors', () => {
     ['tcp', 'TCP', 'length-prefixed', ['none'], ['none'], ['python', 'go', 'c']],
     ['tcps', 'TCP Secure', 'length-prefixed', ['TLS'], ['none', 'client-cert'], ['python']],
   ])(
-    'say what %s offers',
+    'describe what %s offers',
     (id, name, message_framing, security_schemes, auth_methods, examples) => {
       const descriptor = protocolDescriptor(id.toUpperCase())
       expect(descriptor).toMatchObject({ name, message_framing, security_schemes, auth_methods })
@@ -43,7 +43,7 @@ describe('protocol descriptors', () => {
     },
   )
 
-  it('do not exist for anything else', () => {
+  it('do not exist for unknown protocols', () => {
     expect(() => protocolDescriptor('quic')).toThrow('Unsupported transport protocol: quic')
   })
 })

@@ -59,7 +59,7 @@ function cut(bytes: Buffer, places: number[]) {
 const rarely = <T>(usual: fc.Arbitrary<T>, rare: fc.Arbitrary<T>) =>
   fc.oneof({ arbitrary: usual, weight: 12 }, { arbitrary: rare, weight: 1 })
 
-it('leaves all bytes to a library whose private state is not the known one', () => {
+it('leaves all bytes to the library if its private state is not as expected', () => {
   const receiver = new Receiver({})
   Reflect.deleteProperty(receiver, '_mask')
   readAheadOf(receiver, { received() {} })
@@ -87,7 +87,7 @@ describe.each([
   const frame = (first: number, length: number) =>
     encode({ first, isMasked: isServer, payload: new Uint8Array(length), lengthBytes: 0 })
 
-  it('reports what the library alone reports, however the bytes arrive', () => {
+  it('reports the same events as the library alone, however the bytes arrive', () => {
     fc.assert(
       fc.property(fc.array(frames, { minLength: 1 }), fc.array(fc.nat()), (list, places) => {
         const chunks = cut(Buffer.concat(list.map(encode)), places)
@@ -103,11 +103,11 @@ describe.each([
     ['a close frame', frame(0x88, 0)],
     ['a first fragment', frame(0x02, 3)],
     ['an invalid header', frame(0x83, 0).subarray(0, 2)],
-  ])('passes on no message after %s', (_what, before) => {
+  ])('reads no message ahead after %s', (_what, before) => {
     expect(read([before, frame(0x82, 3)], isServer, true).ahead).toBe(0)
   })
 
-  it('ignores the bytes behind a close frame that spans two chunks', () => {
+  it('ignores the bytes after a close frame that spans two chunks', () => {
     const payload = Uint8Array.of(0x03, 0xe8)
     const close = encode({ first: 0x88, isMasked: isServer, payload, lengthBytes: 0 })
     const chunks = cut(Buffer.concat([close, frame(0x81, 0)]), [close.length - 1])

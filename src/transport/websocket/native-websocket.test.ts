@@ -20,7 +20,7 @@ class DeadPeerSocket extends EventTarget {
   close(): void {}
 }
 
-describe('a page’s connection', () => {
+describe("a browser's connection", () => {
   beforeEach(() => {
     vi.useFakeTimers()
     vi.stubGlobal('WebSocket', DeadPeerSocket)
@@ -31,7 +31,7 @@ describe('a page’s connection', () => {
     vi.unstubAllGlobals()
   })
 
-  it('is over ten seconds after it was closed, whether or not the other side answers', async () => {
+  it('ends ten seconds after it was closed, whether or not the other side answers', async () => {
     const connection = await dialNativeWebSocket('ws://gone.example:1')
     const closes: number[] = []
     connection.attach({

@@ -43,7 +43,7 @@ describe.each([
     },
   )
 
-  it('carry any text at any offset, counted beforehand or not', () => {
+  it('carry any text at any offset, whether or not its byte length is known in advance', () => {
     fc.assert(
       fc.property(
         fc.string({ unit: 'grapheme', maxLength: 400 }),
@@ -61,7 +61,7 @@ describe.each([
     )
   })
 
-  it('replace a lone surrogate, which UTF-8 can not carry', () => {
+  it('replace a lone surrogate, which UTF-8 cannot encode', () => {
     const target = Buffer.alloc(64)
     const end = framing.encode('a\ud800b', -1, target, 0)
     expect(decode(target.subarray(0, end)).payload.toString()).toBe('a\ufffdb')
@@ -69,7 +69,7 @@ describe.each([
 })
 
 describe('masking', () => {
-  it('is the same by words as by bytes, wherever it starts', () => {
+  it('gives the same result word by word as byte by byte, at any offset', () => {
     fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 1, maxLength: 100 }),

@@ -13,7 +13,7 @@ describe('canonical text', () => {
     )
   })
 
-  it('leaves undefined members out', () => {
+  it('omits undefined members', () => {
     expect(canonicalJson({ a: undefined, b: 1 })).toBe('{"b":1}')
   })
 
@@ -28,18 +28,18 @@ describe('canonical text', () => {
     [new RawJson(' {"b": 1.50, "a": [1e5, -0, 1E-7], "b": 2} '), '{"a":[100000.0,0,1e-07],"b":2}'],
     [new RawJson('18446744073709551615'), '18446744073709551615'],
     [{ at: new Date(0) }, '{"at":"1970-01-01T00:00:00.000Z"}'],
-  ])('prints %o in the form of its kind', (value, text) => {
+  ])('prints %o in the canonical form of its type', (value, text) => {
     expect(canonicalJson(value)).toBe(text)
   })
 
   it.each([Number.NaN, Number.POSITIVE_INFINITY, undefined, () => 1, [Symbol('s')]])(
-    'refuses what has none',
+    'refuses a value that has no JSON form',
     (value) => {
       expect(() => canonicalJson(value)).toThrow(TypeError)
     },
   )
 
-  it('does not depend on the order of members, nor on value or text', () => {
+  it('does not depend on the order of members, or on whether it is given a value or its text', () => {
     fc.assert(
       fc.property(fc.dictionary(anyText(), fc.oneof(anyText(), fc.maxSafeInteger())), (object) => {
         const turned = Object.fromEntries(Object.entries(object).reverse())
@@ -69,7 +69,7 @@ describe('canonicalFloat', () => {
     [1.2345678901234568e17, '1.2345678901234568e+17'],
     [1e22, '1e+22'],
     [1e100, '1e+100'],
-  ])('%d is %s', (value, text) => {
+  ])('prints %d as %s', (value, text) => {
     expect(canonicalFloat(value)).toBe(text)
   })
 
@@ -84,7 +84,7 @@ describe('canonicalFloat', () => {
 })
 
 describe('compareCodePoints', () => {
-  it('orders as lists of code points do', () => {
+  it('sorts in the same order as lists of code points', () => {
     fc.assert(
       fc.property(anyText(), anyText(), (a, b) => {
         const left = [...a].map((unit) => unit.codePointAt(0) as number)

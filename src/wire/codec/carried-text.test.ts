@@ -6,13 +6,13 @@ import { JSON_DEPTH_MAX, RawJson } from './json.ts'
 const nested = (levels: number, inside = ''): string =>
   `${'[{"a":'.repeat(levels / 2)}${inside || '1'}${'}]'.repeat(levels / 2)}`
 
-describe('text that is only carried', () => {
-  it('keeps its lexemes', () => {
+describe('JSON text that is passed through', () => {
+  it('keeps its literals as written', () => {
     expect(carried(1, '1.0', 0, 3)).toEqual(new RawJson('1.0'))
     expect(carried(1, '1', 0, 1)).toBe(1)
   })
 
-  it('may nest 253 levels and no more, whatever stands in strings', () => {
+  it('may nest at most 253 levels, and brackets in strings do not count', () => {
     expect(() => refuseUnfit(`[${nested(JSON_DEPTH_MAX - 1)}]`, 'payload')).not.toThrow()
     expect(() => refuseUnfit(nested(JSON_DEPTH_MAX + 1), 'payload')).toThrow(
       'payload must not nest deeper than 253 levels',
@@ -22,7 +22,7 @@ describe('text that is only carried', () => {
     expect(nestsDeeper(`[${'[],'.repeat(1000)}[]]`, 2)).toBe(false)
   })
 
-  it('holds no number beyond a double', () => {
+  it('may not contain a number beyond the range of a double', () => {
     for (const number of ['1e400', '-1E+400', '1.5e309', `1${'0'.repeat(309)}`]) {
       expect(() => refuseUnfit(`{"a":["1e999",${number}]}`, 'payload')).toThrow(
         /^payload must not hold .*: the largest number is about 1\.8e308$/,
@@ -40,13 +40,13 @@ describe('text that is only carried', () => {
     }
   })
 
-  it('has whole characters where halves were', () => {
+  it('has its lone surrogates replaced', () => {
     expect(wholeCharacters('"\\ud800"')).toBe('"\ufffd"')
     expect(wholeCharacters('"\\uD83D\\uDC4d \\udc4d\\ud83d"')).toBe('"\ud83d\udc4d \ufffd\ufffd"')
     expect(wholeCharacters('"\\\\ud800"')).toBe('"\\\\ud800"')
   })
 
-  it('reads as the value that JavaScript makes well-formed', () => {
+  it('parses to the same value as toWellFormed returns', () => {
     const unit = fc.constantFrom('\ud83d', '\udc4d', '\\', '"', 'u', 'd', '8', 'é', '\n')
     fc.assert(
       fc.property(fc.array(unit), (units) => {

@@ -9,7 +9,7 @@ const SIGNATURE =
   'ac77e6ba96661bb146375f9ec514ac96ce5f01bdd588e425024470ae075179b209fa26732bf13e62af4591f5f9abebee1d429686474f0f4fd7c9600d0255b10d'
 
 describe('Ed25519', () => {
-  it('makes the recorded key and signature', async () => {
+  it('produces the recorded key and signature', async () => {
     const crypto = createEd25519()
     expect(crypto.ed25519PublicKey(SEED)).toBe(PUBLIC)
     expect(crypto.ed25519Sign(SEED, TEXT)).toBe(SIGNATURE)
@@ -25,7 +25,7 @@ describe('Ed25519', () => {
     expect(crypto.sha256Hex(Buffer.from(PUBLIC, 'hex')).slice(0, 16)).toBe('56475aa75463474c')
   })
 
-  it('agrees with the first test of RFC 8032', () => {
+  it('agrees with the first test vector of RFC 8032', () => {
     const crypto = createEd25519()
     const seed = '9d61b19deffd5a60ba844af492ec2cc44449c5697b326919703bac031cae7f60'
     expect(crypto.ed25519PublicKey(seed)).toBe(
@@ -36,7 +36,7 @@ describe('Ed25519', () => {
     )
   })
 
-  it('takes hex in either case', () => {
+  it('accepts hex in upper or lower case', () => {
     const crypto = createEd25519()
     expect(crypto.ed25519Sign(SEED.toUpperCase(), TEXT)).toBe(SIGNATURE)
     expect(crypto.ed25519Verify(PUBLIC.toUpperCase(), SIGNATURE.toUpperCase(), TEXT)).toBe(true)
@@ -58,7 +58,7 @@ describe('Ed25519', () => {
     expect(createEd25519().ed25519Verify(key, signature, TEXT)).toBe(false)
   })
 
-  it('refuses a wrong seed without quoting it', () => {
+  it('refuses an invalid seed without quoting it', () => {
     const crypto = createEd25519()
     for (const seed of ['', 'abcd', `${SEED}00`, 'hunter2'.repeat(10)]) {
       expect(() => crypto.ed25519Sign(seed, TEXT)).toThrow(TypeError)
@@ -68,7 +68,7 @@ describe('Ed25519', () => {
     }
   })
 
-  it('works on when more keys are in use than it keeps', () => {
+  it('keeps working when more keys are in use than it caches', () => {
     const crypto = createEd25519({ keyObjectsMax: 2 })
     const seeds = Array.from({ length: 5 }, (_, i) => `0${i}`.repeat(32))
     for (let round = 0; round < 2; round++) {

@@ -96,7 +96,7 @@ function compacted(text: string): string {
 }
 
 describe('encodeJson', () => {
-  it('says what JSON.stringify says of plain values', () => {
+  it('matches JSON.stringify for plain values', () => {
     fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         expect(JSON.parse(encodeJson(value))).toEqual(JSON.parse(JSON.stringify(value)))
@@ -105,7 +105,7 @@ describe('encodeJson', () => {
     )
   })
 
-  it('says the same of long texts, whatever character they contain', () => {
+  it('matches JSON.stringify for long strings, whatever characters they contain', () => {
     const character = fc.oneof(awkward, fc.nat(0xff).map(String.fromCharCode))
     fc.assert(
       fc.property(character, fc.nat(9_000), fc.jsonValue({ maxDepth: 1 }), (odd, at, other) => {
@@ -116,7 +116,7 @@ describe('encodeJson', () => {
     )
   })
 
-  it('prints a value the same beside a long text as beside a short one', () => {
+  it('encodes a value the same way next to a long string as next to a short one', () => {
     const { rawJSON: rawJson } = JSON as unknown as { rawJSON(text: string): unknown }
     let deepest: unknown = 1
     for (let i = 0; i < JSON_DEPTH_MAX; i++) deepest = [deepest]
@@ -126,7 +126,7 @@ describe('encodeJson', () => {
       expect(encodeJson([value, long]).replace(long, '')).toBe(encodeJson([value, '']))
   })
 
-  it('carries any nested text untouched, wherever it stands', () => {
+  it('embeds raw JSON text unchanged at any position', () => {
     fc.assert(
       fc.property(jsonText, (text) => {
         const raw = new RawJson(text)
@@ -166,7 +166,7 @@ describe('encodeJson', () => {
     expect(encodeJson(value)).toBe(text)
   })
 
-  it('puts U+FFFD for lone surrogates, in values and in keys', () => {
+  it('replaces lone surrogates with U+FFFD, in values and in keys', () => {
     expect(encodeJson('\ud800')).toBe('"\ufffd"')
     expect(encodeJson({ 'a\udc00': ['\ud83d'] })).toBe('{"a\ufffd":["\ufffd"]}')
     expect(encodeJson(['😀', '\\ud800'])).toBe('["😀","\\\\ud800"]')
@@ -184,7 +184,7 @@ describe('encodeJson', () => {
     expect(() => encodeJson(value)).toThrow(EncodingError)
   })
 
-  it('refuses cycles and what is nested too deep, and takes the deepest allowed', () => {
+  it('refuses cycles and excessive nesting, and accepts the maximum depth', () => {
     const cycle: unknown[] = []
     cycle.push({ cycle })
     expect(() => encodeJson(cycle)).toThrow(EncodingError)
@@ -201,7 +201,7 @@ describe('encodeJson', () => {
 })
 
 describe('isLossy', () => {
-  it('calls a text faithful only when a round trip repeats it', () => {
+  it('reports a text as lossless only if a round trip reproduces it', () => {
     fc.assert(
       fc.property(jsonText, (text) => {
         if (!isLossy(text)) expect(JSON.stringify(JSON.parse(text))).toBe(compacted(text))
@@ -210,7 +210,7 @@ describe('isLossy', () => {
     )
   })
 
-  it('finds every loss', () => {
+  it('detects every loss', () => {
     fc.assert(
       fc.property(jsonText, (text) => {
         // Whitespace does not matter, but the formatting of numbers, the keys and their order do.
@@ -230,7 +230,7 @@ describe('isLossy', () => {
     '[ 1.50 ]',
     '{"2":1,"1":2}',
     '{"a":{"10" : 0}}',
-  ])('%s is', (text) => {
+  ])('is true for %s', (text) => {
     expect(isLossy(text)).toBe(true)
   })
 
@@ -245,11 +245,11 @@ describe('isLossy', () => {
     '["1"]',
     '{"a":"\\"1\\":1.0"}',
     'null',
-  ])('%s is not', (text) => {
+  ])('is false for %s', (text) => {
     expect(isLossy(text)).toBe(false)
   })
 
-  it('need not be asked when the parsed value shows nothing suspicious', () => {
+  it('can be skipped when the parsed value shows nothing suspicious', () => {
     fc.assert(
       fc.property(jsonText, (text) => {
         if (!mayBeLossy(JSON.parse(text)))
@@ -260,7 +260,7 @@ describe('isLossy', () => {
 })
 
 describe('carried', () => {
-  it('is the value itself, or its text where only that is faithful', () => {
+  it('returns the parsed value, or its text if parsing would lose information', () => {
     fc.assert(
       fc.property(jsonText, (text) => {
         const value = carried(JSON.parse(text), `[${text}]`, 1, text.length + 1)
@@ -285,13 +285,13 @@ describe('parseJson', () => {
     ])
   })
 
-  it('reads a text that contains JSON with a text that contains JSON', () => {
+  it('reads a string that contains JSON, which itself contains a string of JSON', () => {
     const text = JSON.stringify({ inner: JSON.stringify({ a: 1 }) })
     expect(parseJson(JSON.stringify(text))).toBe(text)
     expect(parseJson(JSON.stringify([text]))).toEqual([text])
   })
 
-  it('reads a key with an escape as itself, whatever keys it has seen before', () => {
+  it('reads a key with an escape correctly, whatever keys it has seen before', () => {
     for (const [seen, text] of [
       ['{"shape 1":1,"\\\\":1}', '{"shape 1":1,"\\n":2}'],
       ['{"shape 2":1,"C:\\\\n":1}', '{"shape 2":1,"C:\\nX":[1.0]}'],
@@ -302,11 +302,11 @@ describe('parseJson', () => {
     }
   })
 
-  it('leaves integers beyond 64 bits the floats they are elsewhere', () => {
+  it('parses integers beyond 64 bits as floats, as other parsers do', () => {
     expect(parseJson('[18446744073709551616,-9223372036854775809]')).toEqual([2 ** 64, -(2 ** 63)])
   })
 
-  it('otherwise equals JSON.parse, and what it returns can be encoded again', () => {
+  it('otherwise matches JSON.parse, and its result can be encoded again', () => {
     fc.assert(
       fc.property(fc.oneof(fc.json(), jsonText), (text) => {
         const value = parseJson(text)
@@ -369,7 +369,7 @@ describe('scanning', () => {
     )
   })
 
-  it('cuts a value out where it starts', () => {
+  it('extracts the value that starts at an offset', () => {
     fc.assert(
       fc.property(jsonText, (text) => {
         expect(valueText(`[${text},1]`, 1)).toBe(text)
@@ -377,7 +377,7 @@ describe('scanning', () => {
     )
   })
 
-  it('slices along a path, the last of equal keys winning as it does for JSON.parse', () => {
+  it('slices along a path, and the last of duplicate keys wins as it does for JSON.parse', () => {
     expect(sliceAt('{"a":{"b":1.0}}', ['a', 'b'])).toBe('1.0')
     expect(sliceAt('{"a":1,"a":2}', ['a'])).toBe('2')
     expect(sliceAt('{"__proto__":{"x":-0}}', ['__proto__', 'x'])).toBe('-0')
@@ -429,7 +429,7 @@ describe('floatText', () => {
     [1.5e-10, '1.5e-10'],
     [120.25, '120.25'],
     [Number.NaN, 'null'],
-  ])('%d is %s', (value, text) => {
+  ])('prints %d as %s', (value, text) => {
     expect(floatText(value)).toBe(text)
   })
 
@@ -448,7 +448,7 @@ describe('value hashes', () => {
     [{ v: 1 }, 'afbf9d0f3560b0fd'],
     [{ v: float(1) }, 'f3c8be97307d3826'],
     [{ n: 1.5 }, 'cb14d55cfe562fd6'],
-  ])('separate integers from floats: %o', (value, digest) => {
+  ])('distinguish integers from floats: %o', (value, digest) => {
     expect(createHash('sha256').update(encodeJson(value)).digest('hex').slice(0, 16)).toBe(digest)
     expect(
       createHash('sha256')

@@ -21,7 +21,7 @@ describe('payloads of messages between nodes', () => {
     '{"kind":"rpc-request","request_id":"r","command":"price_of","args":["apple", 1.0],"kwargs":{"2":1,"1":-0},"resources":["eu"],"function_id":null,"version_constraint":">=1","target_cluster":"harbor","target_node":"ws://b:1","reply_to":"ws://a:1","federation_path":[],"federation_remaining_hops":null}',
     '{"kind":"rpc-response","request_id":"r","success":true,"result":{"amount":4.50},"error":null,"responder":"ws://b:1","reply_to":"ws://a:1","reply_cluster":"harbor","routing_path":["ws://a:1","ws://b:1"]}',
     '{"kind":"rpc-response","request_id":"r","success":false,"result":null,"error":{"error":"no","command":"f","error_type":"E"},"responder":"b","reply_to":"a","reply_cluster":null,"routing_path":[]}',
-  ])('of calls are written as they were read: %s', (text) =>
+  ])('survive a round trip for calls: %s', (text) =>
     expect(rewritten(rpcPayloads, text)).toBe(text),
   )
 
@@ -30,14 +30,14 @@ describe('payloads of messages between nodes', () => {
     '{"kind":"queue_ack","ack_token":"t","message_id":"r","acknowledging_cluster":"orchard","acknowledging_subscriber":"","success":true,"error_message":null,"ack_timestamp":1790000020.1}',
     '{"kind":"queue_subscribe","subscription_id":"sub-5","subscriber_id":"billing","queue_pattern":"inv*","topic_pattern":"invoice.#","delivery_guarantee":"at_least_once","auto_acknowledge":true,"source_cluster":"harbor","target_cluster":"orchard","created_at":1790000021.0}',
     '{"kind":"queue_unsubscribe","subscription_id":"sub-5","subscriber_id":"billing","queue_pattern":"inv*","topic_pattern":"invoice.#","delivery_guarantee":"broadcast","auto_acknowledge":false,"source_cluster":"harbor","target_cluster":"orchard","created_at":1790000021.0}',
-  ])('of queues are written as they were read: %s', (text) =>
+  ])('survive a round trip for queues: %s', (text) =>
     expect(rewritten(queuePayloads, text)).toBe(text),
   )
 
   it.each([
     '{"kind":"queue_consensus_request","consensus_id":"c-1","dispatch_id":"d-1","queue_name":"invoices","topic":"invoice.new","delivery_guarantee":"quorum","source_cluster":"harbor","target_cluster":"orchard","required_weight_threshold":0.67,"byzantine_fault_threshold":1,"timestamp":1790000022.0,"payload_digest":null}',
     '{"kind":"queue_consensus_vote","consensus_id":"c-1","voter_cluster":"orchard","vote":true,"response_payload":{"queue":"invoices","vote":true},"timestamp":1790000022.1}',
-  ])('of votes are written as they were read: %s', (text) =>
+  ])('survive a round trip for votes: %s', (text) =>
     expect(rewritten(votePayloads, text)).toBe(text),
   )
 
@@ -48,7 +48,7 @@ describe('payloads of messages between nodes', () => {
     '{"kind":"cache_entry_request","request_id":"r","reply_to":"ws://a:1","target_node":"ws://b:1","key":{"namespace":"fx","identifier":"eurusd","version":"v1.0.0","tags":["t"]}}',
     '{"kind":"cache_entry_response","request_id":"r","reply_to":"ws://a:1","responder":"ws://b:1","entry":{"key":{"namespace":"fx","identifier":"eurusd","version":"v1.0.0","tags":[]},"value":1.0,"metadata":{"computation_cost_ms":0.0,"dependencies":[],"ttl_seconds":null,"replication_policy":"geographic","access_patterns":{},"geographic_hints":[],"quality_score":1.0,"created_by":"","size_estimate_bytes":0},"creation_time":1.0,"last_access_time":2.0,"access_count":3,"replication_sites":["ws://b:1"],"vector_clock":{"ws://b:1":3},"checksum":"ab"}}',
     '{"kind":"cache_operation","operation":{"operation_type":"put","operation_id":"op-77","key":{"namespace":"fx","identifier":"eurusd","version":"v1.0.0","tags":[]},"timestamp":1790000031.0,"source_node":"ws://a:1","vector_clock":{"ws://a:1":3},"ttl_hops":5,"value":1.090,"metadata":{"computation_cost_ms":0.0,"dependencies":[],"ttl_seconds":60.0,"replication_policy":"geographic","access_patterns":{},"geographic_hints":[],"quality_score":1.0,"created_by":"harbor","size_estimate_bytes":0},"value_hash":"28b478ce49706c4e","invalidation_pattern":"","consistency_level":"eventual"},"target_node":"ws://b:1"}',
-  ])('of caches are written as they were read: %s', (text) =>
+  ])('survive a round trip for caches: %s', (text) =>
     expect(rewritten(cachePayloads, text)).toBe(text),
   )
 
@@ -61,11 +61,11 @@ describe('payloads of messages between nodes', () => {
       '{"kind":"queue_request","request_id":"r","queue_name":"q","delivery_guarantee":"exactly_once"}',
       'delivery_guarantee must be one of fire_and_forget, at_least_once, broadcast, quorum',
     ],
-  ])('%s is rejected by a queue: %s', (text, rejected) =>
+  ])('such as %s are rejected by a queue: %s', (text, rejected) =>
     expect(refusal(queuePayloads, text)).toEqual({ rejected }),
   )
 
-  it('are rejected with the place of what is wrong', () => {
+  it('are rejected with the location of the error', () => {
     expect(refusal(votePayloads, '{"kind":"queue_consensus_vote","consensus_id":"c"}')).toEqual({
       rejected: 'vote is required',
     })
@@ -86,13 +86,13 @@ describe('payloads of messages between nodes', () => {
     })
   })
 
-  it('need not even be JSON', () => {
+  it('are rejected if they are not JSON', () => {
     expect(refusal(queuePayloads, '{"kind":nonsense}')).toEqual({
       rejected: expect.stringContaining('SyntaxError'),
     })
   })
 
-  it('take their defaults', () => {
+  it('get defaults for missing or invalid fields', () => {
     expect(
       read(queuePayloads, '{"kind":"queue_request","request_id":"r","queue_name":"q"}'),
     ).toEqual({
@@ -132,7 +132,7 @@ describe('payloads of messages between nodes', () => {
     })
   })
 
-  it('give the executor a command whose arguments are values, or text where only that is faithful', () => {
+  it('give the executor arguments as values, or as text if parsing would lose information', () => {
     const request = read(
       rpcPayloads,
       '{"kind":"rpc-request","command":"f","args":[1,1.0],"kwargs":{"k":-0,"__proto__":2},"resources":["eu"]}',

@@ -28,7 +28,7 @@ describe('frame schemas', () => {
     [{ minutes: 2000 }, 'minutes must be at most 1440'],
     [{ to: '' }, 'to must be at least 1 character'],
     [{ ids: [] }, 'ids must have at least 1 element'],
-  ])('say the limit that %o is beyond', (value, message) => {
+  ])('name the limit that %o exceeds', (value, message) => {
     const limited = frameSchema(
       Type.Object({
         minutes: Type.Optional(Type.Integer({ minimum: 1, maximum: 1440 })),
@@ -43,7 +43,7 @@ describe('frame schemas', () => {
     { name: 'n' },
     { name: '', extra: 1, maybe: null, nullable: 1.5, inner: { n: 2.0, list: [true] } },
     { name: 'n', tagged: { what: 'B', b: [] } },
-  ])('accept %o as it is', (value) => {
+  ])('accept %o unchanged', (value) => {
     expect(frame.check(value)).toBe(true)
     expect(frame.parse(value)).toBe(value)
   })
@@ -65,13 +65,13 @@ describe('frame schemas', () => {
     [{ name: '', tagged: { what: 'A' } }, 'tagged.a is required'],
     [{ name: '', tagged: { what: 'B', b: [''] } }, 'tagged.b.0 must be a number'],
     [{ name: '', tagged: { what: 'C' } }, 'tagged.what must be "A" or "B"'],
-  ])('refuse %o in words', (value, message) => {
+  ])('refuse %o with a readable message', (value, message) => {
     expect(frame.check(value)).toBe(false)
     expect(() => frame.parse(value)).toThrow(message)
     expect(() => frame.parse(value)).toThrow(FrameError)
   })
 
-  it('name the place apart from the complaint', () => {
+  it('report the location separately from the problem', () => {
     expect(new FrameError('b', 'is required').within('a').within(0)).toMatchObject({
       where: '0.a.b',
       what: 'is required',

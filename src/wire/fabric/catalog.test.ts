@@ -34,13 +34,13 @@ describe('scopes', () => {
     ['', 'zone'],
     [null, 'zone'],
     [7, 'zone'],
-  ])('%o is %s', (value, scope) => {
+  ])('normalise %o to %s', (value, scope) => {
     expect(normalizeScope(value)).toBe(scope)
   })
 })
 
 describe('catalog entries', () => {
-  it('take their defaults', () => {
+  it('get defaults for missing fields', () => {
     const shared = {
       node_id: '',
       cluster_id: '',
@@ -75,7 +75,7 @@ describe('catalog entries', () => {
     })
   })
 
-  it('write floats as floats, whatever number they hold', () => {
+  it('write float fields as floats, whatever number they hold', () => {
     const entry = read(topicEntry, {
       subscription_id: 's',
       patterns: ['b', 'a'],
@@ -87,7 +87,7 @@ describe('catalog entries', () => {
     )
   })
 
-  it('normalise sets: one scalar counts, empty members do not, order is by code point', () => {
+  it('normalise sets by accepting a single value, dropping empty members and sorting by code point', () => {
     expect(read(topicEntry, { subscription_id: 's', tags: 'one' }).tags).toEqual(['one'])
     expect(
       read(functionEntry, {
@@ -101,7 +101,7 @@ describe('catalog entries', () => {
     })
   })
 
-  it('write versions with three numbers, and refuse what is none', () => {
+  it('write versions with three numbers, and refuse invalid ones', () => {
     expect(read(functionEntry, { identity: { ...identity, version: 'v2' } }).identity.version).toBe(
       '2.0.0',
     )
@@ -117,7 +117,7 @@ describe('catalog entries', () => {
     expect(() => read(functionEntry, {})).toThrow('identity is required')
   })
 
-  it('carry function specs as the text they came in', () => {
+  it('keep function specs as their original text', () => {
     const entry = read(
       functionEntry,
       `{"identity":${JSON.stringify(identity)},"rpc_spec":{"default": 1.0},"rpc_summary":null}`,
@@ -127,7 +127,7 @@ describe('catalog entries', () => {
     expect(functionEntry.write(entry)).toContain('"rpc_spec":{"default": 1.0}}')
   })
 
-  it('keep scalars of metadata with their lexemes and turn the rest into text', () => {
+  it('keep metadata scalars as written, and convert other values to text', () => {
     const entry = read(
       serviceEntry,
       '{"metadata":{"a":1.0,"b":true,"c":null,"d":[1, 2],"e":"x","__proto__":18446744073709551615}}',
@@ -137,7 +137,7 @@ describe('catalog entries', () => {
     )
   })
 
-  it('strip guarantees they do not know, and refuse an unknown health', () => {
+  it('drop unknown delivery guarantees, and refuse an unknown health value', () => {
     const dropped: FrameError[] = []
     expect(
       read(queueEntry, { delivery_guarantees: ['quorum', 'psychic', 'exactly_once'] }, dropped)
@@ -149,7 +149,7 @@ describe('catalog entries', () => {
     )
   })
 
-  it('complete and sort the endpoints of a node', () => {
+  it('fill in and sort the endpoints of a node', () => {
     const entry = read(nodeEntry, {
       transport_endpoints: [
         { endpoint: 'wss://b:2', connection_type: 'internal' },
@@ -182,7 +182,7 @@ describe('a catalog delta', () => {
     expect(read(catalogDelta, {}).sent_at).toBe(NOW)
   })
 
-  it('holds even when one of its entries does not, and says which', () => {
+  it('is accepted even if one of its entries is invalid, and reports which one', () => {
     const dropped: FrameError[] = []
     const delta = read(
       catalogDelta,
@@ -206,7 +206,7 @@ describe('a catalog delta', () => {
     ])
   })
 
-  it('reads as itself once it was written', () => {
+  it('survives a round trip', () => {
     fc.assert(
       fc.property(
         fc.record({

@@ -73,7 +73,7 @@ const message: fc.Arbitrary<FabricMessage> = fc.record({
 })
 
 describe('the fabric-message envelope', () => {
-  it('what is needed is demanded, what is unknown takes its default, and decoding undoes encoding', () => {
+  it('requires mandatory fields, uses defaults for unknown values, and survives a round trip', () => {
     expect(
       decode({ ...complete, headers: { ...complete.headers, correlation_id: undefined } }),
     ).toEqual({
@@ -117,7 +117,7 @@ describe('the fabric-message envelope', () => {
     expect(decode(payload)).toEqual({ rejected: reason })
   })
 
-  it('fills in what a sparse sender leaves out', () => {
+  it('fills in the fields that a sender omits', () => {
     expect(
       decode({
         message_id: 'm',
@@ -147,7 +147,7 @@ describe('the fabric-message envelope', () => {
   })
 })
 
-describe('passing over a value', () => {
+describe('skipping a JSON value', () => {
   const awkward = fc.constantFrom(
     '\\',
     '"',
@@ -167,7 +167,7 @@ describe('passing over a value', () => {
     awkward,
   )
 
-  it('ends where it ends, wherever the pieces it is looked at in begin', () => {
+  it("finds its end, wherever the scanner's chunk boundaries fall", () => {
     fc.assert(
       // The lengths cluster around the first thousand characters, and around eight and sixteen
       // thousand characters after those.

@@ -21,8 +21,8 @@ function messageOf(payload: unknown) {
 
 const head = { message_id: 'm', sender_id: 'ws://a:1' }
 
-describe('what is kept of a message', () => {
-  it('does not keep its frame: a catalog holds entries for as long as their nodes live', () => {
+describe('data retained from a message', () => {
+  it('does not keep the frame in memory, because a catalog holds entries for as long as their nodes live', () => {
     const summary = { summary: 'a text that is long enough to be a view into the frame' }
     const padding = 'x'.repeat(500_000)
     const kept: unknown[] = []
@@ -62,7 +62,7 @@ describe('what is kept of a message', () => {
 })
 
 describe('the fabric-gossip envelope', () => {
-  it('fills in what a sparse sender leaves out', () => {
+  it('fills in the fields that a sender omits', () => {
     expect(encodeGossip(messageOf({ ...head, message_type: 'rumor', payload: [1] }))).toBe(
       '{"role":"fabric-gossip","payload":{"message_id":"m","message_type":"rumor","sender_id":"ws://a:1","payload":[1],"vector_clock":{},"sequence_number":0,"ttl":10,"hop_count":0,"max_hops":5,"digest":"","checksum":"0000000000000000","created_at":1790000000.25,"expires_at":1790000300.25,"propagation_path":[],"seen_by":[]}}',
     )
@@ -97,7 +97,7 @@ describe('the fabric-gossip envelope', () => {
     expect(decode(payload)).toEqual({ rejected: reason })
   })
 
-  it('knows sixteen kinds', () => {
+  it('has sixteen message types', () => {
     expect(GOSSIP_TYPES).toHaveLength(16)
   })
 
@@ -106,7 +106,7 @@ describe('the fabric-gossip envelope', () => {
     expect(createHash('md5').update(text).digest('hex').slice(0, 8)).toBe('47362fcb')
   })
 
-  it('names the place of an entry that could not be read', () => {
+  it('reports the location of an unreadable entry', () => {
     const result = decode({ ...head, message_type: 'catalog_update', payload: { functions: [{}] } })
     expect('dropped' in result && result.dropped.map((error) => error.message)).toEqual([
       'payload.payload.functions.0.identity is required',
@@ -152,10 +152,13 @@ describe('gossip payloads', () => {
       '{"probe_id":"p","source_node":"a","target_node":"b","timestamp":1.0}',
     ],
     ['anti_entropy', '{"any": 1.0}', '{"any": 1.0}'],
-  ])('%s is written with its known members only, floats as floats', (type, payload, written) => {
-    const message = messageOf(
-      `{"message_id":"m","sender_id":"s","message_type":"${type}","payload":${payload}}`,
-    )
-    expect(encodeGossip(message)).toContain(`"payload":${written},"vector_clock"`)
-  })
+  ])(
+    'of type %s are written with only their known members, and with floats as floats',
+    (type, payload, written) => {
+      const message = messageOf(
+        `{"message_id":"m","sender_id":"s","message_type":"${type}","payload":${payload}}`,
+      )
+      expect(encodeGossip(message)).toContain(`"payload":${written},"vector_clock"`)
+    },
+  )
 })

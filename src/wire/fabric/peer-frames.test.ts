@@ -54,20 +54,20 @@ describe('recorded frames of peers', () => {
     expect(rest.toSorted()).toEqual(['call-before-status', 'goodbye', 'status'])
   })
 
-  it.each(named(gossip))('%s survives reading and writing', (_name, text) => {
+  it.each(named(gossip))('%s survives a round trip', (_name, text) => {
     const result = decodeGossip(JSON.parse(text), text, NOW)
     if ('rejected' in result) throw new Error(result.rejected)
     expect(result.dropped).toEqual([])
     expect(encodeGossip(result.message)).toBe(text)
   })
 
-  it.each(named(/^catalog-/))('%s is what the schema of a delta describes', (_name, text) => {
+  it.each(named(/^catalog-/))('%s matches the schema of a delta', (_name, text) => {
     expect(() =>
       frameSchema(catalogDelta.schema).parse(JSON.parse(text).payload.payload),
     ).not.toThrow()
   })
 
-  it.each(named(fabric))('%s survives reading and writing', (name, text) => {
+  it.each(named(fabric))('%s survives a round trip', (name, text) => {
     const result = scanFabricFrame(text, NOW)
     if ('rejected' in result) throw new Error(result.rejected)
     const { message } = result.scan
@@ -79,20 +79,23 @@ describe('recorded frames of peers', () => {
     expect(rewritten).toBe(message.payload.text)
   })
 
-  it.each(named(responses))('%s is the response we write', (_name, text) => {
-    const frame = rpcResponseFrame.parse(JSON.parse(text))
-    if (frame.error) expect(encodeRpcError(frame.u, frame.error as RpcErrorObject)).toBe(text)
-    else if (typeof frame.r === 'string') expect(encodeServerReply(frame.u, frame.r)).toBe(text)
-    else {
-      const results = Object.entries(frame.r as object).map(([name, value]): [string, string] => [
-        name,
-        encodeJson(value),
-      ])
-      expect(encodeRpcResponse(frame.u, new Map(results), [], null)).toBe(text)
-    }
-  })
+  it.each(named(responses))(
+    '%s matches the response that this implementation writes',
+    (_name, text) => {
+      const frame = rpcResponseFrame.parse(JSON.parse(text))
+      if (frame.error) expect(encodeRpcError(frame.u, frame.error as RpcErrorObject)).toBe(text)
+      else if (typeof frame.r === 'string') expect(encodeServerReply(frame.u, frame.r)).toBe(text)
+      else {
+        const results = Object.entries(frame.r as object).map(([name, value]): [string, string] => [
+          name,
+          encodeJson(value),
+        ])
+        expect(encodeRpcResponse(frame.u, new Map(results), [], null)).toBe(text)
+      }
+    },
+  )
 
-  it.each(named(/^(goodbye|status)$/))('%s survives reading and writing', (_name, text) => {
+  it.each(named(/^(goodbye|status)$/))('%s survives a round trip', (_name, text) => {
     const { u, server } = serverFrame.parse(JSON.parse(text))
     // Metrics are produced by a node and read by its peer, but never forwarded. Only their original
     // text shows which of their zeros are floats.

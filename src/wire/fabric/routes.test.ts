@@ -71,7 +71,7 @@ describe('signing texts', () => {
     )
   })
 
-  it('of a withdrawal too', () => {
+  it('of a withdrawal are the same bytes on every node', () => {
     const text = withdrawalSigningText(withdrawal)
     expect(text).toBe(
       '{"advertiser":"lyon","destination":{"cluster_id":"z\\u00fcrich-edge"},"epoch":8,"path":{"hops":["lyon","z\\u00fcrich-edge"]},"route_tags":["gold","silver"],"withdrawn_at":1767225600.125}',
@@ -81,7 +81,7 @@ describe('signing texts', () => {
     )
   })
 
-  it('do not change on the way: numbers are re-read by the kind of their field', () => {
+  it('do not change in transit, because numbers are re-read according to the type of their field', () => {
     const sent = routeAnnouncement.write(announcement)
     expect(announcementSigningText(read(routeAnnouncement, JSON.parse(sent)))).toBe(
       announcementSigningText(announcement),
@@ -96,7 +96,7 @@ describe('signing texts', () => {
     )
   })
 
-  it('keep duplicate tags, sort by code point, and leave the order of hops', () => {
+  it('keep duplicate tags, sort them by code point, and preserve the order of hops', () => {
     const tags = ['😀', '\ue000', 'b', 'b', 'a']
     const text = announcementSigningText({
       ...announcement,
@@ -115,7 +115,7 @@ describe('route announcements', () => {
     )
   })
 
-  it('fill in what is missing', () => {
+  it('fill in missing fields', () => {
     expect(read(routeAnnouncement, { destination: { cluster_id: 'a' }, extra: 1 })).toEqual({
       destination: { cluster_id: 'a' },
       path: { hops: [] },
@@ -137,7 +137,7 @@ describe('route announcements', () => {
     })
   })
 
-  it('tolerate odd spellings', () => {
+  it('tolerate loosely typed values', () => {
     const route = read(routeAnnouncement, {
       metrics: {
         hop_count: '2',
@@ -184,7 +184,7 @@ describe('route announcements', () => {
     expect(() => read(routeAnnouncement, value)).toThrow(message)
   })
 
-  it('read what they wrote', () => {
+  it('survive a round trip', () => {
     const number = fc
       .double({ noNaN: true, noDefaultInfinity: true })
       .filter((value) => !Object.is(value, -0))
@@ -218,7 +218,7 @@ describe('route announcements', () => {
 })
 
 describe('withdrawals', () => {
-  it('have their own time and no metrics', () => {
+  it('have their own timestamp and no metrics', () => {
     expect(routeWithdrawal.write(withdrawal)).toBe(
       '{"destination":{"cluster_id":"zürich-edge"},"path":{"hops":["lyon","zürich-edge"]},"advertiser":"lyon","withdrawn_at":1767225600.125,"epoch":8,"route_tags":["silver","gold"],"signature":"","public_key":"","signature_algorithm":"ed25519"}',
     )
@@ -227,7 +227,7 @@ describe('withdrawals', () => {
 })
 
 describe('link-state updates', () => {
-  it('leave the area out when there is none, and skip neighbours that are no objects', () => {
+  it('omit the area when there is none, and skip neighbours that are not objects', () => {
     const dropped: FrameError[] = []
     const update = read(
       linkStateUpdate,
@@ -253,7 +253,7 @@ describe('link-state updates', () => {
 })
 
 describe('key announcements', () => {
-  it('keep the keys that are keys', () => {
+  it('keep valid keys and drop the others', () => {
     const dropped: FrameError[] = []
     const good = { key_id: 'k', public_key: 'ab'.repeat(32), added_at: 1, expires_at: null }
     const read1 = read(

@@ -45,15 +45,15 @@ function received(report: unknown): unknown {
   return stamp?.report
 }
 
-describe('vitals in a beat', () => {
-  it.each([busy, idle])('take 14 characters, and are read as they were measured', (vitals) => {
+describe('vitals in a heartbeat', () => {
+  it.each([busy, idle])('take 14 characters, and decode to the measured values', (vitals) => {
     const packed = packVitals(vitals)
     expect(JSON.stringify(packed)).toHaveLength(16)
     expect(reportedVitals(packed)).toEqual(vitals)
     expect(received(packed)).toBe(packed)
   })
 
-  it('keep three digits, from a hundredth to a thousand million', () => {
+  it('keep three significant digits, from a hundredth to a billion', () => {
     fc.assert(
       fc.property(
         fc.double({ min: 0.01, max: 9.99e6, noNaN: true }),
@@ -69,14 +69,14 @@ describe('vitals in a beat', () => {
     )
   })
 
-  it('show the largest number there is for what is larger, and nothing for what is none', () => {
+  it('clamp values that are too large, and show null for a value that is not a number', () => {
     const read = reportedVitals(
       packVitals({ ...busy, messages_waiting: 5e12, p95_ms: Number.NaN, cpu_percent: -1 }),
     )
     expect(read).toMatchObject({ messages_waiting: 999_000_000, p95_ms: null, cpu_percent: 0 })
   })
 
-  it('may be more than this node knows', () => {
+  it('may include fields that this node does not know', () => {
     const newer = `${packVitals(busy)}ab`
     expect(received(newer)).toBe(newer)
     expect(reportedVitals(newer)).toEqual(busy)
@@ -86,7 +86,7 @@ describe('vitals in a beat', () => {
 describe('a report', () => {
   const problem = reportedProblem('critical', 'queue_full', 'orders\u001b[2J', 1_761_000_000.4)
 
-  it('names problems only while there are some, without characters that act on a terminal', () => {
+  it('lists problems only while there are some, without terminal control characters', () => {
     const report: SelfReport = [packVitals(busy), problem]
     expect(received(report)).toEqual(report)
     expect(reportedProblems(report)).toEqual([
@@ -96,7 +96,7 @@ describe('a report', () => {
     expect(reportedProblems(packVitals(busy))).toEqual([])
   })
 
-  it('of any node can be read by others, and is no larger than estimated', () => {
+  it('from any node can be read by others, and is no larger than estimated', () => {
     const odd = fc.constantFrom(
       'a',
       '"',
@@ -138,11 +138,11 @@ describe('a report', () => {
     ['with an unknown severity', [packVitals(busy), ['bad', 'x', '', 1]]],
     ['with a control character', [packVitals(busy), ['info', 'x', '\u001b[2J', 1]]],
     ['with an endless subject', [packVitals(busy), ['info', 'x', 'y'.repeat(10_000), 1]]],
-  ])('that is %s is dropped, and its beat counts', (_, report) => {
+  ])('that is %s is dropped, but its heartbeat still counts', (_, report) => {
     expect(received(report)).toBeUndefined()
   })
 
-  it('that is absent leaves the stamp as older nodes write it', () => {
+  it('that is absent leaves the stamp in the format of older nodes', () => {
     expect(encodeSync({ kind: 'have', items: [STAMP] })).toBe(
       '{"role":"fabric-sync","payload":{"kind":"have","items":[["a",5,4,3,250]]}}',
     )

@@ -6,7 +6,7 @@ const frame = (server: unknown): unknown =>
   JSON.parse(JSON.stringify({ role: 'server', server, u: '1' }))
 
 describe('server frames', () => {
-  it('print times as floats and metrics as they are marked', () => {
+  it('print times as floats, and metrics according to their marked type', () => {
     expect(
       encodeServerFrame('1', {
         what: 'STATUS',
@@ -20,7 +20,7 @@ describe('server frames', () => {
     )
   })
 
-  it('carry the extensions of nodes that have some', () => {
+  it("carry a node's extensions, if it has any", () => {
     const status = { what: 'STATUS', server_url: 'ws://a:1', cluster_id: 'c' } as const
     expect(
       serverFrame.check(JSON.parse(encodeServerFrame('1', { ...status, extensions: ['sync/1'] }))),
@@ -30,7 +30,7 @@ describe('server frames', () => {
     )
   })
 
-  it.each(GOODBYE_REASONS)('know the reason %s', (reason) => {
+  it.each(GOODBYE_REASONS)('accept the reason %s', (reason) => {
     const body = {
       what: 'GOODBYE',
       departing_node_url: 'ws://a:1',

@@ -31,11 +31,14 @@ describe('failure detection frames', () => {
       `{"probe_id":"p","target_node":"b","source_node":"a","indirect_node":"r","sequence_number":2,"timestamp":1.0,"updates":[${event}]}`,
     ],
     ['membership_ack', '{"probe_id":"p","source_node":"b","target_node":"a","timestamp":1.0}'],
-  ])('%s carries news, and is the plain frame of the protocol without', (type, payload) => {
-    const { message } = decode(type, payload)
-    expect(isSwimMessage(message)).toBe(true)
-    expect(encodeGossip(message)).toContain(`"payload":${payload},"vector_clock"`)
-  })
+  ])(
+    'of type %s carry updates, and match the plain protocol frame when there are none',
+    (type, payload) => {
+      const { message } = decode(type, payload)
+      expect(isSwimMessage(message)).toBe(true)
+      expect(encodeGossip(message)).toContain(`"payload":${payload},"vector_clock"`)
+    },
+  )
 
   it.each([
     ['an unknown kind of event', '{"event_id":"e","event_type":"node_exploded","node_id":"n"}'],
@@ -44,7 +47,7 @@ describe('failure detection frames', () => {
       '{"event_id":"e","event_type":"node_failed","node_id":"n","incarnation":-1}',
     ],
     ['no node', '{"event_id":"e","event_type":"node_failed"}'],
-  ])('leave out an update with %s, and keep the others', (_, bad) => {
+  ])('drop an update with %s, and keep the others', (_, bad) => {
     const { message, dropped } = decode(
       'membership_ack',
       `{"probe_id":"p","source_node":"b","target_node":"a","updates":[${bad},${event}]}`,
@@ -55,7 +58,7 @@ describe('failure detection frames', () => {
     ])
   })
 
-  it('are no other gossip', () => {
+  it('are distinguished from other gossip', () => {
     expect(isSwimMessage(decode('rumor', '1').message)).toBe(false)
   })
 })
@@ -105,7 +108,7 @@ describe('probes and their answers, read in one pass', () => {
       ...{ created_at, expires_at: created_at + 30, propagation_path: path, seen_by: [] },
     }))
 
-  it('mean what the general reader takes them for, or are left to it', () => {
+  it('decode the same as with the general reader, or fall back to it', () => {
     let read = 0
     fc.assert(
       fc.property(messages, (message) => {

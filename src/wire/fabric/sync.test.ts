@@ -89,7 +89,7 @@ describe('fabric-sync', () => {
     },
     { kind: 'buckets', hashes: ['0', 'a'] },
     { kind: 'items', buckets: [1, 63], items: [] },
-  ])('brings $kind across unchanged, numbers beyond doubles included', (message) => {
+  ])('transfers $kind unchanged, including numbers beyond double precision', (message) => {
     expect(roundTrip(message)).toEqual(message)
   })
 
@@ -111,11 +111,11 @@ describe('fabric-sync', () => {
       },
       '50001 list elements are more than 50000',
     ],
-  ])('rejects %#: %s', (payload, reason) => {
+  ])('rejects case %#: %s', (payload, reason) => {
     expect(decode(payload)).toEqual({ rejected: reason })
   })
 
-  it('leaves out what can not be read, and says where it was', () => {
+  it('drops unreadable items, and reports their location', () => {
     const owner = {
       node_id: 'a',
       epoch: 1,
@@ -139,7 +139,7 @@ describe('fabric-sync', () => {
     ])
   })
 
-  it('estimates lengths that are never too small', () => {
+  it('never underestimates lengths', () => {
     const text = encodeSync({ kind: 'state', owners: [state] })
     const bare = encodeSync({ kind: 'state', owners: [{ ...state, entries: [], removals: [] }] })
     const sum = [...state.entries, ...state.removals].reduce(
@@ -157,7 +157,7 @@ describe('fabric-sync', () => {
     )
   })
 
-  it('answers every JSON value with a message or a reason, and never throws', () => {
+  it('returns a message or a rejection reason for any JSON value, and never throws', () => {
     fc.assert(
       fc.property(
         fc.constantFrom('have', 'want', 'state', 'digest', 'buckets', 'items'),
@@ -175,7 +175,7 @@ describe('fabric-sync', () => {
 })
 
 describe('counters', () => {
-  it('beyond what receivers can raise and keep are refused', () => {
+  it('are refused if they are too large for receivers to increment and store', () => {
     const have = (epoch: number, version: number) =>
       decode({ kind: 'have', items: [['ws://a:1', epoch, version, 1, 0]] })
     expect(have(2 ** 48, 2 ** 48)).toMatchObject({

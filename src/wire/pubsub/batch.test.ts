@@ -39,7 +39,7 @@ const read = (text: string) => decodePublishBatch(JSON.parse(text), text).messag
 const readRows = (rows: string) => read(`{"role":"pubsub-publish-batch","u":"1","rows":${rows}}`)
 
 describe('a batch of publications', () => {
-  it('has the messages that single frames would bring', () => {
+  it('contains the same messages as single frames would', () => {
     fc.assert(
       fc.property(anyMessages, (messages) => {
         const expected = messages.map((parts) => ({ trace: undefined, ...alone(parts) }))
@@ -58,7 +58,7 @@ describe('a batch of publications', () => {
     )
   })
 
-  it('may have blanks between its values', () => {
+  it('may have whitespace between its values', () => {
     const [message] = readRows(
       ' [ [ "m" , [1.0] , 2 , "t" , "p" , {"h":1} ] ] ',
     ) as readonly Message[]
@@ -67,7 +67,7 @@ describe('a batch of publications', () => {
     )
   })
 
-  it('refuses only the messages that can not be passed on', () => {
+  it('refuses only the messages that cannot be forwarded', () => {
     const deep = `${'['.repeat(300)}${']'.repeat(300)}`
     const rows = `[["1",1e999,2,"t","p"],["2",${deep}],["3",0,2,"t","p",[]],["4",0,2,"t","p",{"n":1e999}],["5",0]]`
     expect(
@@ -86,7 +86,7 @@ describe('a batch of publications', () => {
     ['[[1,0,1,"t","p"]]', 'rows.0 must be'],
     ['[["m",0,1e999,"t","p"]]', 'rows.0 must be'],
     ['[["m",0,1,null,"p"]]', 'rows.0 must be'],
-  ])('is refused as a whole for rows of the wrong form (%#)', (rows, problem) => {
+  ])('is refused entirely if its rows are malformed (%#)', (rows, problem) => {
     expect(() => readRows(rows)).toThrow(problem)
   })
 })

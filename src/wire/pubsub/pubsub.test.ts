@@ -37,7 +37,7 @@ describe('publishing', () => {
     })
   })
 
-  it('renders any other with all eight members, declared floats as floats, free parts untouched', () => {
+  it('rewrites any other message with all eight members, declared floats as floats, and free-form parts unchanged', () => {
     const { message } = publish(
       '{"role":"pubsub-publish","u":"1","message": { "publisher":"p", "payload" : [1.0, -0] ,"topic":"a","timestamp":0,"message_id":"m", "x":1}}',
     )
@@ -66,7 +66,7 @@ describe('publishing', () => {
       `{"role":"pubsub-publish","message":${CANONICAL.replace('current_hop":null', 'current_hop":"x"')},"u":"1"}`,
       'message.current_hop must be an integer or null',
     ],
-  ])('%s is refused: %s', (text, message) => {
+  ])('refuses %s: %s', (text, message) => {
     expect(() => publish(text)).toThrow(message)
   })
 
@@ -132,7 +132,7 @@ describe('subscribing', () => {
     })
   })
 
-  it('asks for the backlog of five minutes by default', () => {
+  it('requests five minutes of backlog by default', () => {
     const subscription = {
       subscription_id: 's',
       patterns: [{ pattern: '#' }],
@@ -158,7 +158,7 @@ describe('subscribing', () => {
   })
 })
 
-describe('what a node sends', () => {
+describe('the frames that a node sends', () => {
   it('are acknowledgements and notifications with derived ids', () => {
     const ack = encodeAck('a"1', false, 'no')
     expect(ack).toBe(

@@ -55,7 +55,7 @@ const requestBundle = (calls: readonly BundledRequest[]): RequestBundle => ({
 })
 
 describe('bundles of calls', () => {
-  it('requests arrive as they were sent', () => {
+  it('deliver requests unchanged', () => {
     fc.assert(
       fc.property(fc.array(request, { minLength: 1 }), (all) => {
         const calls = all.filter((one) =>
@@ -78,7 +78,7 @@ describe('bundles of calls', () => {
     )
   })
 
-  it('answers arrive as they were sent', () => {
+  it('deliver answers unchanged', () => {
     fc.assert(
       fc.property(fc.array(response, { minLength: 1 }), (answers) => {
         const bundle: CallBundle = {
@@ -97,7 +97,7 @@ describe('bundles of calls', () => {
     )
   })
 
-  it('hold nothing that passes for a member of the frame', () => {
+  it('cannot smuggle in text that is read as a member of the frame', () => {
     const text = encodeBundle({
       ...requestBundle([]),
       count: 1,
@@ -110,7 +110,7 @@ describe('bundles of calls', () => {
     expect(bundledRequests(scan?.bundle as RequestBundle, scan)).toBeUndefined()
   })
 
-  it('are taken whole or not at all', () => {
+  it('are accepted entirely or not at all', () => {
     const call = {
       request_id: 'A',
       command: 'f',

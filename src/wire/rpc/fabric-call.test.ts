@@ -75,8 +75,8 @@ const message = (payload: RawJson): fc.Arbitrary<FabricMessage> =>
     ),
   })
 
-describe('frames of calls, read in one pass', () => {
-  it('mean what the general readers take them for, or are left to those', () => {
+describe('call frames, read in one pass', () => {
+  it('decode the same as with the general readers, or fall back to them', () => {
     let read = 0
     fc.assert(
       fc.property(
@@ -100,7 +100,7 @@ describe('frames of calls, read in one pass', () => {
     expect(read).toBeGreaterThan(100)
   })
 
-  it('whatever is done to a frame, it is read as the general readers read it, or not at all', () => {
+  it('are read as the general readers read them, or not at all, however they are mutated', () => {
     const cut = fc.record({
       at: fc.double({ min: 0, max: 1, noNaN: true }),
       drop: fc.nat(6),
@@ -132,7 +132,7 @@ describe('frames of calls, read in one pass', () => {
     )
   })
 
-  it('recorded frames of other implementations are read this way', () => {
+  it('include the recorded frames of other implementations', () => {
     for (const kind of ['rpc-request', 'rpc-response']) {
       const text = readFileSync(
         new URL(`../../../test/vectors/peer-frames/${kind}.json`, import.meta.url),
@@ -142,7 +142,7 @@ describe('frames of calls, read in one pass', () => {
     }
   })
 
-  it('are printed as the general writer prints them', () => {
+  it('are encoded exactly as the general writer encodes them', () => {
     fc.assert(
       fc.property(call, (payload) => {
         expect(encodeCall(payload)).toEqual(rpcPayloads.encode(payload))

@@ -30,7 +30,7 @@ const valueTexts = fc.oneof(
 const names = fc.constantFrom('a', 'ab', 'shop.orders.place', 'shop.orders.plain', 'größe', 'a"b')
 
 describe('a plain call', () => {
-  it('is printed as any other request', () => {
+  it('is encoded like any other request', () => {
     fc.assert(
       fc.property(names, fc.array(fc.jsonValue(), { minLength: 1 }), (fun, args) => {
         expect(encodePlainCall(U, fun, encodeJson(args))).toBe(
@@ -40,7 +40,7 @@ describe('a plain call', () => {
     )
   })
 
-  it('is read as the general reader reads it, or left to that one', () => {
+  it('decodes the same as with the general reader, or falls back to it', () => {
     let scanned = 0
     fc.assert(
       fc.property(names, valueTexts, (fun, value) => {
@@ -57,7 +57,7 @@ describe('a plain call', () => {
 })
 
 describe('the result of a plain call', () => {
-  it('is read as the general reader reads it, or left to that one', () => {
+  it('decodes the same as with the general reader, or falls back to it', () => {
     let scanned = 0
     fc.assert(
       fc.property(valueTexts, (value) => {

@@ -15,7 +15,7 @@ import { encodeRpcRequest } from './rpc-client.ts'
 const decode = (text: string) => decodeRpcRequest(JSON.parse(text), text)
 
 describe('an rpc request', () => {
-  it('needs no more than its commands and its correlation id', () => {
+  it('needs only its commands and its correlation id', () => {
     expect(decode('{"role":"rpc","cmds":[{"name":"a","fun":"f"}],"u":"1","extra":true}')).toEqual({
       u: '1',
       cmds: [
@@ -66,11 +66,11 @@ describe('an rpc request', () => {
     ],
     ['{"role":"rpc","cmds":[],"u":1}', 'u must be a string'],
     ['{"role":"rpc","cmds":[],"u":"1","debug_mode":"yes"}', 'debug_mode must be true or false'],
-  ])('%s is refused: %s', (text, message) => {
+  ])('such as %s is refused: %s', (text, message) => {
     expect(() => decode(text)).toThrow(message)
   })
 
-  it('carries an argument as text where only the text is faithful', () => {
+  it('carries an argument as text if parsing would lose information', () => {
     const [cmd] = decode(
       '{"role":"rpc","cmds":[{"name":"a","fun":"f","args":[1, 1.0, "x 1.0", {"2":[],"1":-0}],"kwargs":{"k":18446744073709551615,"__proto__":1e5,"p":7}}],"u":"1"}',
     ).cmds
@@ -82,7 +82,7 @@ describe('an rpc request', () => {
     ])
   })
 
-  it('keeps arguments with their own commands, blanks and repeated members or not', () => {
+  it('keeps arguments with their own commands, regardless of whitespace and duplicate members', () => {
     const { cmds } = decode(
       '{ "cmds" : [0], "role":"rpc", "u":"1", "cmds" : [ {"args":[9], "name":"a", "fun":"f", "args" : [ 1.0 ] } , {"name":"b","fun":"g","args":[2.0]} ] }',
     )
@@ -92,7 +92,7 @@ describe('an rpc request', () => {
     ])
   })
 
-  it('reads what a client wrote', () => {
+  it('is decoded as a client wrote it', () => {
     const name = fc.string({ unit: 'grapheme' })
     const command = fc.record(
       {
@@ -133,7 +133,7 @@ describe('an rpc request', () => {
 })
 
 describe('an rpc response', () => {
-  it('has its five members in their order, and no role', () => {
+  it('has its five members in a fixed order, and no role', () => {
     expect(encodeSingleResult('1', 'a"', '1.0')).toBe(
       '{"r":{"a\\"":1.0},"error":null,"u":"1","intermediate_results":[],"execution_summary":null}',
     )
@@ -148,7 +148,7 @@ describe('an rpc response', () => {
     )
   })
 
-  it('is what its schema says, instrumented too', () => {
+  it('matches its schema, even when instrumented', () => {
     const results = new Map([['a', '1.0']])
     const text = encodeRpcResponse(
       '1',

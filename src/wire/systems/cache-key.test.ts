@@ -9,12 +9,16 @@ describe('the text of a cache key', () => {
     ['user:v2', 'user', 'v2', 'v1.0.0'],
     ['user:42:v2ray', 'user', '42:v2ray', 'v1.0.0'],
     ['eurusd', '', 'eurusd', 'v1.0.0'],
-  ])('%s names namespace, identifier and version', (text, namespace, identifier, version) => {
-    expect(cacheKeyParts(text)).toEqual({ namespace, identifier, version })
-    if (namespace !== '') expect(wholeCacheKey(text)).toBe(`${namespace}:${identifier}:${version}`)
-  })
+  ])(
+    'such as %s is split into namespace, identifier and version',
+    (text, namespace, identifier, version) => {
+      expect(cacheKeyParts(text)).toEqual({ namespace, identifier, version })
+      if (namespace !== '')
+        expect(wholeCacheKey(text)).toBe(`${namespace}:${identifier}:${version}`)
+    },
+  )
 
-  it('is as short as it can be and still means the same entry', () => {
+  it('is shortened as far as possible while still naming the same entry', () => {
     expect(shortCacheKey('quotes:eurusd:v1.0.0')).toBe('quotes:eurusd')
     expect(shortCacheKey('quotes:eurusd:v2')).toBe('quotes:eurusd:v2')
     expect(shortCacheKey('quotes:eurusd:v2:v1.0.0')).toBe('quotes:eurusd:v2:v1.0.0')

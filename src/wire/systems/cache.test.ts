@@ -10,11 +10,11 @@ describe('a cache request', () => {
   it.each([
     '{"role":"cache-request","u":"1","timestamp":1790000070.0,"version":"2.0","operation":"get","key":{"namespace":"fx","identifier":"eurusd","version":"v1.0.0","tags":[]},"options":{"include_metadata":true,"consistency_level":"eventual","timeout_ms":5000,"cache_levels":["L1","L2"],"replication_factor":2,"prefer_local":true,"max_staleness_seconds":300.0}}',
     '{"role":"cache-request","u":"1","timestamp":1.0,"version":"2.0","operation":"atomic","options":{"include_metadata":true,"consistency_level":"weak","timeout_ms":5000,"cache_levels":["L1","L2","L3","L4"],"replication_factor":2,"prefer_local":true,"max_staleness_seconds":300.0},"value":1.0,"atomic_operation":{"operation_type":"increment","expected_value":-0,"new_value":null,"increment_by":1.0,"ttl_seconds":null,"conditions":{"a":1.0},"initial_value":2.0}}',
-  ])('%s survives reading and writing', (text) => {
+  ])('such as %s survives a round trip', (text) => {
     expect(cacheRequest.write(request(text))).toBe(text)
   })
 
-  it('may leave out options and key, and say pattern for invalidation_pattern', () => {
+  it('may omit options and key, and use pattern in place of invalidation_pattern', () => {
     const { options, ...rest } = request(
       '{"role":"cache-request","u":"1","operation":"invalidate","pattern":"a*"}',
     )
@@ -37,7 +37,7 @@ describe('a cache request', () => {
     })
   })
 
-  it('separates a null value from none', () => {
+  it('distinguishes a null value from a missing one', () => {
     expect(request('{"role":"cache-request","u":"1","operation":"get"}')).not.toHaveProperty(
       'value',
     )
@@ -55,7 +55,7 @@ describe('a cache request', () => {
 })
 
 describe('cache responses and analytics', () => {
-  it('survive reading and writing', () => {
+  it('survive a round trip', () => {
     const response =
       '{"role":"cache-response","u":"1","timestamp":1.0,"version":"2.0","status":"hit","operation_id":"o","cache_level":"L1","entry":{"key":{"namespace":"fx","identifier":"a","version":"v1.0.0","tags":[]},"value":1.0,"creation_time":1.0,"access_count":2,"last_access_time":3.0,"computation_cost_ms":0.0,"size_bytes":3,"dependencies":["fx:b:v1.0.0"],"ttl_seconds":null},"performance":{"lookup_time_ms":0.5,"network_hops":0,"cache_efficiency":1.0}}'
     expect(cacheResponse.write(readFrame(cacheResponse, JSON.parse(response), response, NOW))).toBe(

@@ -8,21 +8,21 @@ const VOTE =
   '{"role":"consensus-vote","proposal_id":"p","vote":true,"voter_id":"ws://b:1","u":"1","cluster_id":"harbor"}'
 
 describe('consensus frames', () => {
-  it('survive reading and writing', () => {
+  it('survive a round trip', () => {
     expect(
       consensusProposal.write(readFrame(consensusProposal, JSON.parse(PROPOSAL), PROPOSAL, 0)),
     ).toBe(PROPOSAL)
     expect(consensusVote.write(readFrame(consensusVote, JSON.parse(VOTE), VOTE, 0))).toBe(VOTE)
   })
 
-  it.each(Object.keys(JSON.parse(PROPOSAL)))('a proposal needs %s', (member) => {
+  it.each(Object.keys(JSON.parse(PROPOSAL)))('require %s in a proposal', (member) => {
     const { [member]: _, ...rest } = JSON.parse(PROPOSAL)
     expect(() => readFrame(consensusProposal, rest, JSON.stringify(rest), 0)).toThrow(
       `${member} is required`,
     )
   })
 
-  it.each(Object.keys(JSON.parse(VOTE)))('a vote needs %s', (member) => {
+  it.each(Object.keys(JSON.parse(VOTE)))('require %s in a vote', (member) => {
     const { [member]: _, ...rest } = JSON.parse(VOTE)
     expect(() => readFrame(consensusVote, rest, JSON.stringify(rest), 0)).toThrow(
       `${member} is required`,

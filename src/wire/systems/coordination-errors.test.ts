@@ -10,7 +10,7 @@ import {
   OutcomeUnknownError,
 } from './coordination-errors.ts'
 
-it('errors of a coordination group are the same for the caller on another machine', () => {
+it('errors of a coordination group keep their class and message for a remote caller', () => {
   const text =
     'no majority of the 3 members has a leader (out of reach: ws://b:1, ws://c:1); mpreg raft status shows each'
   for (const thrown of [

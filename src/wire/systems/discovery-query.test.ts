@@ -17,14 +17,14 @@ describe('discovery queries', () => {
     )
   })
 
-  it('take no name that is too long to be remembered', () => {
+  it('refuse a name that is too long to be stored', () => {
     expect(queryName({ namespace: 'n'.repeat(512) }, 'namespace')).toHaveLength(512)
     expect(() => queryName({ namespace: 'n'.repeat(513) }, 'namespace')).toThrow(
       'namespace has 513 characters, more than 512',
     )
   })
 
-  it('read what is true and what is false', () => {
+  it('parse boolean flags', () => {
     const flags = [true, 'False', 1, '0', null, undefined].map((enabled) =>
       queryFlag({ enabled }, 'enabled'),
     )
@@ -34,13 +34,13 @@ describe('discovery queries', () => {
     )
   })
 
-  it('take a scalar for a list of one', () => {
+  it('accept a single value in place of a list', () => {
     expect(queryList('cpu')).toEqual(['cpu'])
     expect(queryList(['a', 1])).toEqual(['a', '1'])
     expect(queryList(null)).toEqual([])
   })
 
-  it('cut pages by token and limit', () => {
+  it('paginate by token and limit', () => {
     const list = [...'abcde']
     expect(pageOf(list, { limit: 2 })).toEqual({ items: ['a', 'b'], next_page_token: '2:2' })
     expect(pageOf(list, { page_token: '2:2' })).toEqual({

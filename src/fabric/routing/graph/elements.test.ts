@@ -38,7 +38,7 @@ describe('the weight of an edge', () => {
     expect(edgeWeight(edge)).toBeCloseTo(35.5, 9)
   })
 
-  it('is its latency if nothing is wrong', () => {
+  it('equals its latency if there are no penalties', () => {
     expect(
       edgeWeight({
         ...edge,
@@ -53,7 +53,7 @@ describe('the weight of an edge', () => {
 })
 
 describe('the weight of a node', () => {
-  it('is made of load, health and processing time', () => {
+  it('combines load, health and processing time', () => {
     expect(nodeWeight(node)).toBeCloseTo(7, 9)
   })
 
@@ -62,12 +62,15 @@ describe('the weight of a node', () => {
     [5, 0, 1],
     [250, 1_000, 0.25],
     [5_000, 1_000, 1],
-  ])('load %d of %d is a utilization of %d', (currentLoad, maxCapacity, utilization) => {
-    expect(nodeUtilization({ currentLoad, maxCapacity })).toBe(utilization)
-  })
+  ])(
+    'uses a load of %d out of %d as a utilization of %d',
+    (currentLoad, maxCapacity, utilization) => {
+      expect(nodeUtilization({ currentLoad, maxCapacity })).toBe(utilization)
+    },
+  )
 })
 
-describe('whether it is usable', () => {
+describe('usability', () => {
   it.each<[Partial<GraphNode>, boolean]>([
     [{}, true],
     [{ healthScore: 0.5 }, false],
@@ -89,7 +92,7 @@ describe('whether it is usable', () => {
 })
 
 describe('a measurement of an edge', () => {
-  it('is taken as it is the first time, and blended in later', () => {
+  it('is used unchanged the first time, and smoothed afterwards', () => {
     const first = withSample(edge, {
       latencyMs: 20,
       currentUtilization: 0,
@@ -110,13 +113,13 @@ describe('a measurement of an edge', () => {
     })
   })
 
-  it('is the first of each metric by itself: what was only assumed is not blended in', () => {
+  it('replaces the assumed value of each metric separately, instead of being averaged with it', () => {
     const measured = withSample(withSample(edge, { latencyMs: 20 }), { packetLossRate: 0.5 })
     expect(measured).toMatchObject({ latencyMs: 20, packetLossRate: 0.5, jitterMs: edge.jitterMs })
     expect([...measured.measured]).toEqual(['latencyMs', 'packetLossRate'])
   })
 
-  it('leaves alone what it has no sensible number for', () => {
+  it('leaves a metric unchanged if the measured value is invalid', () => {
     expect(
       withSample(edge, {
         latencyMs: Number.NaN,

@@ -16,7 +16,7 @@ function graphOf(...names: string[]) {
 }
 
 describe('an edge of the federation graph', () => {
-  it('leads both ways with the same metrics', () => {
+  it('connects both directions with the same metrics', () => {
     const { graph } = graphOf('a', 'b')
     expect(graph.addEdge('a', 'b', link(5))).toBe(true)
     expect(graph.edge('a', 'b')).toMatchObject({ sourceId: 'a', targetId: 'b', latencyMs: 5 })
@@ -31,7 +31,7 @@ describe('an edge of the federation graph', () => {
     expect([graph.edge('a', 'b')?.latencyMs, graph.edge('b', 'a')?.latencyMs]).toEqual([5, 7])
   })
 
-  it('goes in both directions, and with either of its ends', () => {
+  it('is removed in both directions, and also when either of its nodes is removed', () => {
     const { graph } = graphOf('a', 'b', 'c')
     graph.addEdge('a', 'b', link(1))
     graph.addEdge('b', 'c', link(1))
@@ -42,22 +42,22 @@ describe('an edge of the federation graph', () => {
     expect(graph.statistics()).toMatchObject({ total_nodes: 2, total_edges: 0 })
   })
 
-  it('needs two different nodes that are known', () => {
+  it('requires two different, known nodes', () => {
     const { graph } = graphOf('a', 'b')
     expect(graph.addEdge('a', 'a', link(1))).toBe(false)
     expect(graph.addEdge('a', 'x', link(1))).toBe(false)
     expect(graph.statistics().total_edges).toBe(0)
   })
 
-  it('can not be changed or removed when it is not there', () => {
+  it('cannot be changed or removed if it does not exist', () => {
     const { graph } = graphOf('a', 'b')
     expect([graph.updateEdge('a', 'b', {}), graph.removeEdge('a', 'b')]).toEqual([false, false])
     expect([graph.updateNode('x', {}), graph.removeNode('x')]).toEqual([false, false])
   })
 })
 
-describe('the version', () => {
-  it('stays the same when costs do, and grows with every other change', () => {
+describe('the graph version', () => {
+  it('stays the same while costs are unchanged, and increases with every other change', () => {
     const { graph } = graphOf('a', 'b', 'c')
     graph.addEdge('a', 'b', link(5))
     const changes = (act: () => void): boolean => {
@@ -77,8 +77,8 @@ describe('the version', () => {
   })
 })
 
-describe('numbers that make no sense', () => {
-  it('never make an arc that a search could not bear', () => {
+describe('invalid metric values', () => {
+  it('never produce an arc with a negative or infinite cost', () => {
     fc.assert(
       fc.property(
         fc.double(),
@@ -99,7 +99,7 @@ describe('numbers that make no sense', () => {
 })
 
 describe('a full graph', () => {
-  it('refuses further nodes, counts them, and still takes news of those it has', () => {
+  it('refuses and counts new nodes, but still accepts updates to existing ones', () => {
     const { graph } = graphOf(...Array.from({ length: GRAPH_NODES_MAX }, (_, i) => `n${i}`))
     expect(graph.addNode({ nodeId: 'late' })).toBe(false)
     expect(graph.refusedTotal).toBe(1)
@@ -109,7 +109,7 @@ describe('a full graph', () => {
 })
 
 describe('the statistics of a graph', () => {
-  it('count nodes by type, undirected edges, and what is fit for use', () => {
+  it('count nodes by type, undirected edges, and usable nodes and edges', () => {
     const { graph } = graphOf('a', 'b', 'c')
     graph.addNode({ nodeId: 'h', healthScore: 0.2 })
     graph.addEdge('a', 'b', link(1))
@@ -126,7 +126,7 @@ describe('the statistics of a graph', () => {
     })
   })
 
-  it('of an empty graph are zeros', () => {
+  it('are all zero for an empty graph', () => {
     expect(graphOf().graph.statistics()).toMatchObject({
       average_connectivity: 0,
       health_ratio: 0,

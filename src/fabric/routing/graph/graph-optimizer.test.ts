@@ -24,7 +24,7 @@ const brief = (of: ReturnType<typeof known>) =>
   )
 
 describe('suggestions for the graph of clusters', () => {
-  it('ask for a link to a cluster that has none', () => {
+  it('propose a link to a cluster that has none', () => {
     expect(suggestionsFor(known(['ab', 'bc', 'ca', 'z']))).toEqual([
       {
         optimization_type: 'add_redundant_connection',
@@ -37,7 +37,7 @@ describe('suggestions for the graph of clusters', () => {
     ])
   })
 
-  it('ask for a second link where one loss cuts a cluster off, and for one around the cluster that holds others together', () => {
+  it('propose a second link if one failure would isolate a cluster, and a bypass around a cluster that connects others', () => {
     const of = known(['ab', 'bc'])
     expect(brief(of)).toEqual([
       'add_redundant_connection a',
@@ -48,18 +48,18 @@ describe('suggestions for the graph of clusters', () => {
     expect(brief(of)).toEqual([])
   })
 
-  it('do not ask for what can not be: a lone cluster and a pair have all the links there are', () => {
+  it('propose nothing for a single cluster or a linked pair, which have all possible links', () => {
     expect(brief(known(['a']))).toEqual([])
     expect(brief(known(['ab']))).toEqual([])
     expect(brief(known(['a', 'b']))).toHaveLength(2)
   })
 
-  it('say nothing that a link this node does not hear of would refute', () => {
+  it('propose nothing that a link unknown to this node could make unnecessary', () => {
     expect(brief(known(['ab', 'bc'], { unknown: 'c' }))).toEqual(['add_redundant_connection a'])
     expect(brief(known(['ab', 'bc'], { unknown: 'abc' }))).toEqual([])
   })
 
-  it('ask for relief of what is nearly full', () => {
+  it('propose more capacity for nodes and links that are nearly full', () => {
     const of = known(['ab', 'bc', 'ca'])
     of.graph.updateEdge('b', 'c', { currentUtilization: 0.81 })
     of.graph.updateNode('a', { currentLoad: 901 })
@@ -71,7 +71,7 @@ describe('suggestions for the graph of clusters', () => {
     expect(brief(of)).toEqual(['add_parallel_connection b,c'])
   })
 
-  it('name the nodes of a long chain, the ends left out', () => {
+  it('name the inner nodes of a long chain as single points of failure', () => {
     const graph = new FederationGraph()
     const ids = Array.from({ length: 3_000 }, (_, at) => `n${at}`)
     for (const nodeId of ids) graph.addNode({ nodeId })
@@ -92,7 +92,7 @@ describe('suggestions for the graph of clusters', () => {
 })
 
 describe('the optimizer', () => {
-  it('looks every minute and when somebody asks after a change, counts each suggestion once, and carries none out', async () => {
+  it('runs every minute and on request after a change, counts each suggestion once, and applies none', async () => {
     const { env, graph, hasAllLinks } = known(['ab', 'bc', 'ca', 'z'])
     const optimizer = new GraphOptimizer(env, () => ({ graph, hasAllLinks }))
     expect(optimizer.status()).toMatchObject({

@@ -46,7 +46,7 @@ function collecting() {
 }
 
 describe('measurements', () => {
-  it('of an edge replace what was assumed, and are smoothed after that, in both directions', async () => {
+  it('of an edge replace the assumed values and are smoothed afterwards, in both directions', async () => {
     const { env, graph, say } = collecting()
     say({ value: 10 })
     expect(graph.edge('b', 'a')).toMatchObject({ latencyMs: 10 })
@@ -65,7 +65,7 @@ describe('measurements', () => {
     })
   })
 
-  it('of the health of a node leave its load and its latency as they were, and the other way round', () => {
+  it("of a node's health leave its load and latency unchanged, and vice versa", () => {
     const { graph, say } = collecting()
     say({ kind: 'health', sourceId: 'b', targetId: null, value: 0.7 })
     expect(graph.node('b')).toMatchObject({
@@ -92,7 +92,7 @@ describe('measurements', () => {
     expect(collector.status().recent_metrics_by_type).toMatchObject({ latency: 1, health: 0 })
   })
 
-  it('are refused, and counted by the reason, when they are old, uncertain, senseless or of nothing that is known', async () => {
+  it('are refused, and counted by reason, if they are old, uncertain, invalid or about an unknown node or edge', async () => {
     const { counts, env, graph, say } = collecting()
     await env.advance(SAMPLE_AGE_MAX_MS + 1)
     say({ measuredAtMs: 0 })
@@ -115,7 +115,7 @@ describe('measurements', () => {
     expect(counts().update_successes).toBe(2)
   })
 
-  it('are kept to a number for each edge, and as long as the edge is there', async () => {
+  it('are stored up to a limit per edge, and only while the edge exists', async () => {
     const { collector, counts, env, graph, say } = collecting()
     for (let round = 0; round <= SAMPLES_KEPT; round++) {
       await env.advance(1)
@@ -132,7 +132,7 @@ describe('measurements', () => {
     expect(counts().stored_metrics).toBe(0)
   })
 
-  it('are asked for every five seconds, and a source that fails costs nothing but its own round', async () => {
+  it('are collected every five seconds, and a failing source loses only its own round', async () => {
     const { collector, counts, env, fail, say } = collecting()
     fail()
     expect(counts()).toMatchObject({ collection_errors: 1, error_rate: 1 })

@@ -11,7 +11,7 @@ function cache(entriesMax?: number) {
 }
 
 describe('the path cache', () => {
-  it('returns a path for the same question only', () => {
+  it('returns a path only for an identical query', () => {
     const { cache: paths } = cache()
     paths.set('a', 'c', 3, '', 1, found('a', 'b', 'c'))
     expect(paths.get('a', 'c', 3, '', 1)?.path).toEqual(['a', 'b', 'c'])
@@ -25,14 +25,14 @@ describe('the path cache', () => {
     })
   })
 
-  it('distinguishes conditions, and keeps that there is no path', () => {
+  it('distinguishes path conditions, and caches the absence of a path', () => {
     const { cache: paths } = cache()
     paths.set('a', 'b', 3, 'without c', 1, null)
     expect(paths.get('a', 'b', 3, 'without c', 1)).toBeNull()
     expect(paths.get('a', 'b', 3, '', 1)).toBeUndefined()
   })
 
-  it('forgets everything with another version of the graph', () => {
+  it('is cleared when the graph version changes', () => {
     const { cache: paths } = cache()
     paths.set('a', 'b', 3, '', 1, found('a', 'b'))
     expect(paths.get('a', 'b', 3, '', 2)).toBeUndefined()
@@ -40,7 +40,7 @@ describe('the path cache', () => {
     expect(paths.statistics().total_entries).toBe(0)
   })
 
-  it('forgets a path after its time', async () => {
+  it('expires a path after its TTL', async () => {
     const { env, cache: paths } = cache()
     paths.set('a', 'b', 3, '', 1, found('a', 'b'))
     await env.advance(PATH_CACHE_TTL_MS - 1)
@@ -49,7 +49,7 @@ describe('the path cache', () => {
     expect(paths.get('a', 'b', 3, '', 1)).toBeUndefined()
   })
 
-  it('drops the quarter used longest ago when it is full', () => {
+  it('evicts the least recently used quarter when it is full', () => {
     const { cache: paths } = cache(8)
     for (let i = 0; i < 8; i++) paths.set('s', `t${i}`, 5, '', 1, found('s', `t${i}`))
     paths.get('s', 't0', 5, '', 1)
@@ -62,7 +62,7 @@ describe('the path cache', () => {
     expect(paths.statistics().total_entries).toBe(7)
   })
 
-  it('has a hit rate of 0 before the first question', () => {
+  it('has a hit rate of 0 before the first lookup', () => {
     expect(cache().cache.statistics()).toEqual({
       hit_rate: 0,
       total_entries: 0,

@@ -26,8 +26,8 @@ function diamond() {
   return { env, graph, router, kept, ask, status: () => invalidation.status() }
 }
 
-describe('the cached paths of a graph that is measured all the time', () => {
-  it('stay over a change of 4 % in latency, and go with one of 60 %, which is counted', () => {
+describe('cached paths in a continuously measured graph', () => {
+  it('survive a latency change of 4 %, and are invalidated by a change of 60 %, which is counted', () => {
     const { ask, graph, kept, router, status } = diamond()
     expect(ask()).toEqual(['ab', 'ac', 'abd', 'ae'])
     graph.addEdge('a', 'b', link(10.4))
@@ -46,7 +46,7 @@ describe('the cached paths of a graph that is measured all the time', () => {
     expect(router.findOptimalPath('a', 'd')).toEqual(['a', 'c', 'd'])
   })
 
-  it('go when small changes add up to a large one', () => {
+  it('are invalidated when small changes add up to a large one', () => {
     const { ask, graph, status } = diamond()
     ask()
     for (const latency of [11, 11.9]) graph.addEdge('a', 'b', link(latency))
@@ -55,7 +55,7 @@ describe('the cached paths of a graph that is measured all the time', () => {
     expect(status().last_reason).toBe('edge_latency_change_0.21')
   })
 
-  it('go only if they use what got worse', () => {
+  it('are invalidated only if they use the element that got worse', () => {
     const { ask, graph, kept, status } = diamond()
     ask()
     graph.addEdge('a', 'b', link(16))
@@ -71,7 +71,7 @@ describe('the cached paths of a graph that is measured all the time', () => {
     expect(status().invalidations_by_reason.edge_removed).toBe(2)
   })
 
-  it('stay if they are cheaper than what got better', () => {
+  it('are kept if they are cheaper than the edge that improved', () => {
     const { ask, graph, kept } = diamond()
     ask()
     graph.addEdge('b', 'd', link(5))
@@ -82,7 +82,7 @@ describe('the cached paths of a graph that is measured all the time', () => {
     expect(ask()).toEqual(['ab', 'ac', 'aed', 'ae'])
   })
 
-  it('are searched again where there was none', () => {
+  it('are recomputed after a change if no path existed before', () => {
     const { graph, router } = diamond()
     expect(router.findOptimalPath('a', 'f')).toBeUndefined()
     graph.addNode({ nodeId: 'f' })
@@ -90,7 +90,7 @@ describe('the cached paths of a graph that is measured all the time', () => {
     expect(router.findOptimalPath('a', 'f')).toEqual(['a', 'e', 'f'])
   })
 
-  it('all go once there are many changes in a short time', async () => {
+  it('are all invalidated after many changes in a short time', async () => {
     const { ask, env, graph, kept } = diamond()
     for (let change = 0; change < CACHE_CHECKS_MAX; change += 2)
       graph.addEdge('a', 'e', link(change % 4 === 0 ? 30 : 300))
@@ -113,7 +113,7 @@ describe('the cached paths of a graph that is measured all the time', () => {
     expect(router.findOptimalPath('a', 'd')).toEqual(['a', 'c', 'd'])
   })
 
-  it('are those of a router without a cache while every change is a large one', () => {
+  it('match those of a router without a cache as long as every change is large', () => {
     const names = fc.constantFrom('a', 'b', 'c', 'd', 'e')
     const edge = fc.record({
       from: names,

@@ -44,7 +44,7 @@ const SQUARE: readonly Edge[] = [
 ]
 
 describe('the optimal path', () => {
-  it('takes the cheaper side of a diamond, the cost of nodes included', () => {
+  it('takes the cheaper side of a diamond, including the cost of nodes', () => {
     const { router } = routerOf(DIAMOND, { B: 1, C: 2 })
     expect(router.findOptimalPath('A', 'D')).toEqual(['A', 'B', 'D'])
     expect(router.findOptimalPath('A', 'D', 1)).toBeUndefined()
@@ -60,14 +60,14 @@ describe('the optimal path', () => {
     expect(router.findOptimalPath('a', 'e', 2)).toEqual(['a', 'd', 'e'])
   })
 
-  it('is searched again for a smaller hop limit', () => {
+  it('is recomputed for a smaller hop limit', () => {
     const { router } = routerOf(CHAIN)
     expect(router.findOptimalPath('a', 'd', 3)).toEqual(['a', 'b', 'c', 'd'])
     expect(router.findOptimalPath('a', 'd', 1)).toBeUndefined()
     expect(router.findOptimalPath('a', 'd', 3)).toEqual(['a', 'b', 'c', 'd'])
   })
 
-  it('leads through the clusters in between', () => {
+  it('passes through intermediate clusters', () => {
     expect(routerOf(CHAIN).router.findOptimalPath('a', 'c')).toEqual(['a', 'b', 'c'])
   })
 
@@ -80,13 +80,13 @@ describe('the optimal path', () => {
     expect(router.findOptimalPath('a', 'g', 6)).toHaveLength(7)
   })
 
-  it('of a node to itself is that node', () => {
+  it('from a node to itself is that node', () => {
     const { router } = routerOf(CHAIN)
     expect(router.findOptimalPath('a', 'a')).toEqual(['a'])
     expect(router.findEqualCostPaths('a', 'a', 3)).toEqual([['a']])
   })
 
-  it('does not begin at, end at or pass an unhealthy node or link', () => {
+  it('does not start at, end at or pass through an unhealthy node or link', () => {
     const { graph, router } = routerOf(CHAIN)
     expect(router.findOptimalPath('a', 'nowhere')).toBeUndefined()
     graph.updateNode('b', { healthScore: 0.3 })
@@ -98,7 +98,7 @@ describe('the optimal path', () => {
     expect(router.findOptimalPath('a', 'c')).toBeUndefined()
   })
 
-  it('is not taken from the cache after a node on it got worse, or another one better', () => {
+  it('is not taken from the cache after a node on it gets worse or another node gets better', () => {
     const { graph, router } = routerOf(DIAMOND, { B: 1, C: 2 })
     expect(router.findOptimalPath('A', 'D')).toEqual(['A', 'B', 'D'])
     graph.updateNode('B', { healthScore: 0.4 })
@@ -156,15 +156,15 @@ describe('the optimal path', () => {
     )
   })
 
-  it('needs a positive hop limit', () => {
+  it('requires a positive hop limit', () => {
     expect(() => routerOf(CHAIN).router.findOptimalPath('a', 'b', 0)).toThrow(
       'max_hops must be positive',
     )
   })
 })
 
-describe('conditions of a path', () => {
-  it('keep it away from nodes and from first hops', () => {
+describe('path conditions', () => {
+  it('can exclude nodes and first hops', () => {
     const { router } = routerOf(SQUARE)
     expect(router.findOptimalPath('a', 'd', 5, { avoid: new Set(['b']) })).toEqual(['a', 'c', 'd'])
     expect(router.findOptimalPath('a', 'd', 5, { firstHop: (next) => next !== 'b' })).toEqual([
@@ -176,7 +176,7 @@ describe('conditions of a path', () => {
     expect(router.findOptimalPath('a', 'd', 5, { avoid: new Set(['a']) })).toEqual(['a', 'b', 'd'])
   })
 
-  it('exclude a first hop, not its node', () => {
+  it('can exclude a node as the first hop while allowing it later in the path', () => {
     const { router } = routerOf([...CHAIN, ['a', 'c', 9]])
     expect(router.findOptimalPath('a', 'b', 5, { firstHop: (next) => next === 'c' })).toEqual([
       'a',
@@ -197,7 +197,7 @@ describe('equal-cost paths', () => {
     expect(router.findEqualCostPaths('a', 'd', 1)).toEqual(both.slice(0, 1))
   })
 
-  it('leave the graph as it was', () => {
+  it('leave the graph unchanged', () => {
     const { graph, router } = routerOf(SQUARE)
     const before = graph.version
     router.findEqualCostPaths('a', 'd', 9)
@@ -206,7 +206,7 @@ describe('equal-cost paths', () => {
     expect(router.findOptimalPath('a', 'd')).toEqual(['a', 'b', 'd'])
   })
 
-  it('are all as cheap as the cheapest by graphology, and disjoint, on 1,000 random graphs', () => {
+  it("are disjoint and cost the same as graphology's shortest path, on 1,000 random graphs", () => {
     const names = ['a', 'b', 'c', 'd', 'e', 'f', 'g']
     const edges = fc.uniqueArray(fc.tuple(fc.nat(6), fc.nat(6), fc.integer({ min: 1, max: 2 })), {
       minLength: 9,
@@ -263,7 +263,7 @@ describe('equal-cost paths', () => {
 })
 
 describe('the statistics of a router', () => {
-  it('separate requests from searches, and have all their fields', () => {
+  it('count requests and searches separately, and contain all fields', () => {
     const { router } = routerOf(CHAIN)
     router.findOptimalPath('a', 'c')
     router.findOptimalPath('a', 'c')
@@ -291,7 +291,7 @@ describe('the statistics of a router', () => {
     })
   })
 
-  it('average the time of searches, the first taken as it is', () => {
+  it('keep a moving average of the search time, starting from the first search', () => {
     const { graph } = routerOf(CHAIN)
     // A search reads the clock twice, and each cache lookup reads it once.
     const times = [0, 10, 10, 10, 30]

@@ -77,7 +77,7 @@ function oracle(list: readonly Arc[], source: string, hopsMax: number): Map<stri
 }
 
 describe('the shortest path', () => {
-  it('takes a more expensive way to a node if the cheaper one leaves too few hops for the rest', () => {
+  it('takes a more expensive route to a node if the cheaper one leaves too few hops for the rest', () => {
     const arcs = arcsOf([
       ...both('a', 'b', 1),
       ...both('b', 'd', 1),
@@ -89,7 +89,7 @@ describe('the shortest path', () => {
     expect(shortestPath(arcs, 'a', 'e', 1)).toBeUndefined()
   })
 
-  it('of a node to itself is the node', () => {
+  it('from a node to itself is that node', () => {
     expect(shortestPath(arcsOf([]), 'a', 'a', 3)).toEqual({ path: ['a'], cost: 0 })
   })
 
@@ -128,7 +128,7 @@ describe('the shortest path', () => {
     )
   })
 
-  it('of several equal ones is the one with the smaller names first', () => {
+  it('breaks ties by the alphabetical order of node names', () => {
     const arcs = arcsOf([
       ...both('s', 'z', 1),
       ...both('s', 'm', 1),

@@ -16,8 +16,8 @@ const neighbor = (
   ...given,
 })
 
-describe('the neighbours of an update', () => {
-  it('become edges that cost what the update says', () => {
+describe('the neighbours in an update', () => {
+  it('become edges with the cost that the update states', () => {
     const edge = adjacenciesOf({
       origin: 'oslo',
       neighbors: [neighbor('moss', { reliability_score: 0.9, cost_score: 5 })],
@@ -31,7 +31,7 @@ describe('the neighbours of an update', () => {
     expect(edge?.weight).toBeCloseTo(5 + 5 + 10, 9)
   })
 
-  it('are not the origin itself, nor the same twice, nor without a name or a number', () => {
+  it('exclude the origin itself, duplicates, and entries without a name or a numeric value', () => {
     const neighbors = [
       neighbor('oslo'),
       neighbor('moss', { latency_ms: 1 }),
@@ -46,7 +46,7 @@ describe('the neighbours of an update', () => {
     expect(edges.get('moss')?.metrics.latencyMs).toBe(1)
   })
 
-  it('never cost less than nothing or more than can be added up, whatever they state', () => {
+  it('never have a negative or excessively large cost, whatever values they state', () => {
     fc.assert(
       fc.property(
         fc.double(),
@@ -98,7 +98,7 @@ describe('an update as a whole', () => {
     expect(faultOf(update)).toBeUndefined()
   })
 
-  it('is refused with more neighbours than there may be, rather than cut', () => {
+  it('is refused instead of truncated if it has too many neighbours', () => {
     const neighbors = Array.from({ length: NEIGHBORS_MAX + 1 }, (_, i) => neighbor(`c${i}`))
     expect(faultOf({ ...update, neighbors })).toBe('too_many_neighbors')
     expect(faultOf({ ...update, neighbors: neighbors.slice(1) })).toBeUndefined()

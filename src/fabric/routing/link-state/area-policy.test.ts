@@ -44,7 +44,7 @@ describe('accepted areas', () => {
 })
 
 describe('the area of a neighbour', () => {
-  it("is the node's own, or none, without a policy", () => {
+  it("is the node's own area, or none, if there is no policy", () => {
     expect(groups(null, 'metro', 'oslo')).toEqual({ metro: ['oslo'] })
     expect(groups(null, null, 'oslo')).toEqual({ '-': ['oslo'] })
   })
@@ -64,7 +64,7 @@ describe('the area of a neighbour', () => {
     })
   })
 
-  it('counts only where this node takes part, and where the filter of the area lets it', () => {
+  it("applies only if this node belongs to that area and the area's filter allows the neighbour", () => {
     const options = {
       localAreas: ['a'],
       neighborAreas: { oslo: ['a', 'b'], moss: ['a'] },
@@ -73,7 +73,7 @@ describe('the area of a neighbour', () => {
     expect(groups(options, null, 'oslo', 'moss')).toEqual({ a: ['moss'] })
   })
 
-  it('is looked up among the names of the policy only', () => {
+  it("is looked up only among the policy's own keys, not inherited ones", () => {
     expect(groups({ defaultArea: 'c' }, null, 'constructor', '__proto__')).toEqual({
       c: ['constructor', '__proto__'],
     })
@@ -93,7 +93,7 @@ describe('a summary', () => {
     deniedNeighbors: null,
   }
 
-  it('advertises to the parent area the neighbours that the filter allows', () => {
+  it('advertises the neighbours that the filter allows to the parent area', () => {
     expect(groups({ ...base, summaryFilters: [filter] }, null, 'oslo', 'voss')).toEqual({
       a: ['oslo', 'voss'],
       b: ['voss'],
@@ -104,14 +104,14 @@ describe('a summary', () => {
     expect(groups(base, null, 'oslo', 'voss')).toEqual({ a: ['oslo'], b: ['voss'] })
   })
 
-  it('needs no hierarchy where a filter names both areas', () => {
+  it('needs no hierarchy if a filter names both areas', () => {
     expect(groups({ ...base, areaHierarchy: {}, summaryFilters: [filter] }, null, 'voss')).toEqual({
       a: ['voss'],
       b: ['voss'],
     })
   })
 
-  it('leaves out what is denied, even when it is allowed', () => {
+  it('omits a denied neighbour even if it is also allowed', () => {
     const denying = { ...filter, allowedNeighbors: null, deniedNeighbors: ['voss'] }
     expect(groups({ ...base, summaryFilters: [denying] }, null, 'voss', 'bergen')).toEqual({
       a: ['bergen'],
@@ -124,7 +124,7 @@ describe('a summary', () => {
     })
   })
 
-  it('goes to areas this node takes part in only, and past the filter of the target', () => {
+  it('is sent only to areas that this node belongs to, and must pass the filter of the target area', () => {
     expect(groups({ ...base, localAreas: ['b'], summaryFilters: [filter] }, null, 'voss')).toEqual({
       b: ['voss'],
     })

@@ -112,7 +112,7 @@ describe('an update', () => {
     })
   })
 
-  it('without neighbours removes the links of the one before', () => {
+  it('without neighbours removes the links of the previous update', () => {
     const { env, state, hears } = node()
     hears('oslo-1', update(env, 'oslo', 1, ['moss']))
     expect(pathTo(state, 'oslo')).toEqual(['moss', 'oslo'])
@@ -139,7 +139,7 @@ describe('an update', () => {
     expect(state.entries()).toEqual([])
   })
 
-  it('of a foreign area is filtered, and not counted as received', () => {
+  it('from a foreign area is filtered, and not counted as received', () => {
     const { env, state, hears } = node({ area: 'a1' })
     expect(hears('oslo-1', update(env, 'oslo', 1, ['moss'], 'a2'))).toBe('area')
     expect(hears('oslo-1', update(env, 'oslo', 1, ['moss']))).toBe('area')
@@ -155,14 +155,14 @@ describe('an update', () => {
     })
   })
 
-  it('that is too old already is rejected; a clock that is ahead does no harm', () => {
+  it("is rejected if it has already expired, but accepted if its creator's clock is ahead", () => {
     const { env, hears } = node()
     const old = { ...update(env, 'oslo', 1, ['moss']), advertised_at: env.clock.wall() - 31 }
     expect(hears('oslo-1', old)).toBe('expired')
     expect(hears('oslo-1', { ...old, advertised_at: env.clock.wall() + 3_600 })).toBeUndefined()
   })
 
-  it('holds for its time from when it came, whatever its creator thinks the time is, and not for ever', async () => {
+  it("is valid for a limited TTL from the time of receipt, regardless of its creator's clock", async () => {
     const { env, state, hears } = node()
     hears('oslo-1', { ...update(env, 'oslo', 1, ['moss']), advertised_at: env.clock.wall() - 25 })
     hears('voss-1', { ...update(env, 'voss', 1, ['moss']), ttl_seconds: 1e9 })
@@ -178,21 +178,21 @@ describe('an update', () => {
   })
 })
 
-describe('who may say what', () => {
-  it('nobody who is not known passes on updates', () => {
+describe('the source of an update', () => {
+  it('must be a known sender', () => {
     const { env, state, hears } = node()
     expect(hears('oslo-1', update(env, 'oslo', 1, ['moss']), 'ghost')).toBe('unknown_sender')
     expect(state.snapshot().refusals).toEqual({ unknown_sender: 1 })
   })
 
-  it('a node of one cluster does not speak for another', () => {
+  it('cannot be a node of a different cluster', () => {
     const { env, state, hears } = node()
     hears('oslo-1', update(env, 'oslo', 1, ['moss']))
     expect(hears('voss-1', update(env, 'oslo', 2 ** 52, []))).toBe('foreign_creator')
     expect(pathTo(state, 'oslo')).toEqual(['moss', 'oslo'])
   })
 
-  it('only known nodes of the own cluster speak for it, and what this node said is not taken from others', () => {
+  it("must be a known member to describe the local cluster, and echoes of this node's own updates are refused", () => {
     const { env, state, hears } = node()
     expect(hears('voss-1', update(env, 'moss', 9, ['voss']))).toBe('foreign_creator')
     expect(hears('ghost', update(env, 'moss', 9, ['voss']), 'voss-1')).toBe('foreign_creator')
@@ -203,7 +203,7 @@ describe('who may say what', () => {
     expect(pathTo(state, 'voss')).toEqual(['moss', 'voss'])
   })
 
-  it('a creator that is not known yet adds to what the others say, and takes nothing away', () => {
+  it('can only add links, never remove them, while its creator is unknown', () => {
     const { env, state, hears } = node()
     hears('oslo-1', update(env, 'oslo', 1, ['moss']))
     expect(hears('ghost', update(env, 'oslo', 2 ** 52, []), 'oslo-1')).toBeUndefined()
@@ -212,7 +212,7 @@ describe('who may say what', () => {
     expect(pathTo(state, 'bergen')).toEqual(['moss', 'oslo', 'bergen'])
   })
 
-  it('the creator is the first on the way, else who the message id names, else the sender', () => {
+  it('is the first node in the propagation path, else the node in the message id, else the sender', () => {
     const said = { origin: 'oslo', sequence: 7 }
     const message = {
       message_id: 'ws://o:1:oslo:7',
@@ -226,7 +226,7 @@ describe('who may say what', () => {
 })
 
 describe('the graph', () => {
-  it('has a chain that is only known from one end of each link, until that end drops it', () => {
+  it('contains links that only one end reports, until that end drops them', () => {
     const { env, state, hears } = node()
     hears('moss-2', update(env, 'moss', 1, ['oslo']))
     hears('oslo-1', update(env, 'oslo', 1, ['bergen']))
@@ -237,7 +237,7 @@ describe('the graph', () => {
     expect(pathTo(state, 'oslo')).toEqual(['moss', 'oslo'])
   })
 
-  it('keeps an edge while either end states it', () => {
+  it('keeps an edge while either end reports it', () => {
     const { env, state, hears } = node()
     hears('oslo-1', update(env, 'oslo', 1, ['moss']))
     hears('moss-2', update(env, 'moss', 1, ['oslo']))
@@ -247,7 +247,7 @@ describe('the graph', () => {
     expect(pathTo(state, 'oslo')).toBeUndefined()
   })
 
-  it('costs each direction what its own end says, whoever spoke last', () => {
+  it('gives each direction the cost reported by the node it starts from, whichever update came last', () => {
     const { env, state, hears } = node()
     hears('moss-2', update(env, 'moss', 1, [neighbor('oslo', 1), neighbor('voss', 1)]))
     hears('oslo-1', update(env, 'oslo', 1, [neighbor('bergen', 9), neighbor('moss', 500)]))
@@ -258,7 +258,7 @@ describe('the graph', () => {
     expect(pathTo(state, 'bergen')).toEqual(['moss', 'voss', 'bergen'])
   })
 
-  it('has all links that any node of a cluster has, each at the best price', () => {
+  it('contains every link of any node of a cluster, each at its lowest cost', () => {
     const { env, state, hears } = node()
     hears('moss-2', update(env, 'moss', 1, ['oslo']))
     hears('oslo-1', update(env, 'oslo', 100, ['bergen']))
@@ -272,7 +272,7 @@ describe('the graph', () => {
     expect(state.snapshot().views).toBe(3)
   })
 
-  it('shows which nodes of the own cluster have a link this node lacks', () => {
+  it('shows which nodes of the local cluster have a link that this node lacks', () => {
     const { env, state, link, hears } = node()
     link('voss-1')
     state.start()
@@ -295,7 +295,7 @@ describe('the graph', () => {
     expect(state.version).toBe(version)
   })
 
-  it('is the same whatever the order in which updates arrive', () => {
+  it('does not depend on the order in which updates arrive', () => {
     const names = ['moss', 'oslo', 'voss', 'bergen']
     const said = fc.record({
       origin: fc.constantFrom('oslo', 'voss', 'bergen'),
@@ -355,8 +355,8 @@ describe('the graph', () => {
   })
 })
 
-describe('what is full', () => {
-  it('refuses the views of further nodes of a cluster, and says so', () => {
+describe('a full link-state table', () => {
+  it('refuses and counts the views of additional nodes of a cluster', () => {
     const { env, state, hears } = node()
     for (let i = 0; i < CREATORS_MAX; i++) hears(`oslo-${i}`, update(env, 'oslo', 1, ['moss']))
     expect(hears('oslo-more', update(env, 'oslo', 1, ['moss']))).toBe('full')
@@ -364,7 +364,7 @@ describe('what is full', () => {
     expect(state.snapshot()).toMatchObject({ views: CREATORS_MAX, refusals: { full: 1 } })
   })
 
-  it('refuses areas beyond those it has, until one of them expires', async () => {
+  it('refuses additional areas until one of its areas expires', async () => {
     const { env, state, hears } = node()
     for (let i = 0; i < AREAS_MAX; i++)
       hears('oslo-1', update(env, 'oslo', i, ['moss'], `area-${i}`))
@@ -375,7 +375,7 @@ describe('what is full', () => {
     expect(state.status().entry_areas).toEqual(['one-more'])
   })
 
-  it('refuses more links in all than it can keep', () => {
+  it('refuses links beyond its total limit', () => {
     const { env, state, hears } = node()
     const many = Array.from({ length: NEIGHBORS_MAX }, (_, i) => `c${i}`)
     const verdicts = Array.from({ length: 65 }, (_, i) =>
@@ -391,8 +391,8 @@ describe('what is full', () => {
   })
 })
 
-describe('what a node announces', () => {
-  it('is its neighbouring clusters, once each and in order, never its own', () => {
+describe("a node's own update", () => {
+  it('lists its neighbouring clusters in order, without duplicates or its own cluster', () => {
     const { state, link, links, sent, env } = node()
     link('voss-2', 'oslo-1', 'moss-2', 'voss-1')
     links.set('oslo', {
@@ -428,7 +428,7 @@ describe('what a node announces', () => {
     expect(sent[0]?.suffix).toBe(`moss:${sent[0]?.update.sequence}`)
   })
 
-  it('is known to itself at once, and shown as entry, not as received', () => {
+  it('is applied locally at once, and counted as an entry but not as received', () => {
     const { state, link } = node()
     link('oslo-1')
     state.start()
@@ -439,7 +439,7 @@ describe('what a node announces', () => {
     })
   })
 
-  it('comes again every interval, and soon after a change, once for all changes of a moment', async () => {
+  it('is repeated every interval and soon after a change, with simultaneous changes combined', async () => {
     const { env, state, link, sent } = node()
     state.start()
     await env.advance(20_000)
@@ -457,7 +457,7 @@ describe('what a node announces', () => {
     expect(env.pendingTimers).toBe(0)
   })
 
-  it('survives a send that fails', async () => {
+  it('survives a failed send', async () => {
     const env = createVirtualEnv({ seed: 1 })
     let calls = 0
     const failing = new LinkState(
@@ -481,7 +481,7 @@ describe('what a node announces', () => {
     expect(pathTo(failing, 'oslo')).toEqual(['moss', 'oslo'])
   })
 
-  it('is newer after a restart than before', () => {
+  it('has a higher sequence number after a restart', () => {
     const before = node()
     before.state.start()
     const env = createVirtualEnv({ seed: 2, startWall: before.env.clock.wall() + 1 })
@@ -502,7 +502,7 @@ describe('what a node announces', () => {
     summaryFilters: [],
   }
 
-  it('for two areas are two updates with distinct ids, each with the neighbours of its area', () => {
+  it('becomes two updates with distinct ids for two areas, each with the neighbours of its area', () => {
     const { env, state, link, sent } = node({ areaPolicy })
     link('oslo-1', 'voss-1')
     state.start()
@@ -541,7 +541,7 @@ describe('what a node announces', () => {
     ])
   })
 
-  it('names an area that has lost its last neighbour for as long as others may remember it', async () => {
+  it('keeps announcing an area that has lost its last neighbour for as long as others may remember it', async () => {
     const policy = { ...areaPolicy, localAreas: [], allowUnmappedNeighbors: true }
     const { env, state, link, peers, sent } = node({ areaPolicy: policy })
     link('oslo-1')
@@ -620,7 +620,7 @@ describe('the status', () => {
   })
 })
 
-describe('equal paths', () => {
+describe('equal-cost paths', () => {
   function diamond(latencies: readonly [number, number, number, number] = [5, 5, 5, 5]) {
     const made = node({ ecmpPaths: 2 })
     const { env, hears } = made
@@ -635,18 +635,18 @@ describe('equal paths', () => {
     return made
   }
 
-  it('take turns', () => {
+  it('are used in rotation', () => {
     const { state } = diamond()
     const turns = [1, 2, 3, 4].map(() => pathTo(state, 'bergen')?.[1])
     expect(turns).toEqual(['oslo', 'voss', 'oslo', 'voss'])
   })
 
-  it('are none when one is dearer', () => {
+  it('do not include a more expensive path', () => {
     const { state } = diamond([5, 5, 5, 6])
     expect([1, 2, 3].map(() => pathTo(state, 'bergen')?.[1])).toEqual(['oslo', 'oslo', 'oslo'])
   })
 
-  it('take turns for each destination by itself', () => {
+  it('rotate separately for each destination', () => {
     const { env, state, hears } = diamond()
     hears('kristiansand-1', update(env, 'kristiansand', 1, ['oslo', 'voss']))
     expect(
@@ -654,7 +654,7 @@ describe('equal paths', () => {
     ).toEqual(['oslo', 'oslo', 'voss', 'voss'])
   })
 
-  it('leave out those that break a condition, and fall back to a dearer one when all do', () => {
+  it('exclude paths that violate a condition, and fall back to a more expensive path if all do', () => {
     const { env, state, hears } = diamond()
     const away = { avoid: new Set(['oslo']) }
     expect([1, 2].map(() => state.findPath('bergen', 5, away)?.[1])).toEqual(['voss', 'voss'])
@@ -665,7 +665,7 @@ describe('equal paths', () => {
     ])
   })
 
-  it('follow the graph', () => {
+  it('follow changes in the graph', () => {
     const { env, state, hears } = diamond()
     pathTo(state, 'bergen')
     hears('bergen-1', update(env, 'bergen', 2, [neighbor('voss')]))

@@ -8,13 +8,13 @@ function fill(quota: DestinationQuota, peer: string): number {
 }
 
 describe('the quota of destinations', () => {
-  it('gives one peer half of the room, the next one half of the rest, and always leaves some', () => {
+  it('gives one peer half of the capacity, the next one half of the rest, and always leaves some free', () => {
     const quota = new DestinationQuota(1000)
     expect([fill(quota, 'a'), fill(quota, 'b'), fill(quota, 'c')]).toEqual([500, 250, 125])
     expect(quota.admits('newcomer')).toBe(true)
   })
 
-  it('follows what is removed and what changes hands', () => {
+  it('tracks destinations that are removed or move to another peer', () => {
     const quota = new DestinationQuota(10)
     fill(quota, 'a')
     quota.transfer('a', 'b')

@@ -2,13 +2,13 @@ import { describe, expect, it } from 'vitest'
 import { createEpochs } from './epochs.ts'
 
 describe('epochs', () => {
-  it('start at the clock and count up, so that a restart is newer', () => {
+  it('start from the clock and count up, so that they are higher after a restart', () => {
     const nextEpoch = createEpochs(1_700_000_000)
     expect([nextEpoch(), nextEpoch()]).toEqual([1_700_000_000_001, 1_700_000_000_002])
     expect(createEpochs(1_700_000_001)()).toBeGreaterThan(nextEpoch())
   })
 
-  it('stay exact whatever the clock says', () => {
+  it('remain safe integers for any clock value', () => {
     for (const now of [-5, 0, 1e300]) {
       const next = createEpochs(now)
       const first = next()

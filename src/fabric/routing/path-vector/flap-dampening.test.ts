@@ -12,7 +12,7 @@ describe('flap dampening', () => {
     expect(dampening.snapshot().pairs).toBe(0)
   })
 
-  it('holds a lost route down until the time is up, and not one that expired', () => {
+  it('holds down a lost route until the hold-down time is over, but not an expired route', () => {
     const dampening = new FlapDampening(HOLDING)
     expect(dampening.routeLost('d', 'a', true, 1000)).toBe('hold_down')
     expect(dampening.blockedBy('d', 'a', 5999)).toBe('hold_down')
@@ -22,7 +22,7 @@ describe('flap dampening', () => {
     expect(dampening.blockedBy('e', 'a', 1000)).toBeUndefined()
   })
 
-  it('counts losses anew after a quiet window, and forgets all when a suppression ends', () => {
+  it('restarts the loss count after a quiet window, and resets it when a suppression ends', () => {
     const dampening = new FlapDampening(DAMPENING)
     dampening.routeLost('d', 'a', true, 0)
     dampening.routeLost('d', 'a', true, 10_001)
@@ -33,7 +33,7 @@ describe('flap dampening', () => {
     expect(dampening.routeLost('d', 'a', true, 30_001)).toBeUndefined()
   })
 
-  it('drops pairs that have no effect any more', () => {
+  it('drops pairs that no longer have any effect', () => {
     const dampening = new FlapDampening({ ...HOLDING, ...DAMPENING, holdDownSeconds: 5 })
     dampening.routeLost('d', 'a', true, 0)
     dampening.sweep(9_999)
@@ -42,7 +42,7 @@ describe('flap dampening', () => {
     expect(dampening.snapshot().pairs).toBe(0)
   })
 
-  it('keeps a limited number of pairs, and drops those of the advertiser with the most', () => {
+  it('keeps a limited number of pairs, and evicts those of the advertiser that has the most', () => {
     const dampening = new FlapDampening(HOLDING, 100)
     dampening.routeLost('d', 'honest', true, 0)
     for (let i = 0; i < 1000; i++) dampening.routeLost(`d${i}`, 'flood', true, 0)

@@ -111,7 +111,7 @@ function setUp({
 }
 
 describe('an operator', () => {
-  it('withdraws the routes to a cluster until all are computed again', async () => {
+  it('can withdraw the routes to a cluster until all routes are recomputed', async () => {
     const { announce, control, sentNow } = setUp()
     announce('oslo bergen')
     await sentNow()
@@ -125,7 +125,7 @@ describe('an operator', () => {
     expect(await sentNow()).toEqual(['announce moss oslo bergen -> lyon.1 voss.1'])
   })
 
-  it('has the routes to one cluster announced again, while those to another stay withdrawn', async () => {
+  it('can re-announce the routes to one cluster while those to another stay withdrawn', async () => {
     const { announce, control, sentNow } = setUp()
     announce('oslo bergen')
     announce('oslo narvik')
@@ -138,7 +138,7 @@ describe('an operator', () => {
     expect([...control.withdrawn]).toEqual(['bergen'])
   })
 
-  it('has routes announced again that all have already, and expired ones dropped', async () => {
+  it('can re-announce routes that all neighbours already have, and drop expired ones', async () => {
     const { announce, at, control, sentNow } = setUp()
     announce('oslo bergen')
     announce('oslo narvik', { ttl: 2 })
@@ -148,7 +148,7 @@ describe('an operator', () => {
     expect(await sentNow()).toContain('announce moss oslo bergen -> lyon.1 voss.1')
   })
 
-  it('learns which clusters a policy would cut off', () => {
+  it('can find out which clusters a policy would cut off', () => {
     const { announce, control } = setUp()
     announce('oslo bergen')
     announce('oslo narvik tromso')
@@ -156,8 +156,8 @@ describe('an operator', () => {
   })
 })
 
-describe('passing on a route', () => {
-  it('announces the path with the own cluster in front, the own name, a fresh epoch and the time', async () => {
+describe('forwarding a route', () => {
+  it('prepends the local cluster to the path, and sets the advertiser, a new epoch and the time', async () => {
     const { announce, sent, at } = setUp()
     await at(102)
     announce('oslo bergen', { epoch: 7, tags: ['silver', 'gold'], metrics: { latency_ms: 2 } })
@@ -188,7 +188,7 @@ describe('passing on a route', () => {
     ])
   })
 
-  it('uses one series of epochs for everything, started at the clock', async () => {
+  it('uses a single series of epochs, started from the clock', async () => {
     const { control, announce, withdraw, sent, env } = setUp()
     control.start()
     announce('oslo bergen')
@@ -200,7 +200,7 @@ describe('passing on a route', () => {
 })
 
 describe('a lost connection', () => {
-  it('to the only node of a cluster takes its routes away, and they are withdrawn', async () => {
+  it('to the only node of a cluster removes and withdraws the routes of that cluster', async () => {
     const { control, linked, announce, sentNow } = setUp()
     announce('oslo bergen')
     announce('oslo')
@@ -227,7 +227,7 @@ describe('a lost connection', () => {
     expect(await sentNow()).toEqual(['withdraw moss oslo bergen -> voss.1'])
   })
 
-  it('is understood even when the directory has forgotten the node', async () => {
+  it('is handled even when the node is no longer in the directory', async () => {
     const known = new Map([['oslo.1', 'oslo']])
     const { control, announce, sentNow } = setUp({
       deps: {
@@ -246,7 +246,7 @@ describe('a lost connection', () => {
     expect(await sentNow()).toEqual(['withdraw moss oslo bergen -> voss.1'])
   })
 
-  it('of a node nobody knows is ignored', () => {
+  it('to an unknown node is ignored', () => {
     const { control } = setUp({
       deps: {
         neighbors: {
@@ -264,7 +264,7 @@ describe('a lost connection', () => {
 describe('the export policy', () => {
   const exportPolicy = policy({ allowedTags: new Set(['gold']) })
 
-  it('keeps an announcement with the wrong tag from leaving', async () => {
+  it('blocks an announcement with the wrong tag', async () => {
     const { control, announce, sentNow } = setUp({ options: { exportPolicy, tags: ['silver'] } })
     expect(control.announceOwn()).toBe('export_policy')
     announce('oslo bergen', { tags: ['silver'] })
@@ -272,7 +272,7 @@ describe('the export policy', () => {
     expect(control.table.select('bergen')).toBeDefined()
   })
 
-  it('lets one with the right tag out', async () => {
+  it('allows an announcement with the right tag', async () => {
     const { control, announce, sentNow } = setUp({ options: { exportPolicy, tags: ['gold'] } })
     expect(control.announceOwn()).toBe('sent')
     announce('oslo bergen', { tags: ['gold'] })
@@ -297,7 +297,7 @@ describe('the export policy of a neighbour', () => {
     ])
   })
 
-  it('withdraws announced routes when it begins, and announces them again when it ends', async () => {
+  it('withdraws announced routes when it is set, and announces them again when it is removed', async () => {
     const { control, announce, sentNow } = setUp()
     announce('voss bergen')
     await sentNow()
@@ -319,7 +319,7 @@ describe('the export policy of a neighbour', () => {
 })
 
 describe('a policy that changes at run time', () => {
-  it('leaves a route in place and refuses the next announcement', () => {
+  it('leaves an existing route in place and refuses the next announcement', () => {
     const { control, announce } = setUp()
     announce('oslo bergen')
     control.reconfigure({ policy: policy({ allowedTags: new Set(['gold']) }) })
@@ -330,7 +330,7 @@ describe('a policy that changes at run time', () => {
     expect(announce('oslo bergen', { epoch: 1e9 })).toBe('accepted')
   })
 
-  it('leaves alone what is not mentioned', async () => {
+  it('keeps the settings that the change does not mention', async () => {
     const { control, announce, sentNow } = setUp({
       options: {
         exportPolicy: policy({ allowedTags: new Set(['gold']) }),
@@ -403,7 +403,7 @@ describe('a refused message', () => {
     })
   })
 
-  it('of an unknown node, or of the own cluster about itself, is ignored', () => {
+  it('from an unknown node, or from the local cluster about itself, is ignored', () => {
     const { control, announce } = setUp({
       deps: {
         neighbors: {
@@ -422,8 +422,8 @@ describe('a refused message', () => {
   })
 })
 
-describe('the own announcement', () => {
-  it('leaves at the start and each interval, and is withdrawn by the last node of the cluster only', async () => {
+describe('the announcement of the local cluster', () => {
+  it('is sent at startup and every interval, and is withdrawn only by the last node of the cluster', async () => {
     const { control, sentNow, at } = setUp({ peers: ['oslo.1', 'moss.2'] })
     control.start()
     expect(await sentNow()).toEqual(['announce moss -> oslo.1'])
@@ -441,7 +441,7 @@ describe('the own announcement', () => {
     expect(await other.sentNow()).toEqual([])
   })
 
-  it('goes on after a failure', async () => {
+  it('is sent again after a failure', async () => {
     let failures = 2
     const sent: RouteMessage[] = []
     const send = (message: RouteMessage): void => {
@@ -455,13 +455,13 @@ describe('the own announcement', () => {
     expect(control.snapshot().announce_failures).toBe(2)
   })
 
-  it('says why it did not leave', () => {
+  it('reports why it was not sent', () => {
     expect(setUp({ peers: [] }).control.announceOwn()).toBe('no_neighbor')
   })
 })
 
-describe('announcing to others', () => {
-  it('of many changes in one turn only the last state', async () => {
+describe('route propagation', () => {
+  it('sends only the final state after many changes in one event loop turn', async () => {
     const { announce, withdraw, sentNow } = setUp()
     announce('oslo bergen')
     withdraw('oslo bergen')
@@ -474,7 +474,7 @@ describe('announcing to others', () => {
     expect(await sentNow()).toEqual([])
   })
 
-  it('nothing of a route that is not the best, refreshed or not', async () => {
+  it('sends nothing for a route that is not the best, even when it is refreshed', async () => {
     const { announce, sentNow, at } = setUp()
     announce('oslo bergen')
     await sentNow()
@@ -484,7 +484,7 @@ describe('announcing to others', () => {
     expect(await sentNow()).toEqual([])
   })
 
-  it('again when the best route is refreshed, at most once a second', async () => {
+  it('re-announces the best route when it is refreshed, at most once a second', async () => {
     const { announce, sentNow, at, sent } = setUp()
     announce('oslo bergen')
     await sentNow()
@@ -498,7 +498,7 @@ describe('announcing to others', () => {
     expect(sent.length).toBeLessThanOrEqual(2)
   })
 
-  it('what a refresh within the gap said, when the gap is over', async () => {
+  it('defers a refresh that arrives within the minimum gap until the gap is over', async () => {
     const { control, announce, sent, at } = setUp({ peers: ['oslo.1', 'voss.1'] })
     control.start()
     announce('oslo bergen')
@@ -511,7 +511,7 @@ describe('announcing to others', () => {
     expect(ofBergen.map(({ metrics }) => metrics.latency_ms)).toEqual([5, 82])
   })
 
-  it('the other way when the best is withdrawn, and a withdrawal only to those it leads through', async () => {
+  it('announces the alternative when the best route is withdrawn, and sends a withdrawal only to neighbours on its path', async () => {
     const { announce, withdraw, sentNow } = setUp()
     announce('oslo bergen')
     announce('voss a bergen')
@@ -525,7 +525,7 @@ describe('announcing to others', () => {
     expect(await sentNow()).toEqual(['withdraw moss voss a bergen -> lyon.1 oslo.1'])
   })
 
-  it('the other way, too, when the best expires', async () => {
+  it('also announces the alternative when the best route expires', async () => {
     const { control, announce, sentNow, at, changes } = setUp()
     control.start()
     announce('oslo bergen', { ttl: 12 })
@@ -542,7 +542,7 @@ describe('announcing to others', () => {
     ])
   })
 
-  it('no longer a lifetime than the route has left', async () => {
+  it('announces no longer a TTL than the route has left', async () => {
     const { announce, withdraw, sent, env, at } = setUp()
     announce('voss a bergen', { ttl: 30 })
     announce('oslo bergen', { ttl: 30 })
@@ -555,7 +555,7 @@ describe('announcing to others', () => {
     ).toEqual([10])
   })
 
-  it('a new neighbour everything that concerns it, and nobody else', async () => {
+  it('sends a new neighbour all relevant routes, without resending them to others', async () => {
     const { control, linked, announce, sentNow } = setUp()
     control.start()
     announce('oslo bergen')
@@ -570,7 +570,7 @@ describe('announcing to others', () => {
     expect(await sentNow()).toEqual([])
   })
 
-  it('a neighbour that lost its link anew, since it has forgotten all', async () => {
+  it('resends the routes to a neighbour that reconnects, since it has dropped them all', async () => {
     const { control, linked, announce, sentNow } = setUp()
     announce('oslo bergen')
     await sentNow()
@@ -581,7 +581,7 @@ describe('announcing to others', () => {
     expect(await sentNow()).toEqual(['announce moss oslo bergen -> lyon.1'])
   })
 
-  it('in portions, so that no turn takes long', async () => {
+  it('sends in batches, so that no event loop turn takes long', async () => {
     const { announce, sent, env } = setUp()
     for (let i = 0; i < 1000; i++) announce(`oslo d${i}`)
     let turns = 0
@@ -598,13 +598,13 @@ describe('announcing to others', () => {
 describe('routes inside a cluster', () => {
   const peers = ['moss.2', 'moss.3', 'oslo.1', 'voss.1']
 
-  it('are those that other clusters get, sent to siblings as well', async () => {
+  it('are the same routes that other clusters get, sent to sibling nodes as well', async () => {
     const { announce, sentNow } = setUp({ peers })
     announce('oslo bergen')
     expect(await sentNow()).toEqual(['announce moss oslo bergen -> moss.2 moss.3 voss.1'])
   })
 
-  it('learned from a sibling lead through it, and are announced outside but not inside', async () => {
+  it('that are learned from a sibling go through it, and are announced outside the cluster but not inside', async () => {
     const { control, announce, sentNow } = setUp({ peers })
     expect(announce('moss oslo bergen', {}, 'moss.2')).toBe('accepted')
     expect(control.table.select('bergen')).toMatchObject({
@@ -623,7 +623,7 @@ describe('routes inside a cluster', () => {
     })
   })
 
-  it('the best of the own links is shared even while a sibling has a better one', async () => {
+  it("include the best route over this node's own links, even while a sibling has a better one", async () => {
     const { control, announce, sentNow } = setUp({ peers })
     announce('moss oslo bergen', { metrics: { hop_count: 2 } }, 'moss.2')
     announce('voss a bergen')
@@ -634,7 +634,7 @@ describe('routes inside a cluster', () => {
     ])
   })
 
-  it('the own link is preferred to that of a sibling when both are equal', () => {
+  it("prefer this node's own link to a sibling's when both are equal", () => {
     const { control, announce } = setUp({ peers })
     announce('moss oslo bergen', { metrics: { hop_count: 2, latency_ms: 5 } }, 'moss.2')
     announce('oslo bergen')
@@ -642,7 +642,7 @@ describe('routes inside a cluster', () => {
     expect(control.table.select('bergen')?.metrics).toMatchObject({ hop_count: 2, latency_ms: 5 })
   })
 
-  it('go with the sibling, and with its withdrawal', async () => {
+  it('are removed when the sibling disconnects or withdraws them', async () => {
     const { control, linked, announce, withdraw, sentNow } = setUp({ peers })
     announce('moss oslo bergen', {}, 'moss.2')
     announce('moss oslo bergen', { epoch: 1 }, 'moss.3')
@@ -655,7 +655,7 @@ describe('routes inside a cluster', () => {
     expect(await sentNow()).toEqual(['withdraw moss oslo bergen -> voss.1'])
   })
 
-  it('stay when this node’s own link to the same cluster is lost, and siblings hear that it is', async () => {
+  it('remain when this node loses its own link to the same cluster, and siblings are told of the loss', async () => {
     const { control, linked, announce, sentNow } = setUp({ peers })
     announce('moss oslo bergen', {}, 'moss.2')
     announce('oslo bergen')
@@ -666,7 +666,7 @@ describe('routes inside a cluster', () => {
     expect(await sentNow()).toEqual(['withdraw moss oslo bergen -> moss.2 moss.3'])
   })
 
-  it('are withdrawn inside when the own link’s route expires, though a sibling still has a better one', async () => {
+  it("are withdrawn from siblings when the route over this node's link expires, even if a sibling has a better one", async () => {
     const { control, announce, sentNow, at } = setUp({ peers })
     control.start()
     announce('moss oslo bergen', { metrics: { hop_count: 2 }, ttl: 300 }, 'moss.2')
@@ -677,7 +677,7 @@ describe('routes inside a cluster', () => {
     expect(control.table.select('bergen')?.via).toBe('moss.2')
   })
 
-  it('come and go without holding down what this node’s own link brings', () => {
+  it("can be withdrawn without holding down the route over this node's own link", () => {
     const { control, announce, withdraw } = setUp({
       peers,
       options: { stability: { holdDownSeconds: 5, flapThreshold: 0, suppressionWindowSeconds: 0 } },
@@ -688,7 +688,7 @@ describe('routes inside a cluster', () => {
     expect(control.table.select('bergen')?.via).toBeUndefined()
   })
 
-  it('must begin with the own cluster, go on, and not come back', () => {
+  it('must start with the local cluster, lead to their destination, and not loop back', () => {
     const { control, announce } = setUp({ peers })
     expect(announce('oslo bergen', {}, 'moss.2')).toBe('unauthorized')
     expect(announce('moss oslo moss bergen', {}, 'moss.2')).toBe('loop')
@@ -721,7 +721,7 @@ describe('routes inside a cluster', () => {
 })
 
 describe('debug lines', () => {
-  it('name event, reason, destination, advertiser and sender, under their own scope', async () => {
+  it('name the event, reason, destination, advertiser and sender, under their own scope', async () => {
     const lines: string[] = []
     const { control, scopes, announce, withdraw, at } = setUp({
       lines,
@@ -757,7 +757,7 @@ describe('debug lines', () => {
 })
 
 describe('observers', () => {
-  it('hear of best routes only, and can neither stop each other nor the receiving', () => {
+  it('are notified only of best routes, and cannot disrupt each other or message handling', () => {
     const { control, announce, changes } = setUp()
     const end = control.observe(() => {
       throw new Error('observer')

@@ -15,7 +15,7 @@ const metrics = {
 }
 
 describe('announcements and their metrics', () => {
-  it('an announcement survives the wire unchanged, metrics, tags and hex fields included', () => {
+  it('an announcement survives encoding unchanged, including metrics, tags and hex fields', () => {
     const announcement = {
       ...sampleAnnouncement('oslo bergen', {
         at: 1767225600.5,
@@ -38,7 +38,7 @@ describe('announcements and their metrics', () => {
     )
   })
 
-  it('metrics grow by one link', () => {
+  it('metrics are extended by one link', () => {
     const link = { latency_ms: 5, bandwidth_mbps: 50, reliability_score: 0.9, cost_score: 2 }
     expect(extendMetrics(metrics, link)).toEqual({
       hop_count: 1,
@@ -61,14 +61,14 @@ describe('metrics', () => {
     [0, null, 0],
     [100, 50, 50],
     [50, 100, 50],
-  ])('bandwidth %d over a link of %d is %d', (soFar, link, together) => {
+  ])('with a bandwidth of %d, extended by a link of %d, have %d', (soFar, link, together) => {
     expect(
       extendMetrics({ ...metrics, bandwidth_mbps: soFar }, sampleLink(0, { bandwidth_mbps: link }))
         .bandwidth_mbps,
     ).toBe(together)
   })
 
-  it('stay within bounds, whatever is claimed', () => {
+  it('stay within bounds, whatever values are claimed', () => {
     const number = fc.oneof(fc.double({ noNaN: true, min: 0 }), fc.constantFrom(0, 1e308, 1e15))
     fc.assert(
       fc.property(
@@ -98,7 +98,7 @@ describe('metrics', () => {
     )
   })
 
-  it('that no route can have are recognised', () => {
+  it('with impossible values are recognised as invalid', () => {
     expect(areValidMetrics(ZERO_METRICS)).toBe(true)
     expect(areValidMetrics({ ...metrics, latency_ms: -1 })).toBe(false)
     expect(areValidMetrics({ ...metrics, latency_ms: Number.NaN })).toBe(false)

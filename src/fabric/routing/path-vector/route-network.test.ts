@@ -23,7 +23,7 @@ function fullMesh(count: number): SimulatedClusters {
 }
 
 describe.each([8, 20])('a full mesh of %i clusters', (count) => {
-  it('passes one announcement on in O(clusters x neighbours) messages, and everybody takes the direct way', async () => {
+  it('propagates one announcement in O(clusters x neighbours) messages, and every cluster selects the direct route', async () => {
     const clusters = fullMesh(count)
     startAll(clusters)
     await clusters.time.advance(9_000)
@@ -47,7 +47,7 @@ describe.each([8, 20])('a full mesh of %i clusters', (count) => {
     }
   })
 
-  it('starts without an explosion', async () => {
+  it('starts without a message storm', async () => {
     const clusters = fullMesh(count)
     startAll(clusters)
     await clusters.time.advance(5_000)
@@ -56,7 +56,7 @@ describe.each([8, 20])('a full mesh of %i clusters', (count) => {
     expect(clusters.sent.every(({ message }) => !isWithdrawal(message))).toBe(true)
   })
 
-  it('forgets a cluster that is withdrawn, at once and everywhere', async () => {
+  it('removes a withdrawn cluster immediately on all nodes', async () => {
     const clusters = fullMesh(count)
     startAll(clusters)
     await clusters.time.advance(5_000)
@@ -77,8 +77,8 @@ describe.each([8, 20])('a full mesh of %i clusters', (count) => {
 
 describeCutsAndRepairs(['a'])
 
-describe('fifty clusters at random', () => {
-  it('stay as they are while nothing happens, and cost the same every interval', async () => {
+describe('fifty randomly linked clusters', () => {
+  it('keep their routes while nothing happens, and send the same number of messages every interval', async () => {
     const { clusters } = randomClusters(50, 50, 'quiet')
     startAll(clusters)
     await clusters.time.advance(40_000)
@@ -94,7 +94,7 @@ describe('fifty clusters at random', () => {
     expect(clusters.sent.every(({ message }) => !isWithdrawal(message))).toBe(true)
   })
 
-  it('forget a cluster that fell silent everywhere within about one lifetime, however they announce it to each other', async () => {
+  it('all drop a silent cluster within about one TTL, even though they announce it to each other', async () => {
     const { clusters } = randomClusters(50, 50, 'silent')
     startAll(clusters)
     await clusters.time.advance(15_000)
@@ -121,7 +121,7 @@ describe('a cluster of several nodes', () => {
     return clusters
   }
 
-  it('reaches what one of its nodes is linked to from all of them, and lets others through', async () => {
+  it('lets all its nodes reach a cluster that one of them is linked to, and carries transit traffic', async () => {
     const clusters = alpha()
     await clusters.time.advance(1_000)
     expect(clusters.travel('alpha.2', 'beta')).toEqual(['alpha.2', 'alpha.1', 'beta.1'])
@@ -135,7 +135,7 @@ describe('a cluster of several nodes', () => {
     expect(clusters.travel('beta.1', 'gamma')).toEqual(['beta.1', 'alpha.1', 'alpha.2', 'gamma.1'])
   })
 
-  it('never announces inside what it learned inside', async () => {
+  it('never re-announces a route internally that it learned internally', async () => {
     const clusters = alpha()
     await clusters.time.advance(25_000)
     const inside = clusters.sent.filter(({ from, to }) => clusterOf(from) === clusterOf(to))
@@ -147,7 +147,7 @@ describe('a cluster of several nodes', () => {
     }
   })
 
-  it('forgets at once when the one link is cut: nobody learns it back from another', async () => {
+  it('drops a route immediately when its only link is cut, and no node relearns it from a sibling', async () => {
     const clusters = alpha()
     await clusters.time.advance(1_000)
     clusters.sent.length = 0
@@ -163,7 +163,7 @@ describe('a cluster of several nodes', () => {
     ).toEqual(['alpha.1 alpha.2 true', 'alpha.1 alpha.3 true', 'alpha.2 gamma.1 true'])
   })
 
-  it('goes on through another node that is linked to the same cluster', async () => {
+  it('fails over to another node that is linked to the same cluster', async () => {
     const clusters = alpha()
     clusters.link('alpha.3', 'beta.1', 50)
     await clusters.time.advance(1_000)
@@ -176,7 +176,7 @@ describe('a cluster of several nodes', () => {
     expect(clusters.travel('beta.1', 'gamma')).toEqual(['beta.1', 'alpha.3', 'alpha.2', 'gamma.1'])
   })
 
-  it('keeps what its neighbour cluster offers when one of the neighbour’s nodes dies silently', async () => {
+  it("keeps the routes of a neighbouring cluster when one of that cluster's nodes dies silently", async () => {
     const clusters = simulateClusters()
     for (const nodeId of ['alpha.1', 'beta.1', 'beta.2', 'gamma.1']) clusters.add(nodeId)
     clusters.link('alpha.1', 'beta.1')
@@ -192,7 +192,7 @@ describe('a cluster of several nodes', () => {
     }
   })
 
-  it('never sends in circles, also where several of its nodes know several ways', async () => {
+  it('never routes in a loop, even if several of its nodes know several routes', async () => {
     const clusters = simulateClusters()
     const random = createSeededRandom('borders', () => 0)
     const nodes: string[] = []

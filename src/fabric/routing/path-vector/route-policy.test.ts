@@ -31,15 +31,15 @@ describe('a route policy', () => {
   })
 })
 
-describe('policies of neighbours', () => {
-  it('an empty set of destinations refuses every announcement, none refuses no one', () => {
+describe('per-neighbour policies', () => {
+  it('an empty set of destinations refuses every announcement, while an absent set refuses none', () => {
     expect(policyRefusal(policy({ allowedDestinations: new Set() }), route)).toBe(
       'destination_not_allowed',
     )
     expect(policyRefusal(policy({ allowedDestinations: null }), route)).toBeUndefined()
   })
 
-  it('an entry of the directory beats its default; without a default an unknown neighbour has no policy', () => {
+  it("a neighbour's entry overrides the default, and without a default an unknown neighbour has no policy", () => {
     const [special, general] = [policy({ maxHops: 1 }), policy({ maxHops: 2 })]
     const neighborPolicies = new Map([['oslo', special]])
     expect(policyFor({ defaultPolicy: general, neighborPolicies }, 'oslo')).toBe(special)
@@ -52,12 +52,12 @@ describe('policies of neighbours', () => {
 describe('export rules', () => {
   const open = { policy: null, neighborPolicies: null }
 
-  it('keep a route from those it leads through', () => {
+  it('do not send a route to clusters that are on its path', () => {
     expect(exportRefusal(open, route, ['moss', 'oslo', 'bergen'], 'oslo')).toBe('on_path')
     expect(exportRefusal(open, route, ['moss', 'oslo', 'bergen'], 'voss')).toBeUndefined()
   })
 
-  it('count the hops of what is announced, for all and for one neighbour', () => {
+  it('count the hops of the announced path, globally and per neighbour', () => {
     expect(exportPolicyRefusal({ ...open, policy: policy({ maxHops: 2 }) }, route)).toBe(
       'export_policy',
     )

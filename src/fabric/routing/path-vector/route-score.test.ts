@@ -59,7 +59,7 @@ describe('the score of a route', () => {
     expect(routeScore(metrics, DEFAULT_ROUTE_POLICY)).toBeCloseTo(30, 10)
   })
 
-  it('without weights fewer hops win, then less latency, then more reliability, then the smaller name', () => {
+  it('without weights, routes rank by fewer hops, then lower latency, then higher reliability, then name', () => {
     const order = createRouteOrder(weightless)
     expect(
       order(route('z', { hop_count: 1, latency_ms: 9 }), route('a', { hop_count: 2 })),
@@ -76,7 +76,7 @@ describe('the score of a route', () => {
 })
 
 describe('the order of routes', () => {
-  it('skips tie-breakers it does not know, and leaves the others their names', () => {
+  it('skips unknown tie-breakers, and keeps the names of the others', () => {
     const policy = {
       ...weightless,
       deterministicTiebreakers: ['constructor', 'latency_ms', 'colour', 'hop_count'],
@@ -93,7 +93,7 @@ describe('the order of routes', () => {
     ).toBeLessThan(0)
   })
 
-  it('falls back to the path, and prefers the own link to that of a sibling', () => {
+  it("falls back to the path, and prefers this node's own link to a sibling's", () => {
     const order = createRouteOrder(weightless)
     const short = route('a', {}, { path: ['local', 'a', 'd'] })
     const long = route('a', {}, { path: ['local', 'a', 'b', 'd'] })
@@ -104,7 +104,7 @@ describe('the order of routes', () => {
     ).toBeLessThan(0)
   })
 
-  it('is total: antisymmetric, transitive, and equal only for the same way', () => {
+  it('is a total order: antisymmetric, transitive, and equal only for identical routes', () => {
     const order = createRouteOrder(DEFAULT_ROUTE_POLICY)
     const anyRoute = fc
       .record({

@@ -67,8 +67,8 @@ function acting(table: RouteTable, env: VirtualEnv, replaces: boolean) {
   }
 }
 
-describe('a path that leads back', () => {
-  it('is refused as a loop, and no route comes of it', () => {
+describe('a path that returns to the local cluster', () => {
+  it('is refused as a loop, and creates no route', () => {
     const { table } = setUp()
     const announcement = sampleAnnouncement('moss bergen')
     expect(
@@ -80,7 +80,7 @@ describe('a path that leads back', () => {
 })
 
 describe('the selection of a route, and its explanation', () => {
-  it('takes the better of two ways, the other when the first is to be avoided, and explains both', () => {
+  it('picks the better of two routes, or the other if the better one must be avoided, and explains both choices', () => {
     const { table, announce } = setUp()
     announce('voss bergen', {}, 50)
     announce('oslo bergen', {}, 5)
@@ -122,7 +122,7 @@ describe('the selection of a route, and its explanation', () => {
     })
   })
 
-  it('filters everything when the own cluster is to be avoided, and knows no route to itself', () => {
+  it('filters out every route if the local cluster must be avoided, and has no route to the local cluster', () => {
     const { table, announce } = setUp()
     announce('oslo bergen')
     expect(table.explainSelection('bergen', ['moss']).selected).toBeNull()
@@ -131,7 +131,7 @@ describe('the selection of a route, and its explanation', () => {
 })
 
 describe('the lifetime of a route', () => {
-  it('a route of one second is selected within it, not after it', async () => {
+  it('of one second allows it to be selected within that second, but not afterwards', async () => {
     const { table, announce, at } = setUp()
     announce('oslo bergen', { ttl: 1 })
     await at(100.5)
@@ -145,7 +145,7 @@ describe('the lifetime of a route', () => {
 })
 
 describe('hold-down', () => {
-  it('refuses a route just withdrawn, until the time is up', async () => {
+  it('refuses a recently withdrawn route until the hold-down time is over', async () => {
     const { table, announce, withdraw, at } = setUp({
       stability: { ...DEFAULT_ROUTE_STABILITY, holdDownSeconds: 5 },
     })
@@ -164,7 +164,7 @@ describe('hold-down', () => {
 })
 
 describe('flap dampening', () => {
-  it('refuses a route that came and went twice', async () => {
+  it('refuses a route that has flapped twice', async () => {
     const { table, announce, withdraw, at } = setUp({
       stability: { holdDownSeconds: 0, flapThreshold: 2, suppressionWindowSeconds: 10 },
     })
@@ -180,8 +180,8 @@ describe('flap dampening', () => {
   })
 })
 
-describe('an advertiser whose epochs start anew', () => {
-  it('is believed again once what it said before has expired', async () => {
+describe('an advertiser whose epochs restart', () => {
+  it('is accepted again once its earlier announcements have expired', async () => {
     const { table, apply, at } = setUp()
     apply(sampleAnnouncement('oslo bergen', { epoch: 50 }))
     expect(apply(sampleAnnouncement('oslo bergen', { epoch: 1 }))).toBe('stale')
@@ -192,7 +192,7 @@ describe('an advertiser whose epochs start anew', () => {
 })
 
 describe('the convergence time', () => {
-  it('counts until the best route last became another one; refreshes do not count', async () => {
+  it('is measured up to the last change of the best route, ignoring refreshes', async () => {
     const { table, announce, at } = setUp()
     announce('oslo bergen', { ttl: 300 }, 50)
     expect(table.statistics().convergence_seconds_avg).toBe(0)
@@ -211,7 +211,7 @@ describe('the convergence time', () => {
 })
 
 describe('a withdrawal', () => {
-  it('of any path of the advertiser removes all its routes to the destination, and counts once', () => {
+  it("of any path removes all of the advertiser's routes to that destination, and counts once", () => {
     const { table, announce, withdraw } = setUp()
     announce('oslo bergen')
     announce('oslo voss bergen')
@@ -227,7 +227,7 @@ describe('a withdrawal', () => {
     expect(table.select('voss')).toBeDefined()
   })
 
-  it('does nothing when it does not fit its sender, or is older than what it would remove', async () => {
+  it('is ignored if it does not match its sender, or is older than the route it would remove', async () => {
     const { table, announce, withdraw, at } = setUp()
     await at(110)
     announce('oslo bergen')
@@ -244,7 +244,7 @@ describe('a withdrawal', () => {
     expect(table.statistics()).toMatchObject({ withdrawals_received: 3, withdrawals_applied: 0 })
   })
 
-  it('of another node of the cluster counts, whatever its clock says', async () => {
+  it("from another node of the same cluster is applied, regardless of that node's clock", async () => {
     const { table, announce, at } = setUp()
     await at(110)
     announce('oslo bergen')
@@ -258,7 +258,7 @@ describe('a withdrawal', () => {
   })
 })
 
-describe('what a table refuses', () => {
+describe('a route table refuses', () => {
   it.each<[reason: string, announcement: RouteAnnouncement]>([
     ['expired', sampleAnnouncement('oslo bergen', { at: 9.9, ttl: 30 })],
     ['expired', sampleAnnouncement('oslo bergen', { ttl: 0 })],
@@ -297,7 +297,7 @@ describe('what a table refuses', () => {
     expect(table.snapshot().destinations).toBe(0)
   })
 
-  it('an announcement that claims to come from the own cluster', () => {
+  it('an announcement that claims to come from the local cluster', () => {
     const { table } = setUp()
     expect(
       table.apply(
@@ -308,7 +308,7 @@ describe('what a table refuses', () => {
     ).toBe('self')
   })
 
-  it('news that is not newer, along the same path', () => {
+  it('an announcement for the same path that is not newer', () => {
     const { apply } = setUp()
     apply(sampleAnnouncement('oslo bergen', { epoch: 5, at: 100 }))
     expect(apply(sampleAnnouncement('oslo bergen', { epoch: 4, at: 101 }))).toBe('stale')
@@ -318,8 +318,8 @@ describe('what a table refuses', () => {
   })
 })
 
-describe('lifetimes', () => {
-  it('count from the receipt, not by the clock of the sender', async () => {
+describe('route lifetimes', () => {
+  it("count from the time of receipt, not by the sender's clock", async () => {
     const { table, apply, at } = setUp()
     expect(apply(sampleAnnouncement('behind bergen', { at: 45 }))).toBe('accepted')
     expect(apply(sampleAnnouncement('ahead voss', { at: 155 }))).toBe('accepted')
@@ -329,7 +329,7 @@ describe('lifetimes', () => {
     expect([table.select('bergen'), table.select('voss')]).toEqual([undefined, undefined])
   })
 
-  it('are at most ten times the own, whatever is claimed', async () => {
+  it('are capped at ten times the local TTL, whatever is claimed', async () => {
     const { table, announce, at } = setUp()
     announce('oslo bergen', { ttl: 1e9 })
     await at(400)
@@ -338,7 +338,7 @@ describe('lifetimes', () => {
     expect(table.select('bergen')).toBeUndefined()
   })
 
-  it('end for good with a purge, which returns what is lost', async () => {
+  it('end permanently with a purge, which returns the lost routes', async () => {
     const { table, announce, changes, at } = setUp()
     announce('oslo bergen', { ttl: 5 }, 1)
     announce('voss bergen', { ttl: 8 }, 2)
@@ -362,7 +362,7 @@ describe('lifetimes', () => {
 })
 
 describe('a neighbour that announces one route to a destination', () => {
-  it('replaces it by another path, and is stale with an older one', () => {
+  it('replaces that route with a newer path, while an older path is refused as stale', () => {
     const { table, announce } = setUp({}, true)
     announce('oslo bergen', { epoch: 1 })
     announce('oslo voss bergen', { epoch: 3 })
@@ -377,7 +377,7 @@ describe('a neighbour that announces one route to a destination', () => {
     })
   })
 
-  it('leaves alone what another node of its cluster announces', () => {
+  it('does not affect the routes that another node of its cluster announces', () => {
     const { table, apply } = setUp({}, true)
     apply(sampleAnnouncement('oslo bergen', { epoch: 9 }), sampleLink(1), 'ws://oslo-1')
     expect(
@@ -393,7 +393,7 @@ describe('a neighbour that announces one route to a destination', () => {
 describe('several nodes of a neighbouring cluster', () => {
   const other = 'ws://oslo-2'
 
-  it('with lower epochs are stale while the first one speaks', async () => {
+  it('are refused as stale if they have lower epochs while the first node is still announcing', async () => {
     const { apply, at } = setUp()
     apply(sampleAnnouncement('oslo bergen', { epoch: 50 }))
     await at(114)
@@ -402,7 +402,7 @@ describe('several nodes of a neighbouring cluster', () => {
     ).toBe('stale')
   })
 
-  it('take over when it has been silent for half of the lifetime, or its link is gone', async () => {
+  it('take over when the first node has been silent for half of the TTL, or its link is lost', async () => {
     const { table, apply, at } = setUp()
     apply(sampleAnnouncement('oslo bergen', { epoch: 50 }))
     await at(116)
@@ -417,7 +417,7 @@ describe('several nodes of a neighbouring cluster', () => {
 })
 
 describe('loss of a neighbour', () => {
-  it('removes what it announced, and reports which best routes changed', () => {
+  it('removes the routes that it announced, and reports which best routes changed', () => {
     const { table, announce, changes } = setUp()
     announce('oslo bergen', {}, 1)
     announce('voss bergen', {}, 2)
@@ -435,7 +435,7 @@ describe('loss of a neighbour', () => {
 })
 
 describe('a flood from one neighbour', () => {
-  it('of invented destinations ends at its share, counted, and others go on as before', () => {
+  it('of made-up destinations is capped at its quota and counted, without affecting other neighbours', () => {
     const { table, announce } = setUp({ destinationsMax: 1000 })
     announce('oslo bergen')
     for (let i = 0; i < 100_000; i++) announce(`liar d${i}`)
@@ -447,7 +447,7 @@ describe('a flood from one neighbour', () => {
     for (let i = 0; i < 200; i++) expect(announce(`voss real${i}`)).toBe('accepted')
   })
 
-  it('leaves room again when the liar is gone', () => {
+  it('frees its quota when that neighbour disconnects', () => {
     const { table, announce } = setUp({ destinationsMax: 10 })
     for (let i = 0; i < 10; i++) announce(`liar d${i}`)
     announce('oslo d0')
@@ -457,7 +457,7 @@ describe('a flood from one neighbour', () => {
     for (let i = 1; i < 5; i++) expect(announce(`liar d${i}`)).toBe('accepted')
   })
 
-  it('of wonderful paths to one destination costs the others nothing', () => {
+  it('of attractive paths to one destination does not evict the routes of other neighbours', () => {
     const { table, announce } = setUp()
     announce('oslo bergen', {}, 50)
     announce('voss bergen', {}, 60)
@@ -469,8 +469,8 @@ describe('a flood from one neighbour', () => {
   })
 })
 
-describe('another policy', () => {
-  it('ranks what is there at once and drops nothing', () => {
+describe('a new policy', () => {
+  it('re-ranks the existing routes immediately and drops none', () => {
     const { table, announce, changes } = setUp()
     announce('oslo bergen', { metrics: { cost_score: 30 } }, 1)
     announce('voss bergen', {}, 20)
@@ -483,7 +483,7 @@ describe('another policy', () => {
 })
 
 describe('a fresh table', () => {
-  it('has all statistics, at zero', () => {
+  it('reports all statistics as zero', () => {
     expect(setUp().table.statistics()).toEqual({
       announcements_accepted: 0,
       announcements_rejected: 0,
@@ -617,7 +617,7 @@ describe('selection', () => {
     }
   }
 
-  it('finds what a search through everything finds, on 1,000 random histories', async () => {
+  it('agrees with an exhaustive search on 1,000 random histories', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(step, { maxLength: 40 }),

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { remainingTtlSeconds } from './route.ts'
 
-describe('the lifetime that is passed on', () => {
+describe('the TTL of a forwarded route', () => {
   it.each([
     [30, 0, 30],
     [30, 999, 30],
@@ -9,7 +9,7 @@ describe('the lifetime that is passed on', () => {
     [30, 25_400, 5],
     [1, 600, 1],
     [12.5, 2000, 10.5],
-  ])('of %d s after %d ms is %d s', (ttlSeconds, ageMs, remaining) => {
+  ])('that started at %d s, after %d ms, is %d s', (ttlSeconds, ageMs, remaining) => {
     expect(remainingTtlSeconds({ ttlSeconds, receivedMs: 500 }, 500 + ageMs)).toBe(remaining)
   })
 })

@@ -17,13 +17,13 @@ describe('the peer that gets a message', () => {
     expect(bestPeer([], anyone)).toBeUndefined()
   })
 
-  it('is one that reports nothing only when the others are in trouble', () => {
+  it('is one that reports no load only when the others are overloaded', () => {
     expect(bestPeer([peer('a'), peer('b', 900)], anyone)).toBe('b')
     expect(bestPeer([peer('b', 1_500), peer('a')], anyone)).toBe('a')
     expect(bestPeer([peer('a', 1), peer('b', 1, 80)], anyone)).toBe('b')
   })
 
-  it('is one that is eligible', () => {
+  it('must be eligible', () => {
     expect(bestPeer([peer('a', 0), peer('b', 5)], (nodeId) => nodeId !== 'a')).toBe('b')
   })
 })

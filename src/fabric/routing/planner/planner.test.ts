@@ -140,7 +140,7 @@ describe('a plan', () => {
     })
   })
 
-  it('accepts the local cluster as the last one visited, and names it once', () => {
+  it('accepts the local cluster as the last one visited, and lists it once', () => {
     const planner = plannerIn({ edges: CHAIN, links: ['b-1'] })
     const plan = planner.plan({ targetCluster: 'c', visited: ['x', 'a'], remainingHops: 3 })
     expect(plan).toMatchObject({ reason: 'ok', federation_path: ['x', 'a'], remaining_hops: 2 })
@@ -190,7 +190,7 @@ describe('a plan', () => {
     ])
   })
 
-  it('needs a target, and one that is elsewhere', () => {
+  it('requires a target that is not the local cluster', () => {
     const planner = plannerIn({ links: ['b-1'] })
     expect(planner.plan({ targetCluster: null })).toMatchObject({
       target_cluster: '',
@@ -223,14 +223,14 @@ describe('a plan', () => {
     })
   })
 
-  it('has no fallback neighbour if the settings switch it off', () => {
+  it('has no fallback neighbour if the settings disable it', () => {
     const planner = plannerIn({ links: ['b-1'], options: { fallbackNeighbor: false } })
     const plan = planner.plan({ targetCluster: 'c' })
     expect(plan).toMatchObject({ reason: 'no_fabric_path', next_peer_url: null })
     expect(plan.steps.at(-1)).toEqual({ step: 'fallback', outcome: 'switched_off', path: [] })
   })
 
-  it('goes straight to a linked target nobody knows a path to, unless it has been there', () => {
+  it('goes directly to a linked target without a known path, unless that target was already visited', () => {
     const planner = plannerIn({ links: ['c-1', 'b-1'] })
     expect(planner.plan({ targetCluster: 'c' })).toMatchObject({
       reason: 'ok',
@@ -243,7 +243,7 @@ describe('a plan', () => {
     })
   })
 
-  it('chooses among the nodes of the next cluster by load, and none that has had the message', () => {
+  it('chooses among the nodes of the next cluster by load, excluding those that have already had the message', () => {
     const planner = plannerIn({
       edges: CHAIN,
       links: ['b-1', 'b-2', 'b-3'],
@@ -260,7 +260,7 @@ describe('a plan', () => {
     })
   })
 
-  it('is counted by its reason and by who knew the way', () => {
+  it('is counted by its reason and by the source of its route', () => {
     const planner = plannerIn({ edges: CHAIN, links: ['b-1'] })
     planner.plan({ targetCluster: 'c' })
     planner.plan({ targetCluster: 'd' })
@@ -274,7 +274,7 @@ describe('a plan', () => {
 })
 
 describe('link-state', () => {
-  it('is asked before path-vector routes in mode prefer', () => {
+  it('is consulted before path-vector routes in "prefer" mode', () => {
     const planner = plannerIn({
       links: ['b-1', 'c-1'],
       routes: [route('a', 'b', 'c')],
@@ -288,7 +288,7 @@ describe('link-state', () => {
     })
   })
 
-  it('takes turns between two equal paths in mode only', () => {
+  it('alternates between two equal-cost paths in "only" mode', () => {
     const planner = plannerIn({
       links: ['b-1', 'c-1'],
       linkState: {
@@ -305,7 +305,7 @@ describe('link-state', () => {
     ])
   })
 
-  it('in mode only, neither path-vector nor the graph is asked when it knows nothing', () => {
+  it('does not fall back to path-vector or the graph in "only" mode when it has no path', () => {
     const planner = plannerIn({
       links: ['b-1'],
       routes: [route('a', 'b', 'c')],
@@ -317,7 +317,7 @@ describe('link-state', () => {
     expect(plan.steps.map(({ step }) => step)).toEqual(['link_state', 'peer', 'fallback'])
   })
 
-  it('in mode prefer, a path without a link to its next cluster does not keep others from being asked', () => {
+  it('falls back to other sources in "prefer" mode if its path has no link to the next cluster', () => {
     const planner = plannerIn({
       links: ['b-1'],
       routes: [route('a', 'b', 'd')],
@@ -331,7 +331,7 @@ describe('link-state', () => {
     ])
   })
 
-  it('takes its next best path when there is no link for the best', () => {
+  it('uses its next best path when there is no link for the best', () => {
     const planner = plannerIn({
       links: ['b-1'],
       linkState: { mode: 'only', said: { 'c-1': { a: 1, d: 1 }, 'b-1': { a: 9, d: 9 } } },
@@ -342,7 +342,7 @@ describe('link-state', () => {
     })
   })
 
-  it('leads around what has been visited', () => {
+  it('routes around visited clusters', () => {
     const planner = plannerIn({
       links: ['b-1', 'c-1'],
       linkState: { mode: 'only', said: { 'c-1': { a: 1, d: 1 }, 'b-1': { a: 9, d: 9 } } },
@@ -359,7 +359,7 @@ describe('link-state', () => {
     options: { fallbackNeighbor: false },
   })
 
-  it('goes over a node of the own cluster that has the link this one lacks, which costs a hop', () => {
+  it('routes through a sibling node that has a link this node lacks, at the cost of one hop', () => {
     const planner = plannerIn(viaSibling(['a-2']))
     const plan = planner.plan({ targetCluster: 'd', remainingHops: 3 })
     expect(plan).toMatchObject({
@@ -378,13 +378,13 @@ describe('link-state', () => {
     })
   })
 
-  it('prefers the own link to that of a sibling', () => {
+  it("prefers this node's own link to a sibling's", () => {
     expect(plannerIn(viaSibling(['a-2', 'b-1'])).plan({ targetCluster: 'd' }).next_peer_url).toBe(
       'b-1',
     )
   })
 
-  it('takes the own longer way when the way over a sibling takes one hop too many', () => {
+  it('uses a longer route of its own when the route through a sibling needs one hop too many', () => {
     const planner = plannerIn({
       links: ['a-2', 'c-1'],
       linkState: {
@@ -417,7 +417,7 @@ describe('path-vector', () => {
     })
   })
 
-  it('avoids what has been visited', () => {
+  it('avoids visited clusters', () => {
     const planner = plannerIn({
       links: ['b-1', 'c-1'],
       routes: [route('a', 'b', 'd'), route('a', 'c', 'd')],
@@ -428,7 +428,7 @@ describe('path-vector', () => {
     })
   })
 
-  it('takes the next route when the best has no link, or takes too many hops', () => {
+  it('uses the next route when the best has no link or needs too many hops', () => {
     const routes = [route('a', 'b', 'd'), route('a', 'c', 'e', 'd'), route('a', 'f', 'd')]
     const planner = plannerIn({ links: ['c-1', 'f-1'], routes })
     expect(planner.plan({ targetCluster: 'd' })).toMatchObject({
@@ -439,7 +439,7 @@ describe('path-vector', () => {
     })
   })
 
-  it('says what was wrong with its best route when none can be used and nobody else knows one', () => {
+  it('reports why its best route is unusable when no source has a usable one', () => {
     const planner = plannerIn({
       routes: [route('a', 'b', 'c')],
       options: { fallbackNeighbor: false },
@@ -467,7 +467,7 @@ describe('path-vector', () => {
 
   const learned: OfferedRoute = { ...route('a', 'b', 'c'), via: 'a-2' }
 
-  it('goes to the sibling it learned the route from, if that is linked and the hops suffice', () => {
+  it('goes through the sibling that it learned the route from, if that is linked and enough hops are left', () => {
     const linked = plannerIn({
       links: ['a-2', 'a-3'],
       routes: [learned],
@@ -493,7 +493,7 @@ describe('path-vector', () => {
     expect(alone.plan({ targetCluster: 'c' })).toMatchObject({ reason: 'no_peer_for_next_hop' })
   })
 
-  it('takes another route to a neighbour when the sibling with the direct one is gone', () => {
+  it('uses another route to a neighbour when the sibling with the direct link is down', () => {
     const planner = plannerIn({
       links: ['c-1'],
       routes: [{ ...route('a', 'd'), via: 'a-2' }, route('a', 'c', 'd')],
@@ -506,7 +506,7 @@ describe('path-vector', () => {
 })
 
 describe('the graph of connected clusters', () => {
-  it('is not followed to a cluster without a link, nor through one that was visited', () => {
+  it('is not followed to a cluster without a link, or through a visited one', () => {
     const diamond: readonly Edge[] = [
       ['a', 'b', 1],
       ['b', 'd', 1],
@@ -532,7 +532,7 @@ describe('the graph of connected clusters', () => {
     })
   })
 
-  it('with too few hops left leaves it to a neighbour, and says so when there is none', () => {
+  it('falls back to a neighbour if too few hops are left, and reports the exhausted budget if there is no fallback', () => {
     expect(
       plannerIn({ edges: CHAIN, links: ['b-1'] }).plan({ targetCluster: 'c', remainingHops: 1 }),
     ).toMatchObject({
@@ -586,7 +586,7 @@ describe('every plan', () => {
     visitedNodes: fc.uniqueArray(nodeId, { maxLength: 2 }),
   })
 
-  it('keeps its promises, whatever anybody says', () => {
+  it('satisfies its invariants for any routing input', () => {
     fc.assert(
       fc.property(world, fc.array(request, { minLength: 1, maxLength: 4 }), (given, requests) => {
         const planner = plannerIn({
@@ -645,7 +645,7 @@ describe('every plan', () => {
 describe('a node that uses hubs', () => {
   const hub = { nodeId: 'h-1', clusterId: 'h' }
 
-  it('hands them what it knows no way to, and does not guess', () => {
+  it('sends them messages for which it has no route, instead of guessing a neighbour', () => {
     const planner = plannerIn({ links: ['h-1', 'x-1'], hub: () => hub })
     expect(planner.plan({ targetCluster: 'far' })).toMatchObject({
       reason: 'ok',
@@ -654,12 +654,12 @@ describe('a node that uses hubs', () => {
     })
   })
 
-  it('takes a way of its own first', () => {
+  it('prefers a route of its own', () => {
     const planner = plannerIn({ links: ['h-1', 'b-1'], hub: () => hub })
     expect(planner.plan({ targetCluster: 'b' }).next_peer_url).toBe('b-1')
   })
 
-  it('is no way between hubs: a message of another cluster does not go on to one', () => {
+  it('does not relay between hubs, so a message from another cluster is not forwarded to a hub', () => {
     const planner = plannerIn({ hub: () => hub })
     expect(planner.plan({ targetCluster: 'far', visited: ['b', 'h'] })).toMatchObject({
       next_peer_url: null,

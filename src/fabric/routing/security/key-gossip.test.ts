@@ -63,7 +63,7 @@ function announcement(
 }
 
 describe('the sender of a key announcement', () => {
-  it('is ignored from a node of another cluster', () => {
+  it('is ignored if it is a node of another cluster', () => {
     const { gossip, registry } = setUp()
     expect(gossip.receive(announcement('lyon'), 'ws://oslo-1')).toBe('foreign_cluster')
     expect(registry.activeKeys('lyon')).toEqual([])
@@ -73,7 +73,7 @@ describe('the sender of a key announcement', () => {
     })
   })
 
-  it('from a node of the cluster makes its key resolvable', () => {
+  it('makes the key resolvable if it is a node of the announced cluster', () => {
     const { gossip, registry } = setUp()
     expect(gossip.receive(announcement('lyon'), 'ws://lyon-1')).toBe('applied')
     expect(registry.keysOf('lyon')).toEqual({
@@ -104,13 +104,13 @@ describe('a key announcement', () => {
     expect(registry.clusterIds()).toEqual([])
   })
 
-  it('lives until its time has passed, that moment included', () => {
+  it('is valid up to and including the moment it expires', () => {
     expect(
       setUp().gossip.receive(announcement('lyon', { advertised_at: -20 }), 'ws://lyon-1'),
     ).toBe('applied')
   })
 
-  it('changes nothing of a pinned cluster', () => {
+  it('does not change a pinned cluster', () => {
     const { gossip, registry } = setUp({ pinning: true })
     registry.as('configured').register('lyon', { key_id: 'k', public_key: samplePublicKey(7) })
     expect(gossip.receive(announcement('lyon'), 'ws://lyon-1')).toBe('pinned')
@@ -119,20 +119,20 @@ describe('a key announcement', () => {
     ])
   })
 
-  it('takes its primary key only from the keys known', () => {
+  it('can name only a known key as its primary key', () => {
     const { gossip, registry } = setUp()
     gossip.receive(announcement('lyon', { primary_key_id: 'absent' }), 'ws://lyon-1')
     expect(registry.keysOf('lyon')?.primary_key_id).toBeNull()
   })
 
-  it('ends nothing when it expires itself: keys live until they end', async () => {
+  it('does not expire its keys when it expires itself, because keys have their own expiry', async () => {
     const { env, gossip, registry } = setUp()
     gossip.receive(announcement('lyon'), 'ws://lyon-1')
     await env.advance(3_600_000)
     expect(registry.activeKeys('lyon')).toHaveLength(1)
   })
 
-  it('with ended keys only makes the cluster lapse', () => {
+  it('with only expired keys makes the cluster lapse', () => {
     const { gossip, registry } = setUp()
     const keys = announcement('lyon').keys.map((key) => ({ ...key, expires_at: 99 }))
     expect(gossip.receive(announcement('lyon', { keys }), 'ws://lyon-1')).toBe('applied')
@@ -140,8 +140,8 @@ describe('a key announcement', () => {
   })
 })
 
-describe('announcing the own keys', () => {
-  it('happens at the start and then every interval, to all neighbours', async () => {
+describe("announcing the local cluster's keys", () => {
+  it('happens at startup and then every interval, to all neighbours', async () => {
     const { env, gossip, registry, sent } = setUp()
     registry.as('configured').register('moss', { key_id: 'm', public_key: samplePublicKey(3) })
     gossip.start()
@@ -163,7 +163,7 @@ describe('announcing the own keys', () => {
     expect(sent).toHaveLength(3)
   })
 
-  it('does not happen without keys of the own cluster', async () => {
+  it('does not happen if the local cluster has no keys', async () => {
     const { env, gossip, registry, sent } = setUp()
     registry.as('configured').register('lyon', { public_key: samplePublicKey(3) })
     gossip.start()
@@ -172,7 +172,7 @@ describe('announcing the own keys', () => {
     expect(sent).toEqual([])
   })
 
-  it('outlasts a failure', async () => {
+  it('continues after a failure', async () => {
     let failing = true
     const { env, gossip, registry, sent } = setUp({
       sendTo() {
@@ -187,7 +187,7 @@ describe('announcing the own keys', () => {
     expect(gossip.snapshot()).toMatchObject({ announce_failures: 1, announced_total: 1 })
   })
 
-  it('go to a new neighbour at once, and to all after a change', () => {
+  it('happens immediately for a new neighbour, and for all neighbours after a change', () => {
     const { gossip, registry, sent } = setUp()
     registry.as('configured').register('moss', { public_key: samplePublicKey(3) })
     gossip.start()

@@ -37,7 +37,7 @@ const providers: [string, (calls: number[]) => KeyProvider | KeyRefresh][] = [
 ]
 
 describe.each(providers)('a key provider that is %s', (_kind, make) => {
-  it('is called once per refresh: at the start and every interval', async () => {
+  it('is called once per refresh, at startup and then every interval', async () => {
     const calls: number[] = []
     const { env, refresher, refreshed } = setUp(make(calls))
     refresher.start()
@@ -53,7 +53,7 @@ describe.each(providers)('a key provider that is %s', (_kind, make) => {
 })
 
 describe('a key provider', () => {
-  it('writes keys that gossip can not change', () => {
+  it('writes keys that gossip cannot change', () => {
     const { registry, refresher } = setUp(
       (keys) => void keys.register('lyon', { key_id: 'a', public_key: samplePublicKey(1) }),
     )
@@ -83,7 +83,7 @@ describe('a key provider', () => {
       },
     ],
     ['rejects', () => Promise.reject(new Error('unreachable'))],
-  ])('that %s is logged and asked again', async (_name, fail) => {
+  ])('that %s is logged and called again', async (_name, fail) => {
     let failing = true
     const { env, refresher, errors, refreshed } = setUp(() => (failing ? fail() : undefined))
     refresher.start()
@@ -106,7 +106,7 @@ describe('a key provider', () => {
     expect(refreshed).toEqual([160])
   })
 
-  it('that is still at work is not asked a second time', async () => {
+  it('that is still running is not called a second time', async () => {
     let finish = () => {}
     const { env, refresher } = setUp(() => new Promise<void>((resolve) => (finish = resolve)))
     refresher.start()
@@ -117,7 +117,7 @@ describe('a key provider', () => {
     expect(refresher.snapshot()).toMatchObject({ refreshes_total: 2, skipped_total: 2 })
   })
 
-  it('is asked once a second at most', async () => {
+  it('is called at most once a second', async () => {
     const { env, refresher } = setUp(() => {}, 0.01)
     refresher.start()
     await env.advance(2000)
@@ -171,7 +171,7 @@ describe('keys from a file', () => {
     expect([disk.reads, ids()]).toEqual([2, ['k2', 'k3']])
   })
 
-  it('stay as they are while the file is broken or gone', async () => {
+  it('stay unchanged while the file is invalid or missing', async () => {
     const { env, refresher, disk, ids, errors } = withFile()
     refresher.start()
     disk.version = '2'
@@ -187,7 +187,7 @@ describe('keys from a file', () => {
     expect(ids()).toEqual(['k4'])
   })
 
-  it('that are no keys are named', () => {
+  it('that are malformed are named in a warning', () => {
     const { refresher, disk, warnings } = withFile()
     disk.text = JSON.stringify({
       clusters: { lyon: { primary_key_id: null, keys: [{ key_id: 'short', public_key: 'ab' }] } },

@@ -53,7 +53,7 @@ describe('keys of a cluster', () => {
     expect(ids('lyon')).toEqual(['c', 'a', 'b', '\uE000', '\u{1F600}'])
   })
 
-  it('are active until the moment they end', async () => {
+  it('are active until the moment they expire', async () => {
     const { configured, ids, at } = setUp()
     configured.register('lyon', key('k', { expires_at: 110 }))
     await at(109.999)
@@ -97,7 +97,7 @@ describe('a rotation of keys', () => {
     expect(registry.explain('lyon').keys.map(({ key_id }) => key_id)).toEqual(['new'])
   })
 
-  it('overlaps by a minute by default, and never lets a key live longer than it would have', async () => {
+  it('overlaps by a minute by default, and never extends the lifetime of a key', async () => {
     const { configured, at, ids } = setUp()
     configured.register('lyon', key('a'))
     configured.register('oslo', key('x', { expires_at: 110 }))
@@ -111,7 +111,7 @@ describe('a rotation of keys', () => {
     expect(ids('lyon')).toEqual(['b'])
   })
 
-  it('that is refused leaves the old key as it was', async () => {
+  it('that is refused leaves the old key unchanged', async () => {
     const { configured, at, ids } = setUp()
     configured.register('lyon', key('a'))
     expect(configured.rotate('lyon', { public_key: 'abc' }, 0)).toBe('malformed')
@@ -129,7 +129,7 @@ describe('a rotation of keys', () => {
 })
 
 describe('purging', () => {
-  it('drops ended keys, an ended primary, and clusters without keys', async () => {
+  it('drops expired keys, an expired primary key, and clusters without keys', async () => {
     const { registry, configured, at } = setUp()
     configured.register('lyon', key('a', { expires_at: 110 }))
     configured.register('lyon', key('b'), false)
@@ -141,7 +141,7 @@ describe('purging', () => {
     expect(registry.snapshot()).toMatchObject({ clusters: 1, active_keys: 1, lapsed_clusters: 1 })
   })
 
-  it('does not make a cluster unknown: that it had keys is remembered', async () => {
+  it('remembers that a cluster had keys, so that it does not become unknown', async () => {
     const { registry, configured, at } = setUp()
     configured.register('oslo', key('c', { expires_at: 110 }))
     expect(registry.standing('oslo')).toBe('active')
@@ -156,7 +156,7 @@ describe('purging', () => {
 })
 
 describe('pinning', () => {
-  it('keeps gossip from adding to or changing what the operator gave', () => {
+  it('prevents gossip from adding to or changing the keys that the operator configured', () => {
     const { registry, configured, provider, gossip, ids } = setUp({ pinning: true })
     configured.register('lyon', key('a'))
     provider.register('oslo', key('b'))
@@ -175,14 +175,14 @@ describe('pinning', () => {
     ]).toEqual([true, true, false])
   })
 
-  it('drops what gossip said before the operator spoke', () => {
+  it('drops keys learned by gossip once the operator configures keys', () => {
     const { configured, gossip, ids } = setUp({ pinning: true })
     gossip.register('lyon', key('evil', { byte: 9 }))
     configured.register('lyon', key('a'))
     expect(ids('lyon')).toEqual(['a'])
   })
 
-  it('outlasts the keys: gossip can not step in when all have ended', async () => {
+  it('outlasts the keys, so gossip cannot add keys after all have expired', async () => {
     const { registry, configured, gossip, at } = setUp({ pinning: true })
     configured.register('lyon', key('a', { expires_at: 110 }))
     await at(120)
@@ -201,7 +201,7 @@ describe('pinning', () => {
     expect(gossip.register('lyon', key('b'), false)).toBe('registered')
   })
 
-  it('is no matter for a rotation by the operator', async () => {
+  it('does not prevent a rotation by the operator', async () => {
     const { provider, ids, at } = setUp({ pinning: true })
     provider.register('lyon', key('a'))
     provider.rotate('lyon', key('b'), 10)
@@ -211,8 +211,8 @@ describe('pinning', () => {
   })
 })
 
-describe('an ended key', () => {
-  it('is not brought back to life by gossip that has not heard of its end', async () => {
+describe('an expired key', () => {
+  it('is not revived by gossip that is unaware of its expiry', async () => {
     const { registry, configured, gossip, at, ids } = setUp()
     configured.register('lyon', key('a'))
     configured.rotate('lyon', key('b', { byte: 2 }), 20)
@@ -225,7 +225,7 @@ describe('an ended key', () => {
     expect(ids('lyon')).toEqual(['b'])
   })
 
-  it('may be ended earlier by gossip', async () => {
+  it('may have had its expiry brought forward by gossip', async () => {
     const { gossip, at, ids } = setUp()
     gossip.register('lyon', key('a'))
     gossip.register('lyon', key('a', { expires_at: 105 }))
@@ -235,7 +235,7 @@ describe('an ended key', () => {
 })
 
 describe('replacing all keys of a source', () => {
-  it('removes what is no longer listed, and leaves the keys of other sources', () => {
+  it('removes the keys that are no longer listed, and keeps the keys of other sources', () => {
     const { registry, configured, gossip, ids } = setUp()
     gossip.register('lyon', key('g'), false)
     configured.replace({
@@ -273,7 +273,7 @@ describe('replacing all keys of a source', () => {
     expect([registry.standing('lyon'), registry.isPinned('lyon')]).toEqual(['unknown', false])
   })
 
-  it('exchanges all keys of a full cluster', () => {
+  it('can replace all keys of a cluster that is at its limit', () => {
     const { configured, ids } = setUp({ keysPerClusterMax: 2 })
     configured.replace({ clusters: { lyon: { primary_key_id: 'a', keys: [key('a'), key('b')] } } })
     expect(
@@ -284,7 +284,7 @@ describe('replacing all keys of a source', () => {
     expect(ids('lyon')).toEqual(['c', 'd'])
   })
 
-  it('says which keys it did not take', () => {
+  it('reports which keys it refused', () => {
     const { configured } = setUp()
     expect(
       configured.replace({
@@ -302,15 +302,15 @@ describe('replacing all keys of a source', () => {
   })
 })
 
-describe('the bounds of the registry', () => {
-  it('make room for a key of gossip by dropping the one announced longest ago, never the primary', () => {
+describe('the limits of the registry', () => {
+  it('make room for a gossiped key by evicting the least recently announced one, never the primary', () => {
     const { gossip, ids } = setUp({ keysPerClusterMax: 3 })
     gossip.register('lyon', key('p'))
     for (const id of ['a', 'b', 'a', 'c']) gossip.register('lyon', key(id), false)
     expect(ids('lyon')).toEqual(['p', 'a', 'c'])
   })
 
-  it('protect the keys of the operator from those of gossip', () => {
+  it("protect the operator's keys from eviction by gossiped keys", () => {
     const { registry, configured, gossip, ids } = setUp({ keysPerClusterMax: 2, clustersMax: 1 })
     configured.register('lyon', key('a'))
     configured.register('lyon', key('b'))
@@ -320,14 +320,14 @@ describe('the bounds of the registry', () => {
     expect(registry.snapshot().refused_total).toEqual({ cluster_full: 1, registry_full: 1 })
   })
 
-  it('let the operator take the place of gossip', () => {
+  it("let the operator's keys evict gossiped keys", () => {
     const { registry, configured, gossip, ids } = setUp({ clustersMax: 1 })
     gossip.register('lyon', key('a'))
     expect(configured.register('oslo', key('b'))).toBe('registered')
     expect([ids('lyon'), ids('oslo'), registry.snapshot().evicted_total]).toEqual([[], ['b'], 1])
   })
 
-  it('forget lapsed clusters of gossip before those of the operator', async () => {
+  it('evict lapsed clusters learned by gossip before those that the operator configured', async () => {
     const { registry, configured, gossip, at } = setUp({ lapsedMax: 2 })
     configured.register('lyon', key('a', { expires_at: 101 }))
     gossip.register('oslo', key('a', { expires_at: 101 }))
@@ -341,7 +341,7 @@ describe('the bounds of the registry', () => {
     ])
   })
 
-  it('hold when a rotation follows one whose key has expired: it made room, and does not come back', () => {
+  it('hold when a rotation follows one with an expired key, which was evicted and does not return', () => {
     const { registry } = setUp({
       pinning: true,
       clustersMax: 3,
@@ -360,7 +360,7 @@ describe('the bounds of the registry', () => {
     expect(registry.explain('oslo').keys.map(({ key_id }) => key_id)).toEqual(['k4', 'k5'])
   })
 
-  it('hold whatever happens, and pinned keys are never touched by gossip', () => {
+  it('hold for any sequence of operations, and gossip never changes pinned keys', () => {
     const source = fc.constantFrom<KeySource>(
       'gossip',
       'gossip',

@@ -35,7 +35,7 @@ async function storeOf(registry: KeyRegistry) {
 }
 
 describe('the snapshot of route keys', () => {
-  it('is JSON with sorted keys, floats as floats, without ended keys', async () => {
+  it('is JSON with sorted keys and floats encoded as floats, and omits expired keys', async () => {
     const registry = registryAt100()
     registry.as('gossip').register('lyon', key('b'))
     registry.as('gossip').register('lyon', key('a', 2, 200), false)
@@ -48,7 +48,7 @@ describe('the snapshot of route keys', () => {
     )
   })
 
-  it('brings back what was learned, and that a cluster has lapsed', async () => {
+  it('restores learned keys, and the fact that a cluster has lapsed', async () => {
     const before = registryAt100()
     before.as('gossip').register('lyon', key('a'))
     before.as('provider').register('bergen', key('b', 2))
@@ -61,7 +61,7 @@ describe('the snapshot of route keys', () => {
     expect(after.standing('oslo')).toBe('lapsed')
   })
 
-  it('never replaces what is configured', async () => {
+  it('never replaces configured keys', async () => {
     const saved = registryAt100()
     saved.as('gossip').register('lyon', key('a', 9))
     saved.as('gossip').register('lyon', key('old', 8))
@@ -78,7 +78,7 @@ describe('the snapshot of route keys', () => {
     expect(await restoreRouteKeys(pinned, store, restoring)).toBe(0)
   })
 
-  it('does not bring back what the configuration or a provider spoke for and no longer does', async () => {
+  it('does not restore keys that the configuration or a provider no longer supplies', async () => {
     const saved = registryAt100()
     saved.as('configured').register('lyon', key('revoked'))
     saved.as('provider').register('oslo', key('withdrawn'))
@@ -91,7 +91,7 @@ describe('the snapshot of route keys', () => {
     ])
   })
 
-  it('skips keys that have ended meanwhile, and what is no key', async () => {
+  it('skips keys that are invalid or have expired since it was saved', async () => {
     const text = JSON.stringify({
       generated_at: 1,
       clusters: {
@@ -112,7 +112,7 @@ describe('the snapshot of route keys', () => {
     ])
   })
 
-  it('is nothing where nothing was saved, and refused whole where it can not be understood', async () => {
+  it('restores nothing if none was saved, and is refused entirely if it is unreadable', async () => {
     const registry = registryAt100()
     expect(await restoreRouteKeys(registry, memoryStore(), restoring)).toBe(0)
     for (const text of ['{', '[]', '{"clusters": 5}', 'null']) {

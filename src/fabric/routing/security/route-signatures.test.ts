@@ -37,7 +37,7 @@ const both: readonly (readonly [string, RouteMessage])[] = [
   ['withdrawal', withdrawal],
 ]
 
-describe('the recorded vector', () => {
+describe('the recorded test vector', () => {
   const seed = Array.from({ length: 32 }, (_, i) => i.toString(16).padStart(2, '0')).join('')
   const signer = new RouteSignatures({ crypto: sampleCrypto, keys: null }, { config: null, seed })
   const recorded: RouteAnnouncement = {
@@ -87,7 +87,7 @@ describe('the recorded vector', () => {
     expect(setUp({ requireSignatures: true }).signatures.verify(signer.sign(recorded))).toBe('ok')
   })
 
-  it('of a withdrawal too', () => {
+  it('of a withdrawal is also signed byte for byte, and verifies', () => {
     expect(withdrawalSigningText(gone)).toBe(
       '{"advertiser":"lyon","destination":{"cluster_id":"z\\u00fcrich-edge"},"epoch":8,"path":{"hops":["lyon","z\\u00fcrich-edge"]},"route_tags":["gold","silver"],"withdrawn_at":1767225600.125}',
     )
@@ -111,7 +111,7 @@ describe.each(both)('the signature of an %s', (_kind, message) => {
     { requireSignatures: true, allowUnsigned: true, unsigned: 'unsigned' },
     { requireSignatures: true, allowUnsigned: false, unsigned: 'unsigned' },
   ])(
-    'with require $requireSignatures, allow unsigned $allowUnsigned',
+    'is checked with requireSignatures $requireSignatures and allowUnsigned $allowUnsigned',
     ({ unsigned, ...config }) => {
       const { signatures } = setUp(config)
       expect([
@@ -129,7 +129,7 @@ describe.each(both)('the signature of an %s', (_kind, message) => {
 })
 
 describe('a signature', () => {
-  it('is every field that is signed: one change of a metric and it fails', () => {
+  it('covers every signed field, so changing any one metric invalidates it', () => {
     const { signatures } = setUp()
     const signed = signatures.sign(announcement)
     for (const metric of Object.keys(announcement.metrics)) {
@@ -138,7 +138,7 @@ describe('a signature', () => {
     }
   })
 
-  it('is not how a number was spelled on the way', () => {
+  it('does not depend on how a number was formatted in transit', () => {
     const { signatures } = setUp({ requireSignatures: true })
     const text = routeAnnouncement.write(signatures.sign(announcement))
     const respelled = text
@@ -153,7 +153,7 @@ describe('a signature', () => {
     expect(signatures.verify(received)).toBe('ok')
   })
 
-  it('is not the order of tags', () => {
+  it('does not depend on the order of tags', () => {
     const { signatures } = setUp()
     const signed = signatures.sign(announcement)
     expect(signed.route_tags).toEqual(['silver', 'gold'])
@@ -168,7 +168,7 @@ describe('a signature', () => {
     ['a key of 33 bytes', { public_key: 'ab'.repeat(33) }],
     ['a signature of 3 bytes', { signature: 'abcdef' }],
     ['a signature that is no hex', { signature: 'x'.repeat(128) }],
-  ])('can not be distinguished from %s: not verified, and no exception', (_name, change) => {
+  ])('fails verification without throwing when given %s', (_name, change) => {
     const { signatures } = setUp()
     expect(signatures.verify({ ...signatures.sign(announcement), ...change })).toBe('bad_signature')
   })
@@ -183,14 +183,14 @@ describe('a signature', () => {
       { metrics: { ...announcement.metrics, latency_ms: Number.NaN } },
     ],
     ['hops beyond 2^53', { metrics: { ...announcement.metrics, hop_count: 2 ** 60 } }],
-  ])('has no form for %s', (_name, change) => {
+  ])('is refused as malformed for %s', (_name, change) => {
     const { signatures } = setUp()
     expect(signatures.verify({ ...signatures.sign(announcement), ...change })).toBe('malformed')
   })
 })
 
-describe('whose key counts', () => {
-  it('is the registered one where there is one: the key inside a message then means nothing', () => {
+describe('the verification key', () => {
+  it('is the registered key if there is one, and the key embedded in the message is then ignored', () => {
     const { signatures } = setUp({}, [2])
     expect(signatures.verify(signatures.sign(announcement))).toBe('bad_signature')
     signatures.setSeed(sampleSeed(2))
@@ -201,13 +201,13 @@ describe('whose key counts', () => {
     ).toBe('ok')
   })
 
-  it('is any of the registered ones', () => {
+  it('can be any of the registered keys', () => {
     const { signatures } = setUp({}, [3, 2, 1, 4])
     expect(signatures.verify(signatures.sign(announcement))).toBe('ok')
     expect(signatures.snapshot().embedded_key_total).toBe(0)
   })
 
-  it('is the one inside the message where none is known, unless that is switched off', () => {
+  it('is the embedded key if none is registered, unless that is disabled', () => {
     const lenient = setUp().signatures
     expect(lenient.verify(lenient.sign(announcement))).toBe('ok')
     expect(lenient.verify({ ...lenient.sign(announcement), public_key: '' })).toBe('no_key')
@@ -216,7 +216,7 @@ describe('whose key counts', () => {
     expect(strict.verify(strict.sign(announcement))).toBe('no_key')
   })
 
-  it('is never the one inside the message for a cluster whose keys have all ended', async () => {
+  it('is never the embedded key for a cluster whose keys have all expired', async () => {
     const { env, registry, signatures } = setUp()
     registry.as('gossip').register('lyon', { public_key: samplePublicKey(1), expires_at: 110 })
     const signed = signatures.sign(announcement)
@@ -227,7 +227,7 @@ describe('whose key counts', () => {
     expect(signatures.verify(signed)).toBe('keys_lapsed')
   })
 
-  it('is the one inside the message where there is no registry at all', () => {
+  it('is the embedded key if there is no registry', () => {
     const { signatures } = setUp({}, [2])
     signatures.setKeys(null)
     expect(signatures.verify(signatures.sign(announcement))).toBe('ok')
@@ -235,14 +235,14 @@ describe('whose key counts', () => {
 })
 
 describe('the signer', () => {
-  it('leaves messages as they are without a key', () => {
+  it('leaves messages unchanged if it has no key', () => {
     const { signatures } = setUp()
     signatures.setSeed(null)
     expect(signatures.sign(announcement)).toBe(announcement)
     expect(signatures.snapshot()).toMatchObject({ public_key: null, signed_total: 0 })
   })
 
-  it('replaces the signature a message came with', () => {
+  it('replaces the existing signature of a message', () => {
     const { signatures } = setUp()
     const relayed = { ...signatures.sign(announcement), advertiser: 'moss' }
     expect(signatures.sign(relayed)).toEqual(
@@ -250,7 +250,7 @@ describe('the signer', () => {
     )
   })
 
-  it('keeps its key when it is given a wrong one', () => {
+  it('keeps its key when it is given an invalid one', () => {
     const { signatures } = setUp()
     expect(() => signatures.setSeed('abc')).toThrow()
     expect(signatures.snapshot().public_key).toBe(samplePublicKey(1))

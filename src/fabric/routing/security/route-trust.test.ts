@@ -74,7 +74,7 @@ function keysOfCluster(trust: RouteTrust, clusterId: string) {
 }
 
 describe('keys sent before routes', () => {
-  it('make a strict neighbour believe the routes', () => {
+  it('make a strict neighbour accept the routes', () => {
     const { lyon, oslo, outcomes } = neighbours(environment())
     const signed = lyon.signatures.sign(sampleAnnouncement('lyon bergen'))
     expect(oslo.signatures.verify(signed)).toBe('no_key')
@@ -87,7 +87,7 @@ describe('keys sent before routes', () => {
 })
 
 describe('rotation under load', () => {
-  it('loses no route: announcements signed all the while verify', async () => {
+  it('loses no route, because announcements signed during the rotation still verify', async () => {
     const env = environment()
     const { lyon, oslo } = neighbours(env)
     lyon.start()
@@ -119,7 +119,7 @@ describe('rotation under load', () => {
     ).toEqual([samplePublicKey(7)])
   })
 
-  it('ends the old key when the overlap has passed, here and at neighbours', async () => {
+  it('expires the old key after the overlap, locally and on neighbours', async () => {
     const env = environment()
     const { lyon, oslo } = neighbours(env)
     lyon.start()
@@ -135,8 +135,8 @@ describe('rotation under load', () => {
   })
 })
 
-describe('what is reconfigured', () => {
-  it('leaves out what is not mentioned, and clears what is null', () => {
+describe('reconfiguration', () => {
+  it('keeps settings that are omitted, and clears those set to null', () => {
     const trust = node(environment(), 'moss', {
       config: STRICT,
       seed: sampleSeed(1),
@@ -160,7 +160,7 @@ describe('what is reconfigured', () => {
     expect(trust.snapshot()).not.toHaveProperty('keys')
   })
 
-  it('pins the keys the operator gave from then on, or lets go of them', () => {
+  it("pins or unpins the operator's keys from then on", () => {
     const keys = {
       clusters: { lyon: { primary_key_id: null, keys: [{ public_key: samplePublicKey(3) }] } },
     }
@@ -172,7 +172,7 @@ describe('what is reconfigured', () => {
     expect(trust.receiveKeys(keysOf('lyon'), 'ws://lyon-1')).toBe('applied')
   })
 
-  it('switches verification and gossip to new keys at once', () => {
+  it('switches verification and gossip to new keys immediately', () => {
     const sent: RouteKeyAnnouncement[] = []
     const env = environment()
     const listed = (byte: number) => ({
@@ -195,14 +195,14 @@ describe('what is reconfigured', () => {
     expect(trust.signatures.verify(signed)).toBe('bad_signature')
   })
 
-  it('is nothing at all when the key is no key', () => {
+  it('changes nothing if the signing key is invalid', () => {
     const trust = node(environment(), 'moss', { seed: sampleSeed(1) })
     const before = trust.snapshot()
     expect(() => trust.reconfigure({ seed: 'abc', config: STRICT, keys: null })).toThrow()
     expect(trust.snapshot()).toEqual(before)
   })
 
-  it('keeps the own key among those of the own cluster, as the configuration has it where it lists it', () => {
+  it("keeps this node's key among its cluster's keys, using the configured entry if there is one", () => {
     const trust = node(environment(), 'moss', { seed: sampleSeed(1) })
     expect(keysOfCluster(trust, 'moss')).toMatchObject({
       pinned: false,
@@ -237,7 +237,7 @@ function keysOf(clusterId: string): RouteKeyAnnouncement {
 }
 
 describe('across a restart', () => {
-  it('keys that were learned are known again', async () => {
+  it('learned keys are restored', async () => {
     const env = environment()
     const store = new Map<string, string>()
     const before = node(env, 'moss', {}, { store })
@@ -255,7 +255,7 @@ describe('across a restart', () => {
     expect(after.snapshot().keys).toMatchObject({ clusters: 1, active_keys: 1 })
   })
 
-  it('a broken store or snapshot is no reason not to start', async () => {
+  it('a broken store or snapshot does not prevent startup', async () => {
     const trust = node(
       environment(),
       'moss',
@@ -268,8 +268,8 @@ describe('across a restart', () => {
   })
 })
 
-describe('a provider of keys', () => {
-  it('is asked before the own keys are announced, and a change it brings is announced at once', async () => {
+describe('a key provider', () => {
+  it('is called before the local keys are announced, and its changes are announced immediately', async () => {
     const env = environment()
     const sent: number[] = []
     let byte = 1
@@ -290,7 +290,7 @@ describe('a provider of keys', () => {
     expect(trust.snapshot().provider).toMatchObject({ refreshes_total: 2 })
   })
 
-  it('is not asked without a registry', () => {
+  it('is not called without a registry', () => {
     let calls = 0
     const trust = node(environment(), 'moss', { keys: null }, { provider: () => void calls++ })
     trust.start()

@@ -16,8 +16,8 @@ function rethrow(error: unknown): never {
   throw error
 }
 
-describe('the journal of calls', () => {
-  it('tells calls that began here from those that were handed over, and from those that waited', () => {
+describe('the call journal', () => {
+  it('distinguishes calls that started here from calls that were handed over or still waiting', () => {
     const files = filesOf(directory(), 1)
     const journal = new CallJournal(files, rethrow)
     const stream = journal.openStream('1-a')
@@ -37,7 +37,7 @@ describe('the journal of calls', () => {
     expect(fateOf('1-other', 4)).toBe('maybe_begun')
   })
 
-  it('never denies a call that has begun, however much it has forgotten', () => {
+  it('never reports a started call as not started, however many entries it has dropped', () => {
     const folder = directory()
     let id = 0
     const calls = fc.array(fc.tuple(fc.nat(1), fc.integer({ min: 1, max: 30 })), { maxLength: 25 })
@@ -56,7 +56,7 @@ describe('the journal of calls', () => {
     fc.assert(holds, { numRuns: 30 })
   })
 
-  it('proves nothing once it could not be written', () => {
+  it('reports calls as possibly started after a failed write', () => {
     const folder = directory()
     const files = { journal: join(folder, 'calls'), olderJournal: join(folder, 'missing', 'older') }
     const failures: unknown[] = []

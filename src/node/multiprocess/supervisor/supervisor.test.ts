@@ -84,7 +84,7 @@ describe('the supervisor', () => {
   it.each<[Behaviour, number]>([
     ['fails_at_once', 1],
     ['fails_after_start', 3],
-  ])('gives up on a program that %s, after %d attempts', async (behaviour, attempts) => {
+  ])('gives up on an application that %s, after %d attempts', async (behaviour, attempts) => {
     const { env, outcome, processes } = machine(1, behaviour)
 
     await env.advance(60_000)
@@ -93,7 +93,7 @@ describe('the supervisor', () => {
     expect(processes).toHaveLength(attempts)
   })
 
-  it('never gives up on a program that has worked, and pauses ever longer, up to 30 s', async () => {
+  it('never gives up on an application that has worked before, and backs off up to 30 s', async () => {
     const { env, processes, program, supervisor } = await stableMachine(2)
     program.behaviour = 'fails_at_once'
 
@@ -112,7 +112,7 @@ describe('the supervisor', () => {
     })
   })
 
-  it('takes the exit code of a restart by an operator for no failure', async () => {
+  it("does not count the exit code of an operator's restart as a failure", async () => {
     const { env, processes, supervisor } = await stableMachine(1)
 
     processes[0]?.events.ended(75, null)
@@ -123,7 +123,7 @@ describe('the supervisor', () => {
     ])
   })
 
-  it('replaces one process after the other, the first one last', async () => {
+  it('replaces the processes one at a time, ending with the first', async () => {
     const { env, history, supervisor } = await stableMachine(2)
 
     supervisor.reload()
@@ -132,7 +132,7 @@ describe('the supervisor', () => {
     expect(history).toEqual(['2 ended', '3 serves as 2', '1 ended', '4 serves as 1'])
   })
 
-  it('takes signals during a reload for one more', async () => {
+  it('combines signals received during a reload into one further reload', async () => {
     const { env, pids, supervisor } = await stableMachine(2)
 
     for (let i = 0; i < 5; i++) supervisor.reload()
@@ -144,7 +144,7 @@ describe('the supervisor', () => {
   it.each<[Behaviour, string]>([
     ['fails_at_once', 'the new process 2 ended with exit code 1'],
     ['never_starts', 'the new process 2 started no node within 60 s'],
-  ])('keeps all old processes if the new program %s', async (behaviour, reason) => {
+  ])('keeps all old processes if the new application %s', async (behaviour, reason) => {
     const { env, pids, program, supervisor } = await stableMachine(2)
     program.behaviour = behaviour
 
@@ -155,7 +155,7 @@ describe('the supervisor', () => {
     expect(supervisor.report().reloadFailure).toMatchObject({ reason })
   })
 
-  it('reports a process without heartbeats until it goes on, and does not kill it', async () => {
+  it('reports a process without heartbeats until it resumes, and does not kill it', async () => {
     const { env, frozen, pids, supervisor } = await stableMachine(2)
     const stuck = () => supervisor.report().processes.map(({ isStuck }) => isStuck)
 
@@ -170,7 +170,7 @@ describe('the supervisor', () => {
     expect(pids()).toEqual([1, 2])
   })
 
-  it('replaces a stuck process before the one that serves', async () => {
+  it('replaces a stuck process before one that is serving', async () => {
     const { env, frozen, history, supervisor } = await stableMachine(2)
     frozen.add(1)
     await env.advance(14_000)
@@ -181,7 +181,7 @@ describe('the supervisor', () => {
     expect(history).toEqual(['1 ended', '3 serves as 1', '2 ended', '4 serves as 2'])
   })
 
-  it('gives up a reload whose process hangs in its start, and takes the next one', async () => {
+  it('abandons a reload whose process hangs during startup, and accepts the next reload', async () => {
     const { env, pids, program, supervisor } = await stableMachine(2)
     program.behaviour = 'hangs_in_start'
 
@@ -198,7 +198,7 @@ describe('the supervisor', () => {
     expect(pids()).toEqual([5, 4])
   })
 
-  it('keeps the old processes if a reload fails in the first seconds of the machine', async () => {
+  it('keeps the old processes if a reload fails in the first seconds after startup', async () => {
     const { env, program, supervisor } = machine(2)
     await env.advance(100)
     program.behaviour = 'fails_after_start'
@@ -209,7 +209,7 @@ describe('the supervisor', () => {
     expect(supervisor.report().processes[0]).toMatchObject({ pid: 1, state: 'running' })
   })
 
-  it('risks no second process while one is down', async () => {
+  it('does not replace a second process while one is down', async () => {
     const { env, pids, program, supervisor } = await stableMachine(3)
     program.behaviour = 'fails_after_start'
 
@@ -221,7 +221,7 @@ describe('the supervisor', () => {
     expect(pids().slice(0, 2)).toEqual([1, 2])
   })
 
-  it('ends a waiting successor too, and kills what does not end', async () => {
+  it('also stops a waiting replacement process, and kills processes that do not exit', async () => {
     const { env, history, outcome, supervisor } = await stableMachine(2, 'never_ends')
     supervisor.reload()
     await env.advance(100)
@@ -233,7 +233,7 @@ describe('the supervisor', () => {
     expect(history.toSorted()).toEqual(['1 ended', '2 ended', '3 ended'])
   })
 
-  it('grants each time of a schedule to one process', async () => {
+  it('grants each scheduled run to only one process', async () => {
     const { processes } = await stableMachine(2)
 
     for (const dueMs of [1_000, 2_000])

@@ -14,8 +14,8 @@ function source(options: Partial<DnsOptions>) {
   )
 }
 
-describe('the DNS as a source', () => {
-  it('makes a cluster of each SRV record', async () => {
+describe('DNS as a source', () => {
+  it('creates a cluster for each SRV record', async () => {
     expect((await source({}).ask(signal)).clusters).toMatchObject([
       {
         cluster_id: 'node.example.org',
@@ -27,12 +27,12 @@ describe('the DNS as a source', () => {
     ])
   })
 
-  it('asks the same server for the addresses of hosts that only that one knows', async () => {
+  it('asks the same server for the addresses of hosts that only it knows', async () => {
     const { clusters } = await source({ server: '127.0.0.1:8600', resolvesHosts: true }).ask(signal)
     expect(clusters.map(({ server_url }) => server_url)).toEqual(['ws://10.0.0.7:9000'])
   })
 
-  it('lists the other hosts while the address of one is not answered', async () => {
+  it('lists the other hosts when the address lookup for one gets no answer', async () => {
     const records = ['one', 'two'].map((name) => ({ priority: 1, weight: 1, port: 9000, name }))
     const io = {
       srv: async () => records,

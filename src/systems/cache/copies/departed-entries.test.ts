@@ -3,7 +3,7 @@ import { Departures } from './departed-entries.ts'
 
 const MAX = 10_000
 
-it('says of the latest entries that left why and when, and nothing of others', () => {
+it('records why and when the most recently removed entries left, and nothing about others', () => {
   const departures = new Departures(MAX)
   for (let number = 0; number < 20 * MAX; number++)
     departures.note(`n:${number}`, 'evicted_by_memory', number, 'somebody')
@@ -16,7 +16,7 @@ it('says of the latest entries that left why and when, and nothing of others', (
   expect(latest.filter((number) => departures.get(`other:${number}`) !== undefined)).toEqual([])
 })
 
-it('knows the last of several departures of an entry', () => {
+it('keeps the latest of several removals of an entry', () => {
   const departures = new Departures(MAX)
   departures.note('n:a', 'expired', 1, '')
   departures.note('n:a', 'invalidated', 2, 'ws://ada:1')

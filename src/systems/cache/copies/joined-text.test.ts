@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { JoinedText } from './joined-text.ts'
 
-it('a joined text has all of its parts, however long they are, and begins anew once it was taken', () => {
+it('a joined text contains all its parts, however long they are, and is empty after it is taken', () => {
   const text = new JoinedText()
   const part = fc.record({
     added: fc.string({ unit: 'grapheme' }),

@@ -49,7 +49,7 @@ function created(bytesMax = 1_000_000, tombstoneSeconds = 100) {
 }
 
 describe('copies in memory', () => {
-  it('removes thousands of expired entries while others work', async () => {
+  it('removes thousands of expired entries without blocking other work', async () => {
     const { advance, clock, random, timers } = createVirtualEnv({ seed: 1, startWall: 1_000 })
     let looks = 0
     const copies = new MemoryCopies(
@@ -68,7 +68,7 @@ describe('copies in memory', () => {
     expect(entries).toEqual([expect.any(Number), 0])
   })
 
-  it('returns a copy as it came', () => {
+  it('returns a copy exactly as it was stored', () => {
     const { copies } = created()
     const copy = copyOf('a:b', { x: 1 }, 5, {
       key: cacheKeyOf({ namespace: 'n', identifier: 'a:b', tags: ['t'] }),
@@ -93,7 +93,7 @@ describe('copies in memory', () => {
     expect([...copies.held()]).toMatchObject([[text('a:b'), { accesses: 1 }]])
   })
 
-  it('remembers deletions for a time, so that older copies do not return', async () => {
+  it('remembers deletions for a while, so that older copies do not return', async () => {
     const { copies, env } = created()
     copies.keep(copyOf('a', 1, 5), LEVELS)
     expect([
@@ -113,7 +113,7 @@ describe('copies in memory', () => {
     ])
   })
 
-  it('removes what was computed from an entry that is changed, deleted or dropped', async () => {
+  it('removes the dependents of an entry that is changed, deleted or dropped', async () => {
     const { copies } = created()
     const held = (): string[] =>
       [...copies.all()].filter(({ value }) => value !== undefined).map(({ key }) => key.identifier)
@@ -139,7 +139,7 @@ describe('copies in memory', () => {
     expect(copies.departure(text('site'))).toMatchObject({ reason: 'invalidated', by: BOB })
   })
 
-  it('lets others work while it drops many, and keeps what they write', async () => {
+  it('yields to other work while it drops many entries, and keeps what is written in the meantime', async () => {
     const { copies, env } = created()
     for (let n = 0; n < 1_000; n++) copies.keep(copyOf(`${n}`, 1, 5), LEVELS)
     let matched = 0
@@ -159,7 +159,7 @@ describe('copies in memory', () => {
     ]).toEqual([999, 6, 1])
   })
 
-  it('knows why an entry is not here', async () => {
+  it('records why an entry was removed', async () => {
     const { copies, env } = created(10_000)
     expect(copies.departure(text('a'))).toBeUndefined()
     copies.keep(copyOf('a', 1, 1_000, { metadata: { ...NO_METADATA, ttl_seconds: 5 } }), LEVELS)
@@ -182,7 +182,7 @@ describe('copies in memory', () => {
     expect(gone[0]).toMatchObject({ reason: 'evicted_by_memory', by: 'cache_capacity_mb' })
   })
 
-  it('remembers fewer entries that are gone if their keys are long', () => {
+  it('remembers fewer removed entries if their keys are long', () => {
     const { copies } = created()
     const names = Array.from({ length: 100 }, (_, number) => `${number}`.padEnd(100_000, 'x'))
     for (const name of names)
@@ -192,7 +192,7 @@ describe('copies in memory', () => {
     expect(known.filter(Boolean).length).toBeLessThan(20)
   })
 
-  it('keeps nothing out of date for a value that is too large', () => {
+  it('drops the old value when the new one is too large to store', () => {
     const { copies } = created(10_000)
     const large = 'x'.repeat(10_000)
     copies.keep(copyOf('a', 1, 1), LEVELS)

@@ -61,8 +61,8 @@ const operation = fc.record({
   isOfClient: fc.boolean(),
 })
 
-describe('a value that replaces one of the same node', () => {
-  it('leaves everything as if it had been stored anew', async () => {
+describe('a value that replaces one written by the same node', () => {
+  it('has the same effect as storing it from scratch', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(operation, { maxLength: 40, size: 'max' }), async (operations) => {
         const both = [created(true), created(false)]
@@ -125,7 +125,7 @@ describe('a value that replaces one of the same node', () => {
     )
   })
 
-  it('belongs to the namespace of the latest write, also where the texts of two keys are the same', async () => {
+  it('belongs to the namespace of the latest write, even if two keys have the same text', async () => {
     const { copies, levels } = created(true)
     const [first, second] = [
       cacheKeyOf({ namespace: 'n', identifier: 'a:b' }),
@@ -136,7 +136,7 @@ describe('a value that replaces one of the same node', () => {
     expect(copies.peek(keyText(first))?.key).toEqual(second)
   })
 
-  it('is replaced where it is only while no other node needs to know', async () => {
+  it('is replaced in place only while no other node needs to be told', async () => {
     const { copies, levels } = created(true)
     const { rewrite } = copies as MemoryCopies
     const key = cacheKeyOf('n:a')

@@ -75,8 +75,8 @@ function created(limits: Partial<StoredCopiesLimits> = {}) {
 }
 const valueIn = (found: Found | undefined): unknown => found?.copy.value?.parse()
 
-describe('copies in the storage', () => {
-  it('are there after a restart, which does not read the large ones', async () => {
+describe('copies in storage', () => {
+  it('survive a restart, which does not load the large ones', async () => {
     const { calls, env, started } = created()
     const before = await started()
     const copies = [
@@ -112,7 +112,7 @@ describe('copies in the storage', () => {
     ['two hours back', -7_200],
     ['a year ahead', 31_536_000],
     ['a year back', -31_536_000],
-  ])('live as long as ever if the clock was set %s before a restart', async (_how, seconds) => {
+  ])('keep their TTL if the clock was set %s before a restart', async (_how, seconds) => {
     const { env, setClock, started } = created()
     setClock(100_000_000)
     const metadata = { ...NO_METADATA, ttl_seconds: 100 }
@@ -137,7 +137,7 @@ describe('copies in the storage', () => {
   })
 
   it.each([7_200, 86_400, 31_536_000])(
-    'are replaced by what is written after a restart, if the clock was %s s ahead before',
+    'are replaced by writes after a restart, even if the clock was %s s ahead before',
     async (seconds) => {
       const { env, setClock, started } = created()
       const key = cacheKeyOf({ namespace: 'n', identifier: 'a' })
@@ -156,7 +156,7 @@ describe('copies in the storage', () => {
     },
   )
 
-  it('never replace newer ones, and what was deleted stays deleted', async () => {
+  it('never replace newer ones, and deleted entries stay deleted', async () => {
     const { started } = created()
     const before = await started()
     await before.keep(copyOf('a', 2, 5), LEVELS)
@@ -174,7 +174,7 @@ describe('copies in the storage', () => {
     expect(valueIn(await (await started()).find(text('a'), LEVELS))).toBe(3)
   })
 
-  it('outlive those in memory, and are bounded themselves', async () => {
+  it('outlive the copies in memory, and have their own limit', async () => {
     const { rows, started } = created({ bytesMax: 200_000 })
     const copies = await started()
     for (let n = 0; n < 100; n++) await copies.keep(copyOf(`${n}`, LARGE + n, 5), LEVELS)
@@ -190,7 +190,7 @@ describe('copies in the storage', () => {
     )
   })
 
-  it('leave with what they were computed from, in memory or not', async () => {
+  it('are removed with the entry that they depend on, whether or not they are in memory', async () => {
     const { rows, started } = created()
     const before = await started()
     const metadata = {
@@ -211,7 +211,7 @@ describe('copies in the storage', () => {
     expect(rows()).toContainEqual(['mpreg:cache.l2', 1])
   })
 
-  it('may be missing without harm: values stay in memory, and nothing older comes back', async () => {
+  it('may fail to be written, in which case the value stays in memory and no older value returns', async () => {
     const { disk, started } = created()
     const before = await started()
     await before.keep(copyOf('a', 1, 5), LEVELS)

@@ -11,7 +11,7 @@ import { LocalCache } from './local-cache.ts'
 const clock = { monotonic: () => 0, wall: () => 0 }
 
 it.each(cacheTraces(100_000))(
-  'the default policy finds at least as much as lru-cache ($name)',
+  'the default policy has at least the hit ratio of lru-cache ($name)',
   (trace) => {
     const limit =
       trace.sizeOf === undefined ? { entriesMax: TRACED_ENTRIES } : { bytesMax: TRACED_BYTES }

@@ -9,7 +9,7 @@ const cacheOf = (options: Omit<LocalCacheOptions<unknown>, 'clock'>) =>
 const keysOf = (cache: LocalCache<unknown>): string[] => Array.from(cache.entries(), ([key]) => key)
 
 describe('local cache', () => {
-  it('keeps the latest entries, and as many bytes as it may', () => {
+  it('keeps the most recent entries, within its byte limit', () => {
     const cache = cacheOf({ policy: 'lru', entriesMax: 5 })
     for (let n = 0; n < 7; n++) cache.put(`k${n}`, n)
     expect(keysOf(cache).sort()).toEqual(['k2', 'k3', 'k4', 'k5', 'k6'])
@@ -19,7 +19,7 @@ describe('local cache', () => {
     expect([small.size, small.bytes]).toEqual([7, 700])
   })
 
-  it('removes what was computed from an entry, also by way of others, and keeps the entry', () => {
+  it('removes the direct and indirect dependents of an entry, and keeps the entry itself', () => {
     const cache = cacheOf({ entriesMax: 10 })
     cache.put('base', 1)
     cache.put('d1', 2, { dependencies: ['base'] })
@@ -36,7 +36,7 @@ describe('local cache', () => {
   it.each([
     ['lru', ['a', 'c']],
     ['cost_based', ['b', 'c']],
-  ] as const)('%s evicts the right one', (policy, left) => {
+  ] as const)('%s evicts the expected entry', (policy, left) => {
     const cache = cacheOf({ policy, entriesMax: 2 })
     // Entry a is used last, and others depend on it. Entry b is read most often, lives longest and
     // costs most.
@@ -47,7 +47,7 @@ describe('local cache', () => {
     expect(keysOf(cache).sort()).toEqual(left)
   })
 
-  it('returns nothing whose time is over, and removes a bounded number of such entries at a time', () => {
+  it('returns no expired entry, and removes a limited number of them at a time', () => {
     const removed: string[] = []
     const cache = cacheOf({
       entriesMax: 100,
@@ -61,7 +61,7 @@ describe('local cache', () => {
     expect(removed).toEqual(['k0 expired', 'k1 expired', 'k2 expired', 'k3 expired', 'k4 expired'])
   })
 
-  it('refuses a value larger than itself, and evicts nothing for it', () => {
+  it('refuses a value larger than its capacity, and evicts nothing for it', () => {
     const cache = cacheOf({ bytesMax: 100 })
     cache.put('a', 1, { sizeBytes: 60 })
     expect([
@@ -77,7 +77,7 @@ describe('local cache', () => {
   })
 
   it.each(['lru', 'cost_based'] as const)(
-    '%s: keeps its limits and its account whatever happens',
+    '%s: keeps its limits and its accounting correct under any operations',
     (policy) => {
       const key = fc.integer({ min: 0, max: 12 }).map((n) => `k${n}`)
       const operation = fc.oneof(

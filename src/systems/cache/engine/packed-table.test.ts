@@ -21,7 +21,7 @@ const codec: Codec<string, { readonly bytes: number }> = {
   },
 }
 
-it('is not slowed down by keys that were chosen to collide in another one', () => {
+it('is not slowed down by keys that were chosen to collide in another table', () => {
   const [known, other] = [new PackedTable(codec, 1), new PackedTable(codec, 2)]
   const byHash = new Map<number, string>()
   const colliding = Array.from(
@@ -39,7 +39,7 @@ it('is not slowed down by keys that were chosen to collide in another one', () =
   expect([collisionsIn(known), collisionsIn(other)]).toEqual([colliding.length, 0])
 })
 
-it('has what was put in it, and nothing else', () => {
+it('contains exactly what was put in it', () => {
   const key = fc.oneof(
     fc.integer({ min: 0, max: 300 }).map((n) => `k${n}`),
     fc.constantFrom('', 'é', 'e', '東京', '🚲', 'k\u0000', 'k'.repeat(248), 'k'.repeat(249)),

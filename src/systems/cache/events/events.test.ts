@@ -67,8 +67,8 @@ function created(bytesMax = 10_000_000) {
 
 const key = { namespace: 'shop', identifier: 'fig' }
 
-describe('events of the cache', () => {
-  it('are messages on the topic of the notification, which leave after the operation', async () => {
+describe('cache events', () => {
+  it("are published on the notification's topic after the operation", async () => {
     const { notifications, published, put } = created()
     notifications.notify('shop', {
       topic: 'shop.changed',
@@ -103,7 +103,7 @@ describe('events of the cache', () => {
     })
   })
 
-  it('come once for each operation that changes something, of programs and of clients', async () => {
+  it('fire once for each operation that changes something, whether by an application or a client', async () => {
     const { ask, levels, notifications, published, put } = created()
     notifications.notify('shop', { topic: 't' })
     const seen = async () =>
@@ -150,7 +150,7 @@ describe('events of the cache', () => {
     ])
   })
 
-  it('come for entries that make room', async () => {
+  it('fire for evicted entries', async () => {
     const { notifications, published, put } = created(100_000)
     notifications.notify('shop', { topic: 't', on: ['cache_eviction'] })
     for (let n = 0; n < 20; n++) put(`shop:${n}`, 'x'.repeat(10_000))
@@ -162,7 +162,7 @@ describe('events of the cache', () => {
     })
   })
 
-  it('are only those that a notification asks for, until it ends', async () => {
+  it('are limited to those that a notification asks for, until it ends', async () => {
     const { notifications, published, put } = created()
     const end = notifications.notify('shop', {
       topic: 'dear',
@@ -180,7 +180,7 @@ describe('events of the cache', () => {
     expect(await published()).toEqual([])
   })
 
-  it('are counted and logged once where there are too many, and leave out long values', async () => {
+  it('are counted and logged once when there are too many, and omit long values', async () => {
     const { lines, notifications, published, put } = created()
     notifications.notify('shop', { topic: 't' })
     for (let n = 0; n < 10_003; n++) put('shop:fig', n)
@@ -196,7 +196,7 @@ describe('events of the cache', () => {
     })
   })
 
-  it('are refused for what no notification can have', () => {
+  it('are refused for invalid notification settings', () => {
     const { notifications } = created()
     for (const wrong of [
       {},
@@ -211,7 +211,7 @@ describe('events of the cache', () => {
   })
 })
 
-describe('messages of other clusters', () => {
+describe('messages from other clusters', () => {
   function receiving() {
     const { copies, env, put } = created()
     const noted: string[] = []
@@ -241,7 +241,7 @@ describe('messages of other clusters', () => {
     }
   }
 
-  it('invalidate a key or a pattern here, if their cluster is allowed', async () => {
+  it('invalidate a key or a pattern locally, if their cluster is allowed', async () => {
     const { copies, noted, put, receive, topics } = receiving()
     const held = () =>
       ['shop:fig', 'shop:nut', 'users:1'].filter(
@@ -267,7 +267,7 @@ describe('messages of other clusters', () => {
     expect(noted).toEqual(['shop:fig:v1.0.0 to 0', 'shop* to 0'])
   })
 
-  it('store entries here, unless they are older than what is known, and remove them', async () => {
+  it('store and remove entries locally, unless they are older than the known version', async () => {
     const { copies, noted, receive, topics } = receiving()
     const sent = (operation_type: string, entry: object) => ({
       operation_type,

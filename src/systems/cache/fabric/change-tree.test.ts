@@ -6,8 +6,8 @@ import { partsQuestion } from './change-tree.ts'
 const ENTRIES = 2_000
 const keyOf = (number: number) => ({ namespace: 'users', identifier: `${number}` })
 
-describe('nodes that compare what changed', () => {
-  it('need one hash if nothing differs, and a few kilobytes for one entry among thousands', async () => {
+describe('nodes that compare their changes', () => {
+  it('exchange one hash if nothing differs, and a few kilobytes for one differing entry among thousands', async () => {
     const { heal, node, partition, sent, time } = simulateCaches({ nodes: 2, bytesMax: 2 ** 23 })
     /** Returns the sizes of all comparisons since the last call. */
     const bytesOf = () => {
@@ -34,7 +34,7 @@ describe('nodes that compare what changed', () => {
   })
 
   it.each([true, false])(
-    'end with the same changes after both wrote thousands apart (roots are compared: %s)',
+    'converge after each wrote thousands of entries while partitioned (roots are compared: %s)',
     async (comparesRoots) => {
       const { heal, node, partition, time } = simulateCaches({
         nodes: 2,
@@ -59,7 +59,7 @@ describe('nodes that compare what changed', () => {
     },
   )
 
-  it('ask for the newest first if more differs than fits into a question', () => {
+  it('ask for the newest changes first if the differences do not fit into one request', () => {
     const sums = { 1: 'a', 2: 'a', 3: 'a', 4: 'a' }
     const changes = {
       sums: () => ({ from_slot: 0, to_slot: 9, sums: { ...sums, 4: 'b', 3: 'b', 2: 'b' } }),

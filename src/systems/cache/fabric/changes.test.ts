@@ -6,8 +6,8 @@ import { Changes } from './changes.ts'
 const ADA = 'ws://ada:1'
 const SLOT_MS = 10_000
 
-describe('changes', () => {
-  it('show other nodes that an entry was written again since they compared', () => {
+describe('recorded changes', () => {
+  it('show other nodes that an entry was rewritten since their last comparison', () => {
     const { clock } = createVirtualEnv({ seed: 1 })
     const changes = new Changes(clock)
     const key = cacheKeyOf('n:a')
@@ -25,7 +25,7 @@ describe('changes', () => {
     expect(changes.differences(compared).changes).toMatchObject([{ key, timestamp }])
   })
 
-  it('are forgotten, the oldest first, when their keys take too much memory', async () => {
+  it('are evicted, oldest first, when their keys take too much memory', async () => {
     const { advance, clock } = createVirtualEnv({ seed: 1 })
     const changes = new Changes(clock)
     const names = Array.from({ length: 50 }, (_, number) => `${number}`.padEnd(2 ** 20, 'x'))
@@ -71,7 +71,7 @@ describe('changes', () => {
     expect(changes.differences({ from_slot, to_slot, sums: {} }).changes).toHaveLength(40_000)
   })
 
-  it('are not believed once nobody compares them any more', async () => {
+  it('are discarded once they are too old to be compared', async () => {
     const { advance, clock } = createVirtualEnv({ seed: 1 })
     const changes = new Changes(clock)
     const key = cacheKeyOf('n:a')
@@ -94,7 +94,7 @@ describe('changes', () => {
     ])
   })
 
-  it('give nodes that heard of them in another order the same sums', () => {
+  it('give the same checksums on nodes that received them in a different order', () => {
     const { clock } = createVirtualEnv({ seed: 1 })
     const [here, there] = [new Changes(clock, 1), new Changes(clock, 2)]
     const at = clock.wall()

@@ -21,8 +21,8 @@ function setUp() {
   return { busy, delivered, env, outbox, leftOut: () => left }
 }
 
-describe('operations on their way to a node', () => {
-  it('leave together, of each entry the latest, once the node has read what it had', async () => {
+describe('operations queued for a node', () => {
+  it('are sent together once the node has caught up, with only the latest for each entry', async () => {
     const { busy, delivered, env, outbox } = setUp()
     busy.add('slow')
     for (const nodeId of ['quick', 'slow']) {
@@ -39,7 +39,7 @@ describe('operations on their way to a node', () => {
     expect(delivered).toEqual(['quick: b1 1, a2 1', 'slow: b1 1, a2 1'])
   })
 
-  it('leave without values, and then not at all, while too much waits', async () => {
+  it('lose their values, and are then dropped entirely, while too much is queued', async () => {
     const { busy, delivered, env, leftOut, outbox } = setUp()
     busy.add('slow')
     outbox.add('slow', 'large', { name: 'large', size: 64 * 2 ** 20 })

@@ -62,7 +62,7 @@ const copyAt = (env: VirtualEnv, identifier: string, value: string | undefined, 
 })
 
 describe('a node of the Python implementation', () => {
-  it('gets one operation a message, and no null for a value', async () => {
+  it('gets one operation per message, and never null as a value', async () => {
     const { env, replication, sent } = setUp()
     replication.changed(copyAt(env, 'a', '1'), ORDINARY)
     replication.changed(copyAt(env, 'b', 'null'), ORDINARY)
@@ -149,7 +149,7 @@ describe('a node of the Python implementation', () => {
     expect(sent[0]).not.toHaveProperty('recent')
   })
 
-  it('hears of a deletion that it missed when it still sends the entry', async () => {
+  it('is told of a deletion that it missed when it still sends the entry', async () => {
     const { env, replication, sent } = setUp()
     replication.changed(copyAt(env, 'a', undefined), ORDINARY)
     await env.advance(50)

@@ -28,7 +28,7 @@ function operation(more: Partial<CacheOperation> = {}): CacheOperation {
 }
 
 describe('caches of a cluster', () => {
-  it('accept a value with its hash or none, and ignore one with a wrong hash', () => {
+  it('accept a value with a correct hash or without one, and ignore a value with a wrong hash', () => {
     const { node } = simulateCaches({ nodes: 1 })
     const { copies, replication } = node(0)
     const values = {
@@ -67,7 +67,7 @@ describe('caches of a cluster', () => {
     })
   })
 
-  it('apply an operation once, and pass on only what may still travel', async () => {
+  it('apply an operation once, and forward only operations that are still allowed to travel', async () => {
     const { node, sent, time } = simulateCaches({ nodes: 3 })
     const { replication } = node(0)
     const receive = (op: CacheOperation) =>
@@ -100,7 +100,7 @@ describe('caches of a cluster', () => {
     ])
   })
 
-  it('show a change of another node at once, and agree on writes of the same moment', async () => {
+  it('see a change by another node immediately, and agree on simultaneous writes', async () => {
     const { node, time } = simulateCaches({ nodes: 5 })
     await node(3).cache.put(init, 'old')
     await time.advance(100)
@@ -128,7 +128,7 @@ describe('caches of a cluster', () => {
     expect(await all()).toEqual(Array(5).fill('b'))
   })
 
-  it('send a value to as many nodes as it asks for, and to all others only that it changed', async () => {
+  it('send a value to the requested number of replicas, and only a change notice to all other nodes', async () => {
     const { node, sent, time } = simulateCaches({ nodes: 6 })
     await node(0).cache.put(init, 1, { replicas: 3 })
     await node(0).cache.put({ ...init, identifier: 'private' }, 1, { replication: 'none' })
@@ -141,7 +141,7 @@ describe('caches of a cluster', () => {
     expect(sent.map(({ to }) => to).sort()).toEqual([1, 2, 3, 4, 5])
   })
 
-  it('learn what a node wrote while it was alone, and at once what it writes afterwards', async () => {
+  it('learn what a node wrote while it was isolated, and see its later writes immediately', async () => {
     const { heal, node, partition, time } = simulateCaches({ nodes: 2, members: () => [] })
     const readByOther = async () => {
       const reading = node(1).cache.get(init)
@@ -162,7 +162,7 @@ describe('caches of a cluster', () => {
     expect(await readByOther()).toBe(6)
   })
 
-  it('invalidate by pattern everywhere, also what a node holds that was away', async () => {
+  it('invalidate by pattern everywhere, including on a node that was unreachable', async () => {
     const { heal, node, partition, time } = simulateCaches({ nodes: 3 })
     await node(0).cache.put(init, 1)
     await time.advance(100)
@@ -192,7 +192,7 @@ describe('caches of a cluster', () => {
     for (const answer of answers) expect(answer).toMatchObject({ slots: [], changes: [] })
   })
 
-  it('drop old entries of a node that was away for longer than deletions are known, and do not ask it for them before', async () => {
+  it('drop the old entries of a node that was unreachable for longer than deletions are kept, and do not read from it until then', async () => {
     const { heal, node, partition, time } = simulateCaches({ nodes: 3 })
     await node(1).cache.put(init, 1)
     await node(1).cache.put({ ...init, identifier: 'kept' }, 1)
@@ -214,7 +214,7 @@ describe('caches of a cluster', () => {
     expect(node(2).copies.peek(keyText({ ...key, identifier: 'kept' }))?.value?.text).toBe('1')
   })
 
-  it('learn all they missed, however much it is', async () => {
+  it('catch up on everything they missed, however much it is', async () => {
     const { heal, node, partition, time } = simulateCaches({ nodes: 2 })
     partition([0], [1])
     await time.advance(2_000)
@@ -227,7 +227,7 @@ describe('caches of a cluster', () => {
     expect(node(1).replication.snapshot().changes_known).toBe(3_000)
   })
 
-  it('keep their entries when more is written at once than they compare', async () => {
+  it('keep their entries when more is written at once than they can compare', async () => {
     const { node, time } = simulateCaches({ nodes: 3 })
     await node(0).cache.put(init, 1)
     await time.advance(60_000)
@@ -263,7 +263,7 @@ describe('caches of a cluster', () => {
     expect([askedBefore(), askedAfter()]).toEqual([true, true])
   })
 
-  it('remember for a moment that no node has an entry, until one writes it', async () => {
+  it('briefly remember that no node has an entry, until one writes it', async () => {
     const { node, sent, time } = simulateCaches({ nodes: 2 })
     const read = async () => {
       const reading = node(0).cache.get(init)

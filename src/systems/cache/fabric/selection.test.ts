@@ -17,7 +17,7 @@ const chosen = (...given: Parameters<typeof selectNodes>) =>
   selectNodes(...given).map(({ nodeId }) => nodeId)
 const geographic = { replication_policy: 'geographic', geographic_hints: [] } as const
 
-describe('the choice of nodes', () => {
+describe('the choice of replica nodes', () => {
   const porto = candidate('porto', {
     region: 'us-west',
     coordinates: { latitude: 41.1, longitude: -8.6 },
@@ -27,14 +27,14 @@ describe('the choice of nodes', () => {
     coordinates: { latitude: 35.7, longitude: 139.7 },
   })
 
-  it('prefers the regions asked for to nearer ones', () => {
+  it('prefers the requested regions to nearer ones', () => {
     expect(chosen([porto, tokyo], geographic, LISBON, 1)).toEqual(['porto'])
     expect(
       chosen([porto, tokyo], { ...geographic, geographic_hints: ['eu-west'] }, LISBON, 1),
     ).toEqual(['tokyo'])
   })
 
-  it('chooses nobody without replication, and anybody if all are full or unreliable', () => {
+  it('chooses no node without replication, and any node if all are full or unreliable', () => {
     expect(
       chosen([porto, tokyo], { ...geographic, replication_policy: 'none' }, LISBON, 2),
     ).toEqual([])
@@ -44,7 +44,7 @@ describe('the choice of nodes', () => {
     expect(chosen([full, shaky], geographic, LISBON, 3)).toEqual(['shaky', 'full'])
   })
 
-  it('puts room first where load decides', () => {
+  it('ranks by free capacity first under the load-based strategy', () => {
     const near = candidate('near', { utilization_percent: 90 })
     const far = candidate('far', {
       utilization_percent: 5,

@@ -39,7 +39,7 @@ function created() {
 }
 
 describe('a fetched value', () => {
-  it('is loaded once for all who wait, and again when its time is over', async () => {
+  it('is loaded once for all waiting callers, and again after it expires', async () => {
     const { env, fetch, runs } = created()
     const waiting = Promise.all(Array.from({ length: 100 }, () => fetch({ ttlSeconds: 60 })))
     await env.advance(100)
@@ -52,7 +52,7 @@ describe('a fetched value', () => {
     expect([await again, runs()]).toEqual([2, 2])
   })
 
-  it('is still returned for a while when it is old, and renewed meanwhile', async () => {
+  it('is still returned for a while when it is stale, and refreshed in the background', async () => {
     const { env, fetch, runs } = created()
     const options = { ttlSeconds: 60, staleSeconds: 30 }
     const first = fetch(options)
@@ -68,7 +68,7 @@ describe('a fetched value', () => {
     expect(await late).toBe(3)
   })
 
-  it('that does not exist is remembered as such for a shorter time', async () => {
+  it('that does not exist is cached as missing for a shorter time', async () => {
     const { cache, env } = created()
     let runs = 0
     const fetch = () =>
@@ -90,7 +90,7 @@ describe('a fetched value', () => {
     expect(runs).toBe(2)
   })
 
-  it('that can not be loaded fails for all who wait, and the next caller tries again', async () => {
+  it('that cannot be loaded fails for all waiting callers, and the next caller tries again', async () => {
     const { cache } = created()
     let runs = 0
     const fetch = () =>
@@ -106,7 +106,7 @@ describe('a fetched value', () => {
     expect(await fetch()).toBe(2)
   })
 
-  it('goes with its tag, also while it is loaded', async () => {
+  it('is invalidated by its tag, even while it is loading', async () => {
     const { cache, env, fetch } = created()
     const first = fetch()
     await env.advance(100)
@@ -120,7 +120,7 @@ describe('a fetched value', () => {
     expect(await cache.get(key)).toBeUndefined()
   })
 
-  it('gives way to what is written or deleted while it is loaded', async () => {
+  it('is superseded by a write or deletion that happens while it is loading', async () => {
     const { cache, env, fetch } = created()
     const first = fetch()
     await env.advance(50)
@@ -142,7 +142,7 @@ describe('a fetched value', () => {
       'invalidated on this node only',
       (cache) => cache.invalidate('users', { consistency: 'weak' }),
     ],
-  ])('is loaded again for who comes after it was %s', async (_how, remove) => {
+  ])('is loaded again for a caller that arrives after it was %s', async (_how, remove) => {
     const { cache, env, fetch } = created()
     for (const [early, late] of [
       [1, 2],
@@ -163,7 +163,7 @@ describe('a fetched value', () => {
     }
   })
 
-  it('keeps nobody waiting longer than its deadline, and a load that hangs gives way to the next', async () => {
+  it('keeps no caller waiting beyond its deadline, and a hanging load is replaced by the next', async () => {
     const { env, fetch, runs } = created()
     const waiting = Promise.allSettled([fetch({ timeoutMs: 1_000 }, 3_600_000)])
     await env.advance(1_000)
@@ -174,7 +174,7 @@ describe('a fetched value', () => {
     expect([await next, runs()]).toEqual([2, 2])
   })
 
-  it('keeps no process alive after the node has stopped', async () => {
+  it('does not keep the process alive after the node has stopped', async () => {
     const { env, fetch, fetching } = created()
     const loaded = fetch()
     await env.advance(100)
@@ -184,7 +184,7 @@ describe('a fetched value', () => {
     expect(env.pendingTimers).toBe(0)
   })
 
-  it('needs options that make sense', async () => {
+  it('requires valid options', async () => {
     const { fetch } = created()
     await expect(fetch({ ttlSeconds: 0 })).rejects.toThrow(CacheInputError)
     await expect(fetch({ ttlSecond: 5 } as FetchOptions)).rejects.toThrow(

@@ -8,7 +8,7 @@ const key = { namespace: 'users', identifier: '17', version: 'v1.0.0', tags: [] 
 const freshness = { ttlSeconds: 60, staleSeconds: 0, missSeconds: 0 }
 
 describe('the lease of a key', () => {
-  it('goes to who asks after the entry has changed, and what was read before serves nobody else', async () => {
+  it('is granted again when the entry has changed, and the earlier load is not shared with later callers', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const leases = new Leases({ env, find: async () => undefined, isGone: () => false })
     const answers: Record<string, LeaseAnswer> = {}
@@ -36,7 +36,7 @@ describe('the lease of a key', () => {
     expect(leases.size).toBe(0)
   })
 
-  it('goes to whoever has waited longest once the node that has it is gone, or its time is over', async () => {
+  it('goes to the longest waiting node when it expires or its holder is down', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const gone = new Set<string>()
     const leases = new Leases({

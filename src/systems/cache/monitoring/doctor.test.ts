@@ -84,11 +84,11 @@ const COPIES: Readonly<
 }
 
 describe('the doctor on caches', () => {
-  it.each(Object.entries(CASES))('judges %s', (_name, { cache, finds }) => {
+  it.each(Object.entries(CASES))('examines %s', (_name, { cache, finds }) => {
     expect(examine({ node_id: 'a', cache: { ...busy, ...cache } })).toEqual(finds)
   })
 
-  it.each(Object.entries(COPIES))('judges %s', (_name, { ages, finds }) => {
+  it.each(Object.entries(COPIES))('examines %s', (_name, { ages, finds }) => {
     expect(examine(...holding(...ages))).toEqual(finds)
   })
 })

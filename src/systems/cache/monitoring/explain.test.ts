@@ -45,7 +45,7 @@ async function created() {
 }
 
 describe('the explanation of an entry', () => {
-  it('says where copies lie, how old they are, and which is out of date', async () => {
+  it('says where the copies are, how old they are, and which is out of date', async () => {
     const { copies, copy, explain } = await created()
     await copies.keep(copy(300, { ttl: 600 }), LEVELS)
     const { candidates, reason, verdict } = await explain({ b: copy(10, { writer: 'b' }) })
@@ -84,7 +84,7 @@ describe('the explanation of an entry', () => {
     expect(explanation.reason).toContain(text)
   })
 
-  it('says that there never was one, or that a load found none', async () => {
+  it('says that the entry never existed, or that a load found none', async () => {
     const { copies, copy, explain } = await created()
     expect(await explain()).toMatchObject({ verdict: 'never_stored', candidates: [], since: null })
     await copies.keep(copy(2, { value: 'null', ttl: 10 }), LEVELS)

@@ -33,7 +33,7 @@ function snapshotWith(
   return { operations, copies, fetching }
 }
 
-it('shows what a cache did in the last minute, and nothing that is not known yet', async () => {
+it('shows what a cache did in the last minute, and omits figures that are not known yet', async () => {
   const env = createVirtualEnv({ seed: 1 })
   let now = snapshotWith(1_000, 1_000, 50, 10)
   const numbers = watchNumbers(env, () => now)

@@ -3,7 +3,7 @@ import { createVirtualEnv } from '../../../base/index.ts'
 import { MemoryCopies } from '../copies/memory-copies.ts'
 import { RecentReads } from './recent-reads.ts'
 
-it('the latency of a cache is that of reads at its node, whatever else they had to ask', () => {
+it('the latency of a cache counts only reads served by its own node', () => {
   const env = createVirtualEnv({ seed: 1 })
   const counts = {
     l1_hits: 0,

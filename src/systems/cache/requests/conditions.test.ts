@@ -33,11 +33,11 @@ describe('conditions', () => {
     [{ 'cache_key.tags': { $in: ['euro', 'yen'] } }, true],
     [{ 'cache_key.tags': { $nin: ['euro', 'yen'] } }, false],
     [{ 'new_value.constructor': null }, true],
-  ])('%o holds: %s', (condition, holds) => {
+  ])('%o evaluates to %s', (condition, holds) => {
     expect(compile(condition)(event)).toBe(holds)
   })
 
-  it('are refused when they could never be meant so', () => {
+  it('are refused if they have an unknown field, an unknown operator or an invalid operand', () => {
     for (const condition of [
       { new_valu: 1 },
       { new_value: { $bigger: 1 } },

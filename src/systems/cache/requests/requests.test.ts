@@ -54,7 +54,7 @@ function created(bytesMax = 1_000_000) {
 }
 
 describe('atomic operations', () => {
-  it('ten increments at once, failed tests, create only, a limit', async () => {
+  it('handle ten concurrent increments, failed tests, create-only writes and a maximum value', async () => {
     const { atomic, put, value } = created()
     await Promise.all(Array.from({ length: 10 }, () => atomic('increment', { increment_by: 1 })))
     expect(await value()).toBe(10)
@@ -80,7 +80,7 @@ describe('atomic operations', () => {
     expect(await value()).toBe(2.5)
   })
 
-  it('compare values and not their spelling, and delete with null', async () => {
+  it('compare values rather than their formatting, and delete with null', async () => {
     const { atomic, put, value } = created()
     await put({ a: 1, b: [2] })
     expect(
@@ -96,7 +96,7 @@ describe('atomic operations', () => {
     })
   })
 
-  it('append and prepend to texts and lists, and to nothing else', async () => {
+  it('append and prepend only to strings and lists', async () => {
     const { atomic, put, value } = created()
     await atomic('append', { new_value: 'b' })
     await atomic('prepend', { new_value: 'a' })
@@ -118,7 +118,7 @@ describe('atomic operations', () => {
     })
   })
 
-  it('refuse what breaks a constraint, each with its reason', async () => {
+  it('refuse to violate a constraint, and give the reason for each', async () => {
     const { ask, atomic, key } = created()
     const conditions = { min_length: 3, type_check: 'str', regex_pattern: '^[a-z]+$' }
     expect(await atomic('test_and_set', { new_value: 'A1', conditions })).toMatchObject({
@@ -133,7 +133,7 @@ describe('atomic operations', () => {
     ).toContain('there is no constraint shoe_size; there are min_value')
   })
 
-  it('keep the remaining time of an entry, unless they set another', async () => {
+  it('keep the remaining TTL of an entry, unless they set another', async () => {
     const { atomic, env, put, value } = created()
     await put(1, { ttl_seconds: 60 })
     await env.advance(50_000)
@@ -148,7 +148,7 @@ describe('atomic operations', () => {
 })
 
 describe('structures', () => {
-  it('indexes, slices, ranks, an empty queue, and the time that an entry has left', async () => {
+  it('handle indexes, slices, ranks and an empty queue, and keep the remaining TTL of an entry', async () => {
     const { env, put, structure, value } = created()
     await put(['x'], { ttl_seconds: 60 })
     expect(await structure('list', 'get', { index: -1 })).toMatchObject({
@@ -186,7 +186,7 @@ describe('structures', () => {
     })
   })
 
-  it('have members of any kind, and keep how numbers are written', async () => {
+  it('have members of any type, and preserve the formatting of numbers', async () => {
     const { ask, key, put, structure } = created()
     await put([])
     await structure('set', 'add', { values: [{ a: 1, b: 2 }, 1, '1', null] })
@@ -237,9 +237,9 @@ describe('structures', () => {
   })
 })
 
-describe('an entry of another kind', () => {
+describe('an entry of another type', () => {
   it.each(['counter', 'set', 'list', 'map', 'sorted_set', 'queue', 'stack'])(
-    'is no %s, and stays as it is',
+    'cannot be used as a %s, and stays unchanged',
     async (kind) => {
       const { ask, key, put, value } = created()
       const operations = ['increment', 'set', 'add', 'append', 'enqueue', 'push', 'clear', 'reset']
@@ -297,7 +297,7 @@ describe('namespaces', () => {
     })
   })
 
-  it('come back from a backup', async () => {
+  it('can be restored from a backup', async () => {
     const { namespace, put, value } = created()
     await put({ price: 1 }, { ttl_seconds: 60 })
     const { data } = await namespace('backup')
@@ -309,7 +309,7 @@ describe('namespaces', () => {
     expect(await value()).toEqual({ price: 1 })
   })
 
-  it('have each entry in one part of a backup, however large the values are', async () => {
+  it('have each entry in exactly one part of a backup, however large the values are', async () => {
     const { ask, namespace } = created(50_000_000)
     const lengths = { a: 3_000_000, b: 3_000_000, c: 5_000_000, d: 1, e: 1, f: 1 }
     for (const [identifier, length] of Object.entries(lengths)) {

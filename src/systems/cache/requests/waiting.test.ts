@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../base/index.ts'
 import { type CacheWaitingDeps, waitingFunction } from './waiting.ts'
 
-it('who waits for a value gets it at once, also if it was written during the look', async () => {
+it('a caller waiting for a value gets it immediately, even if it was written during the lookup', async () => {
   const env = createVirtualEnv({ seed: 1 })
   let written: { readonly value: string; readonly writtenAt: number } | undefined
   const { run } = waitingFunction({

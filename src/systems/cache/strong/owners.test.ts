@@ -20,7 +20,7 @@ async function settled<T>(
 }
 
 describe('strong operations', () => {
-  it('run at the home of the key, wherever they are called, and everybody else sees what they wrote', async () => {
+  it("run on the key's home node, wherever they are called, and all other nodes see their writes", async () => {
     const { node, time } = simulateCaches({ nodes: 3 })
     await settled(time, node(other).cache.put(key, 1, strong))
     expect(await settled(time, node(third).cache.get(key, strong))).toBe(1)
@@ -30,7 +30,7 @@ describe('strong operations', () => {
     expect(await settled(time, node(other).cache.get(key))).toBeUndefined()
   })
 
-  it('fail while the home can not be reached', async () => {
+  it('fail while the home node is unreachable', async () => {
     const { node, partition, time } = simulateCaches({ nodes: 3 })
     partition([home])
     const failure = await settled(time, node(other).cache.put(key, 1, strong))
@@ -40,7 +40,7 @@ describe('strong operations', () => {
     )
   })
 
-  it('find nothing after a restart of the home, rather than what others still have', async () => {
+  it('find nothing after the home node restarts, instead of the copies that other nodes still have', async () => {
     const { crash, node, start, time } = simulateCaches({ nodes: 3 })
     await settled(time, node(other).cache.put(key, 'old', strong))
     crash(home)
@@ -52,7 +52,7 @@ describe('strong operations', () => {
     expect(await settled(time, node(third).cache.get(key, strong))).toBe('new')
   })
 
-  it('find nothing once somebody changed the entry by another kind of operation', async () => {
+  it('find nothing once the entry has been changed by another kind of operation', async () => {
     const { node, time } = simulateCaches({ nodes: 3 })
     await settled(time, node(other).cache.put(key, 1, strong))
     await settled(time, node(other).cache.put(key, 2))
@@ -62,7 +62,7 @@ describe('strong operations', () => {
     expect(await settled(time, node(third).cache.get(key, strong))).toBeUndefined()
   })
 
-  it('are refused between nodes whose lists of members differ, and where there is no list', async () => {
+  it('are refused between nodes whose member lists differ, and if there is no member list', async () => {
     const differing = simulateCaches({
       nodes: 3,
       members: (index) => (index === home ? IDS.slice(0, 2) : IDS),

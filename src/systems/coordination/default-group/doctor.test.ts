@@ -34,7 +34,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
 }
 
-describe('the doctor on programs that share a state', () => {
+describe('the doctor on applications that share state', () => {
   it.each(Object.entries(CASES))('examines %s', (_what, { finds, members }) => {
     const nodes = members.map((raft, index) => ({
       node_id: `n${index}`,

@@ -12,15 +12,15 @@ const joined = (options: object, given: object = machine) =>
     options as RaftJoinOptions,
   )
 
-describe('a program that joins a Raft group', () => {
-  it('can not have heartbeats so rare that two lost ones cost a leader its place', () => {
+describe('an application that joins a Raft group', () => {
+  it('cannot set heartbeats so far apart that losing two would depose the leader', () => {
     expect(() =>
       joined({ heartbeatIntervalSeconds: 0.06, electionTimeoutMinSeconds: 0.15 }),
     ).toThrow('heartbeatIntervalSeconds must be less than a third of electionTimeoutMinSeconds')
     expect(joined({ heartbeatIntervalSeconds: 0.04 }).times.heartbeatIntervalSeconds).toBe(0.04)
   })
 
-  it('learns what is wrong with its options and its state machine', () => {
+  it('is told what is wrong with its options and its state machine', () => {
     expect(() => joined({ preVoteEnabled: true })).toThrow(
       "a Raft group has no option 'preVoteEnabled'",
     )
@@ -33,7 +33,7 @@ describe('a program that joins a Raft group', () => {
     expect(() => joined({}, { apply() {} })).toThrow('needs a function snapshot')
   })
 
-  it('can change nothing before its node runs', async () => {
+  it('cannot change anything before its node is running', async () => {
     const { api } = joined({})
     expect(api.status()).toMatchObject({ current_state: 'waiting', log_size: 0 })
     await expect(api.propose(1)).rejects.toThrow('no leader is known here')

@@ -21,8 +21,8 @@ const ENTRY: Entry = {
   timestamp: 1700000000.25,
 }
 
-describe('the checksum of what is stored', () => {
-  it('is that of the Python implementation', () => {
+describe('the checksum of stored state', () => {
+  it('matches that of the Python implementation', () => {
     expect(entryChecksum(ENTRY)).toBe(
       '681842504178ca8756399118dd0a1cda65cd98e2d05b014f678f0e943f7c4369',
     )
@@ -38,7 +38,7 @@ describe('the checksum of what is stored', () => {
     )
   })
 
-  it('shows a damaged snapshot, and the whole log takes its place', async () => {
+  it('detects a damaged snapshot, and the full log is used instead', async () => {
     const storage = openMemoryStorage()
     const store = new MemberStore(storage, 'default', silentLog, FORM)
     await store.load()
@@ -57,7 +57,7 @@ describe('the checksum of what is stored', () => {
     expect(await store.load()).toMatchObject({ snapshot: undefined, entries: [{ index: 1 }] })
   })
 
-  it('keeps a member with a damaged log from starting', async () => {
+  it('prevents a member with a damaged log from starting', async () => {
     const storage = openMemoryStorage()
     const store = new MemberStore(storage, 'default', silentLog, FORM)
     await store.load()
@@ -83,7 +83,7 @@ describe('the state of a Python member', () => {
     `{"current_term": 3, "voted_for": "a", "log_entries": [${entries.join(', ')}]}`
   const first = FORM.textOf({ ...ENTRY, index: 1 })
 
-  it('is taken over with its vote', () => {
+  it('is imported together with its vote', () => {
     expect(readPythonState(stateWith(first))).toEqual({
       term: 3,
       votedFor: 'a',

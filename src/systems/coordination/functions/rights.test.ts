@@ -20,7 +20,7 @@ describe('rights by prefix', () => {
     ['a caller without a name', nobody, 'shop/keys/a', ''],
     ['the administrator', { ...nobody, isAdmin: true }, 'shop/keys/a', 'read, write'],
     ['anybody outside of all rules', nobody, 'nightly', 'read, write'],
-  ])('let %s do what they say', (_who, asker, name, may) => {
+  ])('let %s do exactly what the rules allow', (_who, asker, name, may) => {
     const allowed = (['read', 'write'] as const).filter((what) => {
       try {
         rights.demand(asker, what, name)
@@ -33,7 +33,7 @@ describe('rights by prefix', () => {
     expect(rights.mayRead(asker, name)).toBe(may.includes('read'))
   })
 
-  it('name the rule that refuses somebody', () => {
+  it('name the rule that refuses a caller', () => {
     expect(() => rights.demand(token('billing'), 'write', 'shop/limit')).toThrow(
       'billing may not write shop/limit: list it under writers of the prefix "shop/" in coordination_rights',
     )

@@ -4,7 +4,7 @@ import { SortedKeys } from './sorted-keys.ts'
 
 const sorted = (keys: Iterable<string>) => [...keys].sort((a, b) => (a < b ? -1 : 1))
 
-it('keys are in order, whatever was added and removed before', () => {
+it('keys stay sorted after any additions and removals', () => {
   const key = fc.integer({ min: 0, max: 2_000 }).map((number) => `key/${number}`)
   const step = fc.record({
     first: key,

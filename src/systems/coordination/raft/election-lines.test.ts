@@ -54,8 +54,8 @@ function linesOf(isOn: boolean): string[] {
   return texts
 }
 
-describe('the lines of an election', () => {
-  it('are those of the Python implementation, field by field', () => {
+describe('the log lines of an election', () => {
+  it('match those of the Python implementation, field by field', () => {
     const window = 'election_timeout_min=0.1500s election_timeout_max=0.3000s'
     expect(linesOf(true)).toEqual(
       [
@@ -73,5 +73,5 @@ describe('the lines of an election', () => {
     )
   })
 
-  it('are written only where they are wanted', () => expect(linesOf(false)).toEqual([]))
+  it('are written only when enabled', () => expect(linesOf(false)).toEqual([]))
 })

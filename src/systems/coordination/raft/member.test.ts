@@ -81,7 +81,7 @@ const append = (given: Partial<AppendRequest>): AppendRequest => ({
 })
 
 describe('a follower', () => {
-  it('keeps its log when an old message repeats the begin of it', () => {
+  it('keeps its log when an old message repeats the start of it', () => {
     const { ask, member } = startMember()
     ask('b', append({ entries: entries(1, 1, 5), leaderCommit: 5 }))
     expect(ask('b', append({ entries: entries(1, 1, 2) }))).toMatchObject({
@@ -91,13 +91,13 @@ describe('a follower', () => {
     expect([member.log.lastIndex, member.commitIndex]).toEqual([5, 5])
   })
 
-  it('commits only what the leader has compared', () => {
+  it('commits only entries that the leader has confirmed to match', () => {
     const { ask, member } = startMember({ term: 1, entries: entries(1, 1, 3) })
     ask('b', append({ prevLogIndex: 1, prevLogTerm: 1, leaderCommit: 3 }))
     expect(member.commitIndex).toBe(1)
   })
 
-  it('goes on after a snapshot, and its commit index never falls', () => {
+  it('continues after a snapshot, and its commit index never decreases', () => {
     const { ask, member } = startMember()
     const snapshot = {
       lastIncludedIndex: 10,
@@ -116,7 +116,7 @@ describe('a follower', () => {
     expect([member.log.lastIndex, member.commitIndex]).toEqual([11, 10])
   })
 
-  it('refuses to lose what is committed, whatever a leader sends', () => {
+  it('refuses to overwrite committed entries, whatever a leader sends', () => {
     const { ask, member } = startMember()
     ask('b', append({ entries: entries(1, 1, 3), leaderCommit: 3 }))
     expect(() =>
@@ -127,7 +127,7 @@ describe('a follower', () => {
 })
 
 describe('a member that was started with an older copy of its log', () => {
-  it('hears of it from the leader to which it has confirmed more, and goes no further', () => {
+  it('stops when the leader shows that it had confirmed more entries than it has', () => {
     const { ask } = startMember({ term: 1, entries: entries(1, 1, 2) })
     const heartbeat = append({ prevLogIndex: 2, prevLogTerm: 1 })
     expect(ask('b', { ...heartbeat, confirmedIndex: 2 })).toMatchObject({ success: true })
@@ -138,7 +138,7 @@ describe('a member that was started with an older copy of its log', () => {
 })
 
 describe('a vote', () => {
-  it('binds a member also after a restart', () => {
+  it('still binds a member after a restart', () => {
     const first = startMember()
     expect(first.ask('b', vote(3, 0, 0))).toMatchObject({ granted: true, term: 3 })
     const again = startMember(first.disk())
@@ -146,7 +146,7 @@ describe('a vote', () => {
     expect(again.ask('b', vote(3, 0, 0))).toMatchObject({ granted: true })
   })
 
-  it('is for a log that is as complete as the own one, once a term, and given again to whoever has it', () => {
+  it("requires a log at least as complete as the voter's, and is granted once per term, but repeatedly to the same candidate", () => {
     const { ask } = startMember({ term: 2, entries: [...entries(1, 1, 2), entry(3, 2)] })
     expect(ask('b', vote(3, 2, 2))).toMatchObject({ granted: false })
     expect(ask('b', vote(4, 9, 1))).toMatchObject({ granted: false })
@@ -157,7 +157,7 @@ describe('a vote', () => {
 })
 
 describe('a leader', () => {
-  it('sends again what was not answered in time, and a late answer changes nothing', () => {
+  it('resends a request that was not answered in time, and ignores the late answer', () => {
     const { ask, member, store } = startMember()
     member.tick(1_000)
     store(1_000)

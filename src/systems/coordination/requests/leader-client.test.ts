@@ -23,7 +23,7 @@ it('a request without a majority fails in time, and names the members that are m
   expect(await failed).toMatchObject({ name: 'NoMajorityError', missing })
 })
 
-it('a leader that does not answer in time is named, and not called missing', async () => {
+it('a leader that does not answer in time is named as such, not reported as missing', async () => {
   const env = createVirtualEnv({ seed: 1 })
   const ask = createLeaderClient(
     env,

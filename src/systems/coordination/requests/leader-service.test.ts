@@ -64,7 +64,7 @@ async function startGroup() {
 }
 
 describe('a watch', () => {
-  it('waits through any number of changes of other keys', async () => {
+  it('keeps waiting through any number of changes to other keys', async () => {
     const { answer, ended, env, set } = await startGroup()
     const found = answer({ ask: 'watch', prefix: 'quiet/', after: 1, waitMs: 20_000 }, 30_000)
     for (let round = 0; round < 25; round++) {
@@ -76,7 +76,7 @@ describe('a watch', () => {
     expect(ended).toEqual([])
   })
 
-  it('fails alone when more changes come at once than are kept', async () => {
+  it('fails without stopping the member when more changes arrive at once than the history keeps', async () => {
     const { answer, ended, set } = await startGroup()
     const found = expect(
       answer({ ask: 'watch', prefix: 'quiet/', after: 1, waitMs: 20_000 }, 30_000),
@@ -88,7 +88,7 @@ describe('a watch', () => {
   })
 })
 
-describe('a group that is full', () => {
+describe('a full group', () => {
   const value = JSON.stringify('x'.repeat(1_000_000))
   const write = (writes: readonly KeyWrite[], expected: readonly KeyCondition[] = []) =>
     ({ ask: 'write', id: JSON.stringify([writes.length, expected]), expected, writes }) as const
@@ -102,7 +102,7 @@ describe('a group that is full', () => {
     return started
   }
 
-  it('refuses more, and takes what replaces values, also while others write', async () => {
+  it('refuses additional data but accepts writes that replace values, even during other writes', async () => {
     const { answer, env, machine, set } = await startFullGroup()
     const { keyValues } = machine
     await expect(answer(write([{ key: 'new', value }]), 1_000)).rejects.toThrow('all the room')
@@ -130,7 +130,7 @@ describe('a group that is full', () => {
     expect(seen?.map(({ key, value: found }) => [key, found === null])).toEqual([['key/1', false]])
   })
 
-  it('changes nothing where a key has another revision than expected', async () => {
+  it('changes nothing if a key does not have the expected revision', async () => {
     const { answer, machine } = await startFullGroup()
     const refused = await answer(
       write([{ key: 'key/1', value: value.replaceAll('x', 'y') }], [{ key: 'key/1', revision: 9 }]),
@@ -140,7 +140,7 @@ describe('a group that is full', () => {
     expect(machine.keyValues.get('key/1')?.value).toBe(value)
   })
 
-  it('has the same values on members of earlier releases, which refuse what adds more than there is room', async () => {
+  it('has the same values on members of earlier releases, which refuse writes that exceed the capacity', async () => {
     const { machine } = await startFullGroup()
     const [room, values] = replacingWrite(
       write([{ key: 'key/1', value }]),
@@ -159,8 +159,8 @@ describe('a group that is full', () => {
   })
 })
 
-describe('a list that needs several answers', () => {
-  it('is the state of one moment, whatever changes while it is read', async () => {
+describe('a listing that spans several pages', () => {
+  it('is a consistent snapshot, whatever changes while it is read', async () => {
     const { answer, env, machine, set } = await startGroup()
     for (let index = 0; index < 60; index++) await set(`shop/${index}`, 'x'.repeat(30_000))
     await set('other', 'not listed')
@@ -191,7 +191,7 @@ describe('a list that needs several answers', () => {
     )
   })
 
-  it('gives changes in parts, too, and never half of a write', async () => {
+  it('also returns changes in pages, and never splits a write', async () => {
     const { answer } = await startGroup()
     for (let index = 0; index < 8; index++)
       await answer(
@@ -219,8 +219,8 @@ describe('a list that needs several answers', () => {
   })
 })
 
-describe('who waits for a lock', () => {
-  it('gets an answer within its time, also where storing its place has taken most of that', async () => {
+describe('a caller waiting for a lock', () => {
+  it('gets an answer within its timeout, even if storing its place in the queue took most of that time', async () => {
     const { answer, env, holdWrites } = await startGroup()
     const asked = (holder: string): CoordinationRequest => ({
       ask: 'acquire',
@@ -245,7 +245,7 @@ describe('who waits for a lock', () => {
 })
 
 describe('a lease', () => {
-  it('is not renewed once it has ended, even if the log does not say so yet', async () => {
+  it('is not renewed once it has expired, even if the log does not record that yet', async () => {
     const { answer, env, holdWrites } = await startGroup()
     const lock = { name: 'nightly', holder: 'h1' }
     const asked = {

@@ -3,7 +3,7 @@ import { silentLog } from '../../../base/index.ts'
 import { openMemoryStorage } from '../../../storage/index.ts'
 import { MemberStore } from './member-store.ts'
 
-it('founds a member again after its storage has refused that once', async () => {
+it('can found a member again after its storage refused the first attempt', async () => {
   const storage = openMemoryStorage()
   let isFull = true
   const { logs } = storage

@@ -44,13 +44,13 @@ const item = (name: string, spec: string) =>
   `{"items":[{"identity":{"name":"${name}","function_id":"${name}","version":"1.0.0"},"spec":${spec}}],"errors":[]}`
 
 describe('rpc_describe', () => {
-  it('passes specifications on as the text they are', async () => {
+  it('passes specifications on as their original text', async () => {
     const spec = '{"default":1.0,"big":18446744073709551616}'
     const { command } = describing([() => item('a.0', spec)])
     expect(encodeJson(await command({}, nobody, {} as never))).toContain(`"spec":${spec}`)
   })
 
-  it('asks by digest where all functions of a node have one, else by name and id', async () => {
+  it('asks by digest if all functions of a node have one, otherwise by name and id', async () => {
     const answer = () => '{"items":[]}'
     const withDigest = describing([answer])
     await ask(withDigest.command, { timeout_seconds: 2 })
@@ -78,14 +78,14 @@ describe('rpc_describe', () => {
     ])
   })
 
-  it('leaves out what it did not ask for', async () => {
+  it('omits specifications that it did not ask for', async () => {
     const { command } = describing([() => item('b.9', '{"x":1}')])
     expect((await ask(command)).items).toEqual([
       expect.not.objectContaining({ spec: expect.anything() }),
     ])
   })
 
-  it('says of each node what went wrong with it, and shows the others', async () => {
+  it('reports the error of each failed node, and shows the results of the others', async () => {
     const { command } = describing([
       () => '{"error":"bad request","command":"rpc_describe_local","error_type":"ValueError"}',
       () => '[1,2]',
@@ -103,7 +103,7 @@ describe('rpc_describe', () => {
     expect(items.filter((found) => 'spec' in found)).toHaveLength(1)
   })
 
-  it('asks sixteen nodes at a time', async () => {
+  it('queries sixteen nodes at a time', async () => {
     let running = 0
     let most = 0
     const deps = world({

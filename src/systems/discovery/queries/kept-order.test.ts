@@ -9,8 +9,8 @@ interface Item {
 const items = Array.from({ length: 40 }, (_, at): Item => ({ rank: at }))
 const byRank = (a: Item, b: Item): number => a.rank - b.rank
 
-describe('a kept order', () => {
-  it('is that of sorting anew, whatever came and went', () => {
+describe('a cached sort order', () => {
+  it('equals a fresh sort after any additions and removals', () => {
     fc.assert(
       fc.property(fc.array(fc.shuffledSubarray(items)), (questions) => {
         const order = keepInOrder(byRank)
@@ -19,7 +19,7 @@ describe('a kept order', () => {
     )
   })
 
-  it('compares nothing when nothing has changed, and little when little has', () => {
+  it('needs no comparisons when nothing has changed, and few when little has', () => {
     let comparisons = 0
     const order = keepInOrder<Item>((a, b) => {
       comparisons++

@@ -41,7 +41,7 @@ describe('namespace_status', () => {
     })
   })
 
-  it('is limited, and takes no name that is too long', async () => {
+  it('is rate limited, and refuses a name that is too long', async () => {
     const { status } = namespaces({ access: { callsMax: 1 } })
     await ask(status, { namespace: 'a' })
     await expect(ask(status, { namespace: 'a' })).rejects.toThrow('discovery_rate_limited')
@@ -51,8 +51,8 @@ describe('namespace_status', () => {
   })
 })
 
-describe('rules that are checked or applied', () => {
-  it('stay as they are where nothing is said of them', async () => {
+describe('validating and applying rules', () => {
+  it('keeps the current rules if the request contains none', async () => {
     const { apply, applied, policy } = namespaces({
       policy: { rules: [rule('kept')], enabled: false },
     })
@@ -65,7 +65,7 @@ describe('rules that are checked or applied', () => {
     expect([policy.enabled, policy.defaultAllow, applied.at(-1)]).toEqual([true, false, []])
   })
 
-  it('are not touched by a flag that is none, nor by anything in a check', async () => {
+  it('changes nothing if a flag is invalid, or if the request only validates', async () => {
     const { apply, applied, policyAudit, validate } = namespaces()
     await expect(ask(apply, { enabled: 'perhaps', rules: [] })).rejects.toThrow(
       'enabled must be true or false, not perhaps',
@@ -79,7 +79,7 @@ describe('rules that are checked or applied', () => {
     expect(await ask(policyAudit)).toMatchObject({ entries: [{ event: 'validate', valid: false }] })
   })
 
-  it('leave at most twenty problems in the audit, and all of them in the answer', async () => {
+  it('records at most twenty problems in the audit log, and returns all of them', async () => {
     const { policyAudit, validate } = namespaces()
     const answer = await ask(validate, {
       rules: Array.from({ length: 30 }, () => ({ namespace: '' })),
@@ -89,7 +89,7 @@ describe('rules that are checked or applied', () => {
     expect(entry.errors).toHaveLength(20)
   })
 
-  it('name who did it: the credential shown, else the admin, else who they say they are', async () => {
+  it('records the actor as the credential presented, else the admin, else the name that the caller gives', async () => {
     const { policyAudit, validate } = namespaces()
     await ask(validate, { actor: 'me' }, { credential: 'ci', identity: 'ci', isAdmin: true })
     await ask(validate, { actor: 'me' }, { isAdmin: true })

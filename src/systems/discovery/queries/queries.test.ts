@@ -57,7 +57,7 @@ describe('catalog_query', () => {
   const ids = async (request: object) =>
     (await query({ entry_type: 'nodes', ...request })).items.map(({ node_id }) => node_id)
 
-  it('pages nodes, this one included, and a limit of 0 is 1', async () => {
+  it('pages through nodes, including this one, and treats a limit of 0 as 1', async () => {
     const first = await query({ entry_type: 'node', limit: 0 })
     expect([first.items.map(({ node_id }) => node_id), first.next_page_token]).toEqual([
       ['ws://b:1'],
@@ -75,7 +75,7 @@ describe('catalog_query', () => {
     ])
   })
 
-  it('knows seven kinds and four scopes', async () => {
+  it('supports seven entry types and four scopes', async () => {
     for (const asked of ['planet', undefined, '']) {
       await expect(query({ entry_type: asked })).rejects.toThrow(
         `Unsupported catalog entry_type: ${asked ?? ''}`,
@@ -87,7 +87,7 @@ describe('catalog_query', () => {
     expect((await query({ entry_type: 'Cache-Profile' })).entry_type).toBe('cache_profiles')
   })
 
-  it('a scope is an area and a floor', async () => {
+  it('treats a scope as both an area and a minimum scope of entries', async () => {
     expect(await names({ scope: 'region' })).toEqual(['svc.alpha.one 1.0.0 ws://a:1'])
     expect(await names({ scope: 'zone' })).toHaveLength(3)
     expect(await names({ scope: 'local' })).toEqual([])
@@ -97,7 +97,7 @@ describe('catalog_query', () => {
     expect(await ids({ scope: 'global' })).toEqual(['ws://b:1', 'ws://a:1', SELF])
   })
 
-  it('namespaces end at dots, and a summary says which it is', async () => {
+  it("matches namespaces at dot boundaries, and uses the namespace in a function's summary", async () => {
     expect(await names({ namespace: 'svc' })).toEqual([
       'kw 1.0.0 ws://a:1',
       'svc.alpha.one 1.0.0 ws://a:1',
@@ -106,7 +106,7 @@ describe('catalog_query', () => {
     expect(await names({ namespace: 'svc.market' })).toEqual(['kw 1.0.0 ws://a:1'])
   })
 
-  it('filters functions by everything there is to ask', async () => {
+  it('filters functions by every supported criterion', async () => {
     expect(await names({ function_name: 'kw' })).toHaveLength(1)
     expect(await names({ function_id: 'svc.alpha.one', version_constraint: '>=1.2' })).toEqual([
       'svc.alpha.one 1.10.0 ws://b:1',
@@ -119,7 +119,7 @@ describe('catalog_query', () => {
     expect(await names({ resources: ['gpu'] })).toEqual([])
   })
 
-  it('filters nodes by tags and by what they are known by, too', async () => {
+  it('also filters nodes by tags and by their identifiers', async () => {
     expect(await ids({ tags: 'edge' })).toEqual(['ws://b:1'])
     expect(await ids({ resources: 'gpu' })).toEqual(['ws://a:1'])
     expect(await ids({ resources: 'cpu', capabilities: 'queue' })).toEqual([])
@@ -176,7 +176,7 @@ describe('catalog_query', () => {
     ])
   })
 
-  it('prints entries as they travel', () => {
+  it('encodes entries in their wire format', () => {
     const answer = createCatalogQuery(world({ entries: { functions } }))(
       { entry_type: 'function', limit: 1 },
       nobody,
@@ -189,7 +189,7 @@ describe('catalog_query', () => {
     )
   })
 
-  it('shows nobody what it may not see, of whatever kind', async () => {
+  it('hides entries of every type from a viewer that may not see them', async () => {
     const policy = { rules: [rule('svc', { visibility: ['fern'] })] }
     const entries = {
       functions,
@@ -238,7 +238,7 @@ describe('catalog_query', () => {
     expect(denied.slice(1).map(({ namespace }) => namespace)).toEqual(['svc.alpha.one', 'svc.jobs'])
   })
 
-  it('asks for the answer again only under a key that separates viewers', async () => {
+  it('caches answers under a key that separates viewers', async () => {
     const keys: string[] = []
     const deps = world({ entries: { functions }, tenants: { enabled: true } })
     const recall = <T>(_kind: string, key: string, compute: () => readonly T[]) => {
@@ -265,7 +265,7 @@ describe('cluster_map_v2', () => {
       ({ node_id }) => node_id,
     )
 
-  it('pages', async () => {
+  it('returns its results in pages', async () => {
     const map = clusterMap(world({ entries: { nodes } }))
     const first = await ask(map, { limit: 2 })
     expect([first.cluster_id, first.nodes.length, first.next_page_token]).toEqual([
@@ -293,7 +293,7 @@ describe('cluster_map_v2', () => {
     expect(await ids({ namespace_filter: 'fer' })).toEqual(['ws://b:1'])
   })
 
-  it('leaves out who is gone for good, and is limited', async () => {
+  it('omits nodes that have left permanently, and is rate limited', async () => {
     const deps = world({ entries: { nodes }, access: { callsMax: 1 } })
     const map = clusterMap({
       ...deps,
@@ -320,7 +320,7 @@ describe('rpc_list and rpc_report', () => {
       ({ identity }) => (identity as { name: string }).name,
     )
 
-  it('filter by namespace at dot boundaries, scope floor, tags and text', async () => {
+  it('filter by namespace at dot boundaries, minimum scope, tags and text', async () => {
     expect(await names({ namespace: 'svc' })).toEqual(['svc.alpha.one'])
     expect(await names({ scope: 'region' })).toEqual(['svc.alpha.one'])
     expect(await names({ scope: 'local' })).toEqual(['svc.alpha.one', 'svc2.alpha.two'])
@@ -331,7 +331,7 @@ describe('rpc_list and rpc_report', () => {
     await expect(names({ scope: 'planet' })).rejects.toThrow('Unsupported discovery scope: planet')
   })
 
-  it('leave out functions of nodes found dead, whose records are still there', async () => {
+  it('omit the functions of failed nodes whose records are still in the catalog', async () => {
     const functions = [
       functionEntry('a', { node_id: 'ws://dead:1' }),
       functionEntry('a'),
@@ -350,7 +350,7 @@ describe('rpc_list and rpc_report', () => {
     ).toEqual(['a'])
   })
 
-  it('leave out what is not known', async () => {
+  it('omit fields whose values are not known', async () => {
     const { functions: listing } = local({ entries: { functions: [functionEntry('bare')] } })
     expect((await ask(listing.list, { function_name: 'bare' })).items).toEqual([
       {
@@ -364,14 +364,14 @@ describe('rpc_list and rpc_report', () => {
     ])
   })
 
-  it('page over functions of all nodes, in one order', async () => {
+  it('page through the functions of all nodes in a single order', async () => {
     const { functions: listing } = local({ entries: { functions } })
     const first = await ask(listing.list, { limit: 3 })
     expect([first.items.length, first.next_page_token]).toEqual([3, '3:3'])
     expect((await ask(listing.list, { page_token: '3:3' })).items).toHaveLength(3)
   })
 
-  it('count every function, also beyond a page', async () => {
+  it('count every function, even beyond one page', async () => {
     const many = Array.from({ length: 300 }, (_, index) =>
       functionEntry(`many.f${index}`, { cluster_id: 'fern' }),
     )
@@ -391,7 +391,7 @@ describe('rpc_list and rpc_report', () => {
     })
   })
 
-  it('show and count only what the viewer may see, by whichever name', async () => {
+  it('show and count only what the viewer may see, however a function is named in the request', async () => {
     const policy = { rules: [rule('svc', { visibility: ['fern'] })] }
     expect(await names({}, { policy })).toEqual(['svc2.alpha.two'])
     expect(await names({}, { policy, entries: { functions } })).toEqual([
@@ -416,7 +416,7 @@ describe('rpc_list and rpc_report', () => {
     expect(listing.denied.slice(1).map(({ namespace }) => namespace)).toEqual(['svc.a', 'svc.a'])
   })
 
-  it('count within the scope and the namespace that were asked for', async () => {
+  it('count within the requested scope and namespace', async () => {
     const { functions } = local()
     const total = async (request: object) => (await ask(functions.report, request)).total_functions
     expect(await total({})).toBe(2)
@@ -425,7 +425,7 @@ describe('rpc_list and rpc_report', () => {
     expect(await total({ namespace: 'svc2', scope: 'region' })).toBe(0)
   })
 
-  it('count against the budget of catalog_query', async () => {
+  it('count against the rate limit of catalog_query', async () => {
     const listing = local({ access: { callsMax: 1 } })
     await ask(listing.functions.list)
     await expect(ask(listing.functions.report)).rejects.toThrow('discovery_rate_limited')

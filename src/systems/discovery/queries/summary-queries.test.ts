@@ -127,7 +127,7 @@ interface Answer {
 }
 
 describe('summary_query', () => {
-  it('sums up what the catalog holds, in order and by pages', () => {
+  it('summarises the catalog, sorted and in pages', () => {
     const { ask, services } = setUp()
     expect(services({})).toEqual(['odd', 'svc.a', 'svc.eu.b', 'svc2.c'])
     expect(ask({ namespace: 'svc', limit: 1, scope: 'GLOBAL' })).toMatchObject({
@@ -158,7 +158,7 @@ describe('summary_query', () => {
     expect(() => services({ scope: 'planet' })).toThrow('Unsupported discovery scope: planet')
   })
 
-  it('answers wide scopes from the summaries of others where those are followed', () => {
+  it('answers wide scopes from the summaries of other clusters, if the node follows them', () => {
     const followed = summarySample('svc.far', { source_cluster: 'fern', scope: 'global' })
     const list = (scope: string) => (scope === 'global' ? [followed] : [])
     const { ask, lines, services } = setUp({
@@ -176,7 +176,7 @@ describe('summary_query', () => {
     expect(services({})).toEqual(['odd', 'svc.a', 'svc.eu.b', 'svc2.c'])
   })
 
-  it('judges summaries of others by their namespace as well as by name', () => {
+  it('checks access to the summaries of other clusters by their namespace as well as their name', () => {
     const rule = {
       namespace: 'secret',
       owners: [],
@@ -200,7 +200,7 @@ describe('summary_query', () => {
     ])
   })
 
-  it('leaves out what the viewer may not see, and puts on record when it asks for it', () => {
+  it('omits what the viewer may not see, and records a denial when the viewer asks for it', () => {
     const hidden = {
       namespace: 'svc.eu',
       owners: [],
@@ -221,14 +221,14 @@ describe('summary_query', () => {
     ])
   })
 
-  it('is limited in its rate', () => {
+  it('is rate limited', () => {
     const { ask } = setUp({}, [], 2)
     ask({})
     ask({})
     expect(() => ask({})).toThrow('discovery_rate_limited')
   })
 
-  it('names the ways into each cluster when asked', () => {
+  it('lists the ingress URLs of each cluster on request', () => {
     const { ask } = setUp()
     const of = (more: QueryFields) =>
       ask({ include_ingress: true, service_id: 'svc.a', ...more }).ingress
@@ -245,7 +245,7 @@ describe('summary_query', () => {
     expect(ask({ include_ingress: true, service_id: 'svc.eu.b' }).ingress).toBeUndefined()
   })
 
-  it('explain on request how they were found', () => {
+  it('logs how it found the ingress URLs, on request', () => {
     const { ask, lines } = setUp()
     ask({
       include_ingress: true,

@@ -29,7 +29,7 @@ function setUp(options: Partial<QueryCacheOptions> = {}) {
 }
 
 describe('query cache', () => {
-  it('gives out a fresh answer with the time it was worked out at', async () => {
+  it('returns a fresh answer with the time at which it was computed', async () => {
     const { ask, cache, env, evaluations } = setUp()
     expect(ask()).toEqual({ items: ['a'], generatedAt: 100 })
     await env.advance(10_000)
@@ -43,7 +43,7 @@ describe('query cache', () => {
     })
   })
 
-  it('serves a stale answer and works out a new one behind it, once, at its own time', async () => {
+  it('serves a stale answer and computes a new one once in the background, with its own timestamp', async () => {
     const { ask, cache, env, evaluations, set } = setUp()
     ask()
     await env.advance(10_001)
@@ -62,7 +62,7 @@ describe('query cache', () => {
     })
   })
 
-  it('is stale at once when what is queried has changed, and useless after the stale time', async () => {
+  it('marks an answer stale as soon as the queried data changes, and drops it after the stale period', async () => {
     const { ask, cache, env, set } = setUp()
     ask()
     set(['b'])
@@ -76,7 +76,7 @@ describe('query cache', () => {
     expect(cache.snapshot()).toMatchObject({ catalog_misses: 2, catalog_stale_serves: 1 })
   })
 
-  it('keeps an empty answer for its own time and counts its repetitions', async () => {
+  it('caches an empty answer with its own TTL, and counts its hits', async () => {
     const { ask, cache, env, set } = setUp()
     set([])
     ask()
@@ -87,7 +87,7 @@ describe('query cache', () => {
     expect(cache.snapshot().catalog_stale_serves).toBe(1)
   })
 
-  it('is bounded over all kinds, the oldest answer goes first; with no room it keeps nothing', () => {
+  it('has one limit for all kinds of answer, evicts the oldest first, and keeps nothing at capacity zero', () => {
     const { ask, cache, evaluations } = setUp({ entriesMax: 2 })
     ask('a')
     cache.recall('cluster_map', 'a', () => [1])
@@ -103,7 +103,7 @@ describe('query cache', () => {
     expect(none.cache.snapshot().catalog_entries).toBe(0)
   })
 
-  it('holds so many items at most, in however few answers', async () => {
+  it('limits the total number of items, however few answers contain them', async () => {
     const { ask, cache, env, set } = setUp({ itemsMax: 5 })
     const kept = () => cache.snapshot().catalog_entries
     set(['a', 'b'])
@@ -123,7 +123,7 @@ describe('query cache', () => {
     expect(kept()).toBe(1)
   })
 
-  it('drops a kept answer whose refresh fails, so that the next question fails too', async () => {
+  it('drops a cached answer whose refresh fails, so that the next query fails too', async () => {
     const { cache, env } = setUp({ ttlSeconds: 0 })
     let fails = false
     const ask = () =>
@@ -139,7 +139,7 @@ describe('query cache', () => {
     expect(ask).toThrow('broken')
   })
 
-  it('forgets everything at once, what is being refreshed included', async () => {
+  it('can be cleared immediately, including answers that are being refreshed', async () => {
     const { ask, cache, env, evaluations, set } = setUp({ ttlSeconds: 0 })
     ask()
     await env.advance(1)
@@ -151,7 +151,7 @@ describe('query cache', () => {
     expect(ask().items).toEqual(['b'])
   })
 
-  it('forgets with time what may not be served any more', async () => {
+  it('eventually drops answers that may no longer be served', async () => {
     const { ask, cache, env } = setUp()
     ask()
     await env.advance(30_001)

@@ -85,14 +85,14 @@ describe('a resolver', () => {
     })
   })
 
-  it('starts from what the catalog holds, and forgets what leaves it', () => {
+  it('starts from the contents of the catalog, and drops entries that leave it', () => {
     const { catalog, env, names } = setUp({}, [fn('svc.a'), fn('svc.b', { node_id: N2 }), node(N2)])
     expect(names()).toEqual(['svc.a', 'svc.b'])
     catalog.departNode(N2, ['moss'], env.clock.wall())
     expect(names()).toEqual(['svc.a'])
   })
 
-  it('follows the configured namespaces, and everything without one', () => {
+  it('follows the configured namespaces, and all entries that have no namespace', () => {
     const { add, names, resolver } = setUp({ discoveryResolverNamespaces: ['svc'] })
     add(fn('svc2.x'))
     add(
@@ -106,7 +106,7 @@ describe('a resolver', () => {
     expect(resolver.snapshot().stats).toMatchObject({ deltas_applied: 2, deltas_skipped: 1 })
   })
 
-  it('drops what turns to namespaces it does not follow', async () => {
+  it('drops an entry that moves to a namespace it does not follow', async () => {
     const { add, env, names } = setUp({ discoveryResolverNamespaces: ['svc'] })
     const said = (namespace: string, advertised_at: number) =>
       fn('kw', { advertised_at, rpc_summary: new RawJson(`{"namespace":"${namespace}"}`) })
@@ -117,7 +117,7 @@ describe('a resolver', () => {
     expect(names()).toEqual([])
   })
 
-  it('holds what the catalog holds, whatever nodes say, take back and say again', () => {
+  it('mirrors the catalog through any sequence of announcements and withdrawals', () => {
     const ids = [N1, N2, 'ws://n3:1']
     const step = fc.record({
       node: fc.nat(2),
@@ -157,7 +157,7 @@ describe('a resolver', () => {
     )
   })
 
-  it('lets entries live as long as the catalog does', async () => {
+  it('keeps entries for as long as the catalog does', async () => {
     const { add, catalog, env, names, resolver } = setUp(
       { discoveryResolverPruneIntervalSeconds: 1 },
       [fn('short', { ttl_seconds: 2 })],
@@ -179,7 +179,7 @@ describe('a resolver', () => {
     expect(names()).toEqual(['own'])
   })
 
-  it('lets a node known by its beats live on them', async () => {
+  it('keeps the entries of a node alive by its heartbeats', async () => {
     const { catalog, env, names } = setUp()
     const entry = functionSample('beating', { ttl_seconds: 10 })
     const update = {
@@ -206,7 +206,7 @@ describe('a resolver', () => {
     expect(names()).toEqual([])
   })
 
-  it('begins anew in its interval, and ends when stopped', async () => {
+  it('reseeds itself at its interval, until it is stopped', async () => {
     const { add, env, names, resolver } = setUp({ discoveryResolverResyncIntervalSeconds: 5 })
     await env.advance(5_000)
     expect(resolver.snapshot().stats.last_seed_at).toBe(105)
@@ -217,7 +217,7 @@ describe('a resolver', () => {
     expect(resolver.snapshot().stats.last_seed_at).toBe(105)
   })
 
-  it('makes kept answers stale with each change that a query could notice', async () => {
+  it('marks cached answers stale on each change that could affect a query', async () => {
     const { add, env, resolver } = setUp({
       discoveryResolverQueryCacheEnabled: true,
       discoveryResolverQueryTtlSeconds: 10,

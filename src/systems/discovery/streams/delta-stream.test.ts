@@ -97,7 +97,7 @@ describe('the stream of deltas', () => {
     expect(Object.values(payloadOf(messages[3] as Message).delta as object)).toHaveLength(17)
   })
 
-  it('publishes to each namespace its own part, so that a large change stays as large as it is', () => {
+  it('publishes only the relevant part to each namespace, so that a large change is not multiplied', () => {
     const { add, taken } = setUp()
     add(...Array.from({ length: 500 }, (_, at) => fn(`ns${at}.f`)), topic('s1', 'ns1.#', 'ns2.x'))
     const [whole, ...parts] = taken()
@@ -112,7 +112,7 @@ describe('the stream of deltas', () => {
     expect(bytes).toBeLessThan(10 * (whole as Message).text.length)
   })
 
-  it('names the cluster when no namespace is concerned, and reports what expires', async () => {
+  it('uses the cluster name when no namespace is concerned, and reports expired entries', async () => {
     const { add, catalog, env, taken } = setUp()
     add({ kind: 'nodes', entry: nodeSample(N1) })
     expect(taken().map((message) => message.topic)).toEqual([
@@ -130,7 +130,7 @@ describe('the stream of deltas', () => {
     })
   })
 
-  it('reports to each namespace what it lost: functions, queues and services', async () => {
+  it('reports removed functions, queues and services to their namespaces', async () => {
     const { add, catalog, env, taken } = setUp()
     const common = { ...nodeSample(N1), ttl_seconds: 5 }
     const queue = {
@@ -178,7 +178,7 @@ describe('the stream of deltas', () => {
     ])
   })
 
-  it('is silent about what only renews a lifetime', async () => {
+  it('publishes nothing for an update that only renews a TTL', async () => {
     const { add, env, taken } = setUp()
     add(fn('svc.a'))
     taken()
@@ -190,7 +190,7 @@ describe('the stream of deltas', () => {
     expect(taken()).not.toEqual([])
   })
 
-  it('makes nothing for topics nobody subscribes to', () => {
+  it('builds no messages for topics without subscribers', () => {
     const { add, asked, taken } = setUp((name) => name.endsWith('.svc'))
     add(fn('svc.a'), fn('press.b'))
     expect(taken().map((message) => message.topic)).toEqual(['mpreg.discovery.delta.svc'])
@@ -201,7 +201,7 @@ describe('the stream of deltas', () => {
     ])
   })
 
-  it('leaves out subscribers of discovery itself, coming or going', async () => {
+  it('omits subscriptions to discovery itself, whether added or removed', async () => {
     const { add, env, remove, taken } = setUp()
     add(
       topic('s1', 'mpreg.discovery.delta'),
@@ -225,7 +225,7 @@ describe('the stream of deltas', () => {
     })
   })
 
-  it('follows a subscription that turns to other topics', async () => {
+  it('follows a subscription that changes to other topics', async () => {
     const { add, env, remove, taken } = setUp()
     add(topic('s1', 'mpreg.discovery.delta'))
     await env.advance(1_000)

@@ -75,8 +75,8 @@ const topic = (id: string, pattern: string): AnyEntry => ({
   entry: { ...nodeSample(N1), subscription_id: id, patterns: [pattern] },
 })
 
-describe('what a subscriber is shown of discovery', () => {
-  it('is a delta without the namespaces it may not see', () => {
+describe('a subscriber to discovery', () => {
+  it('gets a delta without the namespaces that it may not see', () => {
     const [whole, ...parts] = deltas(
       fn('svc.secret.a'),
       fn('svc.b'),
@@ -105,13 +105,13 @@ describe('what a subscriber is shown of discovery', () => {
     expect(topics).toEqual(['mpreg.discovery.delta.news', 'mpreg.discovery.delta.svc'])
   })
 
-  it('is nothing of a delta in which it may see nothing', () => {
+  it('gets no delta if it may see nothing in it', () => {
     const [whole] = deltas(fn('svc.secret.a')) as [Message]
     expect(guard.shownTo(whole, stranger)).toBeUndefined()
     expect(guard.shownTo(whole, stranger)).toBeUndefined()
   })
 
-  it('is summaries of the namespaces it may see', () => {
+  it('gets the summaries of the namespaces that it may see', () => {
     const both = summaries('svc.secret.a', 'svc.b')
     expect(guard.shownTo(both, vault)).toBe(both)
     expect(payloadOf(guard.shownTo(both, stranger) as Message)).toMatchObject({
@@ -121,7 +121,7 @@ describe('what a subscriber is shown of discovery', () => {
     expect(guard.shownTo(summaries('svc.secret.a'), stranger)).toBeUndefined()
   })
 
-  it('is no service that is hidden by itself, in a namespace that is open', () => {
+  it('does not see a hidden service, even in an open namespace', () => {
     const hidden = new NamespacePolicy({
       enabled: true,
       defaultAllow: true,
@@ -136,7 +136,7 @@ describe('what a subscriber is shown of discovery', () => {
     expect(one.shownTo(both, vault)).toBe(both)
   })
 
-  it('is nothing of what can not be read, and all of topics that are not of the streams', () => {
+  it('gets no unreadable stream messages, but all messages on other topics', () => {
     const fields = { timestamp: 100, messageId: 'm', publisher: 'p' }
     const message = (on: string) => ({
       ...fields,
@@ -149,7 +149,7 @@ describe('what a subscriber is shown of discovery', () => {
     expect(guard.shownTo(other, stranger)).toBe(other)
   })
 
-  it('is everything while no policy is in force', () => {
+  it('sees everything while no policy is in force', () => {
     const open = new StreamGuard(
       env.clock,
       new NamespacePolicy({ enabled: false, defaultAllow: true, rules: [secret] }),
@@ -158,7 +158,7 @@ describe('what a subscriber is shown of discovery', () => {
     expect(open.shownTo(message, stranger)).toBe(message)
   })
 
-  it('follows other rules at once, for a message that was shown before too', () => {
+  it('is subject to new rules immediately, even for a message that it was shown before', () => {
     const changing = new NamespacePolicy({ enabled: true, defaultAllow: true, rules: [] })
     const changed = new StreamGuard(env.clock, changing)
     const message = summaries('svc.secret.a')

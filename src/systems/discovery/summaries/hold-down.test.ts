@@ -6,7 +6,7 @@ describe('hold-down', () => {
   const one = [summarySample('svc.a')]
   const two = [...one, summarySample('svc.b')]
 
-  it('takes a namespace at once, and refreshes what has not changed', () => {
+  it('accepts a new namespace immediately, and refreshes unchanged summaries', () => {
     const holdDown = new HoldDown(10)
     expect(holdDown.decide('svc', one, 100)).toEqual({ verdict: 'new', summaries: one, gone: [] })
     const again = [summarySample('svc.a', { generated_at: 101 })]
@@ -17,7 +17,7 @@ describe('hold-down', () => {
     })
   })
 
-  it('puts off a change until the time since the last accepted one is over', () => {
+  it('defers a change until the hold-down time since the last accepted change is over', () => {
     const holdDown = new HoldDown(10)
     holdDown.decide('svc', one, 100)
     expect(holdDown.decide('svc', two, 109)).toEqual({
@@ -38,14 +38,14 @@ describe('hold-down', () => {
     })
   })
 
-  it('is not longer for a clock that was put back', () => {
+  it('is not prolonged when the clock is set back', () => {
     const holdDown = new HoldDown(10)
     holdDown.decide('svc', one, 4000)
     expect(holdDown.decide('svc', two, 400).verdict).toBe('changed')
     expect(holdDown.decide('svc', one, 409).verdict).toBe('held')
   })
 
-  it('compares all that matters to readers, whatever the order', () => {
+  it('compares every field that matters to readers, regardless of order', () => {
     const holdDown = new HoldDown(0)
     holdDown.decide('svc', two, 100)
     expect(holdDown.decide('svc', [...two].reverse(), 101).verdict).toBe('unchanged')
@@ -65,7 +65,7 @@ describe('hold-down', () => {
     }
   })
 
-  it('forgets a namespace, and begins anew with it', () => {
+  it('can forget a namespace, which then counts as new', () => {
     const holdDown = new HoldDown(10)
     holdDown.decide('svc', one, 100)
     expect([...holdDown.namespaces]).toEqual(['svc'])

@@ -4,7 +4,7 @@ import { serviceSummary } from '../../../wire/index.ts'
 import { healthBand, latencyBand, summarise, summaryNamespace } from './service-summaries.ts'
 
 describe('service summaries', () => {
-  it('say of a function where it runs, how well, and how far away, once for each cluster', () => {
+  it('describe the location, health and latency of a function, once for each cluster', () => {
     const functions = [
       functionSample('svc.a'),
       functionSample('svc.a', { node_id: N2 }),
@@ -67,21 +67,21 @@ describe('service summaries', () => {
     ])
   })
 
-  it('are healthy when all hosts are up, critical when none is', () => {
+  it('are healthy when all hosts are up, and critical when none is', () => {
     expect(healthBand(['up', 'up'])).toBe('healthy')
     expect(healthBand(['up', 'down'])).toBe('degraded')
     expect(healthBand(['doubtful'])).toBe('degraded')
     expect(healthBand(['down', 'down'])).toBe('critical')
   })
 
-  it('give latencies in steps, around what was measured', () => {
+  it('give latencies as a band around the measured values', () => {
     expect(latencyBand([undefined])).toEqual([0, 0])
     expect(latencyBand([0.4])).toEqual([0, 1])
     expect(latencyBand([undefined, 7, 120])).toEqual([5, 200])
     expect(latencyBand([60_000.5])).toEqual([50_000, 60_001])
   })
 
-  it('count a name without a dot as its own namespace', () => {
+  it('treat a name without a dot as its own namespace', () => {
     expect([summaryNamespace('plain'), summaryNamespace('a.b.c')]).toEqual(['plain', 'a.b'])
   })
 })

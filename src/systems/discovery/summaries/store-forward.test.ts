@@ -22,7 +22,7 @@ function setUp(windowSeconds: number, messagesMax: number) {
 }
 
 describe('store and forward', () => {
-  it('hands a late subscriber what matches, oldest first', () => {
+  it('gives a late subscriber the matching messages, oldest first', () => {
     const { add, missed } = setUp(60, 10)
     for (const topic of ['s', 's.eu', 't.eu']) add(topic)
     expect(missed('s.#')).toEqual(['s', 's.eu'])
@@ -30,7 +30,7 @@ describe('store and forward', () => {
     expect(missed('s')).toEqual(['s'])
   })
 
-  it('goes back as far as the window, or as the subscriber asks', async () => {
+  it('goes back no further than its window, or than the subscriber asks', async () => {
     const { add, advance, kept, missed } = setUp(60, 10)
     add('a')
     await advance(40_000)
@@ -43,7 +43,7 @@ describe('store and forward', () => {
     expect(kept.size).toBe(1)
   })
 
-  it('keeps so many messages, the latest of them, and none when switched off', () => {
+  it('keeps a limited number of the latest messages, and none when disabled', () => {
     const { add, kept, missed } = setUp(60, 2)
     for (const topic of ['a', 'b', 'c']) add(topic)
     expect(missed('#')).toEqual(['b', 'c'])

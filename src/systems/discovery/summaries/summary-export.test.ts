@@ -68,7 +68,7 @@ function announced(messages: readonly Message[]): Record<string, number> {
 }
 
 describe('summary export', () => {
-  it('begins with a round: a message for each namespace and one for all, with and without the scope', () => {
+  it('starts with a round that has one message per namespace and one for all, with and without the scope', () => {
     const { exporter, set, taken } = setUp()
     set(['svc.a', 'svc.b', 'press.x'])
     exporter.start()
@@ -98,7 +98,7 @@ describe('summary export', () => {
     expect(announced(messages)).toEqual({ 'press.x': 1, 'svc.a': 1, 'svc.b': 1 })
   })
 
-  it('goes on in its interval: all in one, and namespaces by themselves when they change or their summaries age', async () => {
+  it("sends the combined message every interval, and a namespace's own message when it changes or its summaries age", async () => {
     const { env, exporter, set, taken } = setUp({ discoverySummaryExportIncludeUnscoped: false })
     exporter.start()
     taken()
@@ -129,7 +129,7 @@ describe('summary export', () => {
     expect(topicsOf(taken())).toEqual(['….global'])
   })
 
-  it('has one round without an interval, and no scope in its topics without a scope', async () => {
+  it('runs one round if there is no interval, and omits the scope from topics if there is none', async () => {
     const { env, exporter, taken } = setUp({
       discoverySummaryExportIntervalSeconds: 0,
       discoverySummaryExportScope: null,
@@ -142,14 +142,14 @@ describe('summary export', () => {
     expect(payloadOf(messages[0] as Message)).not.toHaveProperty('scope')
   })
 
-  it('exports the namespaces it is asked to, with all below them', () => {
+  it('exports the configured namespaces, including those below them', () => {
     const { exporter, set, taken } = setUp({ discoverySummaryExportNamespaces: ['svc'] })
     set(['svc.a', 'svc.eu.b', 'svc2.c'])
     exporter.round()
     expect(announced(taken())).toEqual({ 'svc.a': 1, 'svc.eu.b': 1 })
   })
 
-  it('takes back what is gone with a summary without endpoints that ends at once', () => {
+  it('withdraws a removed service with a summary that has no endpoints and expires immediately', () => {
     const { env, exporter, set, taken } = setUp()
     set(['svc.a', 'svc.b', 'press.x'])
     exporter.round()
@@ -181,7 +181,7 @@ describe('summary export', () => {
     expect(taken()).toEqual([])
   })
 
-  it('holds a change back for the configured time, and counts that', async () => {
+  it('holds back a change for the configured time, and counts that', async () => {
     const { env, exporter, set, taken } = setUp({
       discoverySummaryExportIntervalSeconds: 0.4,
       discoverySummaryExportHoldDownSeconds: 1,
@@ -195,7 +195,7 @@ describe('summary export', () => {
     expect(announced(taken())).toEqual({ 'svc.a': 1, 'svc.b': 1 })
   })
 
-  it('exports a namespace again while late subscribers should still find it', async () => {
+  it('exports a namespace again so that late subscribers can still find it', async () => {
     const { env, exporter, taken } = setUp({ discoverySummaryExportStoreForwardSeconds: 40 })
     exporter.start()
     taken()
@@ -204,7 +204,7 @@ describe('summary export', () => {
     expect(exporter.snapshot().store_forward_queued).toBe(10)
   })
 
-  it('counts rounds and summaries, in all and by namespace', async () => {
+  it('counts rounds and summaries, in total and by namespace', async () => {
     const { env, exporter, set } = setUp()
     expect(exporter.snapshot()).toEqual({
       exports_total: 0,
@@ -254,7 +254,7 @@ describe('summary export', () => {
     expect(sizes).toEqual([1_000, 1_000, 500, 1_000, 1_000, 500])
   })
 
-  it('keeps figures for so many namespaces', () => {
+  it('keeps statistics for a limited number of namespaces', () => {
     const { exporter, set } = setUp()
     for (let round = 0; round < 3; round++) {
       set(Array.from({ length: 500 }, (_, at) => `ns${round}-${at}.f`))
@@ -265,7 +265,7 @@ describe('summary export', () => {
     expect(kept.some(({ namespace }) => namespace.startsWith('ns0-'))).toBe(false)
   })
 
-  it('keeps counting the same ones when there are more, and says so once', () => {
+  it('keeps counting the same namespaces when the limit is exceeded, and warns once', () => {
     const { exporter, set, warnings } = setUp()
     set(Array.from({ length: 1_500 }, (_, at) => `ns${at}.f`))
     for (let round = 0; round < 3; round++) exporter.round()
@@ -275,7 +275,7 @@ describe('summary export', () => {
     expect(warnings).toEqual(['500 exported namespaces have no figures: only 1000 have'])
   })
 
-  it('exports a namespace again after the clock was put back', async () => {
+  it('exports a namespace again after the clock was set back', async () => {
     const { env, exporter, taken } = setUp({ discoverySummaryExportScope: null })
     exporter.round()
     await env.advance(1_000)

@@ -56,7 +56,7 @@ function published(payload: unknown): Message {
 }
 
 describe('summaries of other clusters', () => {
-  it('are kept by service, cluster and scope, with what the message says of all of them', () => {
+  it('are stored by service, cluster and scope, together with the fields that their message shares', () => {
     const { receive, store } = setUp()
     const { source_cluster: _, ...anonymous } = summarySample('svc.a')
     receive([anonymous, summarySample('svc.a', { source_cluster: 'fern', scope: 'region' })])
@@ -81,7 +81,7 @@ describe('summaries of other clusters', () => {
     })
   })
 
-  it('that have no scope answer questions for any', () => {
+  it('that have no scope match queries for any scope', () => {
     const { receive, store } = setUp()
     receive([summarySample('svc.a')], { scope: undefined as never })
     expect([store.list('global'), store.list('region')].map((found) => found.length)).toEqual([
@@ -89,7 +89,7 @@ describe('summaries of other clusters', () => {
     ])
   })
 
-  it('give way to newer ones only', () => {
+  it('are replaced only by newer ones', () => {
     const { receive, store } = setUp()
     receive([summarySample('svc.a', { endpoint_count: 1 })])
     receive([summarySample('svc.a', { endpoint_count: 2 })])
@@ -99,7 +99,7 @@ describe('summaries of other clusters', () => {
     expect(store.list('global')[0]?.endpoint_count).toBe(4)
   })
 
-  it('end with their lifetime; what was taken back keeps older copies out until it is dropped', async () => {
+  it('expire with their TTL, and a withdrawn summary blocks older copies until it is dropped', async () => {
     const { advance, names, receive, store } = setUp()
     receive([summarySample('svc.a'), summarySample('svc.b')])
     await advance(1_000)
@@ -117,7 +117,7 @@ describe('summaries of other clusters', () => {
   it.each([
     ['an hour behind', -3600],
     ['an hour ahead', 3600],
-  ])('of a cluster whose clock is %s live as long as any', async (_, skew) => {
+  ])("keep their normal TTL if their cluster's clock is %s", async (_, skew) => {
     const { advance, names, receive, store } = setUp()
     const at = 100 + skew
     receive(
@@ -138,7 +138,7 @@ describe('summaries of other clusters', () => {
     expect(names()).toEqual(['svc.a'])
   })
 
-  it('of a node whose clock is ahead make way for those of others once it announces nothing more', async () => {
+  it('from a node whose clock is ahead are replaced by those of other nodes once it stops announcing', async () => {
     const { advance, receive, store } = setUp()
     receive([summarySample('svc.a', { generated_at: 3700, endpoint_count: 1 })], {
       published_at: 3700,
@@ -151,7 +151,7 @@ describe('summaries of other clusters', () => {
     expect(store.list('global')[0]?.endpoint_count).toBe(2)
   })
 
-  it('are taken from the namespaces and scopes that are followed', () => {
+  it('are accepted only for the namespaces and scopes that the node follows', () => {
     const { names, receive, store } = setUp({ namespaces: ['svc'], scopes: ['global'] })
     receive([summarySample('svc2.a')])
     receive([summarySample('svc.b')], { scope: 'region' })
@@ -161,7 +161,7 @@ describe('summaries of other clusters', () => {
     expect(names()).toEqual(['svc.eu.a'])
   })
 
-  it('that can not be read are counted, one bad one does not void the others', () => {
+  it('that are unreadable are counted, and do not invalidate the others', () => {
     const { names, store } = setUp()
     for (const payload of [null, 7, []]) store.receive(published(payload))
     expect(store.snapshot().stats.messages_invalid).toBe(3)
@@ -181,7 +181,7 @@ describe('summaries of other clusters', () => {
     expect(names()).toEqual(['svc.a'])
   })
 
-  it('find no room beyond a bound, and that is reported', () => {
+  it('are refused beyond a limit, and the refusal is reported', () => {
     const { full, names, receive } = setUp({ entriesMax: 2 })
     receive(['svc.a', 'svc.b', 'svc.c'].map((name) => summarySample(name)))
     expect(names()).toEqual(['svc.a', 'svc.b'])

@@ -10,7 +10,7 @@ const hub = (hub_id: string, tier: 'local' | 'regional' | 'global', region: stri
 const message = { sender_id: 'anna', recipient_id: 'kasse', processing_fee: 10 }
 
 describe('a bridge between queues', () => {
-  it('sends within a region, and to another one only where both have a coordinator', async () => {
+  it('sends within a region, and to another region only if both have a coordinator', async () => {
     const bridge = createQueueBridge(createVirtualEnv({ seed: 1 }))
     await bridge.integrate(hub('quay', 'local', 'eu'))
     await bridge.integrate(hub('port', 'regional', 'eu'))
@@ -29,7 +29,7 @@ describe('a bridge between queues', () => {
     })
   })
 
-  it('hands messages to whoever carries them, with the way they take', async () => {
+  it('hands messages to its carrier, together with their route', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const ways: (readonly string[])[] = []
     const bridge = createQueueBridge(env, {
@@ -55,7 +55,7 @@ describe('a bridge between queues', () => {
     })
   })
 
-  it('keeps no message that could not be carried: its sender knows, and sends it again', async () => {
+  it('does not keep a message that could not be carried, but tells the sender so that it can retry', async () => {
     const bridge = createQueueBridge(createVirtualEnv({ seed: 1 }), {
       deliver: () => Promise.reject(new Error('no ship')),
     })
@@ -64,7 +64,7 @@ describe('a bridge between queues', () => {
     expect(bridge.status().hub_metrics.quay).toMatchObject({ messages_failed: 1, queue_depth: 0 })
   })
 
-  it('puts in force everywhere what was decided for all', async () => {
+  it('applies a globally approved policy to every queue', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const bridge = createQueueBridge(env)
     const queue = await bridge.integrate(hub('quay', 'local', 'eu'))

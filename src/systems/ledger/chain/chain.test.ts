@@ -33,7 +33,7 @@ function chainOf(count: number, isSealed = false): Chain {
 describe('a block', () => {
   const first = createGenesis(world, { miner: 'm', timestamp: 1700000000.5 })
 
-  it('has the recorded hashes, and comes after the one before it in every way', () => {
+  it('matches the recorded hashes, and is ordered after its predecessor in every respect', () => {
     expect(first.block_hash).toBe(
       '467061ee078952cf438ca6a2ba1252087fe3e8e596d8df644df40046d701cebe',
     )
@@ -67,7 +67,7 @@ describe('a block', () => {
     ).toThrow('Merkle root must be empty when there are no transactions')
   })
 
-  it('proves that a transaction is in it, without the others', () => {
+  it('can prove that it contains a transaction without revealing the others', () => {
     const { latest } = chainOf(1)
     expect(transactionProof(latest, 1)).toMatchObject({
       root_hash: latest.merkle_root,
@@ -89,7 +89,7 @@ describe('a block', () => {
 })
 
 describe('a chain', () => {
-  it('refuses what is not signed where it has to be, and a changed transaction everywhere', () => {
+  it('refuses unsigned content if signatures are required, and always refuses a modified transaction', () => {
     const strict = createChain(world, { crypto: { require_signatures: true } })
     expect(() => extended(world, strict, 'm', [transfer('a')])).toThrow(
       'at height 1: transaction a: it is not signed, and has to be',
@@ -104,7 +104,7 @@ describe('a chain', () => {
     )
   })
 
-  it('gives way to one of the same origin with more work, and to no other', () => {
+  it('is surpassed only by a chain with the same origin and more work', () => {
     const origin = createChain(world)
     const grown = (difficulty: number, count: number, from = origin) =>
       Array.from({ length: count }).reduce<Chain>(
@@ -119,7 +119,7 @@ describe('a chain', () => {
     expect(grown(1, 200).isSurpassedBy(grown(1_000_000, 1))).toBe(false)
   })
 
-  it('refuses a transaction that it has already, in another block or in the same', () => {
+  it('refuses a duplicate transaction, in another block or in the same one', () => {
     const chain = chainOf(3)
     expect(() => extended(world, chain, 'm', [transfer('more-2')])).toThrow(
       'transaction more-2 is in block 2 already',
@@ -129,7 +129,7 @@ describe('a chain', () => {
     )
   })
 
-  it('names the height and what differs of a block that does not follow', () => {
+  it('reports the height and the mismatch of a block that does not follow', () => {
     const chain = chainOf(2)
     const foreign = extended(
       world,
@@ -153,7 +153,7 @@ describe('a chain', () => {
     expect(() => extended(world, work, 'elm', [])).toThrow('does not begin with 0000')
   })
 
-  it('stays as it is when it is continued, twice and from any of its blocks', () => {
+  it('is not modified when it is extended twice or forked from any of its blocks', () => {
     const chain = chainOf(3)
     const one = extended(world, chain, 'm', [transfer('one')])
     const other = extended(world, chain, 'm', [transfer('other')])
@@ -177,7 +177,7 @@ describe('a chain', () => {
     expect(() => chain.fork('00')).toThrow('Block 00 not found')
   })
 
-  it('has its own blocks only, however many others leave it and one another', () => {
+  it('contains only its own blocks, however many forks branch from it and from each other', () => {
     fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.nat(), fc.nat(), fc.boolean()), { minLength: 30, maxLength: 60 }),
@@ -212,7 +212,7 @@ describe('a chain', () => {
     )
   })
 
-  it('suggests a difficulty by how fast blocks came', () => {
+  it('suggests a difficulty based on how fast blocks arrived', () => {
     const at = createLedgerWorld(1000)
     const paced = (seconds: number, difficulty: number, count = 6) => {
       let chain = createChain(at, { consensus: { difficulty_adjustment_interval: 5 } })
@@ -232,7 +232,7 @@ describe('a chain', () => {
     ]).toEqual([8, 4, 2, 1, 100, 7])
   })
 
-  it('is read as it was printed', () => {
+  it('survives a round trip through its encoding', () => {
     for (const chain of [chainOf(4), chainOf(4, true)]) {
       const text = chainJson(chain)
       expect(chainJson(decodeChain(text, world.now))).toBe(text)
@@ -242,7 +242,7 @@ describe('a chain', () => {
     expect(() => decodeChain('{', 0)).toThrow('a chain is a JSON object: ')
   })
 
-  it('without some of its blocks, or with them in another order or twice, is refused', () => {
+  it('is refused if blocks are missing, reordered or duplicated', () => {
     const document = JSON.parse(chainJson(chainOf(6, true))) as { blocks: object[] }
     const shapes = fc.constantFrom<(blocks: object[], i: number, j: number) => object[]>(
       (blocks, i) => blocks.toSpliced(Math.min(i, 4), 1),

@@ -10,7 +10,7 @@ const env = createLedgerWorld()
 const transfer = () => createTransaction(env, { sender: 'a', receiver: 'b' })
 
 describe('a ledger', () => {
-  it('shows a block when it is stored, and stores together what comes meanwhile', async () => {
+  it('exposes a block once it is stored, and stores blocks that arrive in the meantime together', async () => {
     const groups: number[] = []
     const rows = {
       ...chainLogs(openMemoryStorage(), 'x'),
@@ -24,7 +24,7 @@ describe('a ledger', () => {
     expect([ledger.chain.height, groups]).toEqual([3, [1, 2]])
   })
 
-  it('is as before when a block can not be stored, and goes on from there', async () => {
+  it('is unchanged when a block cannot be stored, and continues from there', async () => {
     const storage = chainLogs(openMemoryStorage(), 'x')
     let isFull = false
     const append: typeof storage.append = (...given) =>
@@ -38,7 +38,7 @@ describe('a ledger', () => {
     expect((await ledger.append('oak', [transfer()])).height).toBe(1)
   })
 
-  it('has its chain again, wherever that is kept', async () => {
+  it('restores its chain from any kind of storage', async () => {
     const data = createMemoryData()
     const begun = createChain(env, { id: 'x' })
     const first = await openLedger({ env, rows: chainLogs(openMemoryStorage(data), 'x') }, begun)
@@ -50,7 +50,7 @@ describe('a ledger', () => {
     expect(again.chain.summary()).toEqual(first.chain.summary())
   })
 
-  it('takes up a chain that goes on from its own, and refuses a foreign one', async () => {
+  it('adopts a chain that extends its own, and refuses a foreign one', async () => {
     const ledger = createLedger({ env }, createChain(env))
     await ledger.replace(extended(env, ledger.chain, 'oak', [transfer()]))
     expect(ledger.chain.height).toBe(1)
@@ -60,7 +60,7 @@ describe('a ledger', () => {
     )
   })
 
-  it('keeps its name and its rules when it takes up a fork, has that after a restart, and goes on from there at once', async () => {
+  it('keeps its name and rules when it adopts a fork, continues from it immediately, and restores it after a restart', async () => {
     const rows = chainLogs(openMemoryStorage(), 'x')
     const begun = createChain(env, { id: 'x', rules: { authorities: ['oak', 'elm'] } })
     const ledger = await openLedger({ env, rows }, begun)

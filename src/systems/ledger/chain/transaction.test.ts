@@ -31,7 +31,7 @@ const signed = signTransaction(createTransaction(world, parts), createSigner(KEY
 const anybody = { require_signatures: false }
 
 describe('a transaction', () => {
-  it('is hashed and signed as every implementation does', () => {
+  it('is hashed and signed in the same way as in every other implementation', () => {
     expect(signingText(signed)).toBe(
       'fee=3:nonce=7:operation_type=transfer:payload=0102:receiver=node-b:sender=node-a:timestamp=1700000000.25:transaction_id=tx-1',
     )
@@ -43,7 +43,7 @@ describe('a transaction', () => {
     })
   })
 
-  it('has a time with a fraction, unless it was written as an integer', () => {
+  it('encodes its timestamp as a float, unless it was written as an integer', () => {
     const whole = createTransaction(world, { ...parts, timestamp: 1700000000 })
     expect(signingText(whole)).toContain(':timestamp=1700000000.0:')
     expect(transactionJson(whole)).toContain('"timestamp": 1700000000.0,')
@@ -58,7 +58,7 @@ describe('a transaction', () => {
       expect(decodeTransaction(JSON.parse(transactionJson(one)))).toEqual(one)
   })
 
-  it('may be a little ahead of the clock', () => {
+  it('may have a timestamp slightly ahead of the clock', () => {
     const at = (ahead: number) =>
       createTransaction(world, { ...parts, timestamp: world.now + ahead })
     expect(transactionProblem(at(299), world.now, anybody)).toBeUndefined()
@@ -67,7 +67,7 @@ describe('a transaction', () => {
     )
   })
 
-  it('is believed with the key of its sender only', () => {
+  it("is accepted only with its sender's key", () => {
     const { public_key: key } = signed
     expect(
       transactionProblem(signed, world.now, { require_signatures: true, keys: { 'node-a': key } }),
@@ -117,7 +117,7 @@ describe('a transaction', () => {
     })
     .map((given) => createTransaction(world, given))
 
-  it('is the same after it was printed and read, as text and as a value, and so is its hash', () => {
+  it('survives a round trip as text and as a value, and so does its hash', () => {
     fc.assert(
       fc.property(transaction, (one) => {
         const text = transactionJson(one)
@@ -129,7 +129,7 @@ describe('a transaction', () => {
     )
   })
 
-  it('changed anywhere is not believed any more', () => {
+  it('fails verification if any part of it is modified', () => {
     const changes = fc.constantFrom<(one: Transaction) => object>(
       () => ({ fee: 4 }),
       () => ({ transaction_id: 'tx-2' }),
@@ -155,7 +155,7 @@ describe('a pool of transactions', () => {
   const of = (id: string, fee = 1) =>
     createTransaction(world, { transaction_id: id, sender: 'a', receiver: 'b', fee })
 
-  it('gives up the oldest when it is full, and holds each once', () => {
+  it('evicts the oldest transaction when it is full, and holds each only once', () => {
     const pool = ['1', '2', '2', '3'].reduce(
       (held, id) => held.add(of(id)),
       new TransactionPool([], 2),
@@ -165,7 +165,7 @@ describe('a pool of transactions', () => {
     expect(() => new TransactionPool([], 0)).toThrow('Max size must be positive')
   })
 
-  it('offers the highest fees first, and equal ones in their order', () => {
+  it('offers the highest fees first, and equal fees in insertion order', () => {
     const pool = new TransactionPool([of('a'), of('b', 5), of('c', 5)])
     expect(pool.byFee(2).map(({ transaction_id: id }) => id)).toEqual(['b', 'c'])
     expect(pool.valid(world.now, { require_signatures: true })).toEqual([])

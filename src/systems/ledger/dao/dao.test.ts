@@ -43,7 +43,7 @@ function voted(
 }
 
 describe('an organisation', () => {
-  it('counts the power of those who voted, each once', () => {
+  it('counts the voting power of each voter once', () => {
     const world = createLedgerWorld()
     const dao = voted(world, daoOf(world, { anna: 100, bo: 150, cem: 50 }), {
       anna: 'for',
@@ -67,20 +67,23 @@ describe('an organisation', () => {
     [{ a: 'for' }, false, false],
     [{ a: 'for', b: 'against', c: 'against' }, true, false],
     [{ a: 'for', b: 'for', c: 'abstain' }, true, true],
-  ])('with the votes %j has a quorum: %s, and agrees: %s', (votes, hasQuorum, isPassed) => {
-    const world = createLedgerWorld()
-    const dao = daoOf(
-      world,
-      { a: 100, b: 200, c: 300, d: 400 },
-      { quorum_threshold: 0.6, approval_threshold: 0.75 },
-    )
-    expect(voted(world, dao, votes).result('p')).toMatchObject({
-      quorum_reached: hasQuorum,
-      proposal_passed: isPassed,
-    })
-  })
+  ])(
+    'with the votes %j has a quorum: %s, and passes the proposal: %s',
+    (votes, hasQuorum, isPassed) => {
+      const world = createLedgerWorld()
+      const dao = daoOf(
+        world,
+        { a: 100, b: 200, c: 300, d: 400 },
+        { quorum_threshold: 0.6, approval_threshold: 0.75 },
+      )
+      expect(voted(world, dao, votes).result('p')).toMatchObject({
+        quorum_reached: hasQuorum,
+        proposal_passed: isPassed,
+      })
+    },
+  )
 
-  it('asks more of an emergency', () => {
+  it('has stricter requirements for an emergency proposal', () => {
     for (const [type, isPassed] of [
       ['emergency_action', false],
       ['text_proposal', true],
@@ -96,7 +99,7 @@ describe('an organisation', () => {
     }
   })
 
-  it('takes a deposit, three proposals a day, and each decision once', () => {
+  it('requires a deposit, allows three proposals a day, and executes each decision once', () => {
     const world = createLedgerWorld()
     const propose = (dao: Dao, id: string) =>
       dao.propose('a', { proposal_id: id, title: id, description: id })
@@ -115,7 +118,7 @@ describe('an organisation', () => {
     expect(() => done.finalize('1')).toThrow('Proposal 1 has ended already: it is executed')
   })
 
-  it('gives deposits back, and keeps the power that a quorum is a share of, where its rules say so', () => {
+  it('returns deposits and freezes the total power used for the quorum, if its rules say so', () => {
     const world = createLedgerWorld()
     const rules = { returns_deposits: true, keeps_total_power: true, quorum_threshold: 0.5 }
     const opened = daoOf(world, { a: 1, b: 1 }, rules).propose('a', {
@@ -138,7 +141,7 @@ describe('an organisation', () => {
     ]).toEqual([1000, 900, 100])
   })
 
-  it('records a failure, after which a decision can be tried again', () => {
+  it('records a failed execution, after which the decision can be retried', () => {
     const world = createLedgerWorld()
     const passed = voted(world, daoOf(world, { a: 1 }, { execution_delay_seconds: 0 }), {
       a: 'for',

@@ -13,7 +13,7 @@ const CASES: Readonly<
 }
 
 describe('the doctor on ledgers', () => {
-  it.each(Object.entries(CASES))('judges %s', (_name, { finds, ledger }) => {
+  it.each(Object.entries(CASES))('examines %s', (_name, { finds, ledger }) => {
     const facts = { ledger }
     expect(ledgerDoctor.facts(facts)).toBeUndefined()
     const nodes = [{ node_id: 'a', ...facts }, { node_id: 'b' }]

@@ -52,20 +52,23 @@ describe('a ledger-backed queue', () => {
     [102_400, 'emergency', 'exactly_once', 2000],
     [4096, 'bulk', 'at_most_once', 5],
     [102_400, 'bulk', 'at_most_once', 10],
-  ])('charges for %d bytes, %s and %s: %d', (bytes, priority, delivery_guarantee, fee) => {
-    const env = createVirtualEnv({ seed: 1 })
-    const one = queueMessage(env, {
-      sender_id: 'a',
-      recipient_id: 'b',
-      priority,
-      delivery_guarantee,
-      payload: new Uint8Array(bytes),
-    })
-    expect(feeOf(one, [{ parameters: POLICY_DEFAULTS } as QueuePolicy])).toBe(fee)
-    expect(feeOf(one, [])).toBe(1)
-  })
+  ])(
+    'charges a message of %d bytes with priority %s and guarantee %s a fee of %d',
+    (bytes, priority, delivery_guarantee, fee) => {
+      const env = createVirtualEnv({ seed: 1 })
+      const one = queueMessage(env, {
+        sender_id: 'a',
+        recipient_id: 'b',
+        priority,
+        delivery_guarantee,
+        payload: new Uint8Array(bytes),
+      })
+      expect(feeOf(one, [{ parameters: POLICY_DEFAULTS } as QueuePolicy])).toBe(fee)
+      expect(feeOf(one, [])).toBe(1)
+    },
+  )
 
-  it('refuses an offer below the fee, and has that on record', async () => {
+  it('refuses an offer below the fee, and records the refusal', async () => {
     const { queue } = await queueWith('proposeFees', { base_fee_per_mb: 7 })
     await expect(queue.submit(message('bo', { processing_fee: 6 }))).rejects.toThrow(
       'Insufficient fee: 6 < 7',
@@ -78,7 +81,7 @@ describe('a ledger-backed queue', () => {
     expect(payload).toContain('"error": "Insufficient fee: 6 < 7"')
   })
 
-  it('lets nobody have too many deliveries in a row, nor send too much', async () => {
+  it("limits each sender's consecutive deliveries and enforces its quota", async () => {
     const { queue } = await queueWith('proposePriorities', {
       max_consecutive_same_sender: 2,
       max_messages_per_sender: 10,
@@ -99,7 +102,7 @@ describe('a ledger-backed queue', () => {
     ['two hours back', -7_200],
     ['a year ahead', 31_536_000],
     ['a year back', -31_536_000],
-  ])('keeps quotas, lifetimes and order if the clock is set %s', async (_how, seconds) => {
+  ])('preserves quotas, TTLs and order if the clock is set %s', async (_how, seconds) => {
     const { env, queue } = await queueWith('proposePriorities', { max_messages_per_sender: 2 })
     await queue.registerRoute({ source_hub: 'x', destination_hub: 'y', reliability_score: 1 }, 'x')
     await env.advance(3_700_000)
@@ -117,7 +120,7 @@ describe('a ledger-backed queue', () => {
     expect(delivered.map((one) => one?.message_id)).toEqual(['old', 'new', 'next hour'])
   })
 
-  it('makes a block for a route and a message that is sent, and two for one that is delivered', async () => {
+  it('adds one block for a route or a sent message, and two for a delivered message', async () => {
     const { queue } = await queueWith(undefined)
     const grown = async (step: () => Promise<unknown>) => {
       const before = queue.ledger.chain.height
@@ -136,7 +139,7 @@ describe('a ledger-backed queue', () => {
     ])
   })
 
-  it('neither loses nor doubles a message while its ledger can not be written', async () => {
+  it('neither loses nor duplicates a message while its ledger cannot be written', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const { ledger } = createLedgerQueue(env)
     let isFull = false
@@ -174,7 +177,7 @@ describe('a ledger-backed queue', () => {
     ).toBeCloseTo(0.939, 3)
   })
 
-  it('takes up what was decided on routes and depth', async () => {
+  it('applies approved policies on routes and queue depth', async () => {
     const { queue } = await queueWith('proposeCapacity', { max_queue_depth: 1 })
     await queue.submit(message('a'))
     await expect(queue.submit(message('a'))).rejects.toThrow(
@@ -193,7 +196,7 @@ describe('a ledger-backed queue', () => {
     expect((await routed.next())?.route_id).toBe('slow')
   })
 
-  it('keeps messages that are ordered in their order, whatever their priority', async () => {
+  it('keeps ordered messages in order, whatever their priority', async () => {
     const { queue } = await queueWith(undefined)
     const ordered = { delivery_guarantee: 'ordered' }
     await queue.submit(message('a', { message_id: '1', priority: 'low', ...ordered }))
@@ -202,7 +205,7 @@ describe('a ledger-backed queue', () => {
     expect(queue.messages.map(({ message_id: id }) => id)).toEqual(['3', '1', '2'])
   })
 
-  it('forgets policies that are over', () => {
+  it('drops expired policies', () => {
     const env = createVirtualEnv({ seed: 1 })
     const policies = createPolicies(env)
     const rule = {
