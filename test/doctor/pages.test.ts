@@ -23,6 +23,8 @@ const commands = [
       'reference/cli.md',
       'build/queues.md',
       'deploy/discovery.md',
+      'deploy/storage.md',
+      'reference/discovery.md',
     ].flatMap((name) => [...page(name).matchAll(/^(?:\$ )?(mpreg .+)$/gm)].map(([, line]) => line)),
   ),
 ] as string[]
