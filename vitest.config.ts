@@ -21,6 +21,7 @@ const alone = ['interop/fuzz', 'node/{growth,process-probe}', 'storage/full-disk
 const simulated = [
   'cache/{deciding,events,histories,lifetimes,shared-cache,writes-after-clock-set}',
   'client/presence',
+  'diagnosis/degradations',
   'diagnosis/diagnosis',
   'fabric/{discovery,doctor,explanations,fabric,federation,forwarding,hubs,losses}',
   'fabric/{namespace-policy,own-changes,topologies}',

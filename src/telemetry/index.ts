@@ -7,6 +7,12 @@
  */
 
 export * from './alerts/index.ts'
+export type { Degradation } from './detectors/degradation.ts'
+export { suspicionsAbout } from './detectors/degradation-suspicions.ts'
+export { LimitDetector } from './detectors/limits.ts'
+export type { SavedWatch } from './detectors/series-watch.ts'
+export { suspicionOfShortage } from './detectors/shortage-suspicion.ts'
+export { seriesKey, WorkJudge } from './detectors/work-judge.ts'
 export {
   createDiagnostics,
   type Diagnostics,
@@ -63,12 +69,14 @@ export {
   type UnreachableNode,
 } from './doctor/facts/node-facts.ts'
 export {
+  DETECTOR_CODES,
   FINDING_CODES,
   type Finding,
   isFigure,
   SEVERITIES,
   type Severity,
   type Suspicion,
+  vagueness,
 } from './doctor/finding.ts'
 export { isOnLoopback } from './doctor/loopback.ts'
 export { doctorOf, type Rule, rule } from './doctor/rule.ts'

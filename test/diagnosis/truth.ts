@@ -32,7 +32,11 @@ const SOON = 15
 const LATER = 75
 
 /** The consequences of failing calls, whatever the cause. */
-const FAILED_CALLS = { alert_active: 'anything', function_timed_out: 'anything' } as const
+const FAILED_CALLS = {
+  alert_active: 'anything',
+  function_timed_out: 'anything',
+  work_lost: 'anything',
+} as const
 
 /** The consequences for a member of the coordination group whose storage fails. */
 const FAILED_MEMBER = {
@@ -48,6 +52,10 @@ const FAILED_QUEUE = {
   queue_filling: 'queues',
   queue_full: 'queues',
   queue_dead_letters: 'queues',
+  work_failing: 'queues',
+  work_slower: 'queues',
+  work_waiting: 'queues',
+  work_stopped: 'queues',
 } as const
 
 /**
@@ -71,6 +79,8 @@ const LOST_NODE = {
   cluster_unreachable: 'clusters',
   cluster_lost: 'clusters',
   cluster_slow: 'clusters',
+  // The programs that were connected to the node stop too.
+  work_stopped: 'anything',
 } as const
 
 export const TRUTH = {
@@ -87,7 +97,7 @@ export const TRUTH = {
   out_of_memory: {
     withinSeconds: SOON,
     causes: { memory_short: 'nodes', peer_vanished: 'nodes' },
-    consequences: { ...LOST_NODE, event_loop_stalled: 'nodes' },
+    consequences: { ...LOST_NODE, event_loop_stalled: 'nodes', limit_near: 'nodes' },
   },
   cluster_cut_off: {
     withinSeconds: SOON,
@@ -119,7 +129,7 @@ export const TRUTH = {
   function_throws: {
     withinSeconds: SOON,
     causes: { function_failing: 'functions', alert_active: 'functions' },
-    consequences: { alert_active: 'anything' },
+    consequences: { alert_active: 'anything', work_failing: 'functions' },
   },
   function_blocks: {
     // The deadline is longer, because the function must first be called and then finish blocking.
@@ -130,7 +140,13 @@ export const TRUTH = {
   function_hangs: {
     withinSeconds: SOON,
     causes: { function_timed_out: 'functions', alert_active: 'functions' },
-    consequences: { alert_active: 'anything' },
+    consequences: {
+      alert_active: 'anything',
+      work_failing: 'functions',
+      work_lost: 'functions',
+      work_slower: 'functions',
+      work_stopped: 'functions',
+    },
   },
   consumer_throws: {
     withinSeconds: LATER,
@@ -165,7 +181,7 @@ export const TRUTH = {
   disk_full: {
     withinSeconds: SOON,
     causes: { storage_full: 'nodes' },
-    consequences: { ...FAILED_CALLS, ...FAILED_QUEUE, ...FAILED_MEMBER },
+    consequences: { limit_near: 'nodes', ...FAILED_CALLS, ...FAILED_QUEUE, ...FAILED_MEMBER },
   },
   clock_off: {
     withinSeconds: SOON,
@@ -175,7 +191,7 @@ export const TRUTH = {
   version_missing: {
     withinSeconds: SOON,
     causes: { version_unsatisfied: 'functions' },
-    consequences: { alert_active: 'anything' },
+    consequences: { alert_active: 'anything', work_lost: 'functions' },
   },
   token_wrong: {
     withinSeconds: 25,

@@ -572,6 +572,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     }
     // Handlers may call, publish and send until they end.
     if (handlers) await handlers
+    const handedOver = this.#monitoring?.degradations.leave()
+    if (handedOver) await handedOver
     this.#client.drain()
     this.#state = 'stopping'
     this.#monitoring?.telemetry.stopping()

@@ -12,6 +12,7 @@ import {
 import type { Silence } from '../../wire/index.ts'
 import type { Audit } from '../audit/audit.ts'
 import { auditSystem } from '../audit/system.ts'
+import { NodeDegradations } from '../degradations/node-degradations.ts'
 import { NodeManagement } from '../management/management.ts'
 import type { SelfAnswers } from '../management/own-answers.ts'
 import { NodeProblems } from '../problems/node-problems.ts'
@@ -51,6 +52,7 @@ export interface NodeMonitoringDeps {
 export class NodeMonitoring {
   readonly telemetry: NodeTelemetry
   readonly problems: NodeProblems
+  readonly degradations: NodeDegradations
   readonly #running: RunningFabric
   readonly #management: NodeManagement
   readonly #work: NodeWork
@@ -70,6 +72,7 @@ export class NodeMonitoring {
     this.telemetry = new NodeTelemetry({ running, meters, probe, print: standardOutput })
     const { telemetry } = this
     this.#work = new NodeWork(running, node, probe)
+    this.degradations = new NodeDegradations(running)
     this.#silences = systems.of(silencesSystem).api as Silences
     this.problems = new NodeProblems(
       {
@@ -77,7 +80,7 @@ export class NodeMonitoring {
         fabric,
         callNode: remote.callNode,
         alerts: telemetry.alerts,
-        examine,
+        examine: () => [...examine(), ...this.degradations.suspicions()],
         statuses: () => this.#management.views.nodes().map(({ status }) => status),
         silences: {
           of: (problem) => this.#silenceOf(problem),
@@ -113,7 +116,7 @@ export class NodeMonitoring {
 
   /** The handlers for the queries that other nodes can send to this node. */
   get answers(): SelfAnswers {
-    return { ...this.#management.answers, ...this.#work.answers }
+    return { ...this.#management.answers, ...this.#work.answers, ...this.degradations.answers }
   }
 
   /** The monitoring URL, or null while the server is not listening. */
@@ -149,11 +152,13 @@ export class NodeMonitoring {
     ]
     await this.#management.start(opened)
     await this.#work.start(this.#isStored ? opened?.keys : undefined)
+    await this.degradations.start(this.problems, this.#isStored ? opened?.keys : undefined)
     await this.#server?.start()
   }
 
   async stop(): Promise<void> {
     await this.#server?.stop()
+    this.degradations.stop()
     this.#work.stop()
     this.#management.stop()
     await this.problems.stop()

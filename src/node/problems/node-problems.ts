@@ -179,6 +179,11 @@ export class NodeProblems {
     return problem
   }
 
+  /** Returns the suspicion with the acknowledgement of its problem, if there is one. */
+  marked(suspicion: Suspicion): Suspicion {
+    return this.#book.marked(suspicion)
+  }
+
   /** Calls the observer when a problem begins, changes or ends. */
   observe(observer: (problem: Problem, health: FabricHealth) => void): Cancel {
     return this.#book.observe((problem) => observer(problem, this.health()))

@@ -115,6 +115,7 @@ const check = record<ProblemsAnswer>({
         nodes: optional(listOf(text)),
         many: optional(text),
         minor: optional(flag),
+        unexplained: optional(text),
         since: optional(number),
         refutedBy: optional(listOf(text)),
         alerts: optional(listOf(text)),

@@ -3,6 +3,7 @@
  * below it.
  */
 
+import { slowNodes } from '../detectors/slow-nodes.ts'
 import { latestAcknowledgement } from '../problems/latest-acknowledgement.ts'
 import {
   type Finding,
@@ -52,7 +53,7 @@ export function findingOf({ consequences, fault }: Conclusion): Finding {
  */
 export function conclusions(suspicions: readonly Suspicion[]): Conclusion[] {
   const merged = new Map<string, Suspicion>()
-  for (const suspicion of suspicions) {
+  for (const suspicion of [...suspicions, ...slowNodes(suspicions)]) {
     const key = faultKey(suspicion)
     const known = merged.get(key)
     merged.set(key, known === undefined ? suspicion : joined(known, suspicion))
@@ -73,7 +74,9 @@ export function conclusions(suspicions: readonly Suspicion[]): Conclusion[] {
       const severity = sorted
         .filter((one) => !isFigure(one))
         .reduce((worst, one) => worse(worst, one.severity), suspicion.severity)
-      return { fault: { ...suspicion, severity }, consequences: sorted }
+      const { summary: symptom, unexplained } = suspicion
+      const summary = unexplained === undefined ? symptom : `${symptom} ${unexplained}`
+      return { fault: { ...suspicion, severity, summary }, consequences: sorted }
     })
     .filter(({ consequences: explained, fault }) => fault.minor !== true || explained.length > 0)
     .sort((a, b) => inOrder(a.fault, b.fault))

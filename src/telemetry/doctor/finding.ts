@@ -94,6 +94,22 @@ export const FINDING_CODES = [
 ] as const
 export type FindingCode = (typeof FINDING_CODES)[number]
 
+/** The symptoms that the detectors report. They need no rule for the fault behind them. */
+const DEGRADATION_CODES = [
+  'work_failing',
+  'work_slower',
+  'work_waiting',
+  'work_larger',
+  'work_stopped',
+  'work_surged',
+  'work_lost',
+  'topic_unheard',
+  'cache_missing',
+  'node_slower',
+] as const
+export type DegradationCode = (typeof DEGRADATION_CODES)[number]
+export const DETECTOR_CODES = [...DEGRADATION_CODES, 'limit_near'] as const
+
 /** A finding in the making, and how it relates to others. */
 export interface Suspicion extends Finding {
   /** Nodes that are unhealthy because of it; default: `node`, where it is about that node. */
@@ -105,6 +121,8 @@ export interface Suspicion extends Finding {
   readonly many?: string
   /** Too little to be a problem by itself: it is listed only where it explains one. */
   readonly minor?: boolean
+  /** A sentence that is added to the summary if no other fault explains this one. */
+  readonly unexplained?: string
   /** Nodes that show by any later sign of life that it is wrong, or over. */
   readonly refutedBy?: readonly string[]
   /** Alerts about the same fault, by their ids at the node that says so. */
@@ -154,7 +172,7 @@ export function faultKey({
 export function inOrder(a: Finding, b: Finding): number {
   return (
     SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity) ||
-    Number(isFigure(a)) - Number(isFigure(b)) ||
+    vagueness(a) - vagueness(b) ||
     compare(a.since ?? Number.POSITIVE_INFINITY, b.since ?? Number.POSITIVE_INFINITY) ||
     compare(a.code, b.code) ||
     compare(a.node, b.node) ||
@@ -165,6 +183,16 @@ export function inOrder(a: Finding, b: Finding): number {
 /** An alert on a rate or a load: it says how much goes wrong, and never why. */
 export function isFigure({ code }: Pick<Finding, 'code'>): boolean {
   return code === 'alert_active'
+}
+
+/** Whether a detector measured this symptom, as opposed to a rule that recognised a cause. */
+export function isDegradation({ code }: Pick<Finding, 'code'>): boolean {
+  return DEGRADATION_CODES.some((known) => known === code)
+}
+
+/** Among problems of one severity, known causes come first, then symptoms, and then figures. */
+export function vagueness(finding: Pick<Finding, 'code'>): number {
+  return isFigure(finding) ? 2 : Number(isDegradation(finding))
 }
 
 function compare<T extends number | string>(a: T, b: T): number {

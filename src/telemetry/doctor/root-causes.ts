@@ -10,7 +10,8 @@
  * A figure may consist of many small parts (`parts`). What is at the bottom of half of it explains
  * it.
  */
-import { isFigure, type Period, type Suspicion } from './finding.ts'
+import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
+import { isDegradation, isFigure, type Period, type Suspicion } from './finding.ts'
 
 /** What comes of a fault is noticed up to this much later, s: by a timer, or by another node. */
 const NOTICED_LATER_SECONDS = 2
@@ -81,6 +82,13 @@ export function rootOf(key: string, causeOf: ReadonlyMap<string, string>): strin
 function hasActedOn({ acted, since }: Suspicion, effect: Suspicion): boolean {
   const { seenAt = [] } = effect
   if (acted !== undefined) {
+    // A degradation has lasted for several intervals, and the fault must have acted in most of
+    // them.
+    if (isDegradation(effect)) {
+      const isHit = (end: number): boolean =>
+        acted.some(({ from, until }) => from <= end && until >= end - WORK_INTERVAL_SECONDS)
+      return seenAt.filter(isHit).length > seenAt.length / 2
+    }
     const isThen = (at: number): boolean => acted.some((period) => isIn(period, at))
     // A figure is made of many calls, and nothing else would drive all of them.
     return isFigure(effect) ? seenAt.some(isThen) : seenAt.length > 0 && seenAt.every(isThen)

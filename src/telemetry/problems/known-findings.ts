@@ -7,7 +7,7 @@
  */
 import type { Problem } from '../../wire/index.ts'
 import { type Conclusion, conclusions, findingOf } from '../doctor/conclusions.ts'
-import { type Finding, isFigure, type Suspicion } from '../doctor/finding.ts'
+import { DETECTOR_CODES, type Finding, isFigure, type Suspicion } from '../doctor/finding.ts'
 import { type Crowd, crowded } from './crowds.ts'
 import { faultId } from './problem-id.ts'
 
@@ -50,7 +50,9 @@ export function comparedFindings(
     )
     const effects = found.filter(({ fault }) => isConsequence(problem, fault))
     for (const one of [...same, ...causes, ...effects]) others.delete(one)
-    if (onlyShown && same.length + causes.length === 0) continue
+    // Facts never show what the detectors find. That is listed only while it lasts.
+    const isMeasured = DETECTOR_CODES.some((code) => code === problem.code)
+    if (onlyShown && !isMeasured && same.length + causes.length === 0) continue
     known.push(knownFinding(problem, same[0]?.fault, causes))
   }
   const isNews = ({ fault }: Conclusion): boolean => !isFigure(fault) || !hasHeardOf(fault.node)

@@ -12,7 +12,8 @@
 import { type Cancel, copiedText, type Env } from '../../base/index.ts'
 import type { FabricHealth, Problem, Silence } from '../../wire/index.ts'
 import { type Conclusion, conclusions } from '../doctor/conclusions.ts'
-import { isFigure, SEVERITIES, type Suspicion } from '../doctor/finding.ts'
+import { isDegradation, SEVERITIES, type Suspicion, vagueness } from '../doctor/finding.ts'
+import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
 import { crowded } from './crowds.ts'
 import {
   type AcknowledgementTerms,
@@ -161,7 +162,7 @@ export class ProblemBook {
       .sort(
         (a, b) =>
           SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity) ||
-          Number(isFigure(a)) - Number(isFigure(b)) ||
+          vagueness(a) - vagueness(b) ||
           a.since - b.since ||
           (a.id < b.id ? -1 : 1),
       )
@@ -343,21 +344,24 @@ export class ProblemBook {
    * A node that was cut off brings along what failed there meanwhile.
    */
   #isAftermath(fault: Suspicion): boolean {
-    if (!isFigure(fault)) return false
+    if (vagueness(fault) === 0) return false
     const explainedAt = Math.max(
       this.#figures.get(faultId(fault)) ?? 0,
       this.#missed.get(fault.node) ?? 0,
     )
     const { seenAt = [] } = fault
     const lastAt = seenAt.length === 0 ? this.#clock.wall() : Math.max(...seenAt)
-    return lastAt <= explainedAt + AFTERMATH_SECONDS
+    // A degradation is dated by the end of the interval in which it was measured.
+    return (
+      lastAt <= explainedAt + AFTERMATH_SECONDS + (isDegradation(fault) ? WORK_INTERVAL_SECONDS : 0)
+    )
   }
 
   #concluded(suspicions: readonly Suspicion[]): ReturnType<typeof crowded> {
     const now = this.#clock.wall()
     const found = crowded(conclusions(suspicions))
     for (const { consequences } of found)
-      for (const one of consequences) if (isFigure(one)) this.#figures.set(faultId(one), now)
+      for (const one of consequences) if (vagueness(one) > 0) this.#figures.set(faultId(one), now)
     for (const { refutedBy = [] } of suspicions)
       for (const id of refutedBy) this.#missed.set(id, now)
     for (const known of [this.#figures, this.#missed])

@@ -1,5 +1,5 @@
 /** `/problems…` lists current and past problems, and lets operators acknowledge them. */
-import { isFigure } from '../../../telemetry/index.ts'
+import { vagueness } from '../../../telemetry/index.ts'
 import { managementAnswers, PROBLEM_SEVERITIES, type Problem } from '../../../wire/index.ts'
 import { RequestRefusal } from '../../errors.ts'
 import { pathParameter } from '../../route.ts'
@@ -131,5 +131,5 @@ function noteIn(body: unknown): string | undefined {
 
 /** Returns a sort key that matches the order of {@link ProblemViews.present}. */
 function worstFirst({ code, id, severity, since }: Problem): string {
-  return `${PROBLEM_SEVERITIES.indexOf(severity)} ${Number(isFigure({ code }))} ${since.toFixed(3).padStart(16, '0')} ${id}`
+  return `${PROBLEM_SEVERITIES.indexOf(severity)} ${vagueness({ code })} ${since.toFixed(3).padStart(16, '0')} ${id}`
 }

@@ -4,7 +4,7 @@
  */
 import { Type } from 'typebox'
 import { type ActionOrder, actionsOn } from '../../../systems/contract/index.ts'
-import { FINDING_CODES, nearestName } from '../../../telemetry/index.ts'
+import { DETECTOR_CODES, FINDING_CODES, nearestName } from '../../../telemetry/index.ts'
 import { type NodeRow, SILENCE_MINUTES_MAX, type Silence } from '../../../wire/index.ts'
 import { systemDoctors } from '../../definitions.ts'
 import type { Silences } from '../../silences/silences.ts'
@@ -120,7 +120,7 @@ function refuseUnknown(
   if (subject === 'node') return
   const known =
     subject === 'kind'
-      ? [...FINDING_CODES, ...systemDoctors.flatMap(({ codes }) => codes)]
+      ? [...FINDING_CODES, ...DETECTOR_CODES, ...systemDoctors.flatMap(({ codes }) => codes)]
       : [...new Set(nodes().map(({ cluster_id }) => cluster_id))]
   if (known.includes(id)) return
   const near = nearestName(id, known)

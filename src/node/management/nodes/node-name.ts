@@ -23,6 +23,7 @@ export function givenName(name: string): string {
 export function labelsOf(name: string, version: string): string[] {
   return [
     `${VERSION}${version}`,
+    JUDGE_LABEL,
     ...(DEFAULTS.has(name.trim()) ? [] : [`${NAME}${name.slice(0, NAME_MAX)}`]),
   ]
 }
@@ -42,6 +43,8 @@ export function reportIn(labels: readonly string[]): {
   }
 }
 
+/** Marks a node that accepts summaries of other nodes' work. Nodes before 0.4.0 do not. */
+export const JUDGE_LABEL = 'judge'
 export const DRAINED_LABEL = 'node-state=drained'
 const NAME = 'node-name='
 const VERSION = 'node-version='

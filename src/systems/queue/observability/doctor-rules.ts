@@ -97,7 +97,8 @@ function joined(one: QueueFacts, other: QueueFacts): QueueFacts {
 }
 
 function consumersOf({ cluster, isCause, queue }: Case): string[] {
-  return isCause ? [`consumers:${cluster}/${queue.name}`] : []
+  // A backlog is no fault of the consumers, but it explains waiting and refused messages.
+  return [`${isCause ? 'consumers' : 'backlog'}:${cluster}/${queue.name}`]
 }
 
 /** The error rate of a node counts its dead letters. */

@@ -198,7 +198,7 @@ describe('the doctor on queues', () => {
     const full = findingsOf({ ...hanging, waiting: 10 })
     expect(full.map(({ causes, code, effects }) => [code, causes, effects])).toEqual([
       ['queue_unacknowledged', ['consumers:oak/orders'], ['deliveries:a']],
-      ['queue_full', [], ['consumers:oak/orders']],
+      ['queue_full', ['backlog:oak/orders'], ['consumers:oak/orders']],
     ])
     const filling = findingsOf({ ...hanging, waiting: 5, full_in_seconds: 600 })
     expect(filling.map(({ code, effects }) => [code, effects])).toEqual([

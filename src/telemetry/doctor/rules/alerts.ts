@@ -87,6 +87,7 @@ function effectsOf({ alert, by, named }: LastingAlert): string[] {
     )
   return [
     `calls:${contributor.function}`,
+    `degraded:${contributor.function}`,
     ...named.flatMap((id) => [`peer:${id}`, linkBetween(node, id)]),
     ...(isOfStorage ? [`storage:${node}`] : []),
     ...(hasWaited ? [waitingAt(node)] : []),

@@ -66,7 +66,10 @@ export const failingFunctions = rule({
       : `Find out why '${because}' does not work: '${name}' calls it, and passes on its failure.`,
   command: ({ failing }) => commands.explainFunction(failing.name),
   causes: ({ failing }) => [`calls:${failing.name}`],
-  effects: ({ failing: { because } }) => (because === undefined ? [] : [`calls:${because}`]),
+  effects: ({ failing: { because, name } }) => [
+    ...(because === undefined ? [] : [`calls:${because}`]),
+    `nested-failing:call:${name}`,
+  ],
 })
 
 function failureLine(
@@ -153,7 +156,11 @@ export const hangingFunctions = rule({
   remedy: ({ name }) => remedyOf(name),
   command: ({ name }) => commands.explainFunction(name),
   causes: ({ name }) => [`calls:${name}`],
-  effects: ({ by }) => [`stalled:${by.node_id}`],
+  effects: ({ by, name }) => [
+    `stalled:${by.node_id}`,
+    `deadline:${name}`,
+    `nested-slow:call:${name}`,
+  ],
   seenAt: ({ expired }) => expired && timesOf(expired),
 })
 

@@ -60,7 +60,7 @@ export const slowReaders = rule({
   ],
   command: (one) =>
     !one.isNode && isAddress(one.reader) ? commands.programAt(portOf(one.reader)) : programsOf(one),
-  causes: ({ reader }) => [`links:${reader}`],
+  causes: ({ by, reader }) => [`links:${reader}`, `reader:${by.node_id}`],
 })
 
 export const droppedReaders = rule({

@@ -1,0 +1,42 @@
+/**
+ * Decides which node judges which subject. A cluster has a few judges, so that a busy node sends a
+ * bounded number of summaries. Both the judges and each subject's owner among them are chosen by
+ * rendezvous hashing (Thaler and Ravishankar 1998), so nodes agree without coordination, and few
+ * subjects move when a node comes or goes.
+ */
+import { hash64, mixed32 } from '../../base/index.ts'
+import type { WorkSubject } from '../../wire/index.ts'
+
+const JUDGES_MAX = 8
+
+export class Judges {
+  /** Equal on two nodes if they have chosen the same judges. */
+  readonly digest: number
+  readonly #judges: readonly { readonly id: string; readonly hash: number }[]
+
+  /** @param candidates The ids of the cluster's reachable nodes that are able to judge. */
+  constructor(candidates: readonly string[]) {
+    this.#judges = candidates
+      .map((id) => ({ id, hash: hash64(id)[0] }))
+      .sort((a, b) => b.hash - a.hash || (a.id < b.id ? -1 : 1))
+      .slice(0, JUDGES_MAX)
+    this.digest = this.#judges.reduce((digest, { hash }) => mixed32(digest ^ hash), 0)
+  }
+
+  get size(): number {
+    return this.#judges.length
+  }
+
+  has(nodeId: string): boolean {
+    return this.#judges.some(({ id }) => id === nodeId)
+  }
+
+  /** Returns the subject's owner, followed by the nodes that would succeed it. */
+  of({ kind, name }: WorkSubject): string[] {
+    const [own] = hash64(`${kind}:${name}`)
+    return this.#judges
+      .map(({ hash, id }) => ({ id, weight: mixed32(own ^ hash) }))
+      .sort((a, b) => b.weight - a.weight)
+      .map(({ id }) => id)
+  }
+}

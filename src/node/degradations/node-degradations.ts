@@ -1,0 +1,259 @@
+/**
+ * Runs the detectors in a node. A node judges its own resources and storage. Other work may be
+ * spread over many nodes, so each node sends its rows to the owner of their subject. The owner sees
+ * the subject as a whole and by node, and its findings join that node's other suspicions.
+ */
+import { type Cancel, withTimeLimit } from '../../base/index.ts'
+import type { StateStorage } from '../../storage/index.ts'
+import {
+  type Degradation,
+  LimitDetector,
+  type Suspicion,
+  suspicionOfShortage,
+  suspicionsAbout,
+  WORK_INTERVAL_SECONDS,
+  WorkJudge,
+} from '../../telemetry/index.ts'
+import { REPORT_FUNCTION, type WorkInterval } from '../../wire/index.ts'
+import { type Asking, createAsking } from '../management/node-queries.ts'
+import { JUDGE_LABEL, nodeName, reportIn } from '../management/nodes/node-name.ts'
+import type { RunningFabric } from '../wiring/running-fabric.ts'
+import { Handovers, isJudgedLocally, type Parcel } from './handovers.ts'
+import { Judges } from './judges.ts'
+import { changesAt, isHandover, isSummary, type Summary } from './messages.ts'
+import { storeBaselines, storedBaselines } from './stored-baselines.ts'
+import { SummaryInbox } from './summary-inbox.ts'
+import { SummarySender } from './summary-sender.ts'
+
+/** The messages that nodes of one cluster send each other. Both return whether they were taken. */
+type DegradationAnswers = {
+  workSummary(summary: unknown, askingCluster?: string): boolean
+  workBaselines(handover: unknown, askingCluster?: string): boolean
+}
+
+/** The list of problems, as far as the detectors need it. */
+export interface ProblemList {
+  refresh(): void
+  /** Returns the suspicion with its problem's acknowledgement, if there is one. */
+  marked(suspicion: Suspicion): Suspicion
+}
+
+/** How long an owner waits for the summaries of an interval. */
+const COLLECT_MS = 1_500
+/** How long a stopping node waits for its baselines to arrive. */
+const HANDOVER_MS = 500
+/** After the judges have changed, nodes may disagree about them for this many intervals. */
+const UNSETTLED_INTERVALS = 2
+/**
+ * Baselines are copied every minute, and every five minutes once the judges have lasted so long.
+ */
+const BACKUP_INTERVALS = 6
+const SETTLED_BACKUP_INTERVALS = 30
+/** An acknowledgement can be taken back for this long before its level is accepted. */
+const ACCEPT_AFTER_SECONDS = 30
+
+export class NodeDegradations {
+  readonly answers: DegradationAnswers
+  readonly #running: RunningFabric
+  readonly #asking: Asking<DegradationAnswers>
+  readonly #judge: WorkJudge
+  readonly #handovers: Handovers
+  readonly #limits = new LimitDetector()
+  readonly #sender = new SummarySender()
+  readonly #inbox = new SummaryInbox()
+  #judges: Judges | undefined
+  /** The number of intervals since the judges changed. */
+  #settledIntervals = 0
+  #backedUpAt = 0
+  #shortages: readonly Suspicion[] = []
+  #degradations: ReadonlyMap<Suspicion, Degradation> = new Map()
+  #problems: ProblemList | undefined
+  #keys: StateStorage['keys'] | undefined
+  #stops: readonly Cancel[] = []
+  #cancelJudging: Cancel | undefined
+
+  constructor(running: RunningFabric) {
+    const { fabric, host, nodeId, remote } = running
+    const { clusterId } = host.settings
+    const { clock } = host.env
+    this.#running = running
+    const { callNode } = remote
+    this.#asking = createAsking({ ...host.env, clusterId, catalog: fabric.catalog, callNode })
+    this.#judge = new WorkJudge(clock.wall())
+    this.#handovers = new Handovers(nodeId, this.#judge)
+    this.answers = {
+      workSummary: (summary, cluster) =>
+        cluster === clusterId && isSummary(summary) && this.#receive(summary),
+      workBaselines: (handover, cluster) => {
+        if (cluster !== clusterId || !isHandover(handover)) return false
+        this.#handovers.receive(handover, clock.wall())
+        return true
+      },
+    }
+  }
+
+  /** Returns what the detectors found in the latest interval. */
+  suspicions(): readonly Suspicion[] {
+    return [...this.#shortages, ...this.#degradations.keys()]
+  }
+
+  async start(problems: ProblemList, keys: StateStorage['keys'] | undefined): Promise<void> {
+    const { env, work } = this.#running.host
+    this.#problems = problems
+    this.#keys = keys
+    const now = env.clock.wall()
+    const stored = keys && (await storedBaselines(keys, now, env.log.scope('core.persistence')))
+    for (const handover of stored ?? []) this.#handovers.receive(handover, now)
+    this.#stops = [
+      work.onChange((change) => this.#sender.changed(change)),
+      work.onInterval((interval) => this.#endInterval(interval)),
+    ]
+  }
+
+  /**
+   * Stops, and passes the baselines on. Call this while the node still has its links. Returns
+   * undefined if there is nothing to wait for.
+   */
+  leave(): Promise<unknown> | undefined {
+    const { host, nodeId } = this.#running
+    const { clock, log, timers } = host.env
+    const wasRunning = this.#stops.length > 0
+    this.stop()
+    if (!wasRunning || (this.#judge.isIdle && this.#handovers.isEmpty)) return undefined
+    const now = clock.wall()
+    const successors = new Judges(this.#candidates().filter((id) => id !== nodeId))
+    const sent = this.#send(this.#handovers.release(successors, now))
+    const stored =
+      this.#keys &&
+      storeBaselines(this.#keys, this.#handovers.all(now), log.scope('core.persistence'))
+    const late = () => new Error('the baselines did not arrive in time')
+    // The successors still have their latest copies if this fails.
+    return withTimeLimit(timers, HANDOVER_MS, () => Promise.all([sent, stored]), late).catch(
+      () => {},
+    )
+  }
+
+  stop(): void {
+    for (const stop of this.#stops) stop()
+    this.#stops = []
+    this.#cancelJudging?.()
+  }
+
+  get #name(): string {
+    return nodeName(this.#running.host.settings.name, this.#running.nodeId)
+  }
+
+  #endInterval(interval: WorkInterval): void {
+    const { host, nodeId } = this.#running
+    const { clock, timers } = host.env
+    const names = { clusterId: host.settings.clusterId, nodeId, nodeName: this.#name }
+    this.#shortages = this.#limits.observe(interval).map((one) => suspicionOfShortage(one, names))
+    const isJudging = !(this.#judge.isIdle && this.#handovers.isEmpty && this.#inbox.isEmpty)
+    if (interval.rows.length === 0 && this.#sender.isQuiet && !isJudging) return
+
+    const now = clock.wall()
+    const judges = this.#chooseJudges(now)
+    const shared = interval.rows.filter((row) => !isJudgedLocally(row))
+    const from = { node_name: this.#name, sent_at: now, judges: judges.digest }
+    for (const [owner, contents] of this.#sender.divide(shared, judges, now)) {
+      const summary = { ...from, ...contents }
+      if (owner === nodeId) this.#receive(summary)
+      else
+        void this.#asking.ask(owner, 'workSummary', summary).then((isTaken) => {
+          if (!isTaken) this.#sender.failed(owner)
+        })
+    }
+    this.#cancelJudging?.()
+    this.#cancelJudging = timers.after(COLLECT_MS, () => this.#judgeInterval(interval, judges))
+  }
+
+  #receive(summary: Summary): boolean {
+    const now = this.#running.host.env.clock.wall()
+    for (const change of changesAt(now, summary)) this.#judge.changed(change)
+    return this.#inbox.add(summary)
+  }
+
+  #judgeInterval({ rows: own, start }: WorkInterval, judges: Judges): void {
+    const { host, nodeId } = this.#running
+    const now = host.env.clock.wall()
+    this.#acceptAcknowledged(now)
+    this.#handovers.adoptOwn(judges, start)
+    const { missingNodes, rows } = this.#inbox.take(judges.digest)
+    const isSettled = ++this.#settledIntervals > UNSETTLED_INTERVALS
+    const found = this.#judge.judge({
+      start,
+      rows: [...rows, ...own.filter(isJudgedLocally)],
+      missingNodes,
+      isComplete: (subject) =>
+        isSettled && !isJudgedLocally(subject) && this.#handovers.owns(judges, subject),
+      judges: judges.size,
+    })
+    const hadFindings = this.#degradations.size > 0
+    this.#degradations = suspicionsAbout(found, {
+      clusterId: host.settings.clusterId,
+      nodeId,
+      nodeIdOf: (name) => this.#nodeIdOf(name),
+      subscribedPatterns: () => this.#subscribedPatterns(),
+    })
+    if (hadFindings || this.#degradations.size > 0) this.#problems?.refresh()
+
+    const settled = this.#settledIntervals
+    const every = settled > SETTLED_BACKUP_INTERVALS ? SETTLED_BACKUP_INTERVALS : BACKUP_INTERVALS
+    if (settled % every !== 1) return
+    void this.#send(this.#handovers.backUp(judges, this.#backedUpAt, now))
+    this.#backedUpAt = start + WORK_INTERVAL_SECONDS
+  }
+
+  /** An acknowledgement with an end says that the level is temporary, so it is not accepted. */
+  #acceptAcknowledged(now: number): void {
+    for (const [suspicion, degradation] of this.#degradations) {
+      const { at, until } = this.#problems?.marked(suspicion).acknowledged ?? {}
+      if (at !== undefined && until === undefined && now - at >= ACCEPT_AFTER_SECONDS)
+        this.#judge.accept(degradation)
+    }
+  }
+
+  #chooseJudges(now: number): Judges {
+    const judges = new Judges(this.#candidates())
+    if (judges.digest === this.#judges?.digest) return this.#judges
+    // The first choice of a new cluster moves nothing, so there is nothing to settle.
+    this.#settledIntervals = this.#handovers.isEmpty && this.#judge.isIdle ? UNSETTLED_INTERVALS : 0
+    this.#judges = judges
+    this.#backedUpAt = 0
+    void this.#send(this.#handovers.release(judges, now))
+    return judges
+  }
+
+  #candidates(): string[] {
+    const { fabric, host, nodeId } = this.#running
+    const others = fabric.catalog
+      .functionsNamed(REPORT_FUNCTION)
+      .filter(({ cluster_id, node_id, tags }) => {
+        if (node_id === nodeId || cluster_id !== host.settings.clusterId) return false
+        const state = fabric.membership.stateOf(node_id)
+        return tags.includes(JUDGE_LABEL) && state !== 'failed' && state !== 'left'
+      })
+    return [nodeId, ...others.map(({ node_id }) => node_id)]
+  }
+
+  #send(parcels: readonly Parcel[]): Promise<unknown> {
+    return Promise.all(
+      parcels.map(([id, handover]) => this.#asking.ask(id, 'workBaselines', handover)),
+    )
+  }
+
+  #nodeIdOf(name: string): string | undefined {
+    if (name === this.#name) return this.#running.nodeId
+    return this.#running.fabric.catalog
+      .functionsNamed(REPORT_FUNCTION)
+      .find(({ node_id, tags }) => nodeName(reportIn(tags).name, node_id) === name)?.node_id
+  }
+
+  #subscribedPatterns(): Set<string> {
+    const { catalog } = this.#running.fabric
+    const entries = [...catalog.nodes()].flatMap(({ node_id }) => catalog.entriesOf(node_id))
+    return new Set(
+      entries.flatMap((found) => (found.kind === 'topics' ? found.entry.patterns : [])),
+    )
+  }
+}

@@ -1,0 +1,63 @@
+/** Divides a node's rows among their owners. A node without work sends nothing. */
+import { OTHER_WORK, type WorkChange, type WorkRow } from '../../wire/index.ts'
+import type { Judges } from './judges.ts'
+import type { Summary } from './messages.ts'
+
+const CHANGES_MAX = 50
+const CHANGES_KEPT_SECONDS = 3_600
+
+export class SummarySender {
+  #changes: WorkChange[] = []
+  /** The owners whose latest summary had rows. They expect another one. */
+  #expecting: ReadonlySet<string> = new Set()
+  /** The latest change that each of those owners has been sent. */
+  #told = new Map<string, WorkChange | undefined>()
+  #digest = 0
+
+  get isQuiet(): boolean {
+    return this.#expecting.size === 0
+  }
+
+  changed(change: WorkChange): void {
+    this.#changes = [...this.#changes, change].slice(-CHANGES_MAX)
+  }
+
+  /** Returns the contents of one interval's summaries, by the id of their receiver. */
+  divide(
+    rows: readonly WorkRow[],
+    judges: Judges,
+    now: number,
+  ): Map<string, Pick<Summary, 'changes' | 'rows'>> {
+    if (judges.digest !== this.#digest) this.#told.clear()
+    this.#digest = judges.digest
+    this.#changes = this.#changes.filter(({ at }) => now - at < CHANGES_KEPT_SECONDS)
+    const byOwner = Map.groupBy(
+      rows.filter(({ name }) => name !== OTHER_WORK),
+      (row) => judges.of(row)[0] as string,
+    )
+    // Every owner must know that the table was full, because its subjects may be in these rows.
+    const folded = rows
+      .filter(({ name }) => name === OTHER_WORK)
+      .map((row) => ({ ...row, cell: { count: row.cell.count } }))
+    const receivers = new Set([...byOwner.keys(), ...this.#expecting])
+    if (folded.length === 0) this.#expecting = new Set(byOwner.keys())
+    else this.#expecting = new Set([...receivers].filter((id) => judges.has(id)))
+    return new Map(
+      [...receivers].map((owner) => [
+        owner,
+        { rows: [...(byOwner.get(owner) ?? []), ...folded], changes: this.#newsFor(owner) },
+      ]),
+    )
+  }
+
+  /** Call this when a summary did not arrive, so that its changes are sent again. */
+  failed(owner: string): void {
+    this.#told.delete(owner)
+  }
+
+  #newsFor(owner: string): WorkChange[] {
+    const latest = this.#told.get(owner)
+    this.#told.set(owner, this.#changes.at(-1))
+    return this.#changes.slice(latest === undefined ? 0 : this.#changes.indexOf(latest) + 1)
+  }
+}

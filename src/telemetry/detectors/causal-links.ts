@@ -1,0 +1,199 @@
+/**
+ * Says what a degradation can bring about, and what can bring it about, in the terms of
+ * `doctor/root-causes.ts`. Each link rests on something that both sides share: a subject, a node,
+ * or an edge of the call graph. Following the links leads to the deepest operation that got worse,
+ * even if another node judges it.
+ */
+import type { Suspicion } from '../doctor/finding.ts'
+import { affectedValues, type Degradation, type Symptom } from './degradation.ts'
+
+export interface LinkContext {
+  readonly clusterId: string
+  /** The ids of the nodes on which the affected work ran, and through which it entered. */
+  readonly nodes: readonly string[]
+  readonly entries: readonly string[]
+  readonly similarTopic: string | undefined
+}
+
+type State = 'failing' | 'slow' | 'larger' | 'surged' | 'stopped' | 'waiting' | 'losing' | 'loading'
+
+const STATES: Readonly<Record<Symptom, State>> = {
+  failures: 'failing',
+  time: 'slow',
+  own_time: 'slow',
+  bytes: 'larger',
+  surged: 'surged',
+  stopped: 'stopped',
+  wait: 'waiting',
+  loads: 'loading',
+  expired: 'losing',
+  dropped: 'losing',
+  refused: 'losing',
+  abandoned: 'losing',
+  no_subscriber: 'losing',
+  unheard: 'losing',
+}
+
+/** Which states of a subject explain another state of the same subject, the likeliest first. */
+const EXPLAINED_BY: Readonly<Record<State, readonly State[]>> = {
+  failing: [],
+  larger: [],
+  loading: [],
+  surged: ['failing'],
+  slow: ['larger', 'surged', 'loading', 'failing'],
+  waiting: ['slow', 'surged', 'failing', 'stopped'],
+  losing: ['slow', 'surged', 'failing', 'larger'],
+  stopped: ['failing', 'slow', 'losing'],
+}
+
+/** The operations that follow another one on the same subject. */
+const FOLLOWING: ReadonlySet<string | undefined> = new Set(['handle', 'deliver'])
+
+export function causalLinks(
+  degradation: Degradation,
+  context: LinkContext,
+): Pick<Suspicion, 'causes' | 'effects'> {
+  const links = [withinSubject, alongCalls, toRules, toNodes].map((of) => of(degradation, context))
+  return {
+    causes: links.flatMap(({ causes }) => causes),
+    effects: links.flatMap(({ effects }) => effects),
+  }
+}
+
+/** The effect by which slowness is recognised as shared with other work on the same nodes. */
+export const SLOW_NODES = 'slow-nodes:'
+
+interface Links {
+  readonly causes: readonly string[]
+  readonly effects: readonly string[]
+}
+
+function when(condition: boolean, ...links: string[]): string[] {
+  return condition ? links : []
+}
+
+function subjectOf({ series }: Degradation): string {
+  return `${series.kind}:${series.name}`
+}
+
+function withinSubject(degradation: Degradation, { similarTopic }: LinkContext): Links {
+  const { series, symptom } = degradation
+  const subject = subjectOf(degradation)
+  const state = STATES[symptom]
+  const isFollowing = FOLLOWING.has(series.operation)
+  const isTraffic = state === 'stopped' || state === 'surged'
+  return {
+    causes: [
+      `${state}:${subject}`,
+      ...when(isTraffic && !isFollowing, `supply-${state}:${subject}`),
+      ...when(similarTopic !== undefined, `losing:publication:${similarTopic}`),
+    ],
+    effects: [
+      ...when(isTraffic && isFollowing, `supply-${state}:${subject}`),
+      // What is sent larger is also delivered larger.
+      ...when(state === 'larger' && isFollowing, `larger:${subject}`),
+      // A consumer that slows down or fails cannot stop those who send to it.
+      ...EXPLAINED_BY[state]
+        .filter((other) => !(isTraffic && series.operation === 'send' && other !== 'losing'))
+        .map((other) => `${other}:${subject}`),
+    ],
+  }
+}
+
+/** Slowness and failures travel up the call graph, and changes in traffic travel down. */
+function alongCalls(degradation: Degradation): Links {
+  const { isNested, series, symptom } = degradation
+  const subject = subjectOf(degradation)
+  const state = STATES[symptom]
+  // A caller waits for a message to be sent, but not for it to be handled.
+  const callers = FOLLOWING.has(series.operation) ? [] : affectedValues(degradation, 'caller')
+  const toCallers = (link: string): string[] => callers.map((caller) => `${link}:${caller}`)
+  switch (state) {
+    case 'slow':
+    case 'waiting':
+    case 'loading':
+      return {
+        causes: toCallers('nested-slow'),
+        // The own time of a handler in another process is unknown.
+        effects: when(symptom === 'time' && isNested !== false, `nested-slow:${subject}`),
+      }
+    case 'failing':
+    case 'losing':
+      return {
+        causes: [
+          ...when(
+            symptom !== 'unheard' && symptom !== 'no_subscriber',
+            ...toCallers('nested-failing'),
+          ),
+          ...when(symptom === 'abandoned', ...toCallers('nested-slow')),
+        ],
+        effects: [
+          ...when(state === 'failing', `nested-failing:${subject}`),
+          ...when(symptom === 'abandoned', `nested-slow:${subject}`),
+          ...when(state === 'failing' && series.kind === 'call', `nested-slow:${subject}`),
+        ],
+      }
+    case 'surged':
+      return { causes: toCallers('nested-slow'), effects: toCallers('surged') }
+    case 'stopped':
+      return {
+        causes: [],
+        effects: ['stopped', 'failing', 'slow', 'losing'].flatMap(toCallers),
+      }
+    case 'larger':
+      return { causes: [], effects: [] }
+  }
+}
+
+/** Links to the rules that know a specific cause, or that report a mere consequence. */
+function toRules({ scope, series, symptom }: Degradation, { clusterId }: LinkContext): Links {
+  const { kind, name, operation } = series
+  const state = STATES[symptom]
+  if (kind === 'call') {
+    // Calls that time out only for some callers have a deadline that is too short.
+    const isDeadline = symptom === 'abandoned' && scope !== undefined
+    return {
+      causes: [`degraded:${name}`, ...when(isDeadline, `deadline:${name}`)],
+      effects: when(!isDeadline && state !== 'surged' && state !== 'larger', `calls:${name}`),
+    }
+  }
+  if (kind !== 'message') return { causes: [], effects: [] }
+  const queue = `${clusterId}/${name}`
+  const isHandlerFault = operation === 'handle' && (state === 'slow' || state === 'failing')
+  const isBacklog = state === 'waiting' || state === 'stopped' || symptom === 'refused'
+  return {
+    causes: when(isHandlerFault || state === 'surged', `consumers:${queue}`),
+    effects: [
+      ...when(operation === 'handle' || isBacklog, `consumers:${queue}`),
+      ...when(isBacklog, `backlog:${queue}`),
+      `divided:${queue}`,
+    ],
+  }
+}
+
+function toNodes(degradation: Degradation, { entries, nodes }: LinkContext): Links {
+  const { change, isNested, scope, series, symptom } = degradation
+  const { kind, operation } = series
+  const state = STATES[symptom]
+  const involved = [...new Set([...nodes, ...entries])]
+  // A fault of one node cannot explain what happens on several, unless the work needs all of them.
+  const sole = [nodes, entries].flatMap((ids) => (ids.length === 1 ? ids : []))
+  const at = (ids: readonly string[], ...faults: string[]): string[] =>
+    faults.flatMap((fault) => ids.map((id) => `${fault}:${id}`))
+  const isHarm = state !== 'surged' && state !== 'larger' && state !== 'loading'
+  const usesStorage = kind === 'storage' || kind === 'message' || kind === 'lock'
+  const isOwnSlowness = state === 'slow' && !isNested && operation !== 'hold'
+  const isOfNodes = scope === undefined || scope.label === 'node'
+  const isNewCode = change?.kind === 'version'
+  return {
+    causes: when(kind === 'storage' && isHarm, ...at(nodes, 'slow-storage')),
+    effects: [
+      ...when(usesStorage && isHarm, ...at(involved, 'storage')),
+      ...when(usesStorage && isHarm && operation !== 'handle', ...at(involved, 'slow-storage')),
+      ...when(isHarm, ...at(involved, 'stalled'), ...at(sole, 'limit')),
+      ...when(isHarm, ...at(state === 'stopped' ? involved : sole, 'peer')),
+      ...when(state === 'losing' || state === 'stopped', ...at(sole, 'waiting')),
+      ...when(isOwnSlowness && isOfNodes && !isNewCode, SLOW_NODES + nodes.toSorted().join(' ')),
+    ],
+  }
+}

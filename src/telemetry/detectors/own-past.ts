@@ -1,0 +1,192 @@
+/**
+ * Detects that one measure of one series is worse than its own past.
+ *
+ * An interval that exceeds the minimum effect begins a run, which the baseline does not learn yet.
+ * Every suffix of the run is tested against the baseline, and the best one gives the onset. This is
+ * the window-limited generalised likelihood ratio test (Willsky and Jones 1976, Lai 1995). It
+ * counts operations rather than seconds, so rare work is judged by the same rule as frequent work.
+ * A run that ends without an alarm was noise, and is learned.
+ */
+import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
+import { type Baseline, createBaseline } from './baselines.ts'
+import { type Criterion, type JudgedRow, type Measure, proportionIn } from './measures.ts'
+import { added, evidenceOfRise, type Proportion, shareOf } from './significance.ts'
+
+/** The rows of one series in one interval. */
+export interface Sample {
+  /** The start of the interval, in Unix seconds. */
+  readonly at: number
+  readonly rows: readonly JudgedRow[]
+}
+
+export interface Conditions {
+  readonly evidenceNeeded: number
+  /** Whether a node or program that does this work has just started. */
+  readonly isCold: boolean
+}
+
+export interface Alarm {
+  readonly criterion: Criterion
+  readonly evidence: number
+  /** The start of the first affected interval, in Unix seconds. */
+  readonly since: number
+  /** The share of bad operations when the alarm was raised. */
+  readonly share: number
+}
+
+/** A run keeps this many intervals with work. */
+const RUN_MAX = 30
+/** Operations of one interval are not independent, so they count as this many at most. */
+const OPERATIONS_PER_INTERVAL_MAX = 1_000
+/** An alarm ends after this many calm intervals, and a run without an alarm after one more. */
+const CALM_INTERVALS = 2
+/** Calm intervals prove a recovery if this many bad operations were to be expected in them. */
+const MISSING_BAD_MIN = 5
+/** An alarm ends if its work has paused for this many of its usual pauses. */
+const PAUSES_MAX = 5
+const NOTHING: Proportion = { bad: 0, total: 0 }
+
+export class OwnPastDetector {
+  readonly measure: Measure
+  #baseline: Baseline
+  #run: Sample[] = []
+  #alarm: Alarm | undefined
+
+  constructor(measure: Measure, saved?: readonly number[]) {
+    this.measure = measure
+    this.#baseline = createBaseline(measure, saved)
+  }
+
+  get baseline(): Baseline {
+    return this.#baseline
+  }
+
+  get alarm(): Alarm | undefined {
+    return this.#alarm
+  }
+
+  /** Whether an alarm is raised, or evidence for one is being collected. */
+  get isSuspicious(): boolean {
+    return this.#run.length > 0
+  }
+
+  /** @param mayLearn False while this measure is a problem anywhere in the subject. */
+  observe(sample: Sample, conditions: Conditions, mayLearn: boolean): void {
+    const criteria = this.#baseline.criteria()
+    const { total } = proportionIn(sample.rows, this.measure, 0)
+    if (total === 0) return
+    const isRaised = this.#isRaised(sample, criteria)
+    if (!isRaised && this.#run.length === 0) {
+      if (mayLearn) this.#baseline.learn(sample.rows)
+      return
+    }
+    this.#run.push(sample)
+    const oldest = this.#run.length > RUN_MAX ? this.#run.shift() : undefined
+    if (this.#alarm !== undefined) {
+      const { criterion, share } = this.#alarm
+      if (this.#hasRecovered(this.#counted(criterion), criterion, share, CALM_INTERVALS))
+        this.#end()
+      return
+    }
+    if (oldest !== undefined && mayLearn) this.#baseline.learn(oldest.rows)
+    if (isRaised) this.#alarm = this.#strongestAlarm(criteria, conditions)
+    else if (criteria.every((criterion) => this.#wasNoise(criterion))) {
+      if (mayLearn) for (const { rows } of this.#run) this.#baseline.learn(rows)
+      this.#end()
+    }
+  }
+
+  /** Ends an alarm about work that no longer happens, such as that of a withdrawn version. */
+  expire(now: number): void {
+    const first = this.#run[0]
+    const last = this.#run.at(-1)
+    if (this.#alarm === undefined || first === undefined || last === undefined) return
+    const pause = Math.max(WORK_INTERVAL_SECONDS, (last.at - first.at) / (this.#run.length - 1))
+    if (now - last.at >= PAUSES_MAX * pause) this.#end()
+  }
+
+  /** Takes the present level as the usual one. */
+  accept(): void {
+    if (this.#run.length === 0) return
+    this.#baseline = createBaseline(this.measure)
+    for (const { rows } of this.#run) this.#baseline.learn(rows)
+    this.#end()
+  }
+
+  #isRaised({ rows }: Sample, criteria: readonly Criterion[]): boolean {
+    for (const { fromBucket, shareMin } of criteria) {
+      const seen = proportionIn(rows, this.measure, fromBucket)
+      // Criteria are ordered by threshold, so the others would find nothing either.
+      if (seen.bad === 0) return false
+      if (shareOf(seen) >= shareMin) return true
+    }
+    return false
+  }
+
+  #end(): void {
+    this.#run = []
+    this.#alarm = undefined
+  }
+
+  /** Returns the counts of the run's intervals, the latest first. */
+  #counted({ fromBucket }: Criterion): Proportion[] {
+    return this.#run
+      .map(({ rows }) => {
+        const { bad, total } = proportionIn(rows, this.measure, fromBucket)
+        const scale = Math.min(1, OPERATIONS_PER_INTERVAL_MAX / total)
+        return { bad: bad * scale, total: total * scale }
+      })
+      .reverse()
+  }
+
+  #strongestAlarm(criteria: readonly Criterion[], conditions: Conditions): Alarm | undefined {
+    const { excessMin, intervalsMin, intervalsMinWhenCold } = this.measure
+    const needed = conditions.isCold ? intervalsMinWhenCold : intervalsMin
+    if (this.#run.length < needed) return undefined
+    let strongest: Alarm | undefined
+    for (const criterion of criteria) {
+      const { shareMin, usual } = criterion
+      let seen = NOTHING
+      let raised = 0
+      for (const [age, counts] of this.#counted(criterion).entries()) {
+        seen = added(seen, counts)
+        if (shareOf(counts) < shareMin) continue
+        const share = shareOf(seen)
+        const excess = seen.bad - seen.total * shareOf(usual)
+        if (++raised < needed || share < shareMin || excess < excessMin) continue
+        const evidence = evidenceOfRise(seen, usual)
+        if (evidence < (strongest?.evidence ?? conditions.evidenceNeeded)) continue
+        strongest = { criterion, evidence, share, since: (this.#run.at(-1 - age) as Sample).at }
+      }
+    }
+    return strongest
+  }
+
+  #wasNoise(criterion: Criterion): boolean {
+    const counts = this.#counted(criterion)
+    const share = shareOf(counts.reduce(added))
+    return (
+      share < criterion.shareMin || this.#hasRecovered(counts, criterion, share, CALM_INTERVALS + 1)
+    )
+  }
+
+  /** A recovery must get halfway back to the usual share, so that an alarm does not flap. */
+  #hasRecovered(
+    latestFirst: readonly Proportion[],
+    { shareMin, usual }: Criterion,
+    share: number,
+    intervals: number,
+  ): boolean {
+    const calmShare = (shareMin + shareOf(usual)) / 2
+    let seen = NOTHING
+    for (const [age, counts] of latestFirst.entries()) {
+      seen = added(seen, counts)
+      if (age + 1 >= intervals && seen.total * share >= MISSING_BAD_MIN) break
+    }
+    return (
+      latestFirst.length > intervals &&
+      seen.total * share >= MISSING_BAD_MIN &&
+      shareOf(seen) < calmShare
+    )
+  }
+}

@@ -1,0 +1,58 @@
+/**
+ * Finds the change that a degradation followed. Closeness in time is not enough, because something
+ * changes all the time in a large fabric. The change must also have touched the affected rows.
+ */
+import type { WorkChange, WorkLabels } from '../../wire/index.ts'
+import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
+import type { Degradation } from './degradation.ts'
+
+/** How long before the last healthy operation a change may have happened. */
+const BEFORE_SECONDS = 45
+/** Changes of one kind must together have touched this share of the excess. */
+const TOUCHED_MIN = 0.75
+/** The most specific kind comes first. */
+const KINDS: readonly WorkChange['kind'][] = ['version', 'release', 'setting', 'action', 'start']
+const LASTING: ReadonlySet<WorkChange['kind']> = new Set(['version', 'release', 'setting'])
+
+/** @param healthyAt The start of the last interval with work before the onset, in Unix seconds. */
+export function precedingChange(
+  degradation: Degradation,
+  changes: readonly WorkChange[],
+  healthyAt: number,
+): WorkChange | undefined {
+  const { contributions, levels, series, since } = degradation
+  // A sibling that has always been worse may owe that to a difference of any age, but not to a
+  // start.
+  const isRecent = ({ at, kind }: WorkChange): boolean =>
+    levels.usual === undefined ? LASTING.has(kind) : at >= healthyAt - BEFORE_SECONDS
+  const candidates = changes
+    .filter(isRecent)
+    .filter(
+      ({ subjects = [] }) =>
+        subjects.length === 0 ||
+        subjects.some(({ kind, name }) => kind === series.kind && name === series.name),
+    )
+  for (const kind of KINDS) {
+    // A rolling deploy reaches some nodes after the onset. Only its beginning must precede it.
+    const alike = candidates
+      .filter((change) => change.kind === kind)
+      .filter((change) => contributions.some(({ labels }) => touches(change, labels)))
+      .sort((a, b) => a.at - b.at)
+    const [first] = alike
+    if (first === undefined || first.at > since + WORK_INTERVAL_SECONDS) continue
+    const touched = contributions
+      .filter(({ labels }) => alike.some((change) => touches(change, labels)))
+      .reduce((sum, { weight }) => sum + weight, 0)
+    if (touched >= TOUCHED_MIN) return first
+  }
+  return undefined
+}
+
+function touches({ kind, labels: changed, subjects }: WorkChange, labels: WorkLabels): boolean {
+  const { node, program, version } = changed
+  // A program's change is reported by one node, but affects its work on all nodes.
+  if (program !== undefined) return program === labels.program
+  if (version !== undefined) return version === labels.version && node === labels.node
+  if (kind === 'action' && subjects !== undefined) return true
+  return node === labels.node || node === labels.entry
+}

@@ -1,0 +1,228 @@
+/** Divides the rows of one series among its slices, and keeps the recent rows for explanations. */
+import {
+  isSized,
+  type JudgedCell,
+  type JudgedRow,
+  MEASURES,
+  type Measure,
+  OWN_TIME,
+  TIME,
+} from './measures.ts'
+import type { Conditions, Sample } from './own-past.ts'
+import {
+  isRequester,
+  type SavedSlice,
+  SCOPE_LABELS,
+  type Scope,
+  type ScopeLabel,
+  type Series,
+  Slice,
+} from './slices.ts'
+
+export interface SavedSlices {
+  readonly whole: SavedSlice
+  /** A value without baselines is the only one that its label has had. */
+  readonly values: readonly (Scope & { readonly baselines?: SavedSlice })[]
+}
+
+export interface SeriesConditions extends Conditions {
+  /** False if rows may be missing, so that nothing can be said about the amount of traffic. */
+  readonly isComplete: boolean
+  readonly watchedIntervals: number
+  /** False if the limit on slices is reached. */
+  readonly hasRoom: boolean
+}
+
+/** An interval's rows, and those among them whose times can be compared with each other. */
+export interface RecentSample extends Sample {
+  readonly comparable: readonly JudgedRow[]
+}
+
+/** Keys are too many to have baselines. Explanations still use them. */
+const SLICED_LABELS = SCOPE_LABELS.filter((label) => label !== 'key')
+const SLICES_MAX = 128
+const RECENT_MAX = 12
+/** A slice without work is forgotten after this time. */
+const KEPT_SECONDS = 8 * 86_400
+/** A requester that is this much slower than the whole is judged only against its own past. */
+const SLOWER_REQUESTER_FACTOR = 1.5
+/** The amount of these operations follows from that of another one. */
+const FOLLOWING_OPERATIONS: ReadonlySet<string | undefined> = new Set(['load', 'hold'])
+
+export class SlicedSeries {
+  readonly series: Series
+  readonly whole: Slice
+  /** The whole, followed by the slices. */
+  slices: Slice[]
+  /** The latest intervals with work, the oldest first. */
+  readonly recent: RecentSample[] = []
+  /** The measures that have occurred. */
+  measures: readonly Measure[]
+  /** While a label has had only one value, the whole stands for that value's slice. */
+  readonly #byLabel = new Map<ScopeLabel, string | Map<string, Slice>>()
+
+  constructor(series: Series, at: number, saved?: SavedSlices) {
+    this.series = series
+    this.whole = new Slice(undefined, at, saved?.whole)
+    this.slices = [this.whole]
+    this.measures = MEASURES.filter((measure) => this.whole.detectorOf(measure))
+    for (const { baselines, label, value } of saved?.values.slice(0, SLICES_MAX) ?? []) {
+      if (!SLICED_LABELS.some((known) => known === label)) continue
+      if (baselines === undefined) this.#byLabel.set(label, value)
+      else this.#add({ label, value }, at, baselines)
+    }
+  }
+
+  /** Whether the label has had several values. */
+  varies(label: ScopeLabel): boolean {
+    return typeof this.#byLabel.get(label) === 'object'
+  }
+
+  sliceOf({ label, value }: Scope): Slice | undefined {
+    const known = this.#byLabel.get(label)
+    return typeof known === 'object' ? known.get(value) : undefined
+  }
+
+  /** @param frozen The measures whose baselines must not learn. */
+  observe(sample: Sample, conditions: SeriesConditions, frozen: ReadonlySet<string>): void {
+    const { at, rows } = sample
+    const divided = this.#divide(sample, conditions.hasRoom)
+    if (conditions.isComplete) this.#countTraffic(sample, divided, conditions.watchedIntervals)
+    if (rows.length === 0) return
+    for (const { cell } of rows) this.#noteMeasures(cell)
+    const comparable = this.#comparable(rows, divided)
+    for (const [slice, own] of divided) {
+      const isOwnYardstick =
+        slice.scope !== undefined && isRequester(slice.scope.label, this.series)
+      const all = { at, rows: own }
+      const timed =
+        comparable === rows || isOwnYardstick
+          ? all
+          : { at, rows: own.filter((row) => comparable.includes(row)) }
+      slice.observe(all, timed, this.measures, conditions, frozen)
+    }
+    this.recent.push({ at, rows, comparable })
+    if (this.recent.length > RECENT_MAX) this.recent.shift()
+  }
+
+  /** Forgets the slices that have had no work for a long time, or for an hour if room is short. */
+  prune(now: number): void {
+    const keptSeconds = this.slices.length < SLICES_MAX ? KEPT_SECONDS : 3_600
+    this.slices = this.slices.filter(({ lastAt, scope, traffic }) => {
+      if (scope === undefined || now - lastAt < keptSeconds || traffic.alarm) return true
+      const known = this.#byLabel.get(scope.label)
+      if (typeof known === 'object') known.delete(scope.value)
+      return false
+    })
+  }
+
+  save(): SavedSlices {
+    const values = [...this.#byLabel].flatMap(([label, known]): SavedSlices['values'] =>
+      typeof known === 'string'
+        ? [{ label, value: known }]
+        : [...known].map(([value, slice]) => ({ label, value, baselines: slice.save() })),
+    )
+    return { whole: this.whole.save(), values }
+  }
+
+  #divide({ at, rows }: Sample, hasRoom: boolean): Map<Slice, readonly JudgedRow[]> {
+    const divided = new Map<Slice, readonly JudgedRow[]>()
+    if (rows.length > 0) divided.set(this.whole, rows)
+    for (const label of SLICED_LABELS) {
+      for (const { labels } of rows) {
+        const value = labels[label]
+        if (value !== undefined && hasRoom) this.#noteValue(label, value, at)
+      }
+      const known = this.#byLabel.get(label)
+      if (typeof known !== 'object') continue
+      for (const row of rows) {
+        const slice = known.get(row.labels[label] ?? '')
+        if (slice !== undefined) divided.set(slice, [...(divided.get(slice) ?? []), row])
+      }
+    }
+    return divided
+  }
+
+  /**
+   * A new node or version inherits the baselines of the whole, so it is judged from its first
+   * operation on. A new requester inherits no times, and no slice inherits another's traffic.
+   */
+  #noteValue(label: ScopeLabel, value: string, at: number): void {
+    const known = this.#byLabel.get(label)
+    if (known === undefined) this.#byLabel.set(label, value)
+    if (known === undefined || known === value || this.slices.length >= SLICES_MAX) return
+    if (typeof known === 'object' && known.has(value)) return
+    const saved = this.whole.save()
+    if (typeof known === 'string') this.#add({ label, value: known }, at, saved)
+    const { traffic: _traffic, ...inherited } = saved
+    const { own_time: _own, time: _time, wait: _wait, ...untimed } = inherited
+    this.#add({ label, value }, at, isRequester(label, this.series) ? untimed : inherited)
+  }
+
+  #add(scope: Scope, at: number, saved: SavedSlice): void {
+    const known = this.#byLabel.get(scope.label)
+    const slices = typeof known === 'object' ? known : new Map<string, Slice>()
+    const slice = new Slice(scope, at, saved)
+    this.#byLabel.set(scope.label, slices.set(scope.value, slice))
+    this.slices.push(slice)
+  }
+
+  /** Traffic moves between nodes and versions all the time, so only that of programs is counted. */
+  #countTraffic(
+    { at, rows }: Sample,
+    divided: ReadonlyMap<Slice, readonly JudgedRow[]>,
+    watchedIntervals: number,
+  ): void {
+    if (FOLLOWING_OPERATIONS.has(this.series.operation)) return
+    // A full table drops these labels from some rows, which would look like a stop.
+    const isLabelled = rows.every(({ labels }) => (labels.program ?? labels.caller) !== undefined)
+    for (const slice of this.slices) {
+      const label = slice.scope?.label
+      if (label !== undefined && !(isLabelled && (label === 'program' || label === 'caller')))
+        continue
+      let count = 0
+      for (const { cell } of divided.get(slice) ?? []) count += attemptsIn(cell)
+      slice.traffic.observe(at, count, watchedIntervals)
+    }
+  }
+
+  #noteMeasures(cell: JudgedCell): void {
+    for (const measure of MEASURES) {
+      if (this.measures.includes(measure) || !occursIn(cell, measure)) continue
+      this.measures = MEASURES.filter((one) => one === measure || this.measures.includes(one))
+    }
+  }
+
+  /**
+   * Leaves out the rows of requesters that are new or always slow. When a batch job begins, the mix
+   * of requests changes, and the whole would seem slower although no request is (Simpson's
+   * paradox).
+   */
+  #comparable(
+    rows: readonly JudgedRow[],
+    divided: ReadonlyMap<Slice, readonly JudgedRow[]>,
+  ): readonly JudgedRow[] {
+    const usual = this.whole.detectorOf(TIME)?.baseline
+    if (usual === undefined || usual.criteria().length === 0) return rows
+    let comparable = rows
+    for (const [slice, own] of divided) {
+      if (slice.scope === undefined || !isRequester(slice.scope.label, this.series)) continue
+      const baseline = slice.detectorOf(TIME)?.baseline
+      const isKnown = baseline !== undefined && baseline.criteria().length > 0
+      if (!isKnown || baseline.typical > usual.typical * SLOWER_REQUESTER_FACTOR + 1)
+        comparable = comparable.filter((row) => !own.includes(row))
+    }
+    return comparable
+  }
+}
+
+/** Counts the operations that were asked for, whether or not they were done. */
+export function attemptsIn({ count, losses }: JudgedCell): number {
+  if (losses === undefined) return count
+  return Object.values(losses).reduce((sum, lost) => sum + lost, count)
+}
+
+function occursIn(cell: JudgedCell, measure: Measure): boolean {
+  if (measure === OWN_TIME) return cell.own !== undefined
+  return isSized(measure) ? measure.histogram(cell) !== undefined : measure.bad(cell) > 0
+}

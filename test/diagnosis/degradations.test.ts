@@ -1,0 +1,94 @@
+/** What a node lists when work gets worse in a way for which no rule was written. */
+import { describe, expect, it } from 'vitest'
+import { type Client, connectWith } from '../../src/client/index.ts'
+import { createFabric } from '../../src/sim/index.ts'
+
+/** Three nodes named api-0 to api-2 that can run functions, and a front node with a caller. */
+async function shop() {
+  const fabric = await createFabric<Client>(
+    { connect: connectWith },
+    {
+      nodes: 4,
+      seed: 1,
+      monitored: true,
+      network: { codecSample: 0 },
+      settings: (index) => ({ name: index === 3 ? 'web' : `api-${index}` }),
+    },
+  )
+  const client = await fabric.client(3)
+  return {
+    fabric,
+    client,
+    [Symbol.dispose]: () => fabric.close(),
+    sleep: (index: number, ms: number) =>
+      new Promise<void>((resolve) => fabric.env(index).timers.after(ms, resolve)),
+    /** Does the work four times a second. */
+    async run(seconds: number, work: () => Promise<unknown>) {
+      for (let step = 0; step < 4 * seconds; step++) {
+        work().catch(() => {})
+        await fabric.advance(250)
+      }
+    },
+    listed: () => fabric.problems(3).map(({ summary }) => summary),
+  }
+}
+
+describe('the list of problems', () => {
+  it('names a slow version after a rolling deploy that replaced every node', async () => {
+    using world = await shop()
+    const { client, fabric, listed, run, sleep } = world
+    const quote = () => client.call('price.quote')
+    for (const index of [0, 1, 2]) fabric.register(index, 'price.quote', () => sleep(index, 8))
+    await run(80, quote)
+    for (const index of [3, 0, 1, 2]) {
+      await fabric.stop(index)
+      await fabric.start(index)
+      await run(4, quote)
+    }
+    expect(listed()).toEqual([])
+    for (const index of [0, 1, 2]) {
+      await fabric.stop(index)
+      fabric.unregister(index, 'price.quote')
+      fabric.register(index, 'price.quote', () => sleep(index, 450), { version: '1.1.0' })
+      await fabric.start(index)
+    }
+    await run(70, quote)
+    expect(listed()).toEqual([
+      expect.stringMatching(
+        /^Calls of 'price.quote' .*take 4\d0 ms, against \d(\.\d)? ms before.* This began after a change at \d\d:\d\d UTC: price.quote 1.1.0 started on api-0\.$/,
+      ),
+    ])
+  })
+
+  it('has one problem for a node on which everything is slow', async () => {
+    using world = await shop()
+    const { client, fabric, listed, run, sleep } = world
+    const names = ['pay', 'stock', 'ship', 'mail']
+    let ms = 5
+    for (const name of names) fabric.register(1, name, () => sleep(1, ms))
+    const all = () => Promise.all(names.map((name) => client.call(name)))
+    await run(70, all)
+    ms = 60
+    await run(60, all)
+    expect(listed()).toEqual([
+      expect.stringContaining('slower at the same time on api-1: mail, pay, ship and 1 more.'),
+    ])
+  })
+
+  it('suggests the topic that a publisher meant, and ignores other unheard topics', async () => {
+    using world = await shop()
+    const { client, fabric, listed, run } = world
+    const reader = await fabric.client(0)
+    await fabric.settle(reader.subscribe('orders.created', () => {}))
+    let topic = 'orders.created'
+    const publish = () =>
+      Promise.all([client.publish(topic, 1), client.publish('orders.updated', 1)])
+    await run(70, publish)
+    expect(listed()).toEqual([])
+    topic = 'order.created'
+    await run(60, publish)
+    expect(listed()).toEqual([
+      expect.stringMatching(/'order.created'.*Did you mean 'orders.created'\?/),
+    ])
+  })
+})
