@@ -41,7 +41,7 @@ export const compileCache = path.join(root, 'node_modules', '.cache', 'compile')
 const lockFile = path.join(root, '.install.lock')
 
 /** How long to wait for another process to release a lock before giving up. */
-const LOCK_PATIENCE_MS = 10 * 60_000
+const LOCK_TIMEOUT_MS = 10 * 60_000
 const PROGRESS_INTERVAL_MS = 3000
 
 /**
@@ -222,7 +222,7 @@ async function takeLock(file) {
   const claim = `${file}.${process.pid}`
   writeFileSync(claim, String(process.pid))
   try {
-    const giveUp = Date.now() + LOCK_PATIENCE_MS
+    const giveUp = Date.now() + LOCK_TIMEOUT_MS
     while (!tryLink(claim, file)) {
       if (!ownerAlive(file)) rmSync(file, { force: true })
       else if (Date.now() > giveUp)

@@ -33,7 +33,7 @@ const PREFIX = 'sources-'
  * How long old bundles are kept. A test run in progress may still be using a bundle from before the
  * last change.
  */
-const KEPT_MS = 24 * 60 * 60_000
+const RETENTION_MS = 24 * 60 * 60_000
 
 /**
  * The entry files of each group of modules that are loaded together. A group consists of these
@@ -53,7 +53,7 @@ const LOADED_TOGETHER: Readonly<Record<string, readonly string[]>> = {
  * The timeout for warming the compile cache. If warming does not finish, the only effect is that
  * the first processes start more slowly.
  */
-const COMPILE_MS = 60_000
+const COMPILE_TIMEOUT_MS = 60_000
 
 const FIRST_START = `
 import { connect } from './src/client-node.js'
@@ -71,7 +71,7 @@ await node.stop()
  * Packages that are left out of the bundle and loaded from their own folders, because they start
  * threads, are shared with applications, or are rarely used.
  */
-const APART = [
+const EXTERNAL_PACKAGES = [
   /^@(?:nestjs|opentelemetry)\//,
   /^(?:nodemailer|pg|piscina|rolldown|vite|vitest)(?:\/|$)/,
 ]
@@ -126,7 +126,7 @@ async function writeBundle(folder: string): Promise<void> {
     // Every module must remain importable on its own, with all of its exports.
     treeshake: false,
     preserveEntrySignatures: 'allow-extension',
-    external: APART,
+    external: EXTERNAL_PACKAGES,
     resolve: existsSync(typeboxFile)
       ? { alias: { 'typebox/compile': typeboxFile, typebox: typeboxFile } }
       : {},
@@ -205,14 +205,14 @@ function compile(folder: string): void {
   const program = path.join(folder, 'first-start.js')
   writeFileSync(program, FIRST_START)
   const env = { ...process.env, NODE_COMPILE_CACHE: compileCache }
-  spawnSync(pinnedNode, [program], { env, stdio: 'ignore', timeout: COMPILE_MS })
+  spawnSync(pinnedNode, [program], { env, stdio: 'ignore', timeout: COMPILE_TIMEOUT_MS })
 }
 
 function removeOld(): void {
   mkdirSync(CACHE, { recursive: true })
   for (const name of globSync([`${PREFIX}*`, 'compile/*/*'], { cwd: CACHE })) {
     const file = path.join(CACHE, name)
-    if (Date.now() - statSync(file).mtimeMs > KEPT_MS)
+    if (Date.now() - statSync(file).mtimeMs > RETENTION_MS)
       rmSync(file, { recursive: true, force: true })
   }
 }

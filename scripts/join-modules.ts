@@ -14,8 +14,8 @@ import { inAscii } from './in-ascii.ts'
 import { loadGroups } from './load-groups.ts'
 
 /** The prefix of a placeholder for the path that a module had before it was bundled. */
-const PLACE = 'place-of:'
-const PLACES = new RegExp(`(["'\`])${PLACE}([^"'\`]+)\\1`, 'g')
+const PATH_PLACEHOLDER = 'place-of:'
+const PATH_PLACEHOLDERS = new RegExp(`(["'\`])${PATH_PLACEHOLDER}([^"'\`]+)\\1`, 'g')
 /**
  * Matches the expression with which a module refers to the entry file of a thread or process: `.ts`
  * in a checkout and `.js` in the package.
@@ -26,7 +26,7 @@ const STARTED_FILES = /\.endsWith\('\.ts'\) \? '[^']+' : '\.\/([^']+)\.js'/g
  * The module that ends the process if Node.js is too old. It exports nothing and must run before
  * all other modules.
  */
-const FIRST = 'platform/node-version.js'
+const VERSION_CHECK = 'platform/node-version.js'
 const FOR_BROWSERS = 'client/index'
 
 /**
@@ -54,8 +54,8 @@ export async function joinModules(dist: string): Promise<void> {
     // Grouping requires this option. It adds no exports to any entry point, because the code that
     // entry points share is in the groups.
     preserveEntrySignatures: 'allow-extension',
-    external: isLeftOut,
-    plugins: [keepPlaces(dist)],
+    external: isExternal,
+    plugins: [keepModulePaths(dist)],
   })
   const { output } = await bundle.generate()
   const groups = loadGroups(
@@ -77,7 +77,7 @@ export async function joinModules(dist: string): Promise<void> {
     const file = path.join(joined, name)
     writeFileSync(file, inAscii(withoutBuiltInImports(readFileSync(file, 'utf8'))))
   }
-  for (const name of modules) if (name !== FIRST) rmSync(path.join(dist, name))
+  for (const name of modules) if (name !== VERSION_CHECK) rmSync(path.join(dist, name))
   cpSync(joined, dist, { recursive: true })
   rmSync(joined, { recursive: true })
   copyLicences(dist)
@@ -85,13 +85,14 @@ export async function joinModules(dist: string): Promise<void> {
     const file = path.join(dist, `${name}.js`)
     writeFileSync(
       file,
-      `import './${path.posix.relative(path.posix.dirname(name), FIRST)}'\n${readFileSync(file, 'utf8')}`,
+      `import './${path.posix.relative(path.posix.dirname(name), VERSION_CHECK)}'\n${readFileSync(file, 'utf8')}`,
     )
   }
 }
 
-function isLeftOut(id: string): boolean {
-  if (id.startsWith('.') || path.isAbsolute(id)) return path.basename(id) === path.basename(FIRST)
+function isExternal(id: string): boolean {
+  if (id.startsWith('.') || path.isAbsolute(id))
+    return path.basename(id) === path.basename(VERSION_CHECK)
   return !Object.keys(INCLUDED).some((name) => id === name || id.startsWith(`${name}/`))
 }
 
@@ -124,16 +125,19 @@ function entriesOf(dist: string, modules: readonly string[]): string[] {
  * Returns a plugin that preserves each module's original `import.meta.url`. Some modules locate
  * files in the package relative to their own path.
  */
-function keepPlaces(dist: string): Plugin {
+function keepModulePaths(dist: string): Plugin {
   return {
     name: 'keep-places',
     transform(code, id) {
       if (!code.includes('import.meta.url')) return undefined
       const place = path.relative(dist, id).split(path.sep).join('/')
-      return code.replaceAll('import.meta.url', `new URL("${PLACE}${place}", import.meta.url).href`)
+      return code.replaceAll(
+        'import.meta.url',
+        `new URL("${PATH_PLACEHOLDER}${place}", import.meta.url).href`,
+      )
     },
     renderChunk(code, { fileName }) {
-      return code.replace(PLACES, (_, _quote, place: string) =>
+      return code.replace(PATH_PLACEHOLDERS, (_, _quote, place: string) =>
         JSON.stringify(`./${path.posix.relative(path.posix.dirname(fileName), place)}`),
       )
     },

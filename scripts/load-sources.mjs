@@ -27,15 +27,15 @@ nodeModule.registerHooks?.({ resolve })
 export function resolve(specifier, context, next) {
   const { parentURL = '' } = context
   if (specifier.startsWith('.') && specifier.endsWith('.ts') && parentURL.startsWith(root))
-    return found(new URL(specifier, parentURL).href)
+    return resolvedTo(new URL(specifier, parentURL).href)
   if (bundle !== undefined && specifier.endsWith('.ts') && specifier.startsWith(sources))
-    return found(specifier)
+    return resolvedTo(specifier)
   if (hasTypebox && (specifier === 'typebox' || specifier === 'typebox/compile'))
     return { url: typebox, format: 'module', shortCircuit: true }
   return next(specifier, context)
 }
 
-function found(url) {
+function resolvedTo(url) {
   return bundle !== undefined && url.startsWith(sources) && !url.endsWith('.test.ts')
     ? {
         url: `${bundle}src/${url.slice(sources.length, -'.ts'.length)}.js`,

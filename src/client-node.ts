@@ -47,7 +47,7 @@ export function connect<A extends Api = never>(
  */
 export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>>
 export async function connect(target: string | ClientOptions, second?: unknown): Promise<unknown> {
-  return connectWith(dialer(), await traced(withDefaults(connectOptions(target, second))))
+  return connectWith(dialer(), await withTracer(withDefaults(connectOptions(target, second))))
 }
 
 /**
@@ -74,7 +74,7 @@ export function connectCluster<F = Functions>(
   options: ClusterClientOptions,
 ): Promise<ClusterClient<F>>
 export async function connectCluster(options: ClusterClientOptions): Promise<unknown> {
-  return connectClusterWith(dialer(), await traced(withDefaults(options)))
+  return connectClusterWith(dialer(), await withTracer(withDefaults(options)))
 }
 
 /** Adds the defaults that only a Node.js process can give. */
@@ -96,7 +96,7 @@ function withDefaults<O extends Pick<ClientOptions, 'logDebugScopes' | 'program'
  * Adds a tracer to the options if an OpenTelemetry SDK is registered. Otherwise the tracing code is
  * not even loaded.
  */
-async function traced<O extends Pick<ClientOptions, 'env' | 'tracer'>>(options: O): Promise<O> {
+async function withTracer<O extends Pick<ClientOptions, 'env' | 'tracer'>>(options: O): Promise<O> {
   if (options?.tracer !== undefined || !isOpenTelemetryRegistered()) return options
   const { createClientTracer } = await import('./platform/client-tracer.ts')
   const { clock } = options.env ?? createRealEnv({ log: silentLog })

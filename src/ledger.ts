@@ -75,7 +75,7 @@ export * from './systems/ledger/index.ts'
 export { float, RawJson } from './wire/index.ts'
 
 /** The source of timestamps and ids. It defaults to this host's clock and random numbers. */
-type World = Pick<Env, 'clock' | 'random'>
+type LedgerEnv = Pick<Env, 'clock' | 'random'>
 
 /**
  * Creates a Merkle tree, which gives one hash for a list of byte arrays and proofs that an element
@@ -86,40 +86,40 @@ export function createMerkleTree(leaves: readonly Uint8Array[] = []): MerkleTree
   return new MerkleTree(sha256, leaves)
 }
 
-export function generateKeyPair(env?: World): KeyPair {
-  return newKeyPair(env ?? world())
+export function generateKeyPair(env?: LedgerEnv): KeyPair {
+  return newKeyPair(env ?? defaultEnv())
 }
 
 /**
  * Creates an unsigned transaction.
  * @throws {TransactionError} If `init` is invalid.
  */
-export function createTransaction(init: TransactionInit, env?: World): Transaction {
-  return newTransaction(env ?? world(), init)
+export function createTransaction(init: TransactionInit, env?: LedgerEnv): Transaction {
+  return newTransaction(env ?? defaultEnv(), init)
 }
 
 /**
  * Creates the first block of a chain.
  * @throws {BlockError} If `init` is invalid.
  */
-export function createGenesis(init: GenesisInit, env?: World): Block {
-  return newGenesis(env ?? world(), init)
+export function createGenesis(init: GenesisInit, env?: LedgerEnv): Block {
+  return newGenesis(env ?? defaultEnv(), init)
 }
 
 /**
  * Creates the block that follows `previous`.
  * @throws {BlockError} If `init` is invalid.
  */
-export function nextBlock(previous: Block, init: NextBlockInit, env?: World): Block {
-  return newNextBlock(env ?? world(), previous, init)
+export function nextBlock(previous: Block, init: NextBlockInit, env?: LedgerEnv): Block {
+  return newNextBlock(env ?? defaultEnv(), previous, init)
 }
 
 /**
  * Creates a chain that has only its genesis block.
  * @throws {ChainError | BlockError} If `init` is invalid.
  */
-export function createChain(init: Partial<ChainInit> = {}, env?: World): Chain {
-  return newChain(env ?? world(), init)
+export function createChain(init: Partial<ChainInit> = {}, env?: LedgerEnv): Chain {
+  return newChain(env ?? defaultEnv(), init)
 }
 
 /**
@@ -127,8 +127,8 @@ export function createChain(init: Partial<ChainInit> = {}, env?: World): Chain {
  * validates all of it.
  * @throws {ChainError | BlockError} If the chain or one of its blocks is invalid.
  */
-export function decodeChain(given: unknown, rules?: ChainRules, env?: World): Chain {
-  return readChain(given, (env ?? world()).clock.wall(), rules)
+export function decodeChain(given: unknown, rules?: ChainRules, env?: LedgerEnv): Chain {
+  return readChain(given, (env ?? defaultEnv()).clock.wall(), rules)
 }
 
 export interface StoredLedger extends Ledger, AsyncDisposable {
@@ -142,10 +142,14 @@ export interface StoredLedger extends Ledger, AsyncDisposable {
  * Rejects with `ChainError` or `BlockError` if the chain is invalid, and with `StorageError` if the
  * file cannot be used.
  */
-export async function openLedger(path: string, chain: Chain, env?: World): Promise<StoredLedger> {
+export async function openLedger(
+  path: string,
+  chain: Chain,
+  env?: LedgerEnv,
+): Promise<StoredLedger> {
   const rows = await openChainFile({ path })
   try {
-    const ledger = await openStoredLedger({ env: env ?? world(), rows }, chain)
+    const ledger = await openStoredLedger({ env: env ?? defaultEnv(), rows }, chain)
     return Object.assign(ledger, { close: rows.close, [Symbol.asyncDispose]: rows.close })
   } catch (error) {
     await rows.close()
@@ -165,7 +169,7 @@ export async function verifyLedger(
 ): Promise<VerifiedChain> {
   const rows = await openChainFile({ path, isReadOnly: true })
   try {
-    return await verifyStoredChain(rows, { now: world().clock.wall(), ...options })
+    return await verifyStoredChain(rows, { now: defaultEnv().clock.wall(), ...options })
   } finally {
     await rows.close()
   }
@@ -175,8 +179,8 @@ export async function verifyLedger(
  * Creates a DAO: an organisation whose members vote, and which records each step on its chain.
  * @throws {DaoError} If `init` is invalid.
  */
-export function createDao(init: DaoInit, env?: World): Dao {
-  return newDao(env ?? world(), init)
+export function createDao(init: DaoInit, env?: LedgerEnv): Dao {
+  return newDao(env ?? defaultEnv(), init)
 }
 
 /**
@@ -187,9 +191,9 @@ export function createDao(init: DaoInit, env?: World): Dao {
 export function decodeDao(
   given: unknown,
   options?: Parameters<typeof readDao>[2],
-  env?: World,
+  env?: LedgerEnv,
 ): Dao {
-  return readDao(env ?? world(), given, options)
+  return readDao(env ?? defaultEnv(), given, options)
 }
 
 /**
@@ -201,29 +205,29 @@ export function decodeDao(
 export function replayDao(
   chain: Chain,
   init: Parameters<typeof replayStoredDao>[2],
-  env?: World,
+  env?: LedgerEnv,
 ): Dao {
-  return replayStoredDao(env ?? world(), chain, init)
+  return replayStoredDao(env ?? defaultEnv(), chain, init)
 }
 
 /** Runs a DAO on a shared ledger, which other writers also append to. */
 export function createGovernance(ledger: Ledger, dao: Dao, env?: Env): Governance {
-  return newGovernance({ env: env ?? world(), ledger }, dao)
+  return newGovernance({ env: env ?? defaultEnv(), ledger }, dao)
 }
 
 /** Creates a queue that records in a ledger which messages it accepts and where it sends them. */
 export function createLedgerQueue(init?: LedgerQueueInit, env?: Env): LedgerQueue {
-  return newLedgerQueue(env ?? world(), init)
+  return newLedgerQueue(env ?? defaultEnv(), init)
 }
 
 /** Creates a bridge that connects the ledger-backed queues of several hubs. */
 export function createQueueBridge(options?: BridgeOptions, env?: Env): QueueBridge {
-  return newQueueBridge(env ?? world(), options)
+  return newQueueBridge(env ?? defaultEnv(), options)
 }
 
-let made: Env | undefined
+let cachedEnv: Env | undefined
 
-function world(): Env {
-  made ??= createRealEnv({ log: consoleLog })
-  return made
+function defaultEnv(): Env {
+  cachedEnv ??= createRealEnv({ log: consoleLog })
+  return cachedEnv
 }

@@ -124,16 +124,16 @@ export function dial(url: string, options?: DialOptions): Promise<Connection> {
   return shared().network.dial(url, options)
 }
 
-let made: AdapterDeps | undefined
+let sharedDeps: AdapterDeps | undefined
 
 /**
  * Returns the network and port allocator that the whole process shares. They are created on first
  * use.
  */
 function shared(): AdapterDeps {
-  if (made === undefined) {
+  if (sharedDeps === undefined) {
     const env: Env = createRealEnv({ log: consoleLog })
-    made = { env, network: createSocketNetwork({ env }), ports: createPortAllocator() }
+    sharedDeps = { env, network: createSocketNetwork({ env }), ports: createPortAllocator() }
   }
-  return made
+  return sharedDeps
 }

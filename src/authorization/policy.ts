@@ -62,7 +62,7 @@ export class PolicyRulesError extends MpregError {
 }
 
 /** A rule with its lists compiled into sets for matching. */
-interface RuleInForce {
+interface CompiledRule {
   readonly rule: NamespaceRule
   readonly owners: NameSet
   readonly visibility: NameSet
@@ -71,7 +71,7 @@ interface RuleInForce {
 
 export class NamespacePolicy {
   #settings: PolicySettings
-  #byNamespace: ReadonlyMap<string, RuleInForce> = new Map()
+  #byNamespace: ReadonlyMap<string, CompiledRule> = new Map()
 
   /** @throws {PolicyRulesError} If the rules are invalid. */
   constructor(settings: PolicySettings) {
@@ -81,7 +81,7 @@ export class NamespacePolicy {
 
   /** Returns the rule with the longest namespace that covers a name. */
   ruleFor(namespace: string): NamespaceRule | undefined {
-    return this.#ruleInForce(namespace)?.rule
+    return this.#findRule(namespace)?.rule
   }
 
   /** Decides whether a cluster may announce entries in a namespace. */
@@ -158,7 +158,7 @@ export class NamespacePolicy {
    * Looks up the full name, then removes one dotted segment at a time, so the first match is the
    * longest.
    */
-  #ruleInForce(namespace: string): RuleInForce | undefined {
+  #findRule(namespace: string): CompiledRule | undefined {
     let name = namespace
     while (name !== '') {
       const found = this.#byNamespace.get(name)
@@ -169,9 +169,9 @@ export class NamespacePolicy {
   }
 
   /** @param decide Makes the decision if the policy is enabled and a rule covers the namespace. */
-  #decide(namespace: string, decide: (found: RuleInForce) => Decision): Decision {
+  #decide(namespace: string, decide: (found: CompiledRule) => Decision): Decision {
     if (!this.#settings.enabled) return allow('policy_disabled')
-    const found = this.#ruleInForce(namespace)
+    const found = this.#findRule(namespace)
     return found === undefined
       ? { allowed: this.#settings.defaultAllow, reason: 'no_policy' }
       : decide(found)

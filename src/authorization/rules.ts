@@ -58,7 +58,7 @@ function readRule(element: unknown, at: string, problems: string[]): NamespaceRu
     dropped.push(error)
     return undefined
   } finally {
-    problems.push(...dropped.map(({ what, where }) => `${at}${placeText(where)} ${what}`))
+    problems.push(...dropped.map(({ what, where }) => `${at}${pathText(where)} ${what}`))
   }
 }
 
@@ -85,7 +85,7 @@ function membersOf(value: unknown): Readonly<Record<string, unknown>> {
 }
 
 /** Formats a path such as `cutover_windows.1.starts_at` as `.cutover_windows[1].starts_at`. */
-function placeText(where: string): string {
+function pathText(where: string): string {
   if (where === '') return ''
   return where
     .split('.')

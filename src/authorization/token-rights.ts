@@ -47,7 +47,7 @@ export class TokenRights {
    * @throws {RpcError} With code 403 if it may not.
    */
   demandCall(caller: Caller, fun: string): void {
-    const limited = this.#limited(caller)
+    const limited = this.#requiredRights(caller)
     if (limited !== undefined && !limited.every((rights) => rights.mayCall(fun)))
       throw refusal(caller, `call '${fun}'`, 'call')
   }
@@ -58,7 +58,7 @@ export class TokenRights {
    * @throws {RpcError} With code 403 if it may not.
    */
   demandPublish(caller: Caller, topic: string): void {
-    const rights = this.#own(caller)
+    const rights = this.#rightsOf(caller)
     if (rights !== undefined && !rights.mayPublish(topic))
       throw refusal(caller, `publish on ${topic}`, 'publish')
   }
@@ -69,7 +69,7 @@ export class TokenRights {
    * @throws {RpcError} With code 403 if it may not.
    */
   demandSubscribe(caller: Caller, patterns: Subscription['patterns']): void {
-    const rights = this.#own(caller)
+    const rights = this.#rightsOf(caller)
     if (rights !== undefined) demandRead(caller, [rights], patterns)
   }
 
@@ -80,7 +80,7 @@ export class TokenRights {
    * @throws {RpcError} With code 403 if it may not.
    */
   demandRoute(caller: Caller, pattern: string): void {
-    demandRead(caller, this.#limited(caller) ?? [], [{ pattern, exact: false }])
+    demandRead(caller, this.#requiredRights(caller) ?? [], [{ pattern, exact: false }])
   }
 
   /**
@@ -88,11 +88,11 @@ export class TokenRights {
    * @throws {RpcError} With code 403 if it may not.
    */
   demandFrame(caller: Caller, frame: Frame): void {
-    if (this.#own(caller) === undefined) return
+    if (this.#rightsOf(caller) === undefined) return
     for (const fun of functionsFor(frame)) this.demandCall(caller, fun)
   }
 
-  #own(caller: Caller): CallerRights | undefined {
+  #rightsOf(caller: Caller): CallerRights | undefined {
     const name = knownIdentity(caller)
     return name === null ? undefined : this.#byName.get(name)
   }
@@ -102,10 +102,10 @@ export class TokenRights {
    * unrestricted. The token of an unproved caller is unknown. Unless such callers have their own
    * entry, they may therefore do only what every token they could hold may do.
    */
-  #limited(caller: Caller): readonly CallerRights[] | undefined {
+  #requiredRights(caller: Caller): readonly CallerRights[] | undefined {
     const cluster = unprovedCluster(caller)
     if (cluster === undefined) {
-      const own = this.#own(caller)
+      const own = this.#rightsOf(caller)
       return own && [own]
     }
     const unproved = this.#byName.get(UNPROVED)

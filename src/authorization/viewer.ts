@@ -45,7 +45,7 @@ export class Viewers {
    * @param headers The headers of the upgrade request, with lower-case names.
    */
   identify(headers: Readonly<Record<string, string>>) {
-    const shown = shownIn(headers)
+    const shown = credentialsIn(headers)
     const { adminToken } = this.#options
     const isAdmin =
       adminToken !== null &&
@@ -81,7 +81,7 @@ export class Viewers {
     return found
   }
 
-  #tenantOf(shown: Shown, headers: Readonly<Record<string, string>>): string | null {
+  #tenantOf(shown: PresentedCredentials, headers: Readonly<Record<string, string>>): string | null {
     if (!this.#options.enabled) return null
     if (this.#options.credentials.length === 0)
       return (
@@ -95,7 +95,7 @@ export class Viewers {
   }
 }
 
-interface Shown {
+interface PresentedCredentials {
   readonly bearer: string | undefined
   readonly apiKey: string | undefined
 }
@@ -104,7 +104,7 @@ interface Shown {
  * Extracts the credentials from the headers. `Authorization` is split into scheme and token at the
  * first space. A value without a space is treated as a bearer token.
  */
-function shownIn(headers: Readonly<Record<string, string>>): Shown {
+function credentialsIn(headers: Readonly<Record<string, string>>): PresentedCredentials {
   const authorization = headers.authorization?.trim() ?? ''
   const blank = authorization.indexOf(' ')
   const scheme = blank < 0 ? 'bearer' : authorization.slice(0, blank).toLowerCase()

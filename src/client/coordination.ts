@@ -19,7 +19,7 @@ const WATCH_SECONDS = 20
  * The error with which a node of an older release rejects the `after` argument. Such a node has no
  * pagination and returns all settings at once.
  */
-const KNOWS_NO_PAGES = /unexpected keyword argument 'after'/
+const NO_PAGINATION_ERROR = /unexpected keyword argument 'after'/
 
 /**
  * The functions that are not idempotent. All others can be retried safely, because they only read
@@ -65,7 +65,7 @@ export function createClientCoordination(env: Env, call: Call): Coordination {
       try {
         return await ask<SharedPage>('kv_list', { prefix, after })
       } catch (error) {
-        if (!KNOWS_NO_PAGES.test((error as Error).message)) throw error
+        if (!NO_PAGINATION_ERROR.test((error as Error).message)) throw error
         return { ...(await ask<SharedPage>('kv_list', { prefix })), next: null }
       }
     },

@@ -10,8 +10,8 @@ import type { ProgramName } from '../client/index.ts'
  * Generic file and folder names that do not identify an application. The name of an enclosing
  * folder is used instead.
  */
-const FILES: readonly string[] = ['index', 'main']
-const FOLDERS: readonly string[] = ['bin', 'build', 'dist', 'lib', 'out', 'src']
+const GENERIC_FILES: readonly string[] = ['index', 'main']
+const GENERIC_FOLDERS: readonly string[] = ['bin', 'build', 'dist', 'lib', 'out', 'src']
 
 export function ownProgram(): ProgramName {
   return { program: programOf(process.argv[1]), pid: process.pid, host: hostname() }
@@ -25,9 +25,10 @@ export function ownProgram(): ProgramName {
 export function programOf(file: string | undefined): string {
   if (file === undefined) return 'node'
   const { dir, name } = path.parse(file)
-  if (!FILES.includes(name)) return name
+  if (!GENERIC_FILES.includes(name)) return name
   return (
-    dir.split(path.sep).findLast((folder) => folder !== '' && !FOLDERS.includes(folder)) ?? name
+    dir.split(path.sep).findLast((folder) => folder !== '' && !GENERIC_FOLDERS.includes(folder)) ??
+    name
   )
 }
 

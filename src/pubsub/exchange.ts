@@ -105,7 +105,7 @@ export interface SubscriptionObserver {
   removed(subscription: Subscription): void
 }
 
-interface Held {
+interface SubscriptionEntry {
   readonly subscription: Subscription
   readonly owner: Subscriber
   deliveries: number
@@ -170,12 +170,12 @@ export class TopicExchange implements Exchange {
   readonly #options: ExchangeOptions
   readonly #log: LogScope
   /** The subscriptions, keyed by subscription id. */
-  readonly #held = new Map<string, Held>()
+  readonly #byId = new Map<string, SubscriptionEntry>()
   readonly #byOwner = new Map<Subscriber, Set<string>>()
   /** The subscriptions to patterns that have wildcards. */
-  readonly #trie = new TopicTrie<Held>()
+  readonly #trie = new TopicTrie<SubscriptionEntry>()
   /** The subscriptions to patterns without wildcards, keyed by pattern. */
-  readonly #exact = new Map<string, Set<Held>>()
+  readonly #exact = new Map<string, Set<SubscriptionEntry>>()
   readonly #observers = new Set<SubscriptionObserver>()
   /** The topics for which a system has its own rules. */
   #ruled: RuledTopics | undefined
@@ -184,7 +184,7 @@ export class TopicExchange implements Exchange {
    * on one topic. It is cleared whenever the subscriptions change.
    */
   #matchedTopic: string | undefined
-  #matched: readonly Held[] = []
+  #matched: readonly SubscriptionEntry[] = []
   #published = 0
   #delivered = 0
 
@@ -198,7 +198,7 @@ export class TopicExchange implements Exchange {
   subscribe(owner: Subscriber, subscription: Subscription, admit?: () => void): SubscribeOutcome {
     const problem = this.#patternsProblem(subscription)
     if (problem !== undefined) return { ok: false, error: problem }
-    const present = this.#held.get(subscription.subscriptionId)
+    const present = this.#byId.get(subscription.subscriptionId)
     if (present !== undefined && present.owner !== owner) {
       return {
         ok: false,
@@ -228,7 +228,7 @@ export class TopicExchange implements Exchange {
   }
 
   unsubscribe(owner: Subscriber, subscriptionId: string): boolean {
-    const entry = this.#held.get(subscriptionId)
+    const entry = this.#byId.get(subscriptionId)
     if (entry === undefined || entry.owner !== owner) return false
     this.#end(entry)
     if (this.#log.debugOn) this.#log.debug(`unsubscribed id=${subscriptionId} by=${owner.label}`)
@@ -237,7 +237,7 @@ export class TopicExchange implements Exchange {
 
   removeOwner(owner: Subscriber): number {
     const ids = [...(this.#byOwner.get(owner) ?? [])]
-    for (const id of ids) this.#end(this.#held.get(id) as Held)
+    for (const id of ids) this.#end(this.#byId.get(id) as SubscriptionEntry)
     return ids.length
   }
 
@@ -283,17 +283,17 @@ export class TopicExchange implements Exchange {
   }
 
   *subscriptions(): Iterable<Subscription> {
-    for (const { subscription } of this.#held.values()) yield subscription
+    for (const { subscription } of this.#byId.values()) yield subscription
   }
 
   *deliveries(): Iterable<readonly [Subscription, number]> {
-    for (const { deliveries, subscription } of this.#held.values()) yield [subscription, deliveries]
+    for (const { deliveries, subscription } of this.#byId.values()) yield [subscription, deliveries]
   }
 
   patternsOf(owner: Subscriber): readonly string[] {
     const ids = [...(this.#byOwner.get(owner) ?? [])]
     return ids
-      .flatMap((id) => this.#held.get(id)?.subscription.patterns ?? [])
+      .flatMap((id) => this.#byId.get(id)?.subscription.patterns ?? [])
       .map(({ pattern }) => pattern)
   }
 
@@ -308,14 +308,14 @@ export class TopicExchange implements Exchange {
   }
 
   get subscriptionCount(): number {
-    return this.#held.size
+    return this.#byId.size
   }
 
   snapshot(): ExchangeSnapshot {
     const names = new Set<string>()
-    for (const { subscription } of this.#held.values()) names.add(subscription.subscriber)
+    for (const { subscription } of this.#byId.values()) names.add(subscription.subscriber)
     return {
-      active_subscriptions: this.#held.size,
+      active_subscriptions: this.#byId.size,
       active_subscribers: names.size,
       messages_published: this.#published,
       messages_delivered: this.#delivered,
@@ -330,7 +330,7 @@ export class TopicExchange implements Exchange {
    * safe to iterate even if a delivery ends a subscription, as when a slow subscriber is
    * disconnected.
    */
-  #matching(topic: string): readonly Held[] {
+  #matching(topic: string): readonly SubscriptionEntry[] {
     if (topic !== this.#matchedTopic) {
       const exact = this.#exact.get(topic)
       const wild = this.#trie.match(topic)
@@ -347,7 +347,7 @@ export class TopicExchange implements Exchange {
   }
 
   /** Delivers a message to one subscription. Returns false if the subscription may not see it. */
-  #deliver(entry: Held, message: Message, rules: RuledTopics | undefined): boolean {
+  #deliver(entry: SubscriptionEntry, message: Message, rules: RuledTopics | undefined): boolean {
     const shown = rules === undefined ? message : rules.shownTo(message, entry.owner)
     if (shown === undefined) return false
     entry.deliveries++
@@ -366,10 +366,10 @@ export class TopicExchange implements Exchange {
     return undefined
   }
 
-  #add(entry: Held): void {
+  #add(entry: SubscriptionEntry): void {
     const { subscription, owner } = entry
     this.#forgetMatches()
-    this.#held.set(subscription.subscriptionId, entry)
+    this.#byId.set(subscription.subscriptionId, entry)
     let ids = this.#byOwner.get(owner)
     if (ids === undefined) {
       ids = new Set()
@@ -386,10 +386,10 @@ export class TopicExchange implements Exchange {
     }
   }
 
-  #remove(entry: Held): void {
+  #remove(entry: SubscriptionEntry): void {
     const { subscription, owner } = entry
     this.#forgetMatches()
-    this.#held.delete(subscription.subscriptionId)
+    this.#byId.delete(subscription.subscriptionId)
     const ids = this.#byOwner.get(owner)
     ids?.delete(subscription.subscriptionId)
     if (ids?.size === 0) this.#byOwner.delete(owner)
@@ -403,7 +403,7 @@ export class TopicExchange implements Exchange {
     }
   }
 
-  #end(entry: Held): void {
+  #end(entry: SubscriptionEntry): void {
     this.#remove(entry)
     for (const observer of this.#observers) observer.removed(entry.subscription)
   }

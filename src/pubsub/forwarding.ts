@@ -329,16 +329,12 @@ export class PubsubForwarding {
 
   /** @param read The decoded message, or undefined if it is malformed. */
   #receive(from: string, headers: FabricHeaders, read: ReadMessage | undefined): Reception {
-    const reception = this.#deliverAndPassOn(from, headers, read)
+    const reception = this.#deliverAndRelay(from, headers, read)
     this.#received[reception]++
     return reception
   }
 
-  #deliverAndPassOn(
-    from: string,
-    headers: FabricHeaders,
-    read: ReadMessage | undefined,
-  ): Reception {
+  #deliverAndRelay(from: string, headers: FabricHeaders, read: ReadMessage | undefined): Reception {
     if (headers.routing_path.includes(this.#nodeId)) return 'loop'
     if (read === undefined) return 'malformed'
     const { message, replyTo } = read
@@ -349,7 +345,7 @@ export class PubsubForwarding {
     const deliveries = isNew ? this.#deliverHere(message, trace) : 0
     this.#counts.deliveries += deliveries
     if (isNew && replyTo !== undefined) this.#learnReplyRoute(replyTo, from, headers)
-    if (this.#passOn(message, { from, headers, left, isNew }, trace)) {
+    if (this.#relay(message, { from, headers, left, isNew }, trace)) {
       this.#counts.relayed++
       if (deliveries === 0) this.#counts.transits++
     } else if (deliveries === 0 && isNew) this.#hubs?.unwanted?.(from, message.topic)
@@ -377,7 +373,7 @@ export class PubsubForwarding {
   }
 
   /** Relays a received message. Returns false if no other node needs a copy from this one. */
-  #passOn(message: Message, inbound: Inbound, trace: TraceContext | undefined): boolean {
+  #relay(message: Message, inbound: Inbound, trace: TraceContext | undefined): boolean {
     const span = trace && relaySpan(this.#tracer as Tracer, trace, message, inbound.from)
     const plan = this.#plans.for(message.topic)
     if (this.#forward(message, plan, inbound, span?.context) === 0) return false

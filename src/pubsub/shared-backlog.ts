@@ -40,7 +40,7 @@ export interface SharedBacklogDeps {
 }
 
 /** A pending backlog request for one subscription. */
-interface Question {
+interface PendingRequest {
   /** The nodes that have not answered yet. */
   readonly waiting: Set<string>
   readonly found: Map<string, Message>
@@ -57,7 +57,7 @@ const ANSWER_MS = 1_000
  * The maximum number of subscriptions waiting for answers at once. Beyond that, a subscription gets
  * only this node's backlog.
  */
-const QUESTIONS_MAX = 1_000
+const PENDING_MAX = 1_000
 /** The limits of one answer. If they are reached, the newest messages are kept. */
 const ANSWER_MESSAGES_MAX = 10_000
 const ANSWER_CHARACTERS_MAX = 2 * 1024 * 1024
@@ -67,7 +67,7 @@ const FOUND_CHARACTERS_MAX = 64 * 1024 * 1024
 export class SharedBacklog {
   readonly #deps: SharedBacklogDeps
   readonly #log: LogScope
-  readonly #questions = new Map<string, Question>()
+  readonly #pending = new Map<string, PendingRequest>()
   #foundCharacters = 0
 
   constructor(deps: SharedBacklogDeps) {
@@ -85,8 +85,7 @@ export class SharedBacklog {
     getBacklog,
     patterns,
   }: Subscription): Promise<readonly Message[]> | undefined {
-    if (!getBacklog || backlogSeconds <= 0 || this.#questions.size >= QUESTIONS_MAX)
-      return undefined
+    if (!getBacklog || backlogSeconds <= 0 || this.#pending.size >= PENDING_MAX) return undefined
     const { env, nodes, send } = this.#deps
     const id = env.random.ulid()
     const frame = backlogFrame({
@@ -98,19 +97,19 @@ export class SharedBacklog {
     if (waiting.size === 0) return undefined
     const { promise, resolve } = Promise.withResolvers<readonly Message[]>()
     let cancel: Cancel = () => {}
-    const question: Question = {
+    const question: PendingRequest = {
       waiting,
       found: new Map(),
       characters: 0,
       finish: () => {
         cancel()
-        this.#questions.delete(id)
+        this.#pending.delete(id)
         this.#foundCharacters -= question.characters
         resolve([...question.found.values()])
       },
     }
     cancel = env.timers.after(ANSWER_MS, question.finish)
-    this.#questions.set(id, question)
+    this.#pending.set(id, question)
     return promise
   }
 
@@ -138,7 +137,7 @@ export class SharedBacklog {
   }
 
   #answered(from: string, { id, messages }: BacklogAnswer): void {
-    const question = this.#questions.get(id)
+    const question = this.#pending.get(id)
     if (question?.waiting.delete(from) !== true) return
     try {
       for (const text of messages) this.#keep(question, text)
@@ -147,7 +146,7 @@ export class SharedBacklog {
     }
   }
 
-  #keep(question: Question, text: string): void {
+  #keep(question: PendingRequest, text: string): void {
     const { foundCharactersMax = FOUND_CHARACTERS_MAX } = this.#deps
     if (this.#foundCharacters + text.length > foundCharactersMax) return
     const { message } = readMessage(new RawJson(text))

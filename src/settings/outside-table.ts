@@ -20,10 +20,10 @@ export function checkOutsideTable(
     const at = place.field(key)
     const setting = settingMeant(key, settings)
     if (setting !== undefined) refuse(at, setting)
-    else if (isNear(spelled(key), 'mpreg')) at.problem('settings_unknown_key', UNKNOWN_TABLE)
+    else if (isNear(normalizedKey(key), 'mpreg')) at.problem('settings_unknown_key', UNKNOWN_TABLE)
     else {
       others.push(key)
-      if (isObject(value)) refuseGuards(value, at, settings)
+      if (isObject(value)) refuseSecretSettings(value, at, settings)
     }
   }
   if (others.length > 0)
@@ -36,13 +36,15 @@ export function checkOutsideTable(
  * Rejects secret settings that appear in another application's table. No other keys in such a table
  * are treated as misplaced.
  */
-function refuseGuards(
+function refuseSecretSettings(
   table: Readonly<Record<string, unknown>>,
   place: Place,
   settings: Fields,
 ): void {
   for (const key of Object.keys(table)) {
-    const guard = guards(settings).find((name) => spelled(name) === spelled(key))
+    const guard = secretSettingNames(settings).find(
+      (name) => normalizedKey(name) === normalizedKey(key),
+    )
     if (guard !== undefined) refuse(place.field(key), guard)
   }
 }
@@ -62,7 +64,7 @@ export function misspeltTable(
     (key) =>
       isObject(document[key]) &&
       settingMeant(key, settings) === undefined &&
-      editDistance(spelled(key), 'mpreg', SLIPS) <= SLIPS,
+      editDistance(normalizedKey(key), 'mpreg', TABLE_NAME_EDITS_MAX) <= TABLE_NAME_EDITS_MAX,
   )
   if (misspelt !== undefined) place.field(misspelt).problem('settings_unknown_key', UNKNOWN_TABLE)
   return misspelt
@@ -80,24 +82,26 @@ function refuse(place: Place, setting: string): undefined {
  * as `tokens` is enough.
  */
 function settingMeant(key: string, settings: Fields): string | undefined {
-  const given = spelled(key)
+  const given = normalizedKey(key)
   const names = Object.keys(settings).map(snakeCase)
   return (
-    names.find((name) => spelled(name) === given) ??
-    names.find((name) => isNear(given, spelled(name))) ??
-    guards(settings).find((name) => given.length >= SHORT && spelled(name).endsWith(given))
+    names.find((name) => normalizedKey(name) === given) ??
+    names.find((name) => isNear(given, normalizedKey(name))) ??
+    secretSettingNames(settings).find(
+      (name) => given.length >= SHORT && normalizedKey(name).endsWith(given),
+    )
   )
 }
 
 /** Returns the names of the settings that hold secrets. */
-function guards(settings: Fields): readonly string[] {
+function secretSettingNames(settings: Fields): readonly string[] {
   return Object.keys(settings)
     .filter((key) => settings[key]?.kind.secret === true)
     .map(snakeCase)
 }
 
 /** Normalises a key, so that spellings such as `auth-tokens` and `AuthTokens` compare equal. */
-function spelled(key: string): string {
+function normalizedKey(key: string): string {
   return key.toLowerCase().replace(/[^a-z0-9]/g, '')
 }
 
@@ -105,7 +109,7 @@ function spelled(key: string): string {
  * The maximum edit distance for a misspelt `mpreg`. Two swapped letters count as two edits. This
  * can be generous, because an unknown table is an error anyway if the file has no `mpreg` table.
  */
-const SLIPS = 2
+const TABLE_NAME_EDITS_MAX = 2
 /**
  * Fuzzy matching allows one edit per this many characters, because words this short resemble many
  * others.

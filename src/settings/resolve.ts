@@ -61,7 +61,7 @@ export function resolveGiven(
   const checked = isObject(given)
     ? checkFields(settingFields, given, place)
     : place.wrongType('an object of settings', given)
-  const settings = checked === undefined ? undefined : settle(checked, place)
+  const settings = checked === undefined ? undefined : applyCrossRules(checked, place)
   place.throwProblems(source)
   if (checked === undefined || settings === undefined)
     throw new Error('settings were refused without a reason')
@@ -84,14 +84,14 @@ export function settingsDocument(settings: Settings): Record<string, unknown> {
 }
 
 /** Applies the rules that involve several settings, and returns the final settings. */
-function settle(checked: Settings, place: Place): Settings {
+function applyCrossRules(checked: Settings, place: Place): Settings {
   checkTls(checked, place)
   checkCredentials(checked, place)
   if (place.style === 'file') checkCredentialNames(checked, place)
   checkRouting(checked, place)
   return {
     ...checked,
-    federationConfig: settleFederation(checked, place.setting('federationConfig')),
+    federationConfig: resolveFederation(checked, place.setting('federationConfig')),
     dnsMaxTtlSeconds: Math.max(checked.dnsMinTtlSeconds, checked.dnsMaxTtlSeconds),
   }
 }
@@ -200,7 +200,7 @@ function acceptedClusters(
   return config
 }
 
-function settleFederation(settings: Settings, place: Place): FederationConfig {
+function resolveFederation(settings: Settings, place: Place): FederationConfig {
   const { clusterId } = settings
   const config = acceptedClusters(settings, place)
   checkFederationDemands(settings, place)

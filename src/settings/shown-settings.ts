@@ -37,7 +37,7 @@ export function shownSettings(
   })
 }
 
-const OF_ITS_OWN: ReadonlySet<string> = new Set([
+const PER_NODE_SETTINGS: ReadonlySet<string> = new Set([
   'cache_latitude',
   'cache_longitude',
   'cache_region',
@@ -54,5 +54,5 @@ const OF_ITS_OWN: ReadonlySet<string> = new Set([
  * locations do.
  */
 export function differsByNature(setting: string): boolean {
-  return OF_ITS_OWN.has(setting) || /(?:^|[._])(?:dir|files?|host|port|urls)$/.test(setting)
+  return PER_NODE_SETTINGS.has(setting) || /(?:^|[._])(?:dir|files?|host|port|urls)$/.test(setting)
 }

@@ -14,7 +14,7 @@ const QUOTE_MISSING = 'the quote that ends this text is missing'
  * Replacement messages, selected by matching the parser's message. Any other message is passed on
  * unchanged.
  */
-const COMPLAINTS: readonly (readonly [said: RegExp, shown: string])[] = [
+const REWORDED_MESSAGES: readonly (readonly [said: RegExp, shown: string])[] = [
   [/^unfinished string/, QUOTE_MISSING],
   [
     /^invalid value/,
@@ -55,7 +55,7 @@ export function tomlComplaint(
     return CUT_OFF
   if (said.startsWith('control characters are not allowed in strings') && rest === '')
     return QUOTE_MISSING
-  return COMPLAINTS.find(([pattern]) => pattern.test(said))?.[1] ?? said
+  return REWORDED_MESSAGES.find(([pattern]) => pattern.test(said))?.[1] ?? said
 }
 
 function textAfter(text: string, line: number, column: number): string {

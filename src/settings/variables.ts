@@ -24,7 +24,7 @@ export function settingVariables(
   return Object.entries(fields).flatMap(([key, { kind }]) => {
     const path = [...above, snakeCase(key)]
     if (kind.isTable === true) return settingVariables(kind.fields, path)
-    return isOfCode(kind) ? [] : [{ name: variableName(path), path, kind }]
+    return isCodeOnly(kind) ? [] : [{ name: variableName(path), path, kind }]
   })
 }
 
@@ -33,7 +33,7 @@ export function variableName(path: readonly string[]): string {
   return otherMeanings.has(`MPREG_${name}`) ? `MPREG_NODE_${name}` : `MPREG_${name}`
 }
 
-function isOfCode({ name }: AnyKind): boolean {
+function isCodeOnly({ name }: AnyKind): boolean {
   return name.endsWith('(in code only)')
 }
 

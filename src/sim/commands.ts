@@ -62,7 +62,7 @@ const faults: ReadonlyMap<string, (fabric: Fabric, words: readonly string[]) => 
       return fabric.starting(nodeIndex(node))
     },
   ],
-  ['partition', (fabric, nodes) => fabric.partition(...islands(nodes))],
+  ['partition', (fabric, nodes) => fabric.partition(...partitionGroups(nodes))],
   ['cut', (fabric, [from, to]) => fabric.cut(nodeIndex(from), nodeIndex(to))],
   ['heal', (fabric) => fabric.heal()],
   ['flap', (fabric, [a, b]) => fabric.flap(nodeIndex(a), nodeIndex(b))],
@@ -88,7 +88,7 @@ export function inflict(
   return change instanceof Promise ? change : true
 }
 
-function islands(words: readonly string[]): number[][] {
+function partitionGroups(words: readonly string[]): number[][] {
   const groups: number[][] = [[]]
   for (const word of words) {
     if (word === '|') groups.push([])

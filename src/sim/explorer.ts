@@ -22,9 +22,9 @@ const CHECK_MS = 500
  * The time allowed for the nodes to converge after the storm. It is long because a node that
  * vanished silently stays in the catalogs until its lease expires.
  */
-const AGREE_MS = 150_000
+const CONVERGENCE_TIMEOUT_MS = 150_000
 /** The extra time allowed after convergence for false suspicions to be refuted. */
-const OBJECTION_MS = 2_000
+const REFUTATION_MS = 2_000
 const STORM_MS = 30_000
 const PAUSE_MS = 300
 /** The maximum number of runs used to minimise a failing plan. */
@@ -200,13 +200,16 @@ class Run {
     if (fabric.state(0) === 'down') this.#start(0)
     await this.#advanceTo(this.#lastStallEndsMs)
     const fromMs = fabric.nowMs
-    const agreed = await this.#waitUntil(() => this.#settled() && fabric.converged(), AGREE_MS)
+    const agreed = await this.#waitUntil(
+      () => this.#settled() && fabric.converged(),
+      CONVERGENCE_TIMEOUT_MS,
+    )
     if (this.#over) return
     if (agreed) {
       this.#agreedAfterMs = fabric.nowMs - fromMs
       // A node that has just restarted may still be under a suspicion that was raised against its
       // previous process.
-      await this.#advanceTo(fabric.nowMs + OBJECTION_MS)
+      await this.#advanceTo(fabric.nowMs + REFUTATION_MS)
     } else
       fabric.fault(
         'not_converged',
@@ -217,7 +220,7 @@ class Run {
 
   async proof(): Promise<void> {
     if (this.#over) return
-    await this.#waitUntil(() => this.#workload.open === 0, AGREE_MS)
+    await this.#waitUntil(() => this.#workload.open === 0, CONVERGENCE_TIMEOUT_MS)
     if (!this.#over) await this.#workload.proveHealthy(this.#fabric.random('proof'))
   }
 

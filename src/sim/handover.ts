@@ -81,7 +81,7 @@ function kindOf(value: object): string {
  */
 function codecDifference({ text, value }: OutboundObject): string | undefined {
   const frame = parseJson(text) as Frame & { readonly payload?: unknown }
-  const printed = printedAgain(frame, text)
+  const printed = reencoded(frame, text)
   if (printed === undefined) return difference(value, frame, '')
   if (printed === text) return undefined
   let at = 0
@@ -89,7 +89,7 @@ function codecDifference({ text, value }: OutboundObject): string | undefined {
   return `'${text.slice(Math.max(0, at - 30), at + 30)}' is read as '${printed.slice(Math.max(0, at - 30), at + 30)}'`
 }
 
-function printedAgain(
+function reencoded(
   frame: Frame & { readonly payload?: unknown },
   text: string,
 ): string | undefined {

@@ -50,15 +50,15 @@ let stopPromiseHooks: ReturnType<typeof promiseHooks.createHook> | undefined
  * True if an async resource or promise was created or settled, so a continuation may still be
  * pending.
  */
-let stirred = true
-const stir = () => {
-  stirred = true
+let hasAsyncActivity = true
+const markAsyncActivity = () => {
+  hasAsyncActivity = true
 }
 const hook = createHook({
   // This option exists in Node.js 24.11 and later, but is missing from the type definitions.
   ...({ trackPromises: false } as object),
   init(_id, type) {
-    stirred = true
+    hasAsyncActivity = true
     const owner = running.getStore()
     if (owner !== undefined && !HARMLESS.has(type)) owner.realIo(type)
   },
@@ -68,7 +68,10 @@ const hook = createHook({
 export function watchRealIo(): () => void {
   if (watchers++ === 0) {
     hook.enable()
-    stopPromiseHooks = promiseHooks.createHook({ init: stir, settled: stir })
+    stopPromiseHooks = promiseHooks.createHook({
+      init: markAsyncActivity,
+      settled: markAsyncActivity,
+    })
   }
   let watching = true
   return () => {
@@ -85,7 +88,7 @@ export function watchRealIo(): () => void {
  * the hooks are active, so it returns false when they are not.
  */
 export function ranDry(step: () => void): boolean {
-  stirred = watchers === 0
+  hasAsyncActivity = watchers === 0
   step()
-  return !stirred
+  return !hasAsyncActivity
 }

@@ -64,7 +64,7 @@ export interface SimConnectionInit
 }
 
 /** An item in flight to the other end. */
-type Cargo =
+type Packet =
   | {
       readonly kind: 'message'
       readonly body: string | OutboundObject
@@ -79,8 +79,8 @@ type Cargo =
    */
   | { readonly kind: 'signal'; readonly run: () => void; readonly bytes: 0 }
 
-interface UnderWay {
-  readonly cargo: Cargo
+interface InFlight {
+  readonly cargo: Packet
   readonly arrivalMs: number
 }
 
@@ -114,7 +114,7 @@ export class SimConnection implements Connection {
    * The items in flight to the peer, in order. Entries before index `#next` have already been
    * delivered.
    */
-  #underWay: UnderWay[] = []
+  #inFlight: InFlight[] = []
   #next = 0
   #lastSentMs = -1
   #writeArrivalMs = 0
@@ -194,7 +194,7 @@ export class SimConnection implements Connection {
           throw new MessageTooLargeError(text.length, this.#limits.streamBytesMax)
       }
     } catch (error) {
-      this.#ship({ kind: 'malformed', error: new StreamAbortedError(), bytes: 0 })
+      this.#enqueue({ kind: 'malformed', error: new StreamAbortedError(), bytes: 0 })
       throw error
     }
     if (!this.#transmit(text, Buffer.byteLength(text), true))
@@ -219,7 +219,7 @@ export class SimConnection implements Connection {
       typeof body === 'string' ? body : body.value,
       bytes,
     )
-    this.#ship({ kind: 'message', body, bytes, stream })
+    this.#enqueue({ kind: 'message', body, bytes, stream })
     return true
   }
 
@@ -232,7 +232,7 @@ export class SimConnection implements Connection {
       const cancel = timers.after(this.kind === 'internal' ? 5_000 : 10_000, () =>
         reject(new TransportTimeoutError('No pong')),
       )
-      this.#ship({
+      this.#enqueue({
         kind: 'signal',
         bytes: 0,
         run: () =>
@@ -248,7 +248,7 @@ export class SimConnection implements Connection {
 
   /** Sends a transport control signal, such as an accept, a pong, or a close acknowledgement. */
   answer(run: () => void): void {
-    this.#ship({ kind: 'signal', run, bytes: 0 })
+    this.#enqueue({ kind: 'signal', run, bytes: 0 })
   }
 
   close(code: number = CLOSE_NORMAL, reason = ''): void {
@@ -261,7 +261,7 @@ export class SimConnection implements Connection {
    */
   #end(info: CloseInfo): void {
     this.#state = 'closing'
-    this.#ship({ kind: 'close', info: { code: info.code, reason: info.reason }, bytes: 0 })
+    this.#enqueue({ kind: 'close', info: { code: info.code, reason: info.reason }, bytes: 0 })
     const over = () => this.owner.enter(() => this.#closed(info))
     this.answer(() => this.peer?.answer(over))
     this.#time.timers.after(CLOSE_TIMEOUT_MS, over)
@@ -286,11 +286,11 @@ export class SimConnection implements Connection {
     this.#forget()
     const { peer } = this
     if (silent) {
-      this.#underWay.length = this.#next
+      this.#inFlight.length = this.#next
       peer?.pathChanged()
       return
     }
-    if (this.#wire.random.next() < 0.5) this.#underWay.length = this.#next
+    if (this.#wire.random.next() < 0.5) this.#inFlight.length = this.#next
     this.answer(() => peer?.reset('connection reset by peer'))
   }
 
@@ -333,12 +333,12 @@ export class SimConnection implements Connection {
       this.#closed({ code: CLOSE_KEEPALIVE_TIMEOUT, reason: 'keepalive ping timeout', error }),
     )
     // The other end receives a reset once it can be reached again.
-    this.#underWay.length = this.#next
+    this.#inFlight.length = this.#next
     this.answer(() => this.peer?.reset('connection reset by peer'))
   }
 
   /** Queues an item for the peer and computes its arrival time. */
-  #ship(cargo: Cargo): void {
+  #enqueue(cargo: Packet): void {
     const { peer } = this
     if (peer === undefined) return
     const now = this.#time.clock.monotonic()
@@ -367,12 +367,12 @@ export class SimConnection implements Connection {
       this.#lineFreeMs = departsMs
     }
     this.#lastArrivalMs = Math.max(this.#lastArrivalMs, departsMs + this.#writeArrivalMs)
-    this.#underWay.push({ cargo, arrivalMs: this.#lastArrivalMs })
+    this.#inFlight.push({ cargo, arrivalMs: this.#lastArrivalMs })
     this.#arm()
   }
 
   #arm(): void {
-    const head = this.#underWay[this.#next]
+    const head = this.#inFlight[this.#next]
     if (this.#armed || head === undefined) return
     this.#armed = true
     this.#time.timers.after(head.arrivalMs - this.#time.clock.monotonic(), this.#arrive)
@@ -396,12 +396,12 @@ export class SimConnection implements Connection {
     const { peer } = this
     const now = this.#time.clock.monotonic()
     while (peer !== undefined) {
-      const head = this.#underWay[this.#next]
+      const head = this.#inFlight[this.#next]
       if (head === undefined || head.arrivalMs > now) break
       this.#next++
       // Items that have arrived are delivered even if the connection has since gone silent.
-      if (this.#next === this.#underWay.length || this.#next > 64) {
-        this.#underWay.splice(0, this.#next)
+      if (this.#next === this.#inFlight.length || this.#next > 64) {
+        this.#inFlight.splice(0, this.#next)
         this.#next = 0
       }
       this.#waitingBytes -= head.cargo.bytes
@@ -410,7 +410,7 @@ export class SimConnection implements Connection {
     this.#arm()
   }
 
-  #take(cargo: Cargo, from: SimConnection): void {
+  #take(cargo: Packet, from: SimConnection): void {
     if (cargo.kind === 'signal') {
       cargo.run()
       return

@@ -34,9 +34,9 @@ import { type Fault, SimulationFaultError, World } from './world.ts'
 
 const PORT = 7000
 /** The timeout for a start, a stop or a call, in virtual milliseconds. */
-const PATIENCE_MS = 120_000
+const SETTLE_TIMEOUT_MS = 120_000
 /** How often `until` checks its condition, in virtual milliseconds. */
-const LOOK_MS = 10
+const POLL_MS = 10
 
 /** The client operations that the fabric needs. The package's own client implements them. */
 export interface SimClient {
@@ -230,7 +230,7 @@ export interface Fabric<C extends SimClient = SimClient> {
   [Symbol.dispose](): void
 }
 
-interface Place<C> {
+interface NodeSlot<C> {
   readonly host: SimHost
   readonly machine: SimMachine
   node: Node | undefined
@@ -276,7 +276,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
   readonly #deps: FabricDeps<C>
   readonly #options: FabricOptions
   readonly #world: World
-  readonly #places: Place<C>[] = []
+  readonly #slots: NodeSlot<C>[] = []
   readonly #stopWatching: () => void
   /**
    * Serialises the operations that advance time, so that only one runs at a time and the others
@@ -298,7 +298,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
     for (let i = 0; i < options.nodes; i++) {
       const host = new SimHost(this.#world, `n${i}`)
       this.network.add(host)
-      this.#places.push({
+      this.#slots.push({
         host,
         machine: new SimMachine(host.name),
         node: undefined,
@@ -320,7 +320,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
   }
 
   get live(): readonly number[] {
-    return this.#places.flatMap((place, index) => (place.node === undefined ? [] : [index]))
+    return this.#slots.flatMap((place, index) => (place.node === undefined ? [] : [index]))
   }
 
   url(index: number): string {
@@ -340,38 +340,38 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
   }
 
   node(index: number): Node {
-    const { node } = this.#place(index)
+    const { node } = this.#slot(index)
     if (node === undefined) throw new Error(`node ${index} is down`)
     return node
   }
 
   state(index: number): 'up' | 'down' | 'changing' {
-    const { host, node } = this.#place(index)
+    const { host, node } = this.#slot(index)
     if (node !== undefined) return 'up'
     return host.incarnation === undefined ? 'down' : 'changing'
   }
 
   env(index: number): Env {
-    const { incarnation } = this.#place(index).host
+    const { incarnation } = this.#slot(index).host
     if (incarnation === undefined) throw new Error(`node ${index} is down`)
     return incarnation.env
   }
 
   view(index: number, isWanted?: (nodeId: string) => boolean): NodeView | undefined {
-    const { node } = this.#place(index)
+    const { node } = this.#slot(index)
     return node?.debugView(isWanted)
   }
 
   problems(index: number): readonly Problem[] {
-    return this.#place(index).node?.debugProblems() ?? []
+    return this.#slot(index).node?.debugProblems() ?? []
   }
 
   machine(index: number): SimMachine {
-    return this.#place(index).machine
+    return this.#slot(index).machine
   }
 
-  #place(index: number): Place<C> {
-    const place = this.#places[index]
+  #slot(index: number): NodeSlot<C> {
+    const place = this.#slots[index]
     if (place === undefined)
       throw new RangeError(`there is no node ${index} in a fabric of ${this.size}`)
     return place
@@ -380,9 +380,9 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
   #settings(index: number): SettingsInput {
     const { settings } = this.#options
     return {
-      host: this.#place(index).host.name,
+      host: this.#slot(index).host.name,
       port: PORT,
-      name: this.#place(index).host.name,
+      name: this.#slot(index).host.name,
       peers: index === 0 ? [] : [this.url(0)],
       monitoringEnabled: this.#options.monitored ?? false,
       logLevel: 'WARNING',
@@ -396,7 +396,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
   }
 
   async starting(index: number): Promise<void> {
-    const place = this.#place(index)
+    const place = this.#slot(index)
     const incarnation = place.host.boot()
     this.#world.note(place.host.name, `starts, instance ${incarnation.number}`)
     const started = inStep(incarnation, async () => {
@@ -421,7 +421,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
   }
 
   async stopping(index: number): Promise<void> {
-    const place = this.#place(index)
+    const place = this.#slot(index)
     const { host, node } = place
     const { incarnation } = host
     if (node === undefined || incarnation === undefined) return
@@ -433,7 +433,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
   }
 
   crash(index: number, options: CrashOptions = {}): void {
-    const place = this.#place(index)
+    const place = this.#slot(index)
     place.node = undefined
     if (place.host.incarnation === undefined) return
     this.#world.note(place.host.name, options.silent ? 'loses power' : 'crashes')
@@ -460,14 +460,14 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
     )
     this.network.partition(
       groups.map((group) =>
-        group.flatMap((i) => [this.#place(i).host, ...this.#place(i).clientHosts]),
+        group.flatMap((i) => [this.#slot(i).host, ...this.#slot(i).clientHosts]),
       ),
     )
   }
 
   cut(from: number, to: number): void {
     this.#world.note('network', `cut n${from} > n${to}`)
-    this.network.cut(this.#place(from).host, this.#place(to).host)
+    this.network.cut(this.#slot(from).host, this.#slot(to).host)
   }
 
   heal(): void {
@@ -476,17 +476,17 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
   }
 
   flap(a: number, b: number): number {
-    const broken = this.network.breakConnections(this.#place(a).host, this.#place(b).host)
+    const broken = this.network.breakConnections(this.#slot(a).host, this.#slot(b).host)
     this.#world.note('network', `flap n${a} n${b}, ${broken} connections reset`)
     return broken
   }
 
   conditions(from: number, to: number, conditions: Partial<Conditions>): void {
-    this.network.setConditions(this.#place(from).host, this.#place(to).host, conditions)
+    this.network.setConditions(this.#slot(from).host, this.#slot(to).host, conditions)
   }
 
   stall(index: number, ms: number): void {
-    const { host } = this.#place(index)
+    const { host } = this.#slot(index)
     if (host.incarnation === undefined) return
     this.#world.note(host.name, `stalls for ${ms} ms`)
     host.stall(ms)
@@ -494,30 +494,30 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
 
   skew(index: number, seconds: number): void {
     this.#world.note(`n${index}`, `clock moved by ${seconds} s`)
-    this.#place(index).host.skew(seconds)
+    this.#slot(index).host.skew(seconds)
   }
 
   drift(index: number, partsPerMillion: number): void {
     this.#world.note(`n${index}`, `clock drifts by ${partsPerMillion} ppm`)
-    this.#place(index).host.drift(partsPerMillion)
+    this.#slot(index).host.drift(partsPerMillion)
   }
 
   register(index: number, name: string, target: Target, options?: FunctionOptions): void {
-    const place = this.#place(index)
+    const place = this.#slot(index)
     const { node } = place
     if (node !== undefined) asStep(place.host, () => node.register(name, target, options))
     place.functions.set(name, { target, options })
   }
 
   unregister(index: number, name: string): number {
-    const place = this.#place(index)
+    const place = this.#slot(index)
     const { node } = place
     const known = place.functions.delete(name) ? 1 : 0
     return node === undefined ? known : (asStep(place.host, () => node.unregister(name)) ?? known)
   }
 
   isOffered(name: string): boolean {
-    return this.#places.some(({ functions }) => functions.has(name))
+    return this.#slots.some(({ functions }) => functions.has(name))
   }
 
   client(index: number): Promise<C> {
@@ -529,7 +529,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
   }
 
   #openClient(index: number) {
-    const place = this.#place(index)
+    const place = this.#slot(index)
     const host = new SimHost(this.#world, `c${index}.${place.clientsMade++}`)
     place.clientHosts.push(host)
     host.island = place.host.island
@@ -543,7 +543,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
   }
 
   call(index: number, fun: string, ...args: unknown[]): Promise<unknown> {
-    const place = this.#place(index)
+    const place = this.#slot(index)
     const { incarnation } = place.host
     // Open a new client if the node has restarted or was not running. The old client would first
     // have to detect that its connection is gone.
@@ -559,7 +559,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
     return this.settle(opened.then((client) => inStep(instance, () => client.call(fun, ...args))))
   }
 
-  #retireClient(place: Place<C>, host: SimHost): void {
+  #retireClient(place: NodeSlot<C>, host: SimHost): void {
     this.#end(host, false)
     place.clientHosts.splice(place.clientHosts.indexOf(host), 1)
   }
@@ -568,7 +568,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
     return this.#drive(() => this.#world.time.advance(ms))
   }
 
-  until(condition: () => boolean, limitMs: number, everyMs: number = LOOK_MS): Promise<boolean> {
+  until(condition: () => boolean, limitMs: number, everyMs: number = POLL_MS): Promise<boolean> {
     return this.#drive(async () => {
       const { clock } = this.#world.time
       const endMs = clock.monotonic() + limitMs
@@ -581,7 +581,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
     })
   }
 
-  async settle<T>(promise: Promise<T>, limitMs: number = PATIENCE_MS): Promise<T> {
+  async settle<T>(promise: Promise<T>, limitMs: number = SETTLE_TIMEOUT_MS): Promise<T> {
     let settled = false
     const settle = () => {
       settled = true
@@ -627,15 +627,15 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
   }
 
   traffic(index: number): Readonly<Traffic> {
-    return { ...(this.network.traffic.get(this.#place(index).host.name) as Traffic) }
+    return { ...(this.network.traffic.get(this.#slot(index).host.name) as Traffic) }
   }
 
   records(index: number): readonly LogRecord[] {
-    return this.#place(index).host.records
+    return this.#slot(index).host.records
   }
 
   close(): void {
-    for (const place of this.#places) {
+    for (const place of this.#slots) {
       place.node = undefined
       for (const host of [place.host, ...place.clientHosts]) this.#end(host, true)
     }

@@ -103,10 +103,10 @@ export class ModelledNetwork implements SimNetwork {
   readonly #world: World
   readonly #time: VirtualTime
   readonly #random: Random
-  readonly #common: Conditions
+  readonly #defaultConditions: Conditions
   readonly #hosts = new Map<string, SimHost>()
   readonly #listeners = new Map<string, BoundListener>()
-  readonly #special = new Map<string, Conditions>()
+  readonly #pathConditions = new Map<string, Conditions>()
   readonly #cuts = new Set<string>()
   readonly #open = new Set<SimConnection>()
   readonly #taps: Tap[] = []
@@ -119,7 +119,7 @@ export class ModelledNetwork implements SimNetwork {
     this.#world = world
     this.#time = world.time
     this.#random = world.random('network')
-    this.#common = { ...GOOD_CONDITIONS, ...options.conditions }
+    this.#defaultConditions = { ...GOOD_CONDITIONS, ...options.conditions }
     this.#wire = {
       random: this.#random,
       handover: new Handover({
@@ -176,7 +176,10 @@ export class ModelledNetwork implements SimNetwork {
 
   setConditions(from: SimHost, to: SimHost, conditions: Partial<Conditions>): void {
     const key = pathKey(from, to)
-    this.#special.set(key, { ...(this.#special.get(key) ?? this.#common), ...conditions })
+    this.#pathConditions.set(key, {
+      ...(this.#pathConditions.get(key) ?? this.#defaultConditions),
+      ...conditions,
+    })
   }
 
   cut(from: SimHost, to: SimHost): void {
@@ -237,9 +240,9 @@ export class ModelledNetwork implements SimNetwork {
   }
 
   #conditionsOf(from: SimHost, to: SimHost): Conditions {
-    return this.#special.size === 0
-      ? this.#common
-      : (this.#special.get(pathKey(from, to)) ?? this.#common)
+    return this.#pathConditions.size === 0
+      ? this.#defaultConditions
+      : (this.#pathConditions.get(pathKey(from, to)) ?? this.#defaultConditions)
   }
 
   #trafficOf(host: SimHost): Traffic {

@@ -44,7 +44,7 @@ export class Workload {
   readonly #executions = new Map<number, string>()
   readonly #clients = new Map<number, Promise<SimClient>>()
   readonly #offered = new Set<string>()
-  #numbered = 0
+  #lastId = 0
 
   constructor(fabric: Fabric) {
     this.#fabric = fabric
@@ -81,16 +81,18 @@ export class Workload {
   }
 
   call(index: number, fun: string): void {
-    this.#ask(index, fun, (id) => this.#clientOf(index).then((client) => client.call(fun, id)))
+    this.#startCall(index, fun, (id) =>
+      this.#clientOf(index).then((client) => client.call(fun, id)),
+    )
     // A client's calls arrive one by one, whereas calls that a node makes in the same turn are sent
     // together. The burst covers the second case.
-    if (this.#numbered % BURST_EVERY !== 0 || !this.#fabric.live.includes(index)) return
+    if (this.#lastId % BURST_EVERY !== 0 || !this.#fabric.live.includes(index)) return
     const node = this.#fabric.node(index)
     // A node's own calls are abandoned when its process exits.
     const isGone = (): boolean =>
       !this.#fabric.live.includes(index) || this.#fabric.node(index) !== node
     for (let i = 0; i < BURST_CALLS; i++)
-      this.#ask(
+      this.#startCall(
         index,
         fun,
         (id) => node.callWith({ raiseRemoteFailures: false }, fun, id).then(thrown),
@@ -99,7 +101,7 @@ export class Workload {
   }
 
   subscribe(index: number, pattern: string): void {
-    const name = `c${index}.sub${++this.#numbered}`
+    const name = `c${index}.sub${++this.#lastId}`
     this.#clientOf(index)
       .then((client) => client.subscribe(pattern, this.#watchSubscription(name, pattern)))
       .then(
@@ -109,7 +111,7 @@ export class Workload {
   }
 
   publish(index: number, topic: string): void {
-    const id = ++this.#numbered
+    const id = ++this.#lastId
     this.counters.published++
     this.#clientOf(index)
       .then((client) => client.publish(topic, id))
@@ -193,13 +195,13 @@ export class Workload {
       this.#fabric.fault('untyped_error', `n${index}`, `${what} failed with ${name}: ${message}`)
   }
 
-  #ask(
+  #startCall(
     index: number,
     fun: string,
     send: (id: number) => Promise<unknown>,
     isGone?: () => boolean,
   ): void {
-    const id = ++this.#numbered
+    const id = ++this.#lastId
     this.#open.set(id, { index, fun, sinceMs: this.#fabric.nowMs, isGone })
     send(id).then(
       (value) => this.#answered(id, index, fun, value),
@@ -245,7 +247,7 @@ export class Workload {
   }
 
   async #proveCall(index: number, client: SimClient, fun: string): Promise<void> {
-    const id = ++this.#numbered
+    const id = ++this.#lastId
     try {
       this.#answered(id, index, fun, await client.call(fun, id))
     } catch (error) {

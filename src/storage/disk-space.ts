@@ -27,12 +27,12 @@ export function diskSpace(folder: string): DiskSpace {
 }
 
 /** The free space needed to start a write-ahead log. */
-const BEGINNING_BYTES = 2 ** 20
+const WAL_START_BYTES = 2 ** 20
 
 /** Whether the disk is so full that even a write that would free space cannot be made. */
 export function isDiskFull(folder: string): boolean {
   try {
-    return diskSpace(folder).freeBytes < BEGINNING_BYTES
+    return diskSpace(folder).freeBytes < WAL_START_BYTES
   } catch {
     return false
   }

@@ -100,7 +100,7 @@ const SETTINGS: SettingsInput = {
   logLevel: 'CRITICAL',
 }
 
-interface Place {
+interface NodeSlot {
   node: Node | undefined
   url: string | undefined
   readonly listeners: Set<Listener>
@@ -128,7 +128,7 @@ class RunningFabric implements SocketFabric {
   readonly size: number
   readonly #options: SocketFabricOptions
   readonly #topology: Topology
-  readonly #places: readonly Place[]
+  readonly #slots: readonly NodeSlot[]
   readonly #starting = new Set<Promise<void>>()
   readonly #sockets = createSocketNetwork({ env: createRealEnv({ log: silentLog }) })
 
@@ -138,9 +138,9 @@ class RunningFabric implements SocketFabric {
     this.#topology =
       typeof nodes === 'number' ? { nodes, seeds: (index) => (index === 0 ? [] : [0]) } : nodes
     this.size = this.#topology.nodes
-    this.#places = Array.from(
+    this.#slots = Array.from(
       { length: this.size },
-      (): Place => ({
+      (): NodeSlot => ({
         node: undefined,
         url: undefined,
         listeners: new Set(),
@@ -165,21 +165,21 @@ class RunningFabric implements SocketFabric {
   }
 
   get live(): readonly number[] {
-    return this.#places.flatMap(({ node }, index) => (node === undefined ? [] : [index]))
+    return this.#slots.flatMap(({ node }, index) => (node === undefined ? [] : [index]))
   }
 
   get nodes(): readonly Node[] {
-    return this.#places.flatMap(({ node }) => node ?? [])
+    return this.#slots.flatMap(({ node }) => node ?? [])
   }
 
   node(index: number): Node {
-    const { node } = this.#place(index)
+    const { node } = this.#slot(index)
     if (node === undefined) throw new Error(`node ${index} is down`)
     return node
   }
 
   url(index: number): string {
-    const { url } = this.#place(index)
+    const { url } = this.#slot(index)
     if (url === undefined) throw new Error(`node ${index} has not been started yet`)
     return url
   }
@@ -191,7 +191,7 @@ class RunningFabric implements SocketFabric {
   }
 
   async #start(index: number): Promise<void> {
-    const at = this.#place(index)
+    const at = this.#slot(index)
     if (at.node !== undefined) throw new Error(`node ${index} is up already`)
     at.isCrashed = false
     const node = await createNode(this.#settings(index), {
@@ -206,7 +206,7 @@ class RunningFabric implements SocketFabric {
   }
 
   async stop(index: number): Promise<void> {
-    const at = this.#place(index)
+    const at = this.#slot(index)
     const { node } = at
     at.node = undefined
     await node?.stop()
@@ -214,7 +214,7 @@ class RunningFabric implements SocketFabric {
   }
 
   async crash(index: number): Promise<void> {
-    const at = this.#place(index)
+    const at = this.#slot(index)
     const { node } = at
     if (node === undefined) return
     at.node = undefined
@@ -226,15 +226,15 @@ class RunningFabric implements SocketFabric {
   }
 
   partition(...groups: readonly (readonly number[])[]): void {
-    for (const [index, at] of this.#places.entries())
+    for (const [index, at] of this.#slots.entries())
       at.island = groups.findIndex((group) => group.includes(index))
-    for (const [from, { dialed }] of this.#places.entries()) {
+    for (const [from, { dialed }] of this.#slots.entries()) {
       for (const [connection, to] of dialed) if (!this.#reaches(from, to)) connection.close()
     }
   }
 
   heal(): void {
-    for (const at of this.#places) at.island = 0
+    for (const at of this.#slots) at.island = 0
   }
 
   converged(): boolean {
@@ -259,15 +259,15 @@ class RunningFabric implements SocketFabric {
     return this.close()
   }
 
-  #place(index: number): Place {
-    const found = this.#places[index]
+  #slot(index: number): NodeSlot {
+    const found = this.#slots[index]
     if (found === undefined)
       throw new RangeError(`there is no node ${index} in a fabric of ${this.size}`)
     return found
   }
 
   #reaches(from: number, to: number): boolean {
-    if (this.#place(from).island !== this.#place(to).island) return false
+    if (this.#slot(from).island !== this.#slot(to).island) return false
     const { links } = this.#topology
     return (
       links === undefined ||
@@ -277,7 +277,7 @@ class RunningFabric implements SocketFabric {
 
   #settings(index: number): SettingsInput {
     const { settings } = this.#options
-    const { url } = this.#place(index)
+    const { url } = this.#slot(index)
     return {
       ...SETTINGS,
       name: `n${index}`,
@@ -292,7 +292,7 @@ class RunningFabric implements SocketFabric {
    * Returns a node's network: this host's sockets, restricted by the topology and any partition.
    */
   #networkOf(index: number): Network {
-    const at = this.#place(index)
+    const at = this.#slot(index)
     return {
       ...this.#sockets,
       listen: async (options, accept) => {
@@ -303,7 +303,7 @@ class RunningFabric implements SocketFabric {
       dial: async (url, options) => {
         // A stopping node dials others to send GOODBYE, which a crashed node must not do.
         if (at.isCrashed) throw new Error(`node ${index} has crashed in this test`)
-        const to = this.#places.findIndex((other) => other.url === url)
+        const to = this.#slots.findIndex((other) => other.url === url)
         if (to === -1) return this.#sockets.dial(url, options)
         if (!this.#reaches(index, to))
           throw new Error(`${url} is out of reach of node ${index} in this test`)

@@ -89,7 +89,7 @@ export class TurnWriter {
       bytes = Buffer.byteLength(text)
       room = framing.headerBytesMax + bytes
     }
-    if (this.#held !== undefined || room > BATCH_BYTES) return this.#sendApart(text, bytes)
+    if (this.#held !== undefined || room > BATCH_BYTES) return this.#sendUnbatched(text, bytes)
 
     let batch = this.#batch
     if (batch === undefined) batch = this.#open()
@@ -181,7 +181,7 @@ export class TurnWriter {
    * A message too large for a batch, or one that must wait for a stream, gets its own buffer of
    * exactly its size.
    */
-  #sendApart(text: string, counted: number): number {
+  #sendUnbatched(text: string, counted: number): number {
     const bytes = counted < 0 ? Buffer.byteLength(text) : counted
     const frame = Buffer.allocUnsafeSlow(this.#framing.headerBytesMax + bytes)
     const end = this.#framing.encode(text, bytes, frame, 0)

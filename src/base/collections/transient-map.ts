@@ -9,7 +9,7 @@
  * slots in batches.
  */
 export class TransientMap<V extends object> {
-  #places = new Map<string, Place<V>>()
+  #slots = new Map<string, Slot<V>>()
   #size = 0
 
   get size(): number {
@@ -17,17 +17,17 @@ export class TransientMap<V extends object> {
   }
 
   get(key: string): V | undefined {
-    return this.#places.get(key)?.value
+    return this.#slots.get(key)?.value
   }
 
   set(key: string, value: V): MapHandle {
-    const place = this.#places.get(key)
+    const place = this.#slots.get(key)
     if (place?.value !== undefined) {
       place.value = value
       return place
     }
     // A key that is added again after its removal moves to the end of the insertion order.
-    if (place !== undefined) this.#places.delete(key)
+    if (place !== undefined) this.#slots.delete(key)
     return this.add(key, value)
   }
 
@@ -37,14 +37,14 @@ export class TransientMap<V extends object> {
    */
   add(key: string, value: V): MapHandle {
     const place = { value }
-    this.#places.set(key, place)
+    this.#slots.set(key, place)
     this.#size++
     return place
   }
 
   /** Removes the entry with this key. Returns true if there was one. */
   delete(key: string): boolean {
-    return this.remove(this.#places.get(key))
+    return this.remove(this.#slots.get(key))
   }
 
   /**
@@ -53,13 +53,13 @@ export class TransientMap<V extends object> {
    * @returns True if the entry had not been removed yet.
    */
   remove(handle: MapHandle | undefined): boolean {
-    const place = handle as Place<V> | undefined
+    const place = handle as Slot<V> | undefined
     if (place?.value === undefined) return false
     place.value = undefined
     this.#size--
     // Sweep only when there are at least as many empty slots as entries. Otherwise the cost per
     // removal would grow with the size of the map.
-    if (this.#places.size - this.#size >= Math.max(EMPTY_MAX, this.#size)) this.#sweep()
+    if (this.#slots.size - this.#size >= Math.max(EMPTY_MAX, this.#size)) this.#sweep()
     return true
   }
 
@@ -68,12 +68,12 @@ export class TransientMap<V extends object> {
    * over it.
    */
   values(): V[] {
-    return [...this.#places.values()].flatMap(({ value }) => value ?? [])
+    return [...this.#slots.values()].flatMap(({ value }) => value ?? [])
   }
 
   /** Iterates over the values without copying them, for callers that need only a few. */
   *[Symbol.iterator](): Generator<V> {
-    for (const { value } of this.#places.values()) if (value !== undefined) yield value
+    for (const { value } of this.#slots.values()) if (value !== undefined) yield value
   }
 
   /**
@@ -81,10 +81,10 @@ export class TransientMap<V extends object> {
    * this is cheaper than deleting the empty slots.
    */
   #sweep(): void {
-    const left = new Map<string, Place<V>>()
+    const left = new Map<string, Slot<V>>()
     if (this.#size > 0)
-      for (const [key, place] of this.#places) if (place.value !== undefined) left.set(key, place)
-    this.#places = left
+      for (const [key, place] of this.#slots) if (place.value !== undefined) left.set(key, place)
+    this.#slots = left
   }
 }
 
@@ -93,7 +93,7 @@ export interface MapHandle {
   readonly value: object | undefined
 }
 
-interface Place<V> {
+interface Slot<V> {
   value: V | undefined
 }
 

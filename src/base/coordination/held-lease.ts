@@ -186,7 +186,7 @@ class Lease {
         if (token > 0) return (await this.#renew()) ? token : undefined
       } catch (error) {
         const isOver = ended.aborted || this.#leftMs <= 0
-        if (isOver || !this.#mayPass(error, wasAnswered)) {
+        if (isOver || !this.#isRetryable(error, wasAnswered)) {
           await this.#withdraw()
           throw error
         }
@@ -208,7 +208,7 @@ class Lease {
     return this.#service.acquire(this.#holder, { holders, leaseMs: this.#leaseMs, info, waitMs })
   }
 
-  #mayPass(error: unknown, wasAnswered: boolean): boolean {
+  #isRetryable(error: unknown, wasAnswered: boolean): boolean {
     const hasNoMajority = (error as { readonly code?: unknown }).code === 'no_majority'
     return (hasNoMajority && this.#isLimited) || isTransientError(error, wasAnswered)
   }

@@ -6,7 +6,7 @@ import type { Env } from '../env.ts'
  */
 const SLICE_MS = 2
 /** A bit mask that makes the loop read the clock only once every 64 items. */
-const LOOK_MASK = 63
+const CLOCK_CHECK_MASK = 63
 
 /**
  * Calls `work` for each item without blocking the event loop: it yields to other tasks every few
@@ -22,7 +22,7 @@ export async function inTimeSlices<T>(
   let done = 0
   for (const item of items) {
     work(item)
-    if ((++done & LOOK_MASK) !== 0 || clock.monotonic() - startedMs < SLICE_MS) continue
+    if ((++done & CLOCK_CHECK_MASK) !== 0 || clock.monotonic() - startedMs < SLICE_MS) continue
     await new Promise<void>((resolve) => {
       timers.after(0, resolve)
     })

@@ -19,7 +19,7 @@ export class SegmentTable {
   #characters = 0
   readonly #texts: string[] = ['']
   readonly #hashes: number[] = [0]
-  readonly #users: number[] = [0]
+  readonly #refCounts: number[] = [0]
   readonly #free: number[] = []
 
   /** Returns the id of the segment `text[from .. to)`, or 0 if it is unknown. */
@@ -49,17 +49,17 @@ export class SegmentTable {
     const hash = this.#hash(text, from, to)
     const known = this.findHashed(hash, text, from, to)
     if (known !== 0) {
-      this.#users[known] = (this.#users[known] as number) + 1
+      this.#refCounts[known] = (this.#refCounts[known] as number) + 1
       return known
     }
     const id = this.#free.pop() ?? this.#texts.length
     this.#texts[id] = text.slice(from, to)
     this.#hashes[id] = hash
-    this.#users[id] = 1
+    this.#refCounts[id] = 1
     this.#size++
     this.#characters += to - from
     if (this.#size * 2 > this.#slots.length) this.#grow()
-    else if (this.#insert(id) > CROWDED) this.#restart(hash)
+    else if (this.#insert(id) > PROBE_DISTANCE_MAX) this.#rehash(hash)
     return id
   }
 
@@ -68,8 +68,8 @@ export class SegmentTable {
    * reused.
    */
   release(id: number): void {
-    const left = (this.#users[id] as number) - 1
-    this.#users[id] = left
+    const left = (this.#refCounts[id] as number) - 1
+    this.#refCounts[id] = left
     if (left > 0) return
     const slots = this.#slots
     const mask = this.#mask
@@ -121,15 +121,15 @@ export class SegmentTable {
     this.#slots = new Int32Array(this.#slots.length * 2)
     this.#mask = this.#slots.length - 1
     for (let id = 1; id < this.#texts.length; id++)
-      if ((this.#users[id] as number) > 0) this.#insert(id)
+      if ((this.#refCounts[id] as number) > 0) this.#insert(id)
   }
 
   /** Rehashes all segments with a new initial value, which is derived from the colliding hash. */
-  #restart(hash: number): void {
+  #rehash(hash: number): void {
     this.hashStart = Math.imul(this.hashStart ^ hash, 0x9e3779b1) ^ this.#size
     this.#slots.fill(0)
     for (let id = 1; id < this.#texts.length; id++) {
-      if ((this.#users[id] as number) === 0) continue
+      if ((this.#refCounts[id] as number) === 0) continue
       const text = this.#texts[id] as string
       this.#hashes[id] = this.#hash(text, 0, text.length)
       this.#insert(id)
@@ -141,7 +141,7 @@ export class SegmentTable {
  * The probe distance that triggers a rehash. A half-full table never comes close to it unless the
  * keys were crafted to collide.
  */
-const CROWDED = 128
+const PROBE_DISTANCE_MAX = 128
 
 /** Continues a hash with one more UTF-16 code unit. */
 export function hashStep(hash: number, code: number): number {

@@ -20,7 +20,7 @@ export function coversPattern(allowed: readonly string[], pattern: string): bool
   const wanted = segmentsOf(pattern)
   const seen = new Set<string>()
   const starts = covers.map((_, of) => ({ of, at: 0 }))
-  const open: [number, readonly Place[]][] = [[0, settled(starts, covers)]]
+  const open: [number, readonly Place[]][] = [[0, epsilonClosure(starts, covers)]]
   while (open.length > 0) {
     const [at, places] = open.pop() as [number, readonly Place[]]
     const key = `${at} ${places.map((place) => `${place.of}:${place.at}`).join()}`
@@ -36,7 +36,7 @@ export function coversPattern(allowed: readonly string[], pattern: string): bool
     if (isRun) open.push([at + 1, places])
     const literal = isRun || segment === '*' ? undefined : segment
     const next = places.flatMap((place) => after(place, literal, covers))
-    open.push([isRun ? at : at + 1, settled(next, covers)])
+    open.push([isRun ? at : at + 1, epsilonClosure(next, covers)])
   }
   return true
 }
@@ -71,7 +71,7 @@ function after(
  * Returns all states that can be reached without consuming another segment (the epsilon closure),
  * sorted and without duplicates.
  */
-function settled(
+function epsilonClosure(
   places: readonly Place[],
   covers: readonly (readonly string[])[],
 ): readonly Place[] {

@@ -28,7 +28,7 @@ export type AskCache = <T>(
 ) => Promise<T>
 
 /** The response to a frame that holds a batch of requests. */
-interface ManyAnswer {
+interface BatchAnswer {
   /** One value for each request. It is null for a write, and for a read that found no entry. */
   readonly values: readonly unknown[]
   readonly later?: readonly number[]
@@ -52,7 +52,7 @@ interface Callers {
  * Batches the requests of one event loop turn into one frame, which takes a fraction of the time of
  * separate frames.
  */
-function createJoiner(ask: AskCache) {
+function createBatcher(ask: AskCache) {
   let callers: Callers = { resolve: [], reject: [] }
   let requests = ''
   // All promises share one executor function, which avoids creating a closure for each.
@@ -69,7 +69,7 @@ function createJoiner(ask: AskCache) {
     const text = requests
     callers = { resolve: [], reject: [] }
     requests = ''
-    ask<ManyAnswer>('cachedMany', () => `"operation":"many","requests":[${text}]`).then(
+    ask<BatchAnswer>('cachedMany', () => `"operation":"many","requests":[${text}]`).then(
       ({ late, later, values }) => {
         if (late === undefined || later === undefined) {
           for (let i = 0; i < resolve.length; i++) resolve[i]?.(values[i] ?? undefined)
@@ -110,7 +110,7 @@ interface Result {
 }
 
 export function createClientCache(send: AskCache): ClientCache {
-  const { flush, join } = createJoiner(send)
+  const { flush, join } = createBatcher(send)
   const ask: AskCache = (...request) => {
     // Send the pending batch first, so that requests arrive in the order in which they were made.
     flush()
@@ -141,11 +141,11 @@ export function createClientCache(send: AskCache): ClientCache {
 
   return {
     get: (key, options) =>
-      isShort(key, options)
+      isBatchable(key, options)
         ? join(quoted(key))
         : ask('cached', () => `"operation":"get",${target(key, options)}`, options),
     put(key, value, options) {
-      if (!isShort(key, options)) {
+      if (!isBatchable(key, options)) {
         return ask(
           'cached',
           () =>
@@ -202,7 +202,7 @@ export function createClientCache(send: AskCache): ClientCache {
  * Returns whether a request can be batched, which requires that it has no options. An invalid key
  * takes the unbatched path, where it is validated.
  */
-function isShort(key: CacheKey, options: object | undefined): key is string {
+function isBatchable(key: CacheKey, options: object | undefined): key is string {
   return options === undefined && typeof key === 'string' && key.indexOf(':') > 0
 }
 

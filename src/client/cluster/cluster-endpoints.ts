@@ -28,7 +28,7 @@ export interface Candidate {
 
 type Preference = EndpointExplanation['preference']
 
-interface Known {
+interface EndpointState {
   readonly url: string
   /** The normalized URL, used for comparisons. */
   readonly form: string
@@ -63,7 +63,7 @@ export class ClusterEndpoints {
   readonly #clock: Pick<Clock, 'monotonic'>
   readonly #options: ClusterEndpointsOptions
   readonly #balancer = new ReplicaBalancer()
-  readonly #known: Map<string, Known>
+  readonly #known: Map<string, EndpointState>
   readonly #seedsByForm: ReadonlyMap<string, string>
   readonly #preferredForms: ReadonlySet<string>
   /** The cached ranking, which is cleared whenever an endpoint changes. */
@@ -78,7 +78,7 @@ export class ClusterEndpoints {
     const { preferredUrls, seeds } = options
     this.#clock = clock
     this.#options = options
-    this.#known = new Map(seeds.map((url) => [url, unknownYet(url, true, options)]))
+    this.#known = new Map(seeds.map((url) => [url, newEndpointState(url, true, options)]))
     this.#seedsByForm = new Map(seeds.map((url) => [comparableNodeUrl(url), url]))
     this.#preferredForms = new Set(preferredUrls.map(comparableNodeUrl))
   }
@@ -94,7 +94,7 @@ export class ClusterEndpoints {
       const url = known.has(endpoint.url)
         ? endpoint.url
         : (this.#seedsByForm.get(comparableNodeUrl(endpoint.url)) ?? endpoint.url)
-      const entry = known.get(url) ?? unknownYet(url, false, this.#options)
+      const entry = known.get(url) ?? newEndpointState(url, false, this.#options)
       entry.endpoint = endpoint
       known.set(url, entry)
     }
@@ -222,14 +222,14 @@ export class ClusterEndpoints {
   }
 
   /** Returns the record of an endpoint that is about to change, and clears the cached ranking. */
-  #change(url: string): Known | undefined {
+  #change(url: string): EndpointState | undefined {
     const entry = this.#known.get(url)
     if (entry !== undefined) this.#ranking = undefined
     return entry
   }
 
   /** Returns the endpoints in the cluster map that can be used now. */
-  #usable(nowMs: number): Known[] {
+  #usable(nowMs: number): EndpointState[] {
     return [...this.#known.values()].filter(
       (entry) => entry.endpoint !== undefined && isUsable(entry, nowMs),
     )
@@ -239,7 +239,7 @@ export class ClusterEndpoints {
    * Returns a function that classifies endpoints by preference. The preferred URLs apply if any of
    * them is among the entries. Otherwise the preferred region applies.
    */
-  #preferences(entries: readonly Known[]): (entry: Known) => Preference {
+  #preferences(entries: readonly EndpointState[]): (entry: EndpointState) => Preference {
     const { preferredRegion } = this.#options
     const byUrl = entries.some(({ form }) => this.#preferredForms.has(form))
     return ({ endpoint, form }) => {
@@ -289,11 +289,11 @@ export class ClusterEndpoints {
   }
 }
 
-function isUsable({ coolUntilMs, isDialable }: Known, nowMs: number): boolean {
+function isUsable({ coolUntilMs, isDialable }: EndpointState, nowMs: number): boolean {
   return isDialable && coolUntilMs <= nowMs
 }
 
-function unknownYet(url: string, isSeed: boolean, weights: ScoreWeights): Known {
+function newEndpointState(url: string, isSeed: boolean, weights: ScoreWeights): EndpointState {
   return {
     url,
     form: comparableNodeUrl(url),

@@ -44,7 +44,7 @@ function endpointsOf(node: Readonly<Record<string, unknown>>): ClusterEndpoint[]
   const { node_id: nodeId, cluster_id: clusterId, region } = node
   if (typeof nodeId !== 'string' || nodeId === '') return []
   const { active_clients: clients, load_score: loadScore, status } = asObject(node.load)
-  const urls = textsIn(node.advertised_urls).filter((url) => url !== '')
+  const urls = stringsIn(node.advertised_urls).filter((url) => url !== '')
   return (urls.length > 0 ? urls : [nodeId]).map((url) => ({
     url,
     nodeId,
@@ -72,10 +72,10 @@ export function clustersIn(
     if (service_id === fun && typeof source_cluster === 'string') clusters.add(source_cluster)
   }
   const urls = asObject(ingress)
-  return Array.from(clusters, (cluster) => ({ cluster, ingress: textsIn(urls[cluster]) }))
+  return Array.from(clusters, (cluster) => ({ cluster, ingress: stringsIn(urls[cluster]) }))
 }
 
-function textsIn(value: unknown): string[] {
+function stringsIn(value: unknown): string[] {
   return Array.isArray(value) ? value.filter((one) => typeof one === 'string') : []
 }
 

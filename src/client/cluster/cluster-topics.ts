@@ -18,7 +18,7 @@ interface Home {
   readonly client: NodeClient
 }
 
-interface Held {
+interface TrackedSubscription {
   readonly record: SubscriptionRecord
   /** The subscription on the home endpoint, or undefined until it has been established there. */
   subscription: Subscription | undefined
@@ -48,7 +48,7 @@ export class ClusterTopics {
    * Connects to the best available endpoint. Rejects with `NotConnectedError` if none is reachable.
    */
   readonly #connect: () => Promise<Home>
-  readonly #subscriptions = new Set<Held>()
+  readonly #subscriptions = new Set<TrackedSubscription>()
   #home: Home | undefined
   #finding: Promise<Home> | undefined
   #cancelRetry: (() => void) | undefined
@@ -87,7 +87,7 @@ export class ClusterTopics {
     { backlogSeconds = 0, encode, onLost }: SubscriptionRequest,
   ): Promise<Subscription> {
     const { clock } = this.#env
-    const held: Held = {
+    const held: TrackedSubscription = {
       record: new SubscriptionRecord(patterns, clock, backlogSeconds, receive, onLost, encode),
       subscription: undefined,
       former: new Set(),
@@ -169,7 +169,7 @@ export class ClusterTopics {
    * Subscribes on the home endpoint. If that is lost in the meantime, retrying on the next one is
    * safe, because no message has been delivered yet.
    */
-  async #subscribeAtHome(held: Held, backlogSeconds: number): Promise<void> {
+  async #subscribeAtHome(held: TrackedSubscription, backlogSeconds: number): Promise<void> {
     for (;;) {
       const { client } = await this.#findHome()
       try {
@@ -184,7 +184,7 @@ export class ClusterTopics {
    * Restores a subscription on a new home endpoint. Retries until the node accepts or refuses it,
    * or until that endpoint is lost too.
    */
-  async #resubscribe(held: Held, { client }: Home): Promise<void> {
+  async #resubscribe(held: TrackedSubscription, { client }: Home): Promise<void> {
     const { record } = held
     while (!record.ended && this.#home?.client === client) {
       try {
@@ -198,7 +198,11 @@ export class ClusterTopics {
     }
   }
 
-  async #attach(held: Held, client: NodeClient, backlogSeconds: number): Promise<void> {
+  async #attach(
+    held: TrackedSubscription,
+    client: NodeClient,
+    backlogSeconds: number,
+  ): Promise<void> {
     const { record } = held
     const subscription = await client.addSubscription(
       record.patterns,
@@ -216,7 +220,7 @@ export class ClusterTopics {
    * Ends the subscription on the previous home endpoint after the overlap period, since its
    * connection may still be open. A message that arrives over both connections is delivered once.
    */
-  #endLater({ former }: Held, subscription: Subscription): void {
+  #endLater({ former }: TrackedSubscription, subscription: Subscription): void {
     function end(): void {
       cancel()
       former.delete(end)
@@ -227,7 +231,7 @@ export class ClusterTopics {
   }
 
   /** Ends a subscription that the application did not unsubscribe from. */
-  async #end(held: Held, cause: Error): Promise<void> {
+  async #end(held: TrackedSubscription, cause: Error): Promise<void> {
     this.#subscriptions.delete(held)
     for (const end of held.former) end()
     try {

@@ -47,7 +47,7 @@ export class EndpointHealth {
   readonly #weights: ScoreWeights
   #latencySum = 0
   #failures = 0
-  #heardMs = Number.NEGATIVE_INFINITY
+  #lastSampleMs = Number.NEGATIVE_INFINITY
 
   constructor(weights: ScoreWeights) {
     this.#weights = weights
@@ -64,7 +64,7 @@ export class EndpointHealth {
   #add(sample: number | 'failed', nowMs: number): void {
     // Discard stale outcomes first, so that a new answer does not make old failures count again.
     if (this.#isStale(nowMs)) for (const old of this.#samples.splice(0)) this.#count(old, -1)
-    this.#heardMs = nowMs
+    this.#lastSampleMs = nowMs
     this.#count(sample, 1)
     if (this.#samples.push(sample) > SAMPLES_MAX)
       this.#count(this.#samples.shift() as number | 'failed', -1)
@@ -76,7 +76,7 @@ export class EndpointHealth {
   }
 
   #isStale(nowMs: number): boolean {
-    return nowMs - this.#heardMs > this.#weights.healthStaleMs
+    return nowMs - this.#lastSampleMs > this.#weights.healthStaleMs
   }
 
   score(load: number, nowMs: number): EndpointScore {

@@ -74,7 +74,7 @@ export class ContractChecks {
    * @throws SchemaError, EncodingError
    */
   sending<T>(queue: string, payload: unknown, send: (payload: unknown) => T): T | Promise<T> {
-    return this.#leaving(this.#queues.get(queue), payload, `message for queue ${queue}`, send)
+    return this.#checkOutgoing(this.#queues.get(queue), payload, `message for queue ${queue}`, send)
   }
 
   /**
@@ -82,7 +82,7 @@ export class ContractChecks {
    * @throws SchemaError, EncodingError
    */
   publishing<T>(topic: string, payload: unknown, publish: (payload: unknown) => T): T | Promise<T> {
-    return this.#leaving(this.#schemaOf(topic), payload, `event on ${topic}`, publish)
+    return this.#checkOutgoing(this.#schemaOf(topic), payload, `event on ${topic}`, publish)
   }
 
   /** Resolves when outgoing messages no longer wait for a schema. Undefined if none does. */
@@ -183,7 +183,7 @@ export class ContractChecks {
     )
   }
 
-  #leaving<T>(
+  #checkOutgoing<T>(
     schema: StandardSchema | undefined,
     payload: unknown,
     what: string,

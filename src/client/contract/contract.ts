@@ -58,13 +58,13 @@ const { object } = optionRules
 export function defineContract<const S extends ContractSchemas>(
   given: S,
 ): S & Pick<Contract, 'createChecks'> {
-  demand('a contract', given, { functions: object, topics: object, queues: object })
+  checkMembers('a contract', given, { functions: object, topics: object, queues: object })
   const { functions = {}, queues = {}, topics = {} } = given as ContractSchemas
   for (const [name, entry] of Object.entries(functions))
-    demand(`function '${name}'`, entry, { params: schemas, returns: schema }, 'params')
+    checkMembers(`function '${name}'`, entry, { params: schemas, returns: schema }, 'params')
   for (const [name, entry] of Object.entries(queues))
     if (!isStandardSchema(entry))
-      demand(`queue '${name}'`, entry, { payload: schema, result: schema }, 'payload')
+      checkMembers(`queue '${name}'`, entry, { payload: schema, result: schema }, 'payload')
   for (const [key, entry] of Object.entries(topics)) checkTopic(key, entry)
   return { ...given, createChecks: (env) => new ContractChecks(env, given) }
 }
@@ -73,7 +73,7 @@ export function defineContract<const S extends ContractSchemas>(
  * @throws {InvalidOptionError} If the member `needed` is missing, or a member is unknown or
  *   invalid.
  */
-function demand(
+function checkMembers(
   what: string,
   given: object,
   rules: Parameters<typeof optionProblem>[2],

@@ -69,7 +69,7 @@ export class BatchConsumer<T> implements Consumer {
    */
   readonly #collected: Member<T>[] = []
   /** How many more batches may start before a running one has to finish. */
-  #freePlaces: number
+  #freeSlots: number
   /**
    * Cancels the timer of a batch that is waiting for more messages. It is set only during that
    * wait.
@@ -94,7 +94,7 @@ export class BatchConsumer<T> implements Consumer {
     this.#handle = handle
     this.#options = options
     this.#size = size
-    this.#freePlaces = concurrency
+    this.#freeSlots = concurrency
     this.#consumer = consume((message) => this.#collect(message), {
       ...ofSingle,
       concurrency: size * concurrency,
@@ -156,7 +156,7 @@ export class BatchConsumer<T> implements Consumer {
    * Otherwise, the small batches of a slow start would persist while a backlog is processed.
    */
   #beginBatches(): void {
-    while (this.#freePlaces > 0 && this.#collected.length > 0) {
+    while (this.#freeSlots > 0 && this.#collected.length > 0) {
       if (this.#collected.length < this.#size && !this.#isStopping) {
         const { waitMs = WAIT_MS } = this.#options
         this.#cancelWait ??= this.#env.timers.after(waitMs, () => void this.#runBatch())
@@ -169,7 +169,7 @@ export class BatchConsumer<T> implements Consumer {
   /** Runs one batch and settles its messages. Never rejects. */
   async #runBatch(): Promise<void> {
     this.#endWait()
-    this.#freePlaces--
+    this.#freeSlots--
     const members = this.#collected.splice(0, this.#size)
     const messages = members.map(({ message }) => message)
     const failures = new Map<QueuedMessage, unknown>()
@@ -182,7 +182,7 @@ export class BatchConsumer<T> implements Consumer {
       if (failures.has(message)) reject(failures.get(message))
       else resolve()
     }
-    this.#freePlaces++
+    this.#freeSlots++
     this.#beginBatches()
   }
 

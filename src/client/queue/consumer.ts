@@ -241,7 +241,7 @@ export class QueueConsumer<T> implements Consumer {
         this.#receiving = undefined
         if (error instanceof ClientClosedError) void this.stop()
         if (this.#isStopping) return
-        if (!isLost(error)) void this.#report(error)
+        if (!isConnectionError(error)) void this.#report(error)
         await this.#pause(pauseMs)
         pauseMs = Math.min(PAUSE_MAX_MS, pauseMs * 2)
       }
@@ -253,7 +253,7 @@ export class QueueConsumer<T> implements Consumer {
       max_messages: this.#concurrency - this.#running,
       wait_seconds: this.#running > 0 ? BUSY_WAIT_SECONDS : WAIT_SECONDS,
     })
-    for (const message of taken as readonly TakenMessage[]) void this.#work(message)
+    for (const message of taken as readonly TakenMessage[]) void this.#processMessage(message)
     // Yield once, so that handlers that returned immediately free their slots. The next request
     // then asks for as many messages again, and is sent together with their acknowledgements.
     await undefined
@@ -299,7 +299,7 @@ export class QueueConsumer<T> implements Consumer {
   }
 
   /** Handles one message and settles it. Never rejects. */
-  async #work(taken: TakenMessage): Promise<void> {
+  async #processMessage(taken: TakenMessage): Promise<void> {
     if (this.#isStopping) return this.#giveBack(taken)
     const { attempt, message_id: messageId, options = {} } = taken
     const { headers = {}, visibility_timeout_seconds: timeoutSeconds = VISIBILITY_SECONDS } =
@@ -313,7 +313,7 @@ export class QueueConsumer<T> implements Consumer {
       headers,
       attempt,
       createdAt: taken.created_at,
-      reportProgress: (progress: string) => void this.#noteProgress(messageId, attempt, progress),
+      reportProgress: (progress: string) => void this.#sendProgress(messageId, attempt, progress),
     }
     const hasKey = options.order_key !== undefined || options.fair_key !== undefined
     const job = headers[JOB_HEADER] === undefined ? undefined : this.#jobOf(given)
@@ -417,7 +417,7 @@ export class QueueConsumer<T> implements Consumer {
     const { attempt, messageId } = message
     this.#followers ??= new JobFollowers(this.#deps.env, (...call) => this.#deps.call(...call))
     return new JobMessage(message, this.queue, this.#followers, (progress) =>
-      this.#noteProgress(messageId, attempt, progress),
+      this.#sendProgress(messageId, attempt, progress),
     )
   }
 
@@ -447,7 +447,7 @@ export class QueueConsumer<T> implements Consumer {
       const { extended } = answer as { readonly extended: boolean }
       return extended || lose('was taken back, and another consumer may have it')
     } catch (error) {
-      if (isLost(error)) return true
+      if (isConnectionError(error)) return true
       if (error instanceof ClientClosedError) return lose('returns to it: the client was closed')
       const why = describeThrown(error).message
       if (!(error instanceof CommandNotFoundError)) {
@@ -464,11 +464,11 @@ export class QueueConsumer<T> implements Consumer {
     }
   }
 
-  async #noteProgress(messageId: string, attempt: number, progress: string): Promise<void> {
+  async #sendProgress(messageId: string, attempt: number, progress: string): Promise<void> {
     try {
       await this.#ask('queue_progress', { message_id: messageId, attempt, progress })
     } catch (error) {
-      if (isLost(error) || error instanceof ClientClosedError) return
+      if (isConnectionError(error) || error instanceof ClientClosedError) return
       this.#log.warn(
         `progress of message ${messageId} of queue ${this.queue} is not noted: ${describeThrown(error).message}`,
       )
@@ -514,7 +514,7 @@ export class QueueConsumer<T> implements Consumer {
       for (const messageId of late) this.#warnLate(messageId)
       return true
     } catch (error) {
-      if (isLost(error)) return false
+      if (isConnectionError(error)) return false
       // The queue tried and failed, for example because its disk is full. If asked again, it would
       // only answer that it is no longer waiting for these messages.
       if (error instanceof RpcError && error.rpcCode === RPC_CODES.executionFailed) {
@@ -543,11 +543,11 @@ export class QueueConsumer<T> implements Consumer {
         if (answer.acknowledged !== false) return
         const id = kwargs.message_id ?? kwargs.job_id
         if (isRepeated || left < SETTLE_ATTEMPTS) this.#warnUnknown(id)
-        else if (fun === 'queue_job_complete') this.#noteDropped(id)
+        else if (fun === 'queue_job_complete') this.#logDroppedResult(id)
         else this.#warnLate(id)
         return
       } catch (error) {
-        if (isLost(error)) continue
+        if (isConnectionError(error)) continue
         if (error instanceof SendBufferFullError) {
           // Nothing was sent, so this does not count. The message is extended meanwhile.
           left++
@@ -597,7 +597,7 @@ export class QueueConsumer<T> implements Consumer {
   }
 
   /** This is logged as information, not as a warning, because jobs are cancelled on purpose. */
-  #noteDropped(jobId: unknown): void {
+  #logDroppedResult(jobId: unknown): void {
     this.#log.info(
       `the result of job ${jobId} of queue ${this.queue} is dropped: the job was cancelled, or its visibility timeout had passed`,
     )
@@ -614,6 +614,6 @@ export class QueueConsumer<T> implements Consumer {
  * Returns whether a request failed because of a connection problem, from which the client recovers
  * by itself.
  */
-function isLost(error: unknown): boolean {
+function isConnectionError(error: unknown): boolean {
   return isPassing(error) || error instanceof ResultUnknownError
 }

@@ -99,10 +99,10 @@ export class JobFollowers {
       const reports = (await this.#call(options, 'queue_job_status')) as JobReport<unknown>[]
       this.#isFailing = false
       const byId = new Map(reports.map((report) => [report.job_id, report]))
-      for (const follower of followers) this.#pass(queue, follower, byId.get(follower.id))
+      for (const follower of followers) this.#deliverReport(queue, follower, byId.get(follower.id))
     } catch (error) {
       for (const follower of followers)
-        if (!mayPass(error, follower.wasSeen) && this.#remove(queue, follower))
+        if (!isRetryable(error, follower.wasSeen) && this.#remove(queue, follower))
           follower.listener.onError(error)
       if (error instanceof RpcError && this.#polls.has(queue)) this.#warn(queue, error)
       throw error
@@ -117,7 +117,7 @@ export class JobFollowers {
     this.#isFailing = true
   }
 
-  #pass(queue: string, follower: Follower, report: JobReport<unknown> | undefined): void {
+  #deliverReport(queue: string, follower: Follower, report: JobReport<unknown> | undefined): void {
     if (report === undefined || this.#polls.get(queue)?.has(follower) !== true) return
     const { listener } = follower
     const isOpen = isOpenJob(report.state)
@@ -144,7 +144,7 @@ function versionsOf(followers: readonly Follower[]): Record<string, string> {
  * Returns whether a failed poll should be retried. A poll fails on the node while the queue's own
  * node or its database is unreachable.
  */
-function mayPass(error: unknown, wasSeen: boolean): boolean {
+function isRetryable(error: unknown, wasSeen: boolean): boolean {
   if (error instanceof RpcError && error.rpcCode === RPC_CODES.executionFailed)
     return wasSeen || !lacksJobs(error)
   return error instanceof TooManyPendingError || isTransientError(error, wasSeen)

@@ -53,14 +53,14 @@ export async function sendInTransaction(
   if (problem !== null) throw new OperationRefusedError(problem)
   if (queueId === null || row === null)
     throw new QueueNotInDatabaseError(queue, 'its node does not keep it in PostgreSQL')
-  const isAllowed = await answerTo(transaction, FIND_FUNCTION, [])
+  const isAllowed = await queryAnswer(transaction, FIND_FUNCTION, [])
   if (isAllowed === undefined)
     throw new QueueNotInDatabaseError(queue, 'no node of this release uses that database')
   if (isAllowed !== 'true')
     throw new OperationRefusedError(
       `the database user of the transaction may not send to queue ${queue}: grant it USAGE on schema mpreg, and EXECUTE on function mpreg.send_prepared`,
     )
-  const answer = await answerTo(transaction, INSERT, [queueId, row])
+  const answer = await queryAnswer(transaction, INSERT, [queueId, row])
   if (answer === undefined)
     throw new QueueNotInDatabaseError(queue, 'that database has other queues only')
   const { id, outcome } = JSON.parse(answer) as Inserted
@@ -77,7 +77,7 @@ export async function sendInTransaction(
  * Runs a query and returns its `answer` column, or undefined if there is no row or the value is
  * null.
  */
-async function answerTo(
+async function queryAnswer(
   transaction: SqlTransaction,
   text: string,
   values: string[],

@@ -111,7 +111,7 @@ export class NodeSubscriptions {
   ): Promise<Subscription> {
     const { clock } = this.#env
     const record = new SubscriptionRecord(patterns, clock, backlogSeconds, receive, onLost, encode)
-    await this.#announce(record, 'ack', backlogSeconds)
+    await this.#sendSubscribe(record, 'ack', backlogSeconds)
     return this.#handleOf(record)
   }
 
@@ -136,7 +136,7 @@ export class NodeSubscriptions {
    * Sends a subscription to the node. It is registered under a new id before the frame is sent,
    * because a node may replay messages before it acknowledges.
    */
-  async #announce(
+  async #sendSubscribe(
     record: SubscriptionRecord,
     kind: 'ack' | 'upkeep',
     backlogSeconds: number,
@@ -183,7 +183,7 @@ export class NodeSubscriptions {
     while (!record.ended && this.#link.connection() === current) {
       this.#records.delete(record.id)
       try {
-        await this.#announce(record, 'upkeep', record.backlogSeconds(this.#env.clock))
+        await this.#sendSubscribe(record, 'upkeep', record.backlogSeconds(this.#env.clock))
         return
       } catch (error) {
         if (record.ended) return

@@ -12,7 +12,7 @@ import {
 import { pause, secondsSince } from './lab.ts'
 import { itemsOf, type Market, summaryScope, withMarket } from './market.ts'
 
-const ANSWER_MS = 5_000
+const QUERY_TIMEOUT_MS = 5_000
 
 interface QueryError {
   readonly elapsed_seconds: number
@@ -86,7 +86,7 @@ class Chaos {
     try {
       while (!this.#isOver()) {
         for (const [command, question] of Object.entries(questions))
-          await this.#askOne(client, command, question)
+          await this.#sendQuery(client, command, question)
         await pause(this.#flags.queryInterval, this.#run.signal)
       }
     } finally {
@@ -149,11 +149,11 @@ class Chaos {
     } as const
   }
 
-  async #askOne(client: Client, command: string, question: object): Promise<void> {
+  async #sendQuery(client: Client, command: string, question: object): Promise<void> {
     this.#queries++
     const down = this.#urlsDown()
     try {
-      const answer = await client.callWith({ timeoutMs: ANSWER_MS }, command, question)
+      const answer = await client.callWith({ timeoutMs: QUERY_TIMEOUT_MS }, command, question)
       this.#stale += itemsOf(answer).filter(
         ({ node_id: id }) => id !== undefined && down.has(id),
       ).length

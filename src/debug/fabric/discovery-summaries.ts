@@ -55,11 +55,11 @@ export const topologySummary = defineTool({
     return summary(
       file,
       {
-        config: plain(config),
-        threshold: plain(result?.threshold),
-        result: plain(result),
-        at_timeout: atTimeout === undefined ? null : leastOf(atTimeout),
-        final: leastOf(last),
+        config: scalarFields(config),
+        threshold: scalarFields(result?.threshold),
+        result: scalarFields(result),
+        at_timeout: atTimeout === undefined ? null : minimumsOf(atTimeout),
+        final: minimumsOf(last),
       },
       known,
     )
@@ -86,7 +86,7 @@ export const traceSummary = defineTool({
       (task) => !task.catalog_refresh_running || !task.node_refresh_running,
     )
     const facts = {
-      result: plain(result),
+      result: scalarFields(result),
       first_met_seconds: {
         function_catalog: firstMet('function'),
         node_catalog: firstMet('node'),
@@ -130,14 +130,14 @@ async function probeReport(file: string) {
 }
 
 /** Returns the sample's minimum values, along with its elapsed time and node counts. */
-function leastOf(sample: DiscoverySample): object {
+function minimumsOf(sample: DiscoverySample): object {
   return Object.fromEntries(
     Object.entries(sample).filter(([name]) => /^(?:elapsed|nodes|min)_/.test(name)),
   )
 }
 
 /** Returns the record without its nested objects and arrays. */
-function plain(record: object | undefined): object {
+function scalarFields(record: object | undefined): object {
   return Object.fromEntries(
     Object.entries(record ?? {}).filter(([, value]) => typeof value !== 'object' || value === null),
   )

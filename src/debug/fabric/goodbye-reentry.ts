@@ -8,7 +8,7 @@ import { inSnakeCase } from '../report.ts'
 import { defineTool, type FlagsOf, type OptionTable, secondsOption } from '../tool.ts'
 import { labSettings, pause, secondsSince, startAll, withFabric } from './lab.ts'
 
-const LOOK_SECONDS = 0.1
+const POLL_SECONDS = 0.1
 /** The time allowed for the goodbye message to arrive, in seconds. */
 const ARRIVAL_SECONDS = 0.5
 /** The index of the node that says goodbye. It is the middle node in a chain of three. */
@@ -17,7 +17,7 @@ const OBSERVERS = [0, 2]
 
 const reasons = ['cluster_rebalance', 'maintenance', 'manual_removal', 'graceful_shutdown'] as const
 
-interface Sighting {
+interface Observation {
   readonly elapsed_seconds: number
   readonly observer: string
   readonly in_peer_list: boolean
@@ -80,10 +80,10 @@ async function observe(
   startMs: number,
   { newInstance, observeSeconds }: GoodbyeFlags,
   signal: AbortSignal,
-): Promise<Sighting[]> {
+): Promise<Observation[]> {
   const url = fabric.url(LEAVING)
   const observers = OBSERVERS.map((index) => fabric.node(index))
-  const timeline: Sighting[] = []
+  const timeline: Observation[] = []
   // A new process should be readmitted immediately. Once both neighbours list it, there is nothing
   // more to observe.
   const isBack = () =>
@@ -92,13 +92,13 @@ async function observe(
       timeline.some((one) => one.in_peer_list && one.observer === settings.name),
     )
   while (secondsSince(startMs) < observeSeconds && !isBack()) {
-    for (const node of observers) timeline.push(sightingOf(url, node, secondsSince(startMs)))
-    await pause(LOOK_SECONDS, signal)
+    for (const node of observers) timeline.push(observationOf(url, node, secondsSince(startMs)))
+    await pause(POLL_SECONDS, signal)
   }
   return timeline
 }
 
-function sightingOf(url: string, observer: Node, elapsedSeconds: number): Sighting {
+function observationOf(url: string, observer: Node, elapsedSeconds: number): Observation {
   const state = observer.debugSnapshot()
   const dial = state?.dial_state.find(({ candidate }) => candidate === url)
   return {
@@ -115,7 +115,7 @@ function sightingOf(url: string, observer: Node, elapsedSeconds: number): Sighti
 function findingOf(
   url: string,
   goodbyeAt: number,
-  timeline: readonly Sighting[],
+  timeline: readonly Observation[],
   flags: GoodbyeFlags,
 ) {
   const { graceSeconds, newInstance } = flags
@@ -149,7 +149,7 @@ function findingOf(
   } as const
 }
 
-function readmissionBy(observer: string, timeline: readonly Sighting[], isNewInstance: boolean) {
+function readmissionBy(observer: string, timeline: readonly Observation[], isNewInstance: boolean) {
   // A node that is still listed before its goodbye has arrived does not count as readmitted.
   const seen = timeline.find(
     (one) =>
@@ -167,13 +167,13 @@ function readmissionBy(observer: string, timeline: readonly Sighting[], isNewIns
 function breachesOfGrace(
   url: string,
   goodbyeAt: number,
-  timeline: readonly Sighting[],
+  timeline: readonly Observation[],
   graceSeconds: number,
 ): string[] {
   const problems = new Set<string>()
   for (const sighting of timeline) {
     const { elapsed_seconds: at, last_dial_at: dialed, observer } = sighting
-    if (at < ARRIVAL_SECONDS || at >= graceSeconds - LOOK_SECONDS) continue
+    if (at < ARRIVAL_SECONDS || at >= graceSeconds - POLL_SECONDS) continue
     if (!sighting.departed_mark) problems.add(`no goodbye of ${url} reached ${observer}`)
     if (sighting.in_peer_list || sighting.in_directory || sighting.linked)
       problems.add(`${observer} took ${url} back within the ${graceSeconds} s of grace`)

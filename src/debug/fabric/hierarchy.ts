@@ -21,7 +21,7 @@ const tiers = [
   { name: 'Local', regions: 4, nodes: 4 },
 ] as const
 
-interface Place {
+interface NodePosition {
   readonly name: string
   readonly tier: number
   readonly region: number
@@ -123,8 +123,8 @@ export type HierarchyReport = Awaited<ReturnType<typeof probeHierarchy>>
  *
  * @internal
  */
-export function hierarchyPlaces(): readonly Place[] {
-  const places: Place[] = []
+export function hierarchyPlaces(): readonly NodePosition[] {
+  const places: NodePosition[] = []
   const coordinators: number[][] = []
   for (const [tier, { name, nodes, regions }] of tiers.entries()) {
     const above = coordinators[tier - 1] ?? []
@@ -154,7 +154,7 @@ export function hierarchyPlaces(): readonly Place[] {
  *
  * @internal
  */
-export function failingCoordinators(places: readonly Place[]): number[] {
+export function failingCoordinators(places: readonly NodePosition[]): number[] {
   return places.flatMap(({ isCoordinator, region, tier }, index) =>
     isCoordinator && tier !== TOP && region === 1 ? [index] : [],
   )

@@ -54,7 +54,7 @@ export async function pause(seconds: number, signal: AbortSignal): Promise<void>
   await sleep(1000 * seconds, undefined, { signal })
 }
 
-const LOOK_SECONDS = 0.05
+const POLL_SECONDS = 0.05
 
 /** Waits until `holds` returns true, or for at most `seconds`. */
 export async function settled(
@@ -63,7 +63,7 @@ export async function settled(
   signal: AbortSignal,
 ): Promise<void> {
   const startMs = performance.now()
-  while (!holds() && secondsSince(startMs) < seconds) await pause(LOOK_SECONDS, signal)
+  while (!holds() && secondsSince(startMs) < seconds) await pause(POLL_SECONDS, signal)
 }
 
 /** Returns whether the node knows the function, regardless of which node runs it. */

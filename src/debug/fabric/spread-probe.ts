@@ -15,7 +15,7 @@ import { knows, labSettings, pause, secondsSince, settled, withFabric } from './
 import { layout } from './layout.ts'
 
 const FUNCTION = 'scale_test'
-const GOOD = 0.7
+const REQUIRED_SHARE = 0.7
 
 const options = {
   sizes: { kind: 'text', value: 'n,…', help: 'numbers of nodes', default: '5,8,12,16' },
@@ -100,7 +100,7 @@ function spreadIn(size: number, flags: FlagsOf<typeof options>, signal: AbortSig
     function look(): number {
       samples++
       const now = rate()
-      if (now >= GOOD) times.good ??= secondsSince(startMs)
+      if (now >= REQUIRED_SHARE) times.good ??= secondsSince(startMs)
       if (now >= 1) times.all ??= secondsSince(startMs)
       return now
     }

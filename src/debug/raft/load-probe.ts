@@ -92,13 +92,13 @@ async function loadOn(lab: GroupLab, size: number, flags: LoadFlags, signal: Abo
   const first = await electedWithin(lab, patienceSeconds, signal)
   const electionSeconds = secondsSince(electionMs)
 
-  const programs = new Programs(lab, flags, signal)
+  const programs = new LoadGenerator(lab, flags, signal)
   const loadMs = performance.now()
   const stats = await Promise.all(
     Array.from({ length: size }, (_, id) => programs.run(id, first !== undefined)),
   )
   const loadSeconds = Math.max(0.001, (performance.now() - loadMs) / 1000)
-  await settled(() => hasAll(lab), flags.postLoadReplicationWaitSeconds, signal)
+  await settled(() => isFullyReplicated(lab), flags.postLoadReplicationWaitSeconds, signal)
 
   const sum = (name: Exclude<keyof (typeof stats)[number], 'batch_id'>) =>
     stats.reduce((total, one) => total + one[name], 0)
@@ -139,7 +139,7 @@ async function loadOn(lab: GroupLab, size: number, flags: LoadFlags, signal: Abo
  * Simulates applications that send commands to the leader. Each application sends its commands one
  * at a time.
  */
-class Programs {
+class LoadGenerator {
   readonly #lab: GroupLab
   readonly #flags: LoadFlags
   readonly #signal: AbortSignal
@@ -204,7 +204,7 @@ class Programs {
   }
 }
 
-function hasAll(lab: GroupLab): boolean {
+function isFullyReplicated(lab: GroupLab): boolean {
   const leader = lab.leader()
   return leader !== undefined && logGaps(lab, leader).length === 0
 }

@@ -93,7 +93,7 @@ function outcomesOf(file: string, document: unknown): Counted[] {
   const session = basename(dirname(resolve(file)))
   const mode = config?.run_mode ?? 'single'
   return (runs as readonly ReportedRun[]).flatMap((run) =>
-    (mode === 'batch' ? ofBatch(run) : ofSingle(run)).map(([nodeid, status]) => ({
+    (mode === 'batch' ? batchRunOutcomes(run) : singleRunOutcomes(run)).map(([nodeid, status]) => ({
       session,
       run_mode: mode,
       run_index: run.run_index ?? 0,
@@ -112,7 +112,7 @@ function outcomeOf({ exit_code: code, passed = code === 0, timed_out: timedOut }
   return passed ? 'pass' : 'fail'
 }
 
-function ofSingle(run: ReportedRun): (readonly [string, Outcome])[] {
+function singleRunOutcomes(run: ReportedRun): (readonly [string, Outcome])[] {
   const outcome = outcomeOf(run)
   return (run.targets ?? []).map((target) => [target, outcome] as const)
 }
@@ -121,7 +121,7 @@ function ofSingle(run: ReportedRun): (readonly [string, Outcome])[] {
  * Returns the outcome of each test in a batch run. A failure that names no test counts as a failure
  * of all of them.
  */
-function ofBatch(run: ReportedRun): (readonly [string, Outcome])[] {
+function batchRunOutcomes(run: ReportedRun): (readonly [string, Outcome])[] {
   const { pytest_failed_lines: lines = [], targets = [], tests = [] } = run
   if (tests.length > 0) {
     const ended = tests.flatMap(({ id, status }) => {
@@ -136,5 +136,5 @@ function ofBatch(run: ReportedRun): (readonly [string, Outcome])[] {
   const isNamed = (target: string): boolean => lines.some((line) => line.includes(target))
   if (targets.some(isNamed))
     return targets.map((target) => [target, isNamed(target) ? 'fail' : 'pass'] as const)
-  return ofSingle(run)
+  return singleRunOutcomes(run)
 }

@@ -21,7 +21,7 @@ export interface Activity {
  * process that does not pause in this time is idle.
  */
 const PAUSE_MS = 1_000
-const ANSWER_MS = 5_000
+const REPLY_TIMEOUT_MS = 5_000
 const HOTTEST_MAX = 10
 
 /**
@@ -43,7 +43,11 @@ export async function inspectProcess(url: string, sampleSeconds: number): Promis
     await session.ask('Debugger.pause')
     const frames = await Promise.race([paused, sleep(PAUSE_MS, [] as Frame[])])
     const stack = frames.map(({ functionName, location, url: script }) =>
-      place(functionName, script || scripts.get(location.scriptId) || '', location.lineNumber),
+      locationText(
+        functionName,
+        script || scripts.get(location.scriptId) || '',
+        location.lineNumber,
+      ),
     )
     // Disable the debugger, or an idle process would pause as soon as it runs its next function.
     await session.ask('Debugger.disable')
@@ -90,7 +94,7 @@ async function profile(session: Session, seconds: number): Promise<Activity['hot
   const places = new Map(
     nodes.map(({ callFrame: { functionName, lineNumber, url }, id }) => [
       id,
-      place(functionName, url, lineNumber),
+      locationText(functionName, url, lineNumber),
     ]),
   )
   const counts = new Map<string, number>()
@@ -105,7 +109,7 @@ async function profile(session: Session, seconds: number): Promise<Activity['hot
 /**
  * Formats a source location. The inspector counts lines from 0, but they are shown counting from 1.
  */
-function place(functionName: string, url: string, line: number): string {
+function locationText(functionName: string, url: string, line: number): string {
   return `${functionName || '(anonymous)'} ${url}${url === '' ? '' : `:${line + 1}`}`.trim()
 }
 
@@ -134,8 +138,10 @@ class Session {
     const id = ++this.#last
     const timer = setTimeout(
       () =>
-        reject(new Error(`the inspector did not answer ${method} within ${ANSWER_MS / 1000} s`)),
-      ANSWER_MS,
+        reject(
+          new Error(`the inspector did not answer ${method} within ${REPLY_TIMEOUT_MS / 1000} s`),
+        ),
+      REPLY_TIMEOUT_MS,
     )
     this.#answers.set(id, resolve)
     this.#socket.send(JSON.stringify({ id, method, params }))

@@ -32,11 +32,11 @@ export const orderAudit = defineTool({
     vitestFolder()
     const folder = openSession(outputDir)
     const answers = new Map<string, OrderAnswer['tests']>()
-    const runs: Awaited<ReturnType<typeof answerIn>>['run'][] = []
+    const runs: Awaited<ReturnType<typeof runInOrder>>['run'][] = []
     const mode = execute < 0 ? 'list' : 'run'
     async function ask(label: string, order: readonly string[], seed?: number) {
       const task = { files: order, mode, runnerArgs, seed } as const
-      const asked = await answerIn(task, label, folder, run)
+      const asked = await runInOrder(task, label, folder, run)
       runs.push(asked.run)
       run.say(`${label}: ${asked.tests.length} tests in ${asked.run.duration_seconds} s`)
       answers.set(label, asked.tests)
@@ -47,7 +47,7 @@ export const orderAudit = defineTool({
     for (let seed = 1; seed <= execute; seed++)
       await ask(`seed_${seed}`, shuffled(files, seed), seed)
 
-    const wavering = waveringIn(answers)
+    const wavering = orderDependentTests(answers)
     const diff = {
       only_in_forward: [...forward.difference(reverse)],
       only_in_reverse: [...reverse.difference(forward)],
@@ -87,7 +87,7 @@ export const orderAudit = defineTool({
  *
  * @throws {CannotJudgeError} If a file cannot be loaded.
  */
-async function answerIn(
+async function runInOrder(
   task: Omit<OrderTask, 'output'>,
   label: string,
   folder: string,
@@ -134,7 +134,7 @@ async function answerIn(
  * Returns the tests whose result depends on the order, each with its results keyed by the label of
  * the run.
  */
-function waveringIn(answers: ReadonlyMap<string, OrderAnswer['tests']>) {
+function orderDependentTests(answers: ReadonlyMap<string, OrderAnswer['tests']>) {
   const verdicts = new Map<string, Record<string, string>>()
   for (const [label, tests] of answers) {
     for (const { id, state } of tests) {

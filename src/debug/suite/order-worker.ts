@@ -30,7 +30,7 @@ export interface OrderAnswer {
 }
 
 const task = JSON.parse(process.argv[2] ?? '') as OrderTask
-const place = (file: string): number => task.files.findIndex((wanted) => file.endsWith(wanted))
+const positionOf = (file: string): number => task.files.findIndex((wanted) => file.endsWith(wanted))
 
 class GivenOrder {
   shard(files: TestSpecification[]): TestSpecification[] {
@@ -38,7 +38,7 @@ class GivenOrder {
   }
 
   sort(files: TestSpecification[]): TestSpecification[] {
-    return files.toSorted((a, b) => place(a.moduleId) - place(b.moduleId))
+    return files.toSorted((a, b) => positionOf(a.moduleId) - positionOf(b.moduleId))
   }
 }
 
@@ -68,7 +68,7 @@ try {
 }
 
 function answerOf(modules: readonly TestModule[]): OrderAnswer {
-  const sorted = modules.toSorted((a, b) => place(a.moduleId) - place(b.moduleId))
+  const sorted = modules.toSorted((a, b) => positionOf(a.moduleId) - positionOf(b.moduleId))
   return {
     tests: sorted.flatMap((module) =>
       [...module.children.allTests()].map((test) => {

@@ -9,7 +9,7 @@ import { listeningPorts, type ProcessRow, processTable, readOrNothing } from './
 
 /** The time between SIGTERM and SIGKILL. */
 const GRACE_MS = 5_000
-const LOOK_MS = 100
+const POLL_MS = 100
 /**
  * The environment variable that marks all descendants of the command, including those that have
  * left the group.
@@ -88,7 +88,7 @@ export class ProcessGroup {
     this.#send('SIGTERM')
     while (this.members().length > 0) {
       if (performance.now() > deadline) this.#send('SIGKILL')
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
     }
   }
 

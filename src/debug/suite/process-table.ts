@@ -29,7 +29,7 @@ export interface ProcessRow {
  */
 const TICKS_PER_SECOND = 100
 const PAGE_BYTES = 4096
-const LISTENS = '0A'
+const TCP_LISTEN_STATE = '0A'
 
 export function processTable(): ProcessRow[] {
   if (!existsSync('/proc/self/stat')) return tableOfPs()
@@ -99,7 +99,7 @@ export function listeningPorts(pids: readonly number[]): ReadonlyMap<number, rea
   for (const file of ['/proc/net/tcp', '/proc/net/tcp6']) {
     for (const line of readOrNothing(file).split('\n').slice(1)) {
       const [, address = '', , state, , , , , , inode = ''] = line.trim().split(/\s+/)
-      if (state === LISTENS)
+      if (state === TCP_LISTEN_STATE)
         ports.set(`socket:[${inode}]`, Number.parseInt(address.split(':')[1] ?? '', 16))
     }
   }

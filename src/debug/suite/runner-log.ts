@@ -33,7 +33,7 @@ export interface RunnerLog {
 }
 
 const FAILURE_MARK = /^(?:FAILED | ?FAIL {2})/
-const TELLING =
+const INFORMATIVE_LINE =
   /AssertionError:|AttributeError:|TypeError:|Auto-discovery did not converge|No leader elected/
 const SUMMARY =
   /^=* ?(?:\d+ (?:passed|failed|errors?|skipped|xfailed|xpassed|deselected|warnings?)(?:, )?)+ in [\d.]+s|^\s*Tests {2}\d+ /
@@ -61,7 +61,7 @@ export async function readRunnerLog(
     const line = copiedText(raw.includes('\u001b') ? stripVTControlCharacters(raw) : raw)
     signatures.add(line)
     if (SUMMARY.test(line)) summary = line.trim()
-    if (telling === undefined && TELLING.test(line)) telling = line.trim()
+    if (telling === undefined && INFORMATIVE_LINE.test(line)) telling = line.trim()
     failures.take(line)
     const [, resource, leakingFile] = LEAK.exec(line) ?? []
     if (resource !== undefined && leakingFile !== undefined)

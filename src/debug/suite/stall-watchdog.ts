@@ -268,7 +268,7 @@ function activityLines(pid: number, { hottest, resources, stack }: Activity): st
 }
 
 const OPEN_MS = 3_000
-const LOOK_MS = 50
+const POLL_MS = 50
 
 /**
  * Sends SIGUSR1, which makes a Node.js process open its inspector and print the URL to the log.
@@ -282,7 +282,7 @@ async function openInspector(pid: number, log: string): Promise<string> {
     const url = await inspectorUrl(log, size)
     if (url !== undefined) return url
     if (performance.now() > deadline) throw new Error('it did not open its inspector')
-    await sleep(LOOK_MS)
+    await sleep(POLL_MS)
   }
 }
 

@@ -150,16 +150,16 @@ export class Announcer {
     this.#repeat(
       'node',
       () => nodeIntervalSeconds(this.#pace()),
-      () => this.#lookAgain('nodes'),
+      () => this.#checkOrRefresh('nodes'),
     )
     this.#repeat(
       'topics',
       () => Math.max(1, ttlSeconds / 2),
-      () => this.#lookAgain('topics'),
+      () => this.#checkOrRefresh('topics'),
     )
     this.#repeat('beat', quarterTtl, () => this.beat())
     if (offers.cacheProfile !== undefined)
-      this.#repeat('cache_profiles', quarterTtl, () => this.#lookAgain('cache_profiles'))
+      this.#repeat('cache_profiles', quarterTtl, () => this.#checkOrRefresh('cache_profiles'))
   }
 
   /** Stops announcing without withdrawing this node's entries. */
@@ -200,7 +200,7 @@ export class Announcer {
       return
     }
     try {
-      this.#local.set(kind, this.#own(kind, item))
+      this.#local.set(kind, this.#toOwnEntry(kind, item))
     } catch (error) {
       if (!(error instanceof FunctionConflictError)) throw error
       // Schedule a check of all functions, which records their conflicts.
@@ -212,7 +212,7 @@ export class Announcer {
   /** Reports that an entry is no longer offered. */
   withdraw<K extends CatalogKind>(kind: K, item: Offer<EntryOfKind[K]>): void {
     if (!this.#isRunning) return
-    this.#local.remove(kind, keyOf(kind, this.#own(kind, item)))
+    this.#local.remove(kind, keyOf(kind, this.#toOwnEntry(kind, item)))
     if (kind === 'functions' && this.#conflicts.size > 0) this.#touched.add(kind)
     this.#flushSoon()
   }
@@ -299,7 +299,7 @@ export class Announcer {
    * node's descriptor.
    */
   #announceChanges(kinds: readonly CatalogKind[]): boolean {
-    for (const kind of kinds) this.#review(kind)
+    for (const kind of kinds) this.#reconcile(kind)
     const { changed: isChanged, delta } = this.#local.commit()
     if (!isChanged) return false
     const nodes = delta.nodes.length > 0 ? delta.nodes : this.#stamped('nodes')
@@ -310,11 +310,11 @@ export class Announcer {
   }
 
   /** Compares the entries of a kind that are currently offered with those that were announced. */
-  #review<K extends CatalogKind>(kind: K): void {
+  #reconcile<K extends CatalogKind>(kind: K): void {
     const offered = this.#offered(kind) as readonly Offer<EntryOfKind[K]>[]
-    const entries = offered.map((item) => this.#own(kind, item))
+    const entries = offered.map((item) => this.#toOwnEntry(kind, item))
     const conflicts = this.#local.replace(kind, entries)
-    if (kind === 'functions') this.#noteConflicts(conflicts)
+    if (kind === 'functions') this.#recordConflicts(conflicts)
   }
 
   #offered(kind: CatalogKind): readonly Offer<CatalogEntry>[] {
@@ -325,7 +325,7 @@ export class Announcer {
     return only === undefined ? [] : [only]
   }
 
-  #own<K extends CatalogKind>(kind: K, item: Offer<EntryOfKind[K]>): EntryOfKind[K] {
+  #toOwnEntry<K extends CatalogKind>(kind: K, item: Offer<EntryOfKind[K]>): EntryOfKind[K] {
     const { clusterId, nodeId, ttlSeconds } = this.#options
     const entry = {
       ...item,
@@ -343,7 +343,7 @@ export class Announcer {
    * node stays local until the name is free. Every check of the functions tries to announce it
    * again.
    */
-  #noteConflicts(found: readonly FunctionConflictError[]): void {
+  #recordConflicts(found: readonly FunctionConflictError[]): void {
     const before = this.#conflicts
     this.#conflicts = new Set(found.map(({ message }) => message))
     const log = this.#deps.env.log.scope('fabric.router')
@@ -361,7 +361,7 @@ export class Announcer {
   }
 
   /** Checks a kind for unreported changes, and refreshes its entries if there are none. */
-  #lookAgain(kind: CatalogKind): void {
+  #checkOrRefresh(kind: CatalogKind): void {
     if (!this.#announceChanges([kind])) this.#refresh([kind])
   }
 

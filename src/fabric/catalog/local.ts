@@ -140,11 +140,12 @@ export class OwnEntries implements LocalOwner {
     const added = this.#pending.conflict(name, function_id)
     if (added !== undefined) throw new FunctionConflictError(added)
     const found = this.#store.index.conflict(name, function_id)
-    if (found !== undefined && !this.#isGivenUp(found)) throw new FunctionConflictError(found)
+    if (found !== undefined && !this.#isPendingRemoval(found))
+      throw new FunctionConflictError(found)
   }
 
   /** Returns true if the pending changes remove every entry of the conflicting function. */
-  #isGivenUp({ kind, taken, mappedTo }: FunctionConflict): boolean {
+  #isPendingRemoval({ kind, taken, mappedTo }: FunctionConflict): boolean {
     for (const entry of this.#store.index.functions.all(kind === 'name' ? taken : mappedTo)) {
       const isOwn = entry.node_id === this.nodeId
       const change = isOwn ? this.#pending.get(keyText('functions', entry)) : undefined

@@ -37,18 +37,18 @@ export function applyOwner(store: EntryStore, update: OwnerUpdate, source: Chang
     store.lapse(batch, record)
     record = undefined
   }
-  const stone = stoneOver(store, update)
+  const stone = coveringTombstone(store, update)
   if (stone !== undefined) return unchanged(stone.reason === 'refused' ? 'stale' : 'departed')
   const unwelcome = store.policy.nodeRefusal(update.node_id, update.cluster_id, update.instance_id)
   if (unwelcome !== undefined) {
     for (const { entry, kind } of update.entries) store.reportRefused(unwelcome, kind, entry)
-    return buryRefused(store, update, unchanged(unwelcome))
+    return addRefusalTombstone(store, update, unchanged(unwelcome))
   }
   const continuation = continuationOf(store, update, record)
   if (typeof continuation === 'string') return unchanged(continuation)
   if (record === undefined) {
     if (store.owners.size >= store.ownersMax)
-      return buryRefused(store, update, unchanged('owners_max'))
+      return addRefusalTombstone(store, update, unchanged('owners_max'))
     record = new OwnerRecord(update.node_id)
     store.owners.set(update.node_id, record)
   }
@@ -145,7 +145,7 @@ function leaseOf({ ttlSeconds }: EntryStore, { entries }: OwnerUpdate): number {
  * Leaves a tombstone for a refused record, so that it is not requested again until it changes or
  * one catalog TTL has passed.
  */
-function buryRefused(
+function addRefusalTombstone(
   store: EntryStore,
   { node_id, epoch, version, beat }: OwnerUpdate,
   applied: Applied,
@@ -264,7 +264,7 @@ export function judge(store: EntryStore, stamp: OwnerStamp, stampAgeMs: number):
     const isOver = stampAgeMs > store.leaseMs(record) || (isRepeated && store.isLapsed(record))
     return isOver ? 'unwanted' : compareWith(record, stamp)
   }
-  if (stoneOver(store, stamp) !== undefined) return 'unwanted'
+  if (coveringTombstone(store, stamp) !== undefined) return 'unwanted'
   return stampAgeMs > store.ttlSeconds * 1000 ? 'unwanted' : 'content'
 }
 
@@ -282,7 +282,7 @@ function compareWith(record: OwnerRecord, { beat, epoch, version }: OwnerStamp):
 export function counterStamp(store: EntryStore, stamp: OwnerStamp): OwnerStamp | undefined {
   const record = store.owners.get(stamp.node_id)
   if (record !== undefined && record.epoch > 0) return record.stamp()
-  const stone = stoneOver(store, stamp)
+  const stone = coveringTombstone(store, stamp)
   if (stone === undefined || stone.reason === 'refused') return undefined
   return {
     node_id: stamp.node_id,
@@ -292,7 +292,7 @@ export function counterStamp(store: EntryStore, stamp: OwnerStamp): OwnerStamp |
   }
 }
 
-function stoneOver(store: EntryStore, stamp: OwnerStamp): Tombstone | undefined {
+function coveringTombstone(store: EntryStore, stamp: OwnerStamp): Tombstone | undefined {
   const stone = store.tombstones.get(stamp.node_id, store.env.clock.monotonic())
   return stone !== undefined && covers(stone, stamp) ? stone : undefined
 }

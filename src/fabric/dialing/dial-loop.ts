@@ -155,8 +155,8 @@ export class Dialing {
   #mesh: Mesh
   #last: Round
   /** True if the last full round found all links in place and nothing has changed since. */
-  #isCalm = false
-  #roundsSpared = 0
+  #isSettled = false
+  #roundsSkipped = 0
   /**
    * The number of dials that rounds have started and that are still in progress, including those of
    * earlier rounds.
@@ -227,10 +227,10 @@ export class Dialing {
     const bootstrapSeconds = Math.max(BOOTSTRAP_SECONDS_MIN, this.#options.gossipIntervalSeconds)
     // An unresponsive configured peer may take minutes to fail, so limit how long startup waits for
     // it.
-    await this.#atMost(this.#dialSeeds(), bootstrapSeconds)
+    await this.#waitAtMost(this.#dialSeeds(), bootstrapSeconds)
     this.#bootstrapEndMs = this.#deps.env.clock.monotonic() + 1000 * bootstrapSeconds
     void this.#runRounds()
-    this.#lookForSeeds()
+    this.#redialSeeds()
   }
 
   /** Stops dialing immediately and permanently. */
@@ -253,10 +253,10 @@ export class Dialing {
    */
   resume(): void {
     this.#isPaused = false
-    this.#isCalm = false
+    this.#isSettled = false
     this.#states.retain(() => false)
-    this.#lookForSeeds()
-    this.#hurry()
+    this.#redialSeeds()
+    this.#advanceNextRound()
   }
 
   /**
@@ -287,10 +287,10 @@ export class Dialing {
    * dialed again soon.
    */
   linkLost(nodeId: string): void {
-    this.#isCalm = false
+    this.#isSettled = false
     if (!this.#candidates.isSeed(nodeId)) return
     this.#states.hold(nodeId, SEED_BACKOFF_SECONDS_MAX)
-    this.#lookForSeeds()
+    this.#redialSeeds()
   }
 
   /**
@@ -298,12 +298,12 @@ export class Dialing {
    * round is brought forward.
    */
   learned(nodeIds: Iterable<string>): void {
-    this.#isCalm = false
+    this.#isSettled = false
     const { connected, desired_connections, targets } = this.#last
     if (targets >= FULL_MESH_CANDIDATES_MAX && connected >= desired_connections) return
     for (const nodeId of nodeIds) {
       if (this.#verdicts.get(nodeId) !== undefined || nodeId === this.#self) continue
-      this.#hurry()
+      this.#advanceNextRound()
       return
     }
   }
@@ -313,8 +313,8 @@ export class Dialing {
    * a URL from the list does not close its link.
    */
   seek(urls: readonly string[]): void {
-    this.#isCalm = false
-    if (this.#candidates.seek(urls)) this.#hurry()
+    this.#isSettled = false
+    if (this.#candidates.seek(urls)) this.#advanceNextRound()
   }
 
   /**
@@ -322,7 +322,7 @@ export class Dialing {
    * dialed, and has no dial history if it returns.
    */
   left(nodeId: string): void {
-    this.#isCalm = false
+    this.#isSettled = false
     this.#candidates.left(nodeId)
     this.#states.forget(nodeId)
   }
@@ -360,7 +360,7 @@ export class Dialing {
       try {
         interval = await this.#round()
       } catch (error) {
-        this.#isCalm = false
+        this.#isSettled = false
         this.#deps.env.log
           .scope('cluster')
           .error('A round of the dial loop failed; the next one comes as planned', error)
@@ -375,12 +375,12 @@ export class Dialing {
    */
   async #round(): Promise<number> {
     if (this.#isPaused) return this.#endRound(this.#last)
-    if (this.#isCalm && this.#roundsSpared < ROUNDS_SPARED_MAX) {
-      this.#roundsSpared++
+    if (this.#isSettled && this.#roundsSkipped < ROUNDS_SPARED_MAX) {
+      this.#roundsSkipped++
       return this.#endRound(this.#last)
     }
-    this.#roundsSpared = 0
-    this.#isCalm = true
+    this.#roundsSkipped = 0
+    this.#isSettled = true
     const set = this.#candidates.compile()
     for (const skip of set.skipped) this.#verdicts.set(skip, skip.reason, skip.detail)
     const survey = this.#survey(set.candidates)
@@ -396,11 +396,12 @@ export class Dialing {
     for (const candidate of outside) void this.#dialOutside(candidate)
     await this.#dialAll(selected, free, interval)
     if (this.#stopping.signal.aborted) return interval
-    this.#lookForSeeds()
+    this.#redialSeeds()
     this.#forgetVanished(set)
     const missing = selected.length + set.lost.length + set.found.length
-    this.#isCalm &&= connected >= desired && missing === 0
-    if (due.length > selected.length && connected + selected.length < desired) this.#hurry()
+    this.#isSettled &&= connected >= desired && missing === 0
+    if (due.length > selected.length && connected + selected.length < desired)
+      this.#advanceNextRound()
     return this.#endRound({
       targets,
       connected,
@@ -549,7 +550,7 @@ export class Dialing {
   }
 
   /** Brings the next round forward. */
-  #hurry(): void {
+  #advanceNextRound(): void {
     this.#roundTimer.hurry(joiningPauseSeconds(this.#mesh.connectedRatio))
   }
 
@@ -591,7 +592,7 @@ export class Dialing {
   }
 
   #noteDial({ nodeId }: DialTarget, outcome: DialOutcome | undefined): void {
-    this.#isCalm = false
+    this.#isSettled = false
     if (outcome === undefined) this.#verdicts.update(nodeId, 'dialing')
     else if (outcome.kind === 'linked') this.#verdicts.update(nodeId, 'linked')
     else this.#verdicts.update(nodeId, this.#waiting(nodeId) ?? 'awaiting_turn')
@@ -641,12 +642,12 @@ export class Dialing {
       await this.#dialer.dial(candidate, 'peer_reconcile', this.#mesh)
       this.#roundDials--
     })
-    await this.#atMost(dials, limitSeconds)
+    await this.#waitAtMost(dials, limitSeconds)
     isOver = true
   }
 
   /** Waits for a promise, but no longer than `limitSeconds`. */
-  async #atMost(promise: Promise<unknown>, limitSeconds: number): Promise<void> {
+  async #waitAtMost(promise: Promise<unknown>, limitSeconds: number): Promise<void> {
     const settled = new AbortController()
     const { timers } = this.#deps.env
     await Promise.race([promise, pause(timers, 1000 * limitSeconds, settled.signal)])
@@ -674,7 +675,7 @@ export class Dialing {
    * start at any moment and may be the only way into the fabric. Nothing waits for these dials, and
    * no timer runs while all configured peers are linked.
    */
-  #lookForSeeds(): void {
+  #redialSeeds(): void {
     this.#cancelSeeds()
     if (this.#stopping.signal.aborted || this.#isPaused) return
     const { env, peers } = this.#deps
@@ -690,10 +691,10 @@ export class Dialing {
         ? 1000 * SEED_BACKOFF_SECONDS_MAX
         : (this.#states.get(nodeId)?.nextAttemptMs ?? now) - now
       if (waitMs > 0) soonestMs = Math.min(soonestMs, waitMs)
-      else void this.#dialer.dial(target, context, this.#mesh).then(() => this.#lookForSeeds())
+      else void this.#dialer.dial(target, context, this.#mesh).then(() => this.#redialSeeds())
     }
     if (soonestMs < Number.POSITIVE_INFINITY)
-      this.#cancelSeeds = env.timers.after(soonestMs, () => this.#lookForSeeds())
+      this.#cancelSeeds = env.timers.after(soonestMs, () => this.#redialSeeds())
   }
 
   #seedTarget(url: string): DialTarget {

@@ -22,7 +22,7 @@ export interface DialRank {
 export function byDialPriority(connectedRatio: number): (a: DialRank, b: DialRank) => number {
   const newcomersFirst = connectedRatio < 0.7
   return (a, b) =>
-    standing(a) - standing(b) ||
+    priorityClass(a) - priorityClass(b) ||
     (newcomersFirst ? Number(a.everReached) - Number(b.everReached) : 0) ||
     a.failures - b.failures ||
     order(a.lastAttemptMs, b.lastAttemptMs) ||
@@ -30,7 +30,7 @@ export function byDialPriority(connectedRatio: number): (a: DialRank, b: DialRan
     compareCodePoints(a.nodeId, b.nodeId)
 }
 
-function standing({ seed, everReached }: DialRank): number {
+function priorityClass({ seed, everReached }: DialRank): number {
   if (!seed) return 2
   return everReached ? 1 : 0
 }

@@ -81,20 +81,20 @@ export class DialStates {
   }
 
   attempted(nodeId: string): void {
-    const state = this.#of(nodeId)
+    const state = this.#getOrCreate(nodeId)
     state.lastAttemptMs = this.#clock.monotonic()
     state.attemptsTotal++
   }
 
   /** Records one failed attempt within a dial that is still in progress. */
   attemptFailed(nodeId: string, error: string): void {
-    const state = this.#of(nodeId)
+    const state = this.#getOrCreate(nodeId)
     state.attemptsFailed++
     state.attemptError = error
   }
 
   succeeded(nodeId: string): void {
-    const state = this.#of(nodeId)
+    const state = this.#getOrCreate(nodeId)
     const now = this.#clock.monotonic()
     Object.assign(state, SUCCESS)
     state.lastSuccessMs = now
@@ -108,7 +108,7 @@ export class DialStates {
    *   refusing process.
    */
   failed(nodeId: string, failure: DialFailure): boolean {
-    const state = this.#of(nodeId)
+    const state = this.#getOrCreate(nodeId)
     const isNews =
       state.refusedBy !== failure.refused?.instanceId || state.lastError !== failure.error
     Object.assign(state, NO_ATTEMPTS)
@@ -132,7 +132,7 @@ export class DialStates {
 
   /** Prevents dials of a node for the next `delaySeconds`. */
   hold(nodeId: string, delaySeconds: number): void {
-    const state = this.#of(nodeId)
+    const state = this.#getOrCreate(nodeId)
     const untilMs = this.#clock.monotonic() + 1000 * delaySeconds
     state.nextAttemptMs = Math.max(state.nextAttemptMs, untilMs)
   }
@@ -176,7 +176,7 @@ export class DialStates {
     return { peers: this.#states.size, failing, refused, evicted_total: this.#evicted }
   }
 
-  #of(nodeId: string): typeof FRESH {
+  #getOrCreate(nodeId: string): typeof FRESH {
     let state = this.#states.get(nodeId)
     if (state === undefined) {
       state = { ...FRESH }

@@ -71,10 +71,10 @@ export interface DialerOptions {
  * Refusal messages that are temporary. The peer will admit this node later, but it still remembers
  * a goodbye, or an operator has detached it.
  */
-const PASSING = ['Peer is marked departed', 'Node is detached']
+const TEMPORARY_REFUSALS = ['Peer is marked departed', 'Node is detached']
 
 /** Refusals that persist until a setting changes or a process restarts. */
-const LASTING: ReadonlySet<DialRefusal> = new Set<DialRefusal>([
+const PERSISTENT_REFUSALS: ReadonlySet<DialRefusal> = new Set<DialRefusal>([
   'refused_by_peer',
   'refused_by_federation',
   'own_id_in_use',
@@ -232,7 +232,9 @@ export class Dialer {
   #noteRefusal({ context, mesh, target }: Dial, reason: DialRefusal, error: string): void {
     const { peers, states } = this.#deps
     const { nodeId, source } = target
-    const isLasting = LASTING.has(reason) && !PASSING.some((answer) => error.includes(answer))
+    const isLasting =
+      PERSISTENT_REFUSALS.has(reason) &&
+      !TEMPORARY_REFUSALS.some((answer) => error.includes(answer))
     const refused = isLasting ? { instanceId: peers.instanceOf(nodeId) ?? '' } : undefined
     this.#counters.refused_total++
     const isNews = states.failed(nodeId, { error, mesh, source, absent: false, refused })

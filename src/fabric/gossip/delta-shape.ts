@@ -25,7 +25,7 @@ import {
  * The order in which kinds are sent. Nodes come first, so that a receiver that gets only the first
  * pieces of a catalog can at least find the other nodes.
  */
-const TELLING_ORDER: readonly CatalogKind[] = [
+const SEND_ORDER: readonly CatalogKind[] = [
   'nodes',
   'functions',
   'topics',
@@ -75,13 +75,13 @@ export function splitDelta(delta: CatalogDelta, bytesMax: number) {
     used += bytes
   }
 
-  for (const kind of TELLING_ORDER) {
+  for (const kind of SEND_ORDER) {
     for (const key of delta[REMOVALS_OF[kind]] as readonly CatalogKey[]) {
       makeRoom(textBytes(encodeJson(key)) + 1)
       draft.remove(kind, key)
     }
   }
-  for (const kind of TELLING_ORDER) {
+  for (const kind of SEND_ORDER) {
     for (const entry of delta[kind] as readonly CatalogEntry[]) {
       const bytes = entryBytes(kind, entry)
       if (bytes > room) {

@@ -73,7 +73,7 @@ export interface PublishOptions {
 
 /** The pauses before the second and third attempts to send a local update. */
 const RETRY_PAUSES_MS = [20, 40]
-const NOBODY: ReadonlySet<string> = new Set()
+const NO_HOLDERS: ReadonlySet<string> = new Set()
 
 /** The cached frames of one message. Most peers receive the same frame. */
 interface CopyFrames {
@@ -172,7 +172,7 @@ export class Gossip {
       aliveSince: (owner) => this.#aliveSince(owner),
     })
     catalog.observe(({ delta, source }) => {
-      if (source.kind === 'sync' && this.#phase === 'running' && this.#hasReferencePeer())
+      if (source.kind === 'sync' && this.#phase === 'running' && this.#hasNonSyncPeer())
         this.#bridge(delta)
     })
   }
@@ -318,7 +318,7 @@ export class Gossip {
   #transmit(item: Outgoing, peers: readonly string[]): string[] {
     const { message, holders } = item
     const passed = new Set([...message.seen_by, ...message.propagation_path])
-    const copy = prepareCopy(message, this.#nodeId, message.hop_count === 0 ? NOBODY : holders)
+    const copy = prepareCopy(message, this.#nodeId, message.hop_count === 0 ? NO_HOLDERS : holders)
     const frames: CopyFrames = {}
     const missed: string[] = []
     let reached = 0
@@ -473,7 +473,7 @@ export class Gossip {
   #publishCatalog(delta: CatalogDelta, audience: Audience): void {
     // Peers with `sync/1` are sent only the entries of unversioned owners. Without any link, the
     // whole message is queued, because its receivers are not known yet.
-    const isForSyncPeers = this.#links.connected().length > 0 && !this.#hasReferencePeer()
+    const isForSyncPeers = this.#links.connected().length > 0 && !this.#hasNonSyncPeer()
     const wanted = isForSyncPeers ? this.#unversionedPart(delta) : delta
     if (wanted === undefined || deltaSize(wanted) === 0) return
     const refreshed = withRefreshedTimes(wanted, (owner) => this.#aliveSince(owner))
@@ -514,7 +514,7 @@ export class Gossip {
 
   // The bridge to peers without `sync/1`, which are nodes of the Python implementation.
 
-  #hasReferencePeer(): boolean {
+  #hasNonSyncPeer(): boolean {
     return this.#links.connectedWith('sync/1').length < this.#links.connected().length
   }
 
@@ -523,7 +523,7 @@ export class Gossip {
    * otherwise expire.
    */
   #announceVersionedAgain(): void {
-    if (!this.#hasReferencePeer()) return
+    if (!this.#hasNonSyncPeer()) return
     const { clusterId, env } = this.#deps
     const draft = draftDelta()
     this.#catalog.each(({ kind, entry }) => {

@@ -16,7 +16,7 @@ import { newMessage } from './message.ts'
 
 export type PayloadOf<T extends GossipType> = Extract<GossipMessage, { message_type: T }>['payload']
 
-interface Travel {
+interface MessageOptions {
   readonly ttl: number
   readonly maxHops: number
   /** The message id. By default, a new one is generated. */
@@ -46,7 +46,7 @@ export class MessageFactory {
   create<T extends GossipType>(
     type: T,
     payload: PayloadOf<T>,
-    { id = `${this.#nodeId}:${this.#env.random.ulid()}`, maxHops, ttl }: Travel,
+    { id = `${this.#nodeId}:${this.#env.random.ulid()}`, maxHops, ttl }: MessageOptions,
   ): GossipMessage {
     this.created++
     if (this.#log.debugOn)

@@ -67,20 +67,20 @@ function areRegionsRelated(a: string, b: string): boolean {
   return a.includes(b) || b.includes(a)
 }
 
-interface Merits {
+interface ScoreFactors {
   readonly near: number
   readonly idle: number
   readonly free: number
 }
 
-const LOCAL_SCORES: Readonly<Record<HubStrategy, (merits: Merits) => number>> = {
+const LOCAL_SCORES: Readonly<Record<HubStrategy, (merits: ScoreFactors) => number>> = {
   optimal: ({ free, idle, near }) => 0.4 * near + 0.3 * idle + 0.3 * free,
   fastest: ({ free, near }) => 0.7 * near + 0.3 * free,
   balanced: ({ free, idle, near }) => 0.3 * near + 0.4 * idle + 0.3 * free,
   geographic: ({ idle, near }) => 0.8 * near + 0.2 * idle,
 }
 
-const UPPER_SCORES: Readonly<Record<HubStrategy, (merits: Merits) => number>> = {
+const UPPER_SCORES: Readonly<Record<HubStrategy, (merits: ScoreFactors) => number>> = {
   optimal: ({ free, idle }) => 0.5 * idle + 0.5 * free,
   fastest: ({ free }) => free,
   balanced: ({ idle }) => idle,

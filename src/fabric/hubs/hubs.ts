@@ -321,15 +321,15 @@ export class Hubs {
   }
 
   #isConfigured(id: string): boolean {
-    return this.#placeOf(id, this.#order) !== -1
+    return this.#indexOf(id, this.#order) !== -1
   }
 
   #isUsual(id: string): boolean {
-    return this.#placeOf(id, this.#options.seeds) !== -1
+    return this.#indexOf(id, this.#options.seeds) !== -1
   }
 
   /** Returns the index of a node in a list of URLs, or -1 if it is not in the list. */
-  #placeOf(id: string, hubs: readonly string[]): number {
+  #indexOf(id: string, hubs: readonly string[]): number {
     return hubs.findIndex((hub) => this.#deps.resolve(hub) === id || isSameNodeUrl(hub, id))
   }
 
@@ -358,7 +358,7 @@ export class Hubs {
   #chooseUplinks(): void {
     const [before] = this.#uplinks
     const needsNone = this.#options.role === 'hub' || this.hasOwnHub()
-    const place = (id: string) => this.#placeOf(id, this.#order)
+    const place = (id: string) => this.#indexOf(id, this.#order)
     const isFailing = (id: string) =>
       Number(!isAnswering(this.#registry.get(id)?.health ?? NEW_HUB_HEALTH))
     this.#uplinks = needsNone
@@ -386,12 +386,12 @@ export class Hubs {
    * Returns true if heartbeats are exchanged with this node. Both ends must reach the same answer,
    * because each expects heartbeats from the other.
    */
-  #isPartner(id: string): boolean {
+  #exchangesHeartbeats(id: string): boolean {
     return this.isLeafLink(id) || (this.#options.role === 'hub' && this.isHub(id))
   }
 
   #register(id: string): void {
-    if (!this.#isPartner(id)) return
+    if (!this.#exchangesHeartbeats(id)) return
     this.#missedHeartbeats.set(id, 0)
     // The heartbeat carries this node's stamp, so the peer can immediately request whatever it
     // lacks.

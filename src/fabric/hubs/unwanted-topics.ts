@@ -6,7 +6,7 @@
  */
 import { type Clock, copiedText } from '../../base/index.ts'
 
-const STANDS_MS = 1_000
+const SUPPRESSION_MS = 1_000
 /**
  * The maximum number of topics tracked. At the limit, all are forgotten, and the hub reports them
  * again.
@@ -18,7 +18,7 @@ export function createUnwantedTopics(clock: Pick<Clock, 'monotonic'>) {
   return {
     note(topic: string): void {
       if (untilMs.size >= TOPICS_MAX) untilMs.clear()
-      untilMs.set(copiedText(topic), clock.monotonic() + STANDS_MS)
+      untilMs.set(copiedText(topic), clock.monotonic() + SUPPRESSION_MS)
     },
     has(topic: string): boolean {
       const until = untilMs.get(topic)

@@ -124,7 +124,7 @@ export class Members {
 
   /** Adds a member. Returns undefined if the table is full and no member can be evicted. */
   create(nodeId: string, state: MemberState, why: StateReason, nowMs: number): Member | undefined {
-    if (this.#members.size >= MEMBERS_MAX && !this.#makeRoom()) {
+    if (this.#members.size >= MEMBERS_MAX && !this.#evictOne()) {
       this.#refused++
       return undefined
     }
@@ -190,7 +190,7 @@ export class Members {
    * Evicts the member that failed or left longest ago. Members that are alive or linked are never
    * evicted.
    */
-  #makeRoom(): boolean {
+  #evictOne(): boolean {
     for (const member of this.#troubled) {
       if (!isForgettable(member)) continue
       this.#forget(member)

@@ -101,7 +101,7 @@ export class AcceptedPeer {
     const what = (frame.server as { what?: unknown } | null | undefined)?.what
     if (what !== 'STATUS' && what !== 'GOODBYE') {
       this.#core.counters.frames_malformed++
-      const message = `Unknown server message type: ${shownType(what)}`
+      const message = `Unknown server message type: ${describeType(what)}`
       this.#answerError(u, RPC_CODES.unknownServerMessage, message)
       return 'refused'
     }
@@ -128,7 +128,7 @@ export class AcceptedPeer {
     const refusal =
       core.admission.check(nodeId, clusterId, instanceId, connection) ??
       this.#checkCredential(nodeId) ??
-      this.#checkRoom(nodeId) ??
+      this.#checkCapacity(nodeId) ??
       core.admission.checkRate(clusterId)
     if (refusal !== undefined) {
       // Sending this node's status lets it recognise that it has dialed itself under an alias.
@@ -201,7 +201,7 @@ export class AcceptedPeer {
     if (role === 'client' || (this.#isTenant && role !== 'node')) {
       return {
         reason: 'identity_required',
-        message: `Connection rejected: ${shownBy(this.#connection)} admits clients, not nodes.`,
+        message: `Connection rejected: ${describeCredential(this.#connection)} admits clients, not nodes.`,
       }
     }
     if (options.requirePeerIdentity !== true) return undefined
@@ -229,7 +229,7 @@ export class AcceptedPeer {
     return undefined
   }
 
-  #checkRoom(nodeId: string): Refusal | undefined {
+  #checkCapacity(nodeId: string): Refusal | undefined {
     const { links } = this.#core
     if (links.acceptedCount < ACCEPTED_LINKS_MAX || links.get(nodeId)?.accepted !== undefined)
       return undefined
@@ -265,13 +265,13 @@ export class AcceptedPeer {
 }
 
 /** Formats the type of an unknown server message for the error reply. */
-function shownType(what: unknown): string {
+function describeType(what: unknown): string {
   if (typeof what === 'string') return what.slice(0, 100)
   return what === undefined || what === null ? 'None' : typeof what
 }
 
 /** Describes a connection's credential for a refusal message. */
-function shownBy({ identity: { method, name, role } }: Connection): string {
+function describeCredential({ identity: { method, name, role } }: Connection): string {
   if (name === undefined) return role === 'client' ? 'this port' : 'the connection of a tenant'
   if (method === 'api-key') return `the API key '${name}'`
   return `${method === 'client-cert' ? 'the certificate' : 'the token'} '${name}'`

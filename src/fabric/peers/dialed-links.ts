@@ -24,7 +24,7 @@ import { newLink, type PeerCore } from './peer-core.ts'
 import type { RefusalReason } from './ports.ts'
 
 /** The maximum length of the text kept from a peer's error reply. */
-const COMPLAINT_MAX = 300
+const ERROR_TEXT_MAX = 300
 
 const DIAL_REFUSALS: Readonly<Record<RefusalReason, DialRefusal>> = {
   departed: 'departed',
@@ -201,8 +201,8 @@ export class DialedConnection {
     if (error !== undefined && error !== null) {
       const isText = typeof error.message === 'string'
       const text = isText ? String(error.message) : 'an error without a message'
-      if (link === undefined) this.#fail('refused_by_peer', text.slice(0, COMPLAINT_MAX))
-      else link.complaint = text.slice(0, COMPLAINT_MAX)
+      if (link === undefined) this.#fail('refused_by_peer', text.slice(0, ERROR_TEXT_MAX))
+      else link.complaint = text.slice(0, ERROR_TEXT_MAX)
       return
     }
     const status = this.#status

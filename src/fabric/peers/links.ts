@@ -281,7 +281,10 @@ export class LinkTable implements PeerSender {
       return false
     }
     try {
-      if (isNarrow(peer, link) && exceeds(frame.text, REFERENCE_FRAME_BYTES_HARD_MAX)) {
+      if (
+        hasPythonFrameLimit(peer, link) &&
+        exceedsBytes(frame.text, REFERENCE_FRAME_BYTES_HARD_MAX)
+      ) {
         const limit = `the ${REFERENCE_FRAME_BYTES_HARD_MAX} bytes it reads on a link it dialed`
         this.#noteTooLarge(nodeId, `larger than ${limit}`)
         return false
@@ -320,7 +323,8 @@ export class LinkTable implements PeerSender {
     const { frameBytesMax } = this.#options
     const peer = this.#peers.get(nodeId)
     const link = bestOf(peer)
-    if (peer === undefined || link === undefined || !isNarrow(peer, link)) return frameBytesMax
+    if (peer === undefined || link === undefined || !hasPythonFrameLimit(peer, link))
+      return frameBytesMax
     return Math.min(REFERENCE_FRAME_BYTES_MAX, frameBytesMax)
   }
 
@@ -546,7 +550,7 @@ function bestOf(peer: PeerState | undefined): OwnedLink | undefined {
  * Returns true if a link has a 1 MiB frame limit, which nodes of the Python implementation enforce
  * on links that they dialed.
  */
-function isNarrow(peer: PeerState, link: OwnedLink): boolean {
+function hasPythonFrameLimit(peer: PeerState, link: OwnedLink): boolean {
   return link.kind === 'accepted' && peer.extensions.size === 0
 }
 
@@ -571,7 +575,7 @@ function sameMembers(set: ReadonlySet<string>, list: readonly string[]): boolean
  * Returns true if a text takes more than `bytes` bytes in UTF-8. A character takes one to three
  * bytes, so most texts need not be encoded.
  */
-function exceeds(text: string, bytes: number): boolean {
+function exceedsBytes(text: string, bytes: number): boolean {
   if (text.length > bytes) return true
   return text.length * 3 > bytes && new TextEncoder().encode(text).byteLength > bytes
 }

@@ -113,10 +113,12 @@ export class PeerViews {
     request: QueryFields = {},
     isShown: (entry: FunctionEntry) => boolean = () => true,
   ): ListedPeer[] {
-    const asked = this.#clusterAsked(request)
+    const asked = this.#requestedCluster(request)
     if (asked === undefined) return []
     const ownRegion = this.#regionOf(this.ownNode())
-    const peers = this.#listed(asked.cluster).map((entry) => this.#list(entry, ownRegion, isShown))
+    const peers = this.#listed(asked.cluster).map((entry) =>
+      this.#toListedPeer(entry, ownRegion, isShown),
+    )
     const isRegional = queryScope(request.scope) === 'region'
     return isRegional ? peers.filter((peer) => peer.scope !== 'global') : peers
   }
@@ -128,7 +130,7 @@ export class PeerViews {
 
   hiddenPeers(request: QueryFields = {}): HiddenPeer[] {
     const { departures, directory } = this.#core
-    const asked = this.#clusterAsked(request)
+    const asked = this.#requestedCluster(request)
     const hint = this.targetHint()
     const known = new Set<string>()
     const list: HiddenPeer[] = []
@@ -152,13 +154,13 @@ export class PeerViews {
     return {
       cluster_id: this.#self.clusterId,
       generated_at: float(this.#core.env.clock.wall()),
-      nodes: nodes.map((entry) => this.#map(entry)),
+      nodes: nodes.map((entry) => this.#toMappedNode(entry)),
     }
   }
 
   /** Returns a node as `cluster_map` shows it, or undefined if the node has departed or failed. */
   mapped(entry: NodeEntry): MappedNode | undefined {
-    return this.#isGone(entry.node_id) ? undefined : this.#map(entry)
+    return this.#isGone(entry.node_id) ? undefined : this.#toMappedNode(entry)
   }
 
   /** Returns the descriptor that this node announces. */
@@ -239,7 +241,7 @@ export class PeerViews {
    * Returns the cluster that a request is restricted to, if any. Returns undefined instead of an
    * object if no node can match the request.
    */
-  #clusterAsked(request: QueryFields): { readonly cluster: string | undefined } | undefined {
+  #requestedCluster(request: QueryFields): { readonly cluster: string | undefined } | undefined {
     const { clusterId } = this.#self
     const scope = queryScope(request.scope)
     const cluster = queryText(request.cluster_id) || undefined
@@ -312,7 +314,7 @@ export class PeerViews {
 
   // How a node is shown
 
-  #list(
+  #toListedPeer(
     entry: NodeEntry,
     ownRegion: string,
     isShown: (entry: FunctionEntry) => boolean,
@@ -348,7 +350,7 @@ export class PeerViews {
     return region !== '' && ownRegion !== '' && region !== ownRegion ? 'global' : 'region'
   }
 
-  #map(entry: NodeEntry): MappedNode {
+  #toMappedNode(entry: NodeEntry): MappedNode {
     const { node_id, region, tags } = entry
     return {
       node_id,

@@ -108,14 +108,14 @@ function positionIn(
 }
 
 /** The fields that are not taken from the model, because the record supplies them itself. */
-const OF_OWNER: ReadonlySet<string> = new Set([
+const OWNER_FIELDS: ReadonlySet<string> = new Set([
   'node_id',
   'cluster_id',
   'advertised_at',
 ] satisfies readonly (keyof FunctionEntry)[])
 
 function isAlike(a: FunctionEntry, b: FunctionEntry): boolean {
-  return isSame(a, b, OF_OWNER)
+  return isSame(a, b, OWNER_FIELDS)
 }
 
 /** Returns the number of model functions that a record refers to. */

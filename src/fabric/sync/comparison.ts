@@ -40,7 +40,7 @@ export class Comparison {
   #digest: CatalogDigest | undefined
   #digestOwn: OwnerStamp | undefined
   /** The peers that have not had their turn yet in this pass. */
-  #tour: string[] = []
+  #remainingPeers: string[] = []
   #isWaiting = false
   #hasChanged = true
   readonly counts = { digests_different: 0, digests_equal: 0 }
@@ -68,10 +68,10 @@ export class Comparison {
    */
   sendWaiting(peer: string): void {
     if (!this.#isWaiting) return
-    if (this.#tour.length === 0) this.#beginTour()
-    const at = this.#tour.indexOf(peer)
+    if (this.#remainingPeers.length === 0) this.#beginPass()
+    const at = this.#remainingPeers.indexOf(peer)
     if (at === -1) return
-    this.#tour.splice(at, 1)
+    this.#remainingPeers.splice(at, 1)
     this.#isWaiting = false
     this.#sendDigest(peer)
   }
@@ -82,7 +82,7 @@ export class Comparison {
    */
   meet(peer: string): void {
     if (this.#deps.nodeId < peer) this.#sendDigest(peer)
-    else this.#tour = [peer, ...this.#tour.filter((known) => known !== peer)]
+    else this.#remainingPeers = [peer, ...this.#remainingPeers.filter((known) => known !== peer)]
   }
 
   catalogChanged(): void {
@@ -97,18 +97,18 @@ export class Comparison {
 
   #compareWithNext(): void {
     for (;;) {
-      const peer = this.#tour.shift()
+      const peer = this.#remainingPeers.shift()
       if (peer === undefined) break
       if (this.#deps.links.isConnected(peer) && this.#sendDigest(peer)) return
     }
-    this.#beginTour()
-    const peer = this.#tour.shift()
+    this.#beginPass()
+    const peer = this.#remainingPeers.shift()
     if (peer !== undefined) this.#sendDigest(peer)
   }
 
-  #beginTour(): void {
+  #beginPass(): void {
     const peers = this.#deps.links.connectedWith('sync/1')
-    this.#tour = this.#deps.env.random.sample(peers, peers.length)
+    this.#remainingPeers = this.#deps.env.random.sample(peers, peers.length)
   }
 
   // The steps of a comparison, which alternate between the two nodes: digest, buckets, items.

@@ -14,7 +14,7 @@ export const BUCKETS = 64
 export type CatalogDigest = ReturnType<typeof digestOfSums>
 
 /** One record's contribution to a digest. */
-interface Share {
+interface RecordHash {
   epoch: number
   version: number
   high: number
@@ -29,7 +29,7 @@ interface Share {
  * has changed, not for every digest.
  */
 export class Digester {
-  readonly #shares = new Map<string, Share>()
+  readonly #recordHashes = new Map<string, RecordHash>()
   #digests = 0
 
   /**
@@ -41,16 +41,16 @@ export class Digester {
     const digest = ++this.#digests
     let count = 0
     eachStamp((stamp) => {
-      const share = this.#shareOf(stamp)
+      const share = this.#recordHashOf(stamp)
       share.digest = digest
       const at = share.bucket * 2
       sums[at] = (sums[at] as number) ^ share.high
       sums[at + 1] = (sums[at + 1] as number) ^ share.low
       count++
     })
-    if (this.#shares.size > count)
-      for (const [nodeId, share] of this.#shares)
-        if (share.digest !== digest) this.#shares.delete(nodeId)
+    if (this.#recordHashes.size > count)
+      for (const [nodeId, share] of this.#recordHashes)
+        if (share.digest !== digest) this.#recordHashes.delete(nodeId)
     return digestOfSums(sums, count)
   }
 
@@ -58,11 +58,11 @@ export class Digester {
    * Returns a node's bucket like the `bucketOf` function, but reuses the hashes of the last digest.
    */
   bucketOf(nodeId: string): number {
-    return this.#shares.get(nodeId)?.bucket ?? bucketOf(nodeId)
+    return this.#recordHashes.get(nodeId)?.bucket ?? bucketOf(nodeId)
   }
 
-  #shareOf({ epoch, node_id, version }: OwnerStamp): Share {
-    const known = this.#shares.get(node_id)
+  #recordHashOf({ epoch, node_id, version }: OwnerStamp): RecordHash {
+    const known = this.#recordHashes.get(node_id)
     if (known?.epoch === epoch && known.version === version) return known
     const [high, low] = hash64(`${node_id}\n${epoch}\n${version}`)
     // Store the halves as signed 32-bit integers, because V8 allocates an object for each larger
@@ -75,7 +75,7 @@ export class Digester {
       bucket: known?.bucket ?? bucketOf(node_id),
       digest: 0,
     }
-    this.#shares.set(node_id, share)
+    this.#recordHashes.set(node_id, share)
     return share
   }
 }

@@ -16,7 +16,7 @@ import { hash64, mixed32 } from '../../base/index.ts'
  * How long the ranks stay the same, in milliseconds. It is shorter than the interval between a
  * node's heartbeats, so consecutive heartbeats take different paths.
  */
-const RANKS_STAND_MS = 10_000
+const RANK_LIFETIME_MS = 10_000
 
 /** Returns the number of targets of one rumor in a fabric of `nodes` nodes. */
 export function fanoutOf(nodes: number): number {
@@ -30,7 +30,7 @@ export function fanoutOf(nodes: number): number {
  */
 export function linkRanks(nodeId: string, wallSeconds: number): (peer: string) => number {
   const [own] = hash64(nodeId)
-  const turn = Math.floor((wallSeconds * 1_000) / RANKS_STAND_MS)
+  const turn = Math.floor((wallSeconds * 1_000) / RANK_LIFETIME_MS)
   return (peer) => mixed32((own ^ hash64(peer)[0]) + Math.imul(turn, 0x9e3779b1))
 }
 

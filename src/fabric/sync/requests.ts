@@ -17,7 +17,7 @@ export interface Request {
   readonly version: number
 }
 
-interface Open {
+interface OpenRequest {
   request: Request
   handle: DeadlineHandle<string>
   /**
@@ -30,7 +30,7 @@ interface Open {
 export class Requests {
   readonly #clock: Clock
   readonly #ask: (request: Request) => boolean
-  readonly #open = new Map<string, Open>()
+  readonly #open = new Map<string, OpenRequest>()
   readonly #deadlines: DeadlineQueue<string>
   timeouts = 0
 
@@ -126,7 +126,7 @@ export class Requests {
     return this.#deadlines.add(nodeId, this.#clock.monotonic() + REQUEST_TIMEOUT_MS)
   }
 
-  #end(nodeId: string): Open | undefined {
+  #end(nodeId: string): OpenRequest | undefined {
     const ended = this.#open.get(nodeId)
     if (ended === undefined) return undefined
     this.#deadlines.remove(ended.handle)

@@ -83,7 +83,7 @@ export class Audit {
   #files: RecordFiles | undefined
   #opening: Promise<RecordFiles> | undefined
   #error: string | undefined
-  #forgottenAt = 0
+  #prunedAt = 0
 
   constructor(
     { clock, log: root, random }: Pick<Env, 'clock' | 'log' | 'random'>,
@@ -106,7 +106,7 @@ export class Audit {
   async record(attempt: Attempt): Promise<string> {
     const record = this.#recordOf({ ...attempt, text: maskCredentials(attempt.text) })
     this.#latest.push(record)
-    const hash = await this.#keep(record)
+    const hash = await this.#persist(record)
     const { actor, address, id, text } = record
     this.#log.info(
       `audit id=${id} hash=${hash ?? '-'} actor=${JSON.stringify(actor)} address=${address || '-'} ${text}`,
@@ -165,7 +165,7 @@ export class Audit {
         `the last record of the audit was not written whole, and was removed: ${printable(this.#files.torn, TORN_SHOWN_MAX)}`,
       )
     if (this.#files.latest === undefined && keys !== undefined)
-      await this.#takeOver(keys, this.#files)
+      await this.#migrateLegacyRecords(keys, this.#files)
     for await (const record of this.#files.read(0, Number.POSITIVE_INFINITY)) {
       if (known.push(auditRecordOf(record)) === LISTED_MAX) break
     }
@@ -229,19 +229,19 @@ export class Audit {
   /**
    * Removes expired records. This runs at most once a day, triggered by the next record written.
    */
-  async #forgetOld(now: number): Promise<void> {
-    if (this.#files === undefined || now - this.#forgottenAt < DAY_SECONDS) return
-    this.#forgottenAt = now
+  async #pruneExpired(now: number): Promise<void> {
+    if (this.#files === undefined || now - this.#prunedAt < DAY_SECONDS) return
+    this.#prunedAt = now
     const { auditDays: days } = this.#settings
     const text = `Records older than ${days} days were removed, as audit_days says`
     await this.#files.forget(now - days * DAY_SECONDS, this.#recordOf({ outcome: 'done', text }))
   }
 
-  async #keep(record: AuditRecord): Promise<string | undefined> {
+  async #persist(record: AuditRecord): Promise<string | undefined> {
     try {
       const { hash } = (await (await this.#opened())?.append(record)) ?? {}
       this.#error = undefined
-      void this.#forgetOld(record.at).catch((cause) =>
+      void this.#pruneExpired(record.at).catch((cause) =>
         this.#log.warn(`old records of the audit could not be removed: ${errorLine(cause)}`),
       )
       return hash
@@ -255,7 +255,10 @@ export class Audit {
   }
 
   /** Migrates the records that older versions kept in the database to the audit files. */
-  async #takeOver(keys: Promised<KeyValueStore>, { append }: RecordFiles): Promise<void> {
+  async #migrateLegacyRecords(
+    keys: Promised<KeyValueStore>,
+    { append }: RecordFiles,
+  ): Promise<void> {
     for (const { key, value } of await intactEntries<Change>(
       keys,
       FOLDER,

@@ -45,12 +45,12 @@ interface Effect {
   later: number
 }
 
-const ANSWER_MS = 5_000
+const REPLY_TIMEOUT_MS = 5_000
 /**
  * How many messages of one queue are returned concurrently. A node refuses calls beyond
  * `rpc_requests_per_connection_max`.
  */
-const AT_ONCE = 100
+const CONCURRENCY = 100
 const REJECT = 'queue_nack'
 
 export class ClientControl {
@@ -108,7 +108,7 @@ export class ClientControl {
       effects.set(queue, effect)
       const held = await this.#deps.heldBy(node, { queue, consumer, at })
       if (held === undefined) effect.later += messages
-      await mapConcurrently(held ?? [], AT_ONCE, async (message) => {
+      await mapConcurrently(held ?? [], CONCURRENCY, async (message) => {
         try {
           if (await giveBack(from, message)) effect[message.isLast ? 'dead' : 'back']++
         } catch {
@@ -143,7 +143,7 @@ export class ClientControl {
       detail: CONSUMER_DISCONNECTED,
       local_only: true,
     }
-    const parent = ownCall(env, ownCaller(settings.clusterId), REJECT, ANSWER_MS)
+    const parent = ownCall(env, ownCaller(settings.clusterId), REJECT, REPLY_TIMEOUT_MS)
     const given = await remote.callNode(entry, { kwargs }, parent)
     const answer = given instanceof RawJson ? given.parse() : given
     return (answer as { readonly rejected?: boolean } | null)?.rejected === true

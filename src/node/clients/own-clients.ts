@@ -68,7 +68,7 @@ export class OwnClients {
   }
 
   list({ node, text }: ClientsQuestion): OwnClientList {
-    const { away, clients } = this.#look()
+    const { away, clients } = this.#collectClients()
     const wanted = text.toLowerCase()
     const isWanted = (client: Client): boolean =>
       this.#textsOf(client).some((one) => one.toLowerCase().includes(wanted))
@@ -128,7 +128,7 @@ export class OwnClients {
   }
 
   /** All clients, each with the messages that it holds. */
-  #look(): { readonly clients: Client[]; readonly away: readonly AwayMessages[] } {
+  #collectClients(): { readonly clients: Client[]; readonly away: readonly AwayMessages[] } {
     const clients = new Map(
       this.#sessions().map((session): [string, Client] => {
         const known = dialingProgram(session.connection.headers)

@@ -34,7 +34,7 @@ const facts = record({
   ),
 })
 export type HubsFacts = FactsOf<typeof facts>
-const LINKS_SOUND = 2
+const HEALTHY_LINK_COUNT = 2
 
 export function hubsFacts(hubs: Pick<Hubs, 'explain' | 'hasOwnHub' | 'role'>): HubsFacts {
   if (hubs.role === 'hub' || hubs.hasOwnHub()) return {}
@@ -44,7 +44,7 @@ export function hubsFacts(hubs: Pick<Hubs, 'explain' | 'hasOwnHub' | 'role'>): H
     hub_use: {
       linked: all.length - missing.length,
       configured: all.length,
-      missing: missing.slice(0, LINKS_SOUND),
+      missing: missing.slice(0, HEALTHY_LINK_COUNT),
     },
   }
 }

@@ -45,7 +45,7 @@ export interface HubCallsDeps {
 export type HubCalls = ReturnType<typeof createHubCalls>
 
 /** How long each hub has to answer a query. */
-const PATIENCE_MS = 2_000
+const QUERY_TIMEOUT_MS = 2_000
 
 export function createHubCalls(deps: HubCallsDeps) {
   const { clusterId, env, hubs } = deps
@@ -92,7 +92,7 @@ export function createHubCalls(deps: HubCallsDeps) {
             answer = await deps.calls
               .functionAt(entryAt(hub, selector), true)
               .call(cmd, args, kwargs, call)
-            const failure = wayFailure(answer, cmd.fun)
+            const failure = routingFailure(answer, cmd.fun)
             if (log.debugOn)
               log.debug(`call handed to hub fun=${fun} hub=${hub} outcome=${failure ?? 'answered'}`)
             if (failure === undefined) return answer
@@ -101,7 +101,7 @@ export function createHubCalls(deps: HubCallsDeps) {
           await deps.level()
           const found = deps.next(selector)
           if (found !== undefined) return deps.calls.functionAt(found).call(cmd, args, kwargs, call)
-          if (wayFailure(answer, cmd.fun) !== NOT_FOUND) return answer
+          if (routingFailure(answer, cmd.fun) !== NOT_FOUND) return answer
           const details = `Command not found: ${fun}`
           throw new RpcError({
             code: RPC_CODES.commandNotFound,
@@ -122,9 +122,9 @@ export function createHubCalls(deps: HubCallsDeps) {
       for (const hub of hubs.uplinks()) {
         const cluster = deps.clusterOf(hub) ?? ''
         const target = entryAt(hub, { ...ANY_VERSION, fun, targetCluster: cluster })
-        const call = parent ?? ownCall(env, ownCaller(clusterId), fun, PATIENCE_MS)
+        const call = parent ?? ownCall(env, ownCaller(clusterId), fun, QUERY_TIMEOUT_MS)
         const answer = await deps
-          .callNode(target, { args: [request] }, call, PATIENCE_MS)
+          .callNode(target, { args: [request] }, call, QUERY_TIMEOUT_MS)
           .catch(() => undefined)
         const isAnswer =
           answer !== undefined &&
@@ -165,7 +165,7 @@ const NOT_FOUND = 'fabric_route_not_found'
  * Returns the error code if a call could not be routed, in which case it has not run anywhere.
  * Returns undefined if the call was routed, or if a node's rules refused it.
  */
-function wayFailure(answer: unknown, fun: string): string | undefined {
+function routingFailure(answer: unknown, fun: string): string | undefined {
   if (!(answer instanceof RawJson) || !answer.text.startsWith('{"error":"fabric_')) return undefined
   const {
     command = fun,

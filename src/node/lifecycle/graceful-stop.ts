@@ -8,7 +8,7 @@ import type { Drain } from './drain.ts'
 
 /** How long a node waits for running requests before it fails them. */
 const DRAIN_MS = 500
-const LOOK_MS = 10
+const POLL_INTERVAL_MS = 10
 /**
  * How long the news that a node is out of service takes to spread. Other nodes learn it
  * immediately, whereas cluster clients poll every 5 s.
@@ -42,7 +42,7 @@ function until({ clock, timers }: Time, longestMs: number, isDone: () => boolean
       resolve()
       return
     }
-    const cancel = timers.every(LOOK_MS, () => {
+    const cancel = timers.every(POLL_INTERVAL_MS, () => {
       if (!isDone() && clock.monotonic() < deadline) return
       cancel()
       resolve()

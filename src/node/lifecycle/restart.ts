@@ -33,7 +33,7 @@ export class Restart {
   readonly supervisor: string | undefined
   readonly #deps: RestartDeps
   /** Counts restart requests. Only the latest one ends the process. */
-  #orders = 0
+  #requestCount = 0
 
   constructor(deps: RestartDeps) {
     this.supervisor = deps.supervisor
@@ -52,9 +52,9 @@ export class Restart {
 
   async #run(longestMs: number): Promise<void> {
     const { drain, end, env, isStopping } = this.#deps
-    const order = ++this.#orders
+    const order = ++this.#requestCount
     await leaveService(env, drain, longestMs)
-    if (order !== this.#orders || !drain.isRestarting || isStopping()) return
+    if (order !== this.#requestCount || !drain.isRestarting || isStopping()) return
     drain.hasLeftService = true
     await end()
   }

@@ -27,7 +27,7 @@ export interface GivenSettings {
 export class SettingsInForce {
   readonly #clock: Pick<Clock, 'wall'>
   readonly #given: GivenSettings
-  readonly #takenUp = new Map<string, SettingOrigin>()
+  readonly #reloadedOrigins = new Map<string, SettingOrigin>()
   readonly #observers = new Set<() => void>()
   #current: Settings
   #changedAt: number | undefined
@@ -61,7 +61,7 @@ export class SettingsInForce {
   takeUp(changes: Partial<Settings>, originOf: SettingOrigin): void {
     this.#current = { ...this.#current, ...changes }
     this.#changedAt = this.#clock.wall()
-    for (const key of Object.keys(changes)) this.#takenUp.set(snakeCase(key), originOf)
+    for (const key of Object.keys(changes)) this.#reloadedOrigins.set(snakeCase(key), originOf)
     for (const observer of this.#observers) observer()
   }
 
@@ -80,7 +80,7 @@ export class SettingsInForce {
     return shownSettings({ ...this.#current, ...now }, (path) => {
       const [key = ''] = path
       if (changed.has(key)) return 'changed while it runs'
-      return (this.#takenUp.get(key) ?? this.#given.originOf)(path)
+      return (this.#reloadedOrigins.get(key) ?? this.#given.originOf)(path)
     })
   }
 }

@@ -57,7 +57,7 @@ const PROGRAM_ENDS_MS = 10_000
  * because it also coordinates with other machines.
  */
 const MEMBER_LEAD_MS = 2_000
-const LOOK_MS = 10
+const POLL_INTERVAL_MS = 10
 
 let isTaken = false
 
@@ -184,7 +184,7 @@ export class SupervisedProcess implements MachineView {
     const deadlineMs = performance.now() + this.#drainMs + 2 * PROGRAM_ENDS_MS
     const never = new Int32Array(new SharedArrayBuffer(4))
     while (this.#ownerOfStorage() !== undefined && performance.now() < deadlineMs)
-      Atomics.wait(never, 0, 0, LOOK_MS)
+      Atomics.wait(never, 0, 0, POLL_INTERVAL_MS)
   }
 
   /** Resolves when the node may open its storage and its ports. */
@@ -356,7 +356,7 @@ async function until(holds: () => boolean | Promise<boolean>, longestMs: number)
   const deadlineMs = performance.now() + longestMs
   while (!(await holds())) {
     if (performance.now() >= deadlineMs) return false
-    await sleep(LOOK_MS)
+    await sleep(POLL_INTERVAL_MS)
   }
   return true
 }

@@ -30,7 +30,7 @@ const TEXT_MAX = 300
  * How many catalog TTLs an offer is remembered for. A rejected entry is announced again once per
  * TTL, or at worst slightly later.
  */
-const LIVES_KEPT = 2
+const TTLS_KEPT = 2
 
 export function createForeignOffers(
   clock: Pick<Clock, 'wall'>,
@@ -43,7 +43,7 @@ export function createForeignOffers(
   const offers = new Map<string, readonly ForeignOffer[]>()
 
   function of(kind: 'functions' | 'queues', name: string): readonly ForeignOffer[] {
-    const since = clock.wall() - LIVES_KEPT * fabricCatalogTtlSeconds
+    const since = clock.wall() - TTLS_KEPT * fabricCatalogTtlSeconds
     return (offers.get(keyOf(kind, name)) ?? []).filter(({ last_at }) => last_at >= since)
   }
 

@@ -22,7 +22,7 @@ const FAILED_DIALS_MAX = 10_000
  * Nodes without this extension forward only messages for which they have a system, or which the
  * Python implementation knows.
  */
-const PASSES_ON = 'status/1'
+const FORWARDING_EXTENSION = 'status/1'
 
 export class NextHops {
   readonly #env: Pick<Env, 'clock'>
@@ -31,7 +31,7 @@ export class NextHops {
   /** The nodes whose last on-demand dial failed. */
   readonly #failedDials = new Map<string, FailedDial>()
   /** Nodes that are being dialed so that later messages can go to them directly. */
-  readonly #sought = new Set<string>()
+  readonly #dialingInBackground = new Set<string>()
 
   constructor(env: Pick<Env, 'clock'>, fabric: Fabric, clusterId: string) {
     this.#env = env
@@ -60,8 +60,8 @@ export class NextHops {
     if (hub !== undefined) return hub
     const near = peers.sender
       .connected()
-      .filter((peer) => peer !== target && !visited.includes(peer) && this.#isNear(peer))
-    const able = near.filter((peer) => peers.sender.has(peer, PASSES_ON))
+      .filter((peer) => peer !== target && !visited.includes(peer) && this.#isLiveClusterPeer(peer))
+    const able = near.filter((peer) => peers.sender.has(peer, FORWARDING_EXTENSION))
     const neighbours = able.length > 0 ? able : near
     if (neighbours.length === 0) return undefined
     let sum = 0
@@ -94,7 +94,7 @@ export class NextHops {
    */
   towards(target: string, visited: readonly string[], cluster?: string): string | undefined {
     const hop = this.find(target, visited, cluster)
-    if (hop !== undefined) this.#seek(target)
+    if (hop !== undefined) this.#dialInBackground(target)
     return hop
   }
 
@@ -106,7 +106,7 @@ export class NextHops {
     const failed = this.#failedDials.get(id)
     if (failed === undefined || this.#env.clock.monotonic() - failed.atMs >= RETRY_MS)
       return undefined
-    if (failed.hop === undefined || !this.#isNear(failed.hop))
+    if (failed.hop === undefined || !this.#isLiveClusterPeer(failed.hop))
       failed.hop = this.find(id, [this.#fabric.nodeId])
     return failed.hop
   }
@@ -118,27 +118,29 @@ export class NextHops {
 
   /** Returns the linked, live nodes of this cluster that run this implementation. */
   siblings(): readonly string[] {
-    return this.#fabric.peers.sender.connectedWith('sync/1').filter((id) => this.#isNear(id))
+    return this.#fabric.peers.sender
+      .connectedWith('sync/1')
+      .filter((id) => this.#isLiveClusterPeer(id))
   }
 
-  #seek(id: string): void {
+  #dialInBackground(id: string): void {
     const { catalog, peers } = this.#fabric
-    const isSought = this.#sought.has(id) || this.detour(id) !== undefined
+    const isSought = this.#dialingInBackground.has(id) || this.detour(id) !== undefined
     if (
       isSought ||
       peers.sender.isConnected(id) ||
       catalog.node(id)?.cluster_id !== this.#clusterId
     )
       return
-    this.#sought.add(id)
-    void this.connect(id, 'cluster_get_or_open').finally(() => this.#sought.delete(id))
+    this.#dialingInBackground.add(id)
+    void this.connect(id, 'cluster_get_or_open').finally(() => this.#dialingInBackground.delete(id))
   }
 
   /**
    * Only peers in this cluster qualify, because other clusters must neither see nor carry its
    * internal traffic.
    */
-  #isNear(peer: string): boolean {
+  #isLiveClusterPeer(peer: string): boolean {
     const links = this.#fabric.peers.sender
     return (
       links.isConnected(peer) &&

@@ -13,13 +13,13 @@ interface Descriptors {
  * How long a count is cached. Listing thousands of descriptors takes milliseconds, and a joining
  * node dials many others at once.
  */
-const COUNT_STANDS_MS = 100
+const COUNT_CACHE_MS = 100
 let count: Descriptors | undefined
 let countedAtMs = Number.NEGATIVE_INFINITY
 
 export function openDescriptors(): Descriptors | undefined {
   const nowMs = performance.now()
-  if (nowMs - countedAtMs >= COUNT_STANDS_MS) {
+  if (nowMs - countedAtMs >= COUNT_CACHE_MS) {
     count = countDescriptors()
     countedAtMs = nowMs
   }

@@ -13,7 +13,7 @@ interface WebServer extends Server {
   closeAllConnections?(): void
 }
 
-const IDLE_LOOK_MS = 20
+const IDLE_CHECK_INTERVAL_MS = 20
 
 export function isStopStep(value: unknown): value is StopStep {
   if (typeof value === 'function') return true
@@ -36,7 +36,7 @@ export function runStep(step: StopStep): unknown {
 export async function closeWebServer(server: WebServer, close?: () => unknown): Promise<void> {
   // `close` ends only the connections that are idle now. Those that become idle later would stay
   // open until the keep-alive timeout.
-  const looking = setInterval(() => server.closeIdleConnections?.(), IDLE_LOOK_MS).unref()
+  const looking = setInterval(() => server.closeIdleConnections?.(), IDLE_CHECK_INTERVAL_MS).unref()
   try {
     // The error is ignored, because it can only mean that the server is already closed.
     await (close === undefined ? new Promise((resolve) => server.close(resolve)) : close())

@@ -39,7 +39,7 @@ export interface KnownToken extends SignedToken {
 
 const DAY_SECONDS = 86_400
 /** The longest wait for the first neighbour's revocation list. */
-const INFORMED_MS = 3_000
+const NEIGHBOUR_WAIT_MS = 3_000
 const KNOWN_MAX = 10_000
 const NAMESPACE = 'tokens.known'
 /** A token's last use is stored at most once per this interval. */
@@ -151,7 +151,7 @@ export class NodeTokens {
     if (added.length === 0 && this.refusalOf({ id, name, expiresAt }) === undefined)
       throw new Error(REVOCATIONS_FULL)
     this.#exchange?.spread(added)
-    this.#tell(added)
+    this.#reportRevoked(added)
     await stored
     return added.length > 0
   }
@@ -188,7 +188,7 @@ export class NodeTokens {
       known: () => this.revoked,
       learn: (revoked) => {
         const { added } = this.#revocations.add(revoked)
-        this.#tell(added)
+        this.#reportRevoked(added)
         return added
       },
     })
@@ -206,7 +206,7 @@ export class NodeTokens {
 
   #awaitNeighbour({ informed }: RevocationExchange): void {
     const { promise, resolve } = Promise.withResolvers<void>()
-    const cancel = this.#host.env.timers.after(INFORMED_MS, resolve)
+    const cancel = this.#host.env.timers.after(NEIGHBOUR_WAIT_MS, resolve)
     void informed.then(resolve)
     this.#informed = promise.then(() => {
       cancel()
@@ -214,7 +214,7 @@ export class NodeTokens {
     })
   }
 
-  #tell(revoked: readonly RevokedToken[]): void {
+  #reportRevoked(revoked: readonly RevokedToken[]): void {
     const [first] = revoked
     // Several revocations at once are the list that a newly linked neighbour sends, so only their
     // number is logged.

@@ -59,7 +59,7 @@ export class Revocations {
         endsAt > now - CLOCK_SKEW_SECONDS &&
         endsAt < now + LIFE_SECONDS_MAX,
     )
-    if (this.#revoked.size + added.length > REVOCATIONS_MAX) this.#forgetEnded(now)
+    if (this.#revoked.size + added.length > REVOCATIONS_MAX) this.#pruneExpired(now)
     const room = REVOCATIONS_MAX - this.#revoked.size
     if (added.length > room)
       this.#log.error(
@@ -70,7 +70,7 @@ export class Revocations {
     return { added: taken, stored: this.#store(taken) }
   }
 
-  #forgetEnded(now: number): void {
+  #pruneExpired(now: number): void {
     for (const [id, { expires_at: endsAt }] of this.#revoked)
       if (endsAt <= now - CLOCK_SKEW_SECONDS) this.#revoked.delete(id)
   }

@@ -14,7 +14,7 @@ import type { RunningFabric } from '../wiring/running-fabric.ts'
 
 /** How long a closing server waits for the calls of a client. */
 const CALLS_END_MS = 5_000
-const LOOK_MS = 20
+const POLL_INTERVAL_MS = 20
 
 export class LiveClients {
   readonly #host: NodeHost
@@ -64,7 +64,7 @@ export class LiveClients {
           return
         }
         this.#closeIdle(clock.monotonic() >= deadlineMs)
-        timers.after(LOOK_MS, look)
+        timers.after(POLL_INTERVAL_MS, look)
       }
       // The first check is deferred, because a call that closes the server counts as running only
       // after its first turn.

@@ -20,7 +20,7 @@ type Create = (host: SystemHost) => System
 const loaded = new WeakMap<SystemDefinition, Create>()
 
 /** The definitions that were loaded in full, so that they work with any settings. */
-const loadedWhole = new WeakSet<SystemDefinition>()
+const fullyLoaded = new WeakSet<SystemDefinition>()
 
 /**
  * Loads the code of systems. If settings are given, only the systems that they enable are loaded.
@@ -31,10 +31,10 @@ export async function loadSystems(
 ): Promise<void> {
   await Promise.all(
     all.map(async (definition) => {
-      if (definition.load === undefined || loadedWhole.has(definition)) return
+      if (definition.load === undefined || fullyLoaded.has(definition)) return
       if (settings === undefined || definition.isOn?.(settings) !== false)
         loaded.set(definition, await definition.load(settings))
-      if (settings === undefined) loadedWhole.add(definition)
+      if (settings === undefined) fullyLoaded.add(definition)
     }),
   )
 }

@@ -42,7 +42,7 @@ const PROBES_COUNTED = 32
 
 type ReadLink = (neighbor: Neighbor) => MetricSample | undefined
 
-interface Outcome {
+interface ProbeResult {
   readonly atMs: number
   /** Undefined if the probe timed out. */
   readonly roundTripMs: number | undefined
@@ -53,7 +53,7 @@ export class GraphSources {
   readonly #deps: GraphSourcesDeps
   readonly #own: string
   /** The latest probes of each linked node. */
-  readonly #outcomes = new Map<string, BoundedQueue<Outcome>>()
+  readonly #outcomes = new Map<string, BoundedQueue<ProbeResult>>()
 
   constructor(deps: GraphSourcesDeps) {
     this.#deps = deps
@@ -79,7 +79,7 @@ export class GraphSources {
     // after its link has closed, because its record would never be removed.
     const { sender } = this.#deps.peers
     if (cause !== 'round' || extended || sender.bufferedBytes(target) === undefined) return
-    const probes = this.#outcomes.get(target) ?? new BoundedQueue<Outcome>(PROBES_COUNTED)
+    const probes = this.#outcomes.get(target) ?? new BoundedQueue<ProbeResult>(PROBES_COUNTED)
     this.#outcomes.set(target, probes)
     const roundTripMs = result === 'success' ? duration_ms : undefined
     probes.push({ atMs: this.#deps.clock.monotonic(), roundTripMs })

@@ -70,12 +70,12 @@ export class Systems {
   readonly #running: readonly Running[]
   readonly #byDefinition: ReadonlyMap<SystemDefinition, System>
   /** True if the application has added its own systems to the built-in ones. */
-  readonly #hasOthers: boolean
+  readonly #hasCustomSystems: boolean
   #explanations: NonNullable<FabricPart['explanations']> = {}
 
   constructor(all: readonly SystemDefinition[], host: SystemHost) {
-    this.#hasOthers = all.length > definitions.length
-    if (this.#hasOthers) {
+    this.#hasCustomSystems = all.length > definitions.length
+    if (this.#hasCustomSystems) {
       const { events, exchange, registry, visibility } = host
       const { access, policy, viewers } = visibility
       bindMethods(events, exchange, exchange.backlog, registry, visibility, access, policy, viewers)
@@ -169,7 +169,7 @@ export class Systems {
   }
 
   join(fabric: FabricHost): JoinedSystems {
-    if (this.#hasOthers) {
+    if (this.#hasCustomSystems) {
       const { announcer, dialing, hubs, links, membership, peers, requests, router } = fabric
       bindMethods(announcer, dialing, hubs?.links, links, membership, requests, router)
       bindMethods(fabric.catalog.local, peers, peers.events, peers.views)

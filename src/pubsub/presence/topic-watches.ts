@@ -56,7 +56,7 @@ export class TopicWatches {
    */
   readonly #silentIntervals = new Map<string, number>()
   /** The grace period timers of nodes that are down and whose members have not been removed yet. */
-  readonly #verdicts = new Map<string, Cancel>()
+  readonly #graceTimers = new Map<string, Cancel>()
   readonly #counts: MemberCounts = { held: 0, omitted: 0 }
   #gaps = 0
   /** Cancels the poll timer, which runs only while a topic is watched. */
@@ -139,12 +139,12 @@ export class TopicWatches {
    */
   review(node: string): void {
     if (!this.#links.isGone(node)) {
-      this.#verdicts.get(node)?.()
-      this.#verdicts.delete(node)
+      this.#graceTimers.get(node)?.()
+      this.#graceTimers.delete(node)
       this.#ask(node, this.#following(node))
-    } else if (!this.#verdicts.has(node)) {
+    } else if (!this.#graceTimers.has(node)) {
       const cancel = this.#timers.after(REFUTATION_MS, () => this.#dropIfGone(node))
-      this.#verdicts.set(node, cancel)
+      this.#graceTimers.set(node, cancel)
     }
   }
 
@@ -185,8 +185,8 @@ export class TopicWatches {
     this.#cancelInterval?.()
     this.#cancelInterval = undefined
     this.#silentIntervals.clear()
-    for (const cancel of this.#verdicts.values()) cancel()
-    this.#verdicts.clear()
+    for (const cancel of this.#graceTimers.values()) cancel()
+    this.#graceTimers.clear()
   }
 
   /** Starts following a node. Returns false if it is already followed or is down. */
@@ -207,7 +207,7 @@ export class TopicWatches {
   }
 
   #dropIfGone(node: string): void {
-    this.#verdicts.delete(node)
+    this.#graceTimers.delete(node)
     if (this.#links.isGone(node))
       for (const watch of this.#following(node)) this.#unfollow(watch, node)
   }

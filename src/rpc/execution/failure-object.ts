@@ -27,11 +27,11 @@ export function failureObject(error: unknown, withStack: boolean): RpcErrorObjec
         const answer = {
           code: code as number,
           message,
-          details: carriable(details ?? null),
+          details: serializable(details ?? null),
         }
         return explanation === undefined
           ? answer
-          : { ...answer, explanation: carriable(explanation) }
+          : { ...answer, explanation: serializable(explanation) }
       }
     }
   } catch {
@@ -57,7 +57,7 @@ export function invitesRepeat({ code, details }: RpcErrorObject): boolean {
  * Converts error details into a form that can be sent. The error is reported even if its details
  * cannot be encoded as JSON.
  */
-function carriable(value: unknown): unknown {
+function serializable(value: unknown): unknown {
   if (typeof value !== 'object' || value === null)
     return typeof value === 'function' || typeof value === 'symbol' ? String(value) : value
   try {

@@ -87,7 +87,13 @@ export class FollowedRun extends Run {
     const text = this.#results.keep(name, value, false)
     this.#unmet.delete(name)
     this.#waitedMs = this.host.deps.env.clock.monotonic() - this.startedMs
-    this.#went({ stage: 'resolved', name, command, level: this.#levels.get(command) ?? 0, text })
+    this.#reportStep({
+      stage: 'resolved',
+      name,
+      command,
+      level: this.#levels.get(command) ?? 0,
+      text,
+    })
     this.#provide(name)
   }
 
@@ -126,7 +132,7 @@ export class FollowedRun extends Run {
 
   #run(cmd: Command): void {
     const { args, kwargs } = this.#results.argumentsOf(cmd)
-    this.#wentOn('command_started', cmd, null)
+    this.#reportCommandStep('command_started', cmd, null)
     const outcome = this.perform(
       cmd,
       this.#functions.get(cmd.name) as RegisteredFunction | RemoteFunction,
@@ -147,15 +153,15 @@ export class FollowedRun extends Run {
     // function waited for would count as consumed.
     const text = this.#results.keep(cmd.name, value, fn === undefined)
     this.#unfinished.delete(cmd.name)
-    this.#wentOn('command_completed', cmd, text)
+    this.#reportCommandStep('command_completed', cmd, text)
     this.#provide(cmd.name)
   }
 
-  #wentOn(stage: FollowedStep['stage'], { name }: Command, text: string | null): void {
-    this.#went({ stage, name, command: name, level: this.#levels.get(name) ?? 0, text })
+  #reportCommandStep(stage: FollowedStep['stage'], { name }: Command, text: string | null): void {
+    this.#reportStep({ stage, name, command: name, level: this.#levels.get(name) ?? 0, text })
   }
 
-  #went(step: FollowedStep): void {
+  #reportStep(step: FollowedStep): void {
     this.#following.onStep?.(step)
   }
 
@@ -226,12 +232,12 @@ export class FollowedRun extends Run {
   }
 
   protected override answerFailure(error: unknown, object: RpcErrorObject): void {
-    this.#giveBack()
+    this.#releaseWaits()
     super.answerFailure(error, object)
   }
 
   override drop(reason: string): void {
-    this.#giveBack()
+    this.#releaseWaits()
     super.drop(reason)
     this.#end()
   }
@@ -241,7 +247,7 @@ export class FollowedRun extends Run {
     this.#end()
   }
 
-  #giveBack(): void {
+  #releaseWaits(): void {
     for (const wait of this.#begun.splice(0)) void wait.end(false)
   }
 

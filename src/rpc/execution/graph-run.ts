@@ -39,7 +39,7 @@ export class GraphRun extends Run {
   readonly #records: IntermediateResult[] = []
   #commandsRun = 0
   /** The number of characters that had been processed when the run last yielded. */
-  #spentAtRest = 0
+  #spentAtLastYield = 0
   /** The spans of the commands that have started, if the request is traced. */
   readonly #spans = new Map<string, TraceSpan>()
   readonly #byName = commandsByName(this.request.cmds)
@@ -88,16 +88,16 @@ export class GraphRun extends Run {
       // Asynchronous commands continue in #completed.
       if (this.#pending > 0) return
       this.#levelDone(level)
-      if (this.#results.spent - this.#spentAtRest > TURN_CHARACTERS_MAX) {
-        this.#spentAtRest = this.#results.spent
-        this.host.deps.env.timers.after(0, () => this.#goOn())
+      if (this.#results.spent - this.#spentAtLastYield > TURN_CHARACTERS_MAX) {
+        this.#spentAtLastYield = this.#results.spent
+        this.host.deps.env.timers.after(0, () => this.#resume())
         return
       }
     }
   }
 
   /** Resumes the run after it yielded to other requests. */
-  #goOn(): void {
+  #resume(): void {
     if (this.answered) return
     try {
       this.#nextLevel()

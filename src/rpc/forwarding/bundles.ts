@@ -70,7 +70,7 @@ interface BundlesInit {
 }
 
 /** The fields that all answers in one bundle share. */
-interface CommonOfAnswers {
+interface SharedAnswerFields {
   readonly hop: string
   /** The headers of the bundle that brought the requests. */
   readonly headers: FabricHeaders
@@ -79,13 +79,13 @@ interface CommonOfAnswers {
 
 export class Bundles {
   readonly #parts: ForwarderParts
-  readonly #with: BundlesInit
+  readonly #deps: BundlesInit
   /** Collects the answers to requests that arrived together. */
-  readonly #answers: TurnGroups<CommonOfAnswers, BundledAnswer>
+  readonly #answers: TurnGroups<SharedAnswerFields, BundledAnswer>
 
   constructor(parts: ForwarderParts, init: BundlesInit) {
     this.#parts = parts
-    this.#with = init
+    this.#deps = init
     this.#answers = new TurnGroups({
       isSame: (a, b) => a.headers === b.headers && a.replyTo === b.replyTo,
       send: (common, answers) => this.#sendAnswers(common, answers),
@@ -96,7 +96,7 @@ export class Bundles {
    * @param scan The scan of the message's text, or undefined if the message arrived as an object.
    */
   receive(from: string, received: CallBundle, scan?: BundleScan): void {
-    const { callers, counts } = this.#with
+    const { callers, counts } = this.#deps
     const { clusterId, nodeId } = this.#parts.place
     const headers = callers.believed(from, received.headers)
     const bundle = headers === received.headers ? received : { ...received, headers }
@@ -109,10 +109,10 @@ export class Bundles {
   }
 
   #receiveRequests(from: string, bundle: RequestBundle, scan: BundleScan | undefined): void {
-    const { counts, env, forwarder, incoming } = this.#with
+    const { counts, env, forwarder, incoming } = this.#deps
     const { headers, reply_to: replyTo, target_node: target } = bundle
     const isForThisNode = target === this.#parts.place.nodeId
-    if (!isForThisNode && this.#passOnRequests(bundle, scan)) return
+    if (!isForThisNode && this.#relayRequests(bundle, scan)) return
     const requests = bundledRequests(bundle, scan)
     if (requests === undefined) {
       counts.malformed++
@@ -151,13 +151,13 @@ export class Bundles {
     }
   }
 
-  #passOnRequests(bundle: RequestBundle, scan: BundleScan | undefined): boolean {
+  #relayRequests(bundle: RequestBundle, scan: BundleScan | undefined): boolean {
     const { headers, target_node: target } = bundle
     if (!this.#parts.routes.isRoutingEnabled) return false
     const hop = hopTo(this.#parts, target, headers.routing_path)
     return (
       hop !== undefined &&
-      this.#passOn(hop, bundle, scan, (trace) => this.#forwarded(trace, headers, hop))
+      this.#relay(hop, bundle, scan, (trace) => this.#forwarded(trace, headers, hop))
     )
   }
 
@@ -186,18 +186,18 @@ export class Bundles {
    * @param common The shared fields of the response bundle, or undefined if the next hop towards
    *   the requester does not support bundles.
    */
-  #answer(common: CommonOfAnswers | undefined, answer: BundledAnswer): void {
+  #answer(common: SharedAnswerFields | undefined, answer: BundledAnswer): void {
     const { headers, outcome, request } = answer
     const characters = (outcome.error ?? outcome.result).text.length
     if (common !== undefined && characters < BUNDLED_CHARACTERS_MAX)
       return this.#answers.add(common, answer, characters)
     // Earlier answers of this turn still wait for their bundle, and must not be overtaken.
     this.#answers.flush()
-    this.#with.replies.reply(headers, request, outcome)
+    this.#deps.replies.reply(headers, request, outcome)
   }
 
   #sendAnswers(
-    { headers, hop, replyTo }: CommonOfAnswers,
+    { headers, hop, replyTo }: SharedAnswerFields,
     answers: readonly BundledAnswer[],
   ): void {
     const { links, place } = this.#parts
@@ -206,17 +206,17 @@ export class Bundles {
       links.send(hop, bundleFrame(responseBundle(place, headers, replyTo, answers), undefined))
     if (isSent) return
     for (const answer of answers)
-      this.#with.replies.reply(answer.headers, answer.request, answer.outcome)
+      this.#deps.replies.reply(answer.headers, answer.request, answer.outcome)
   }
 
   #receiveResponses(bundle: ResponseBundle, scan: BundleScan | undefined): void {
-    const { counts, env, forwarder, outgoing } = this.#with
+    const { counts, env, forwarder, outgoing } = this.#deps
     const { clusterId, nodeId } = this.#parts.place
     const { headers, reply_to: replyTo, responder, routing_path: path } = bundle
     if (replyTo !== nodeId) {
       const at = path.indexOf(nodeId)
       const hop = path[at - 1]
-      if (hop !== undefined && this.#passOn(hop, bundle, scan, (trace) => this.#returned(trace)))
+      if (hop !== undefined && this.#relay(hop, bundle, scan, (trace) => this.#returned(trace)))
         return
     }
     const responses = bundledResponses(bundle, scan)
@@ -253,7 +253,7 @@ export class Bundles {
    * support bundles. Each call is then sent, and may fail, individually.
    * @param contextAfter Returns the metadata that a traced call has after this hop.
    */
-  #passOn(
+  #relay(
     hop: string,
     bundle: CallBundle,
     scan: BundleScan | undefined,
@@ -274,7 +274,7 @@ export class Bundles {
       }
     }
     if (!links.send(hop, bundleFrame({ ...bundle, headers }, scan))) return false
-    this.#with.counts.relayed += bundle.count
+    this.#deps.counts.relayed += bundle.count
     return true
   }
 

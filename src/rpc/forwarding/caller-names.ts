@@ -33,14 +33,14 @@ export interface CallerTrust {
   clusterOf(nodeId: string): string | undefined
 }
 
-interface Named {
+interface CallerName {
   /** The name of the caller's credential, or null for the application that embeds a node. */
   readonly name: string | null
   /** The caller's cluster, or undefined if it is the sender's cluster. */
   readonly cluster?: string | undefined
 }
 
-const PROGRAM: Named = { name: null }
+const PROGRAM: CallerName = { name: null }
 const NAME_CHARACTERS_MAX = 256
 /**
  * A fast path for metadata as this release writes it. The pattern is anchored so that it does not
@@ -101,7 +101,7 @@ export class CallerNames {
    * Checks a name that came from another cluster. That cluster may not claim that a caller is a
    * client of this one.
    */
-  #foreign(named: Named, source: string | null): Named | undefined {
+  #foreign(named: CallerName, source: string | null): CallerName | undefined {
     if (named.name === null) return named
     const cluster = named.cluster ?? source ?? this.#clusterId
     return cluster === this.#clusterId ? undefined : { name: named.name, cluster }
@@ -156,7 +156,7 @@ export function callerMemberIn(metadata: RawJson): string {
   return named === undefined ? '' : memberOf(named)
 }
 
-function memberOf({ cluster, name }: Named): string {
+function memberOf({ cluster, name }: CallerName): string {
   if (name === null) return ',"caller":[]'
   return `,"caller":[${quoted(name)}${cluster === undefined ? '' : `,${quoted(cluster)}`}]`
 }
@@ -170,7 +170,7 @@ function mayName(text: string): boolean {
 }
 
 /** Returns the caller that the metadata names, or undefined if it names none. */
-function namedIn({ text }: RawJson): Named | undefined {
+function namedIn({ text }: RawJson): CallerName | undefined {
   if (!mayName(text)) return undefined
   const printed = PRINTED.exec(text)
   if (printed !== null) return { name: copiedText(printed[1] as string) }

@@ -192,7 +192,7 @@ export class Forwarder {
     if (!isForThisNode) {
       if (!routes.isRoutingEnabled)
         return this.#replies.refuse(headers, glance, { error: 'fabric_routing_disabled', command })
-      if (this.#passOnUnread(message, glance, scan)) return
+      if (this.#relayUnparsed(message, glance, scan)) return
     }
     const request = wholeRequest(glance, message, this.#env.clock.wall())
     const expected = expectationsIn(headers)
@@ -260,10 +260,10 @@ export class Forwarder {
     const rewritten = { ...request, target_node: entry.node_id, target_cluster: entry.cluster_id }
     const encoded = { ...message, payload: encodeCall(rewritten) }
     if (entry.cluster_id !== place.clusterId)
-      return this.#cross(entry.cluster_id, encoded, rewritten, undefined)
+      return this.#relayToCluster(entry.cluster_id, encoded, rewritten, undefined)
     const hop = hopTo(this.#parts, entry.node_id, headers.routing_path)
     if (hop === undefined) return this.#replies.refuse(headers, request, notFound(command))
-    this.#passOn(hop, encoded, rewritten, undefined)
+    this.#relay(hop, encoded, rewritten, undefined)
   }
 
   #isForeign(cluster: string | null): boolean {
@@ -293,7 +293,7 @@ export class Forwarder {
    * Relays a request that is addressed to another node, without parsing its arguments. Returns
    * false if a node that has the function must be looked up first.
    */
-  #passOnUnread(message: FabricMessage, glance: RequestGlance, scan: FrameScan): boolean {
+  #relayUnparsed(message: FabricMessage, glance: RequestGlance, scan: FrameScan): boolean {
     const { command, target_cluster: targetCluster, target_node: targetNode } = glance
     const { headers } = message
     if (targetNode === null || targetNode === this.#parts.place.nodeId) return false
@@ -304,12 +304,12 @@ export class Forwarder {
       return true
     }
     if (targetCluster !== null && this.#isForeign(targetCluster)) {
-      this.#cross(targetCluster, message, glance, scan)
+      this.#relayToCluster(targetCluster, message, glance, scan)
       return true
     }
     const hop = hopTo(this.#parts, targetNode, headers.routing_path)
     if (hop === undefined) return false
-    this.#passOn(hop, message, glance, scan)
+    this.#relay(hop, message, glance, scan)
     return true
   }
 
@@ -317,7 +317,7 @@ export class Forwarder {
    * Relays a request to another cluster. In its payload, only the federation path and the remaining
    * hops are rewritten.
    */
-  #cross(
+  #relayToCluster(
     targetCluster: string,
     message: FabricMessage,
     glance: RequestGlance,
@@ -340,7 +340,7 @@ export class Forwarder {
       return this.#replies.refuse(headers, glance, error)
     }
     const payload = crossing(glance, message, scan, plan.federation_path, plan.remaining_hops)
-    this.#passOn(hop, { ...message, payload }, glance, scan)
+    this.#relay(hop, { ...message, payload }, glance, scan)
   }
 
   #planFor(targetCluster: string, headers: FabricHeaders, glance: RequestGlance): Plan {
@@ -359,7 +359,7 @@ export class Forwarder {
    * @param scan The scan of the message's text. If it is given, only the headers are encoded again,
    *   plus the payload if that has changed.
    */
-  #passOn(hop: string, message: FabricMessage, request: Answerable, scan: FrameScan): void {
+  #relay(hop: string, message: FabricMessage, request: Answerable, scan: FrameScan): void {
     const { links, observer, place } = this.#parts
     const { command, request_id: requestId } = request
     const context = observer.tracer && traceContextIn(message.headers.metadata)

@@ -54,7 +54,7 @@ export class IncomingRequests {
   readonly #replies: Replies
   readonly #counts: ForwarderCounts
   readonly #running = new TransientMap<RunningRequest>()
-  readonly #remembered = new RecentIds(REMEMBERED_MAX)
+  readonly #executedIds = new RecentIds(REMEMBERED_MAX)
   /** The requests in flight for each neighbour. */
   readonly #inFlightOf = new Map<string, LinkedList<object>>()
   /** The calls of a bundle share their metadata, so it is read only once. */
@@ -78,7 +78,7 @@ export class IncomingRequests {
 
   /** Returns whether a request duplicates one that was executed here, and counts it if so. */
   isDuplicate(requestId: string): boolean {
-    const isKnown = this.#remembered.has(requestId)
+    const isKnown = this.#executedIds.has(requestId)
     if (isKnown) this.#counts.requests_duplicate++
     return isKnown
   }
@@ -110,7 +110,7 @@ export class IncomingRequests {
       return true
     }
     if (fn === undefined || executor.isStopping) return false
-    this.#remembered.add(requestId)
+    this.#executedIds.add(requestId)
     this.#counts.requests_executed++
     if (this.#log.debugOn && isWorthLogging(command))
       this.#log.debug(`request ${requestId} ${command} runs here from=${from} ${pathText(headers)}`)

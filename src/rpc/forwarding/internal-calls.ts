@@ -48,7 +48,7 @@ export function ownCall(
 
 type Authorize = NonNullable<FunctionOptions['authorize']>
 
-const ofNodes = new WeakSet<Authorize>()
+const nodeOnlyHooks = new WeakSet<Authorize>()
 
 /**
  * Returns an authorisation hook that lets only nodes, and callers with admin rights, call a
@@ -59,11 +59,11 @@ export function forNodes(isNode: (connectionId: string) => boolean): Authorize {
   // A client of another node also arrives over that node's connection, but it has its own name.
   const authorize: Authorize = ({ caller }) =>
     caller.isAdmin || (isNode(caller.connectionId) && knownIdentity(caller) === null)
-  ofNodes.add(authorize)
+  nodeOnlyHooks.add(authorize)
   return authorize
 }
 
 /** Returns whether a function's authorisation hook was created by {@link forNodes}. */
 export function isForNodes({ authorize }: { readonly authorize: Authorize | undefined }): boolean {
-  return authorize !== undefined && ofNodes.has(authorize)
+  return authorize !== undefined && nodeOnlyHooks.has(authorize)
 }

@@ -7,7 +7,7 @@ import { type FunctionEntry, RPC_CODES, RpcError } from '../../wire/index.ts'
 import { type Call, Cancellation, RunningCall } from '../call.ts'
 import type { Forwarder } from './forwarder.ts'
 
-interface Given {
+interface CallArguments {
   readonly args?: readonly unknown[]
   readonly kwargs?: Readonly<Record<string, unknown>>
 }
@@ -15,7 +15,7 @@ interface Given {
 /** @param timeoutMs Defaults to the remaining time of the parent call. */
 export type CallNode = (
   target: FunctionEntry,
-  given: Given,
+  given: CallArguments,
   parent: Call,
   timeoutMs?: number,
 ) => Promise<unknown>

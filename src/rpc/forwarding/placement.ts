@@ -139,7 +139,7 @@ export class Placements implements RemoteFunctions {
     if (local !== undefined && !isLeft && nodes.ownLoad() <= LOAD_MARGIN) return LOCAL
     if (this.#staysHere(selector)) return LOCAL
     const entry = this.next(selector, NONE)
-    if (local !== undefined && (entry === undefined || (!isLeft && this.#isKept(entry))))
+    if (local !== undefined && (entry === undefined || (!isLeft && this.#prefersLocal(entry))))
       return LOCAL
     const calls = this.#calls as RemoteCallers
     if (entry === undefined) {
@@ -193,7 +193,7 @@ export class Placements implements RemoteFunctions {
         ? this.#balancer.explain(selector.fun, nodeIdsOf(others, equals), clock.monotonic())
         : NO_CHOICE
     const best = others[next]
-    if (own !== undefined && this.#isKept(best)) {
+    if (own !== undefined && this.#prefersLocal(best)) {
       const why =
         best === undefined
           ? 'this node has it, and no other'
@@ -263,7 +263,7 @@ export class Placements implements RemoteFunctions {
   /**
    * Returns whether this node should run a command itself, given the best endpoint on another node.
    */
-  #isKept(other: FunctionEntry | undefined): boolean {
+  #prefersLocal(other: FunctionEntry | undefined): boolean {
     return (
       other === undefined ||
       this.#loadOf(other.node_id) + LOAD_MARGIN >= this.#parts.nodes.ownLoad()

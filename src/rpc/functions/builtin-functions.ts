@@ -17,7 +17,7 @@ export interface BuiltinFunctions {
   runsWhereItArrives(name: string): boolean
 }
 
-const OF_EVERY_NODE: Readonly<Record<string, Whereabouts>> = {
+const CORE_FUNCTIONS: Readonly<Record<string, Whereabouts>> = {
   cluster_map: 'where_it_arrives',
   echo: 'anywhere',
   echos: 'anywhere',
@@ -30,7 +30,7 @@ export function createBuiltinFunctions(
   ofSystems: readonly Readonly<Record<string, Whereabouts>>[] = [],
 ): BuiltinFunctions {
   const all = new Map(
-    [OF_EVERY_NODE, ...ofSystems].flatMap((functions) => Object.entries(functions)),
+    [CORE_FUNCTIONS, ...ofSystems].flatMap((functions) => Object.entries(functions)),
   )
   return {
     isBuiltin: (name) => all.has(name),

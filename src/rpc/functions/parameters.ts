@@ -98,7 +98,7 @@ export function declaredParameters(
 }
 
 function schemaParameter(name: string, schema: StandardSchema): Parameter {
-  const isOptional = acceptsAtOnce(schema, undefined)
+  const isOptional = acceptsSynchronously(schema, undefined)
   const description = jsonSchemaOf(schema)?.description
   return {
     name,
@@ -109,7 +109,7 @@ function schemaParameter(name: string, schema: StandardSchema): Parameter {
     default: undefined,
     doc: typeof description === 'string' ? description : '',
     schema,
-    nullMeansMissing: isOptional && !acceptsAtOnce(schema, null),
+    nullMeansMissing: isOptional && !acceptsSynchronously(schema, null),
   }
 }
 
@@ -117,7 +117,7 @@ function schemaParameter(name: string, schema: StandardSchema): Parameter {
  * Returns whether a schema accepts a value synchronously. Returns false if the schema throws or is
  * asynchronous.
  */
-function acceptsAtOnce(schema: StandardSchema, value: unknown): boolean {
+function acceptsSynchronously(schema: StandardSchema, value: unknown): boolean {
   try {
     const verdict = schema['~standard'].validate(value)
     if (!isThenable(verdict)) return verdict.issues === undefined
@@ -262,11 +262,11 @@ export function bindArguments(
   let values = args
   let named = kwargs
   if (!raw) {
-    if (args.some(isRaw)) values = args.map(opened)
+    if (args.some(isRaw)) values = args.map(parsedIfRaw)
     for (const key in kwargs) {
       if (!isRaw(kwargs[key])) continue
       named = Object.fromEntries(
-        Object.entries(kwargs).map(([name, value]) => [name, opened(value)]),
+        Object.entries(kwargs).map(([name, value]) => [name, parsedIfRaw(value)]),
       )
       break
     }
@@ -286,7 +286,7 @@ function isRaw(value: unknown): value is RawJson {
   return value instanceof RawJson
 }
 
-function opened(value: unknown): unknown {
+function parsedIfRaw(value: unknown): unknown {
   return value instanceof RawJson ? parseJson(value.text) : value
 }
 

@@ -38,11 +38,11 @@ export interface SpecDoc {
  * An extra field that is present if the type is declared with a Standard Schema whose library can
  * produce JSON Schema.
  */
-interface Described {
+interface WithJsonSchema {
   readonly json_schema?: Readonly<Record<string, unknown>>
 }
 
-export interface SpecParameter extends Described {
+export interface SpecParameter extends WithJsonSchema {
   readonly name: string
   readonly kind: ParameterKind
   readonly type_spec: TypeSpec
@@ -60,7 +60,7 @@ export interface RpcSpec {
   readonly namespace: string
   readonly doc: SpecDoc
   readonly parameters: readonly SpecParameter[]
-  readonly return_spec: { readonly type_spec: TypeSpec; readonly doc: string } & Described
+  readonly return_spec: { readonly type_spec: TypeSpec; readonly doc: string } & WithJsonSchema
   readonly resources: readonly string[]
   readonly tags: readonly string[]
   readonly scope: string
@@ -136,7 +136,7 @@ export function buildSpec(
   return { ...spec, parameters: spec.parameters.map(withoutNullDefault), spec_digest: digest(spec) }
 }
 
-function described(schema: StandardSchema | undefined): Described {
+function described(schema: StandardSchema | undefined): WithJsonSchema {
   const json_schema = schema && jsonSchemaOf(schema)
   return json_schema === undefined ? {} : { json_schema }
 }

@@ -61,7 +61,7 @@ export function typeSpecOf(init: TypeInit | undefined): TypeSpec {
   if (init === undefined) return ANY
   if (isStandardSchema(init)) return typeSpecOf(jsonSchemaOf(init))
   if (typeof init !== 'string') return fromDisplay(displayOf(init))
-  const display = onTheWire(init)
+  const display = toWireNotation(init)
   // A type that needs no translation keeps its exact text, including spaces, so that its function's
   // digest does not change.
   return fromDisplay(withoutSpaces(display) === withoutSpaces(init) ? init : display)
@@ -75,16 +75,16 @@ function withoutSpaces(text: string): string {
  * Translates a type from TypeScript notation to the wire notation. For example, `string[] | null`
  * becomes `list[str] | None`.
  */
-function onTheWire(type: string): string {
+function toWireNotation(type: string): string {
   const members = topLevelParts(type, '|')
-  if (members.length > 1) return members.map(onTheWire).join(' | ')
+  if (members.length > 1) return members.map(toWireNotation).join(' | ')
   const word = type.trim()
-  if (word.endsWith('[]')) return `list[${onTheWire(word.slice(0, -2))}]`
-  if (word.startsWith('(') && word.endsWith(')')) return onTheWire(word.slice(1, -1))
+  if (word.endsWith('[]')) return `list[${toWireNotation(word.slice(0, -2))}]`
+  if (word.startsWith('(') && word.endsWith(')')) return toWireNotation(word.slice(1, -1))
   const generic = /^(\w+)\s*[[<](.*)[\]>]$/s.exec(word)
   if (generic === null) return WORDS.get(word) ?? word
   const [, name = '', inner = ''] = generic
-  return `${GENERICS.get(name) ?? name}[${topLevelParts(inner, ',').map(onTheWire).join(', ')}]`
+  return `${GENERICS.get(name) ?? name}[${topLevelParts(inner, ',').map(toWireNotation).join(', ')}]`
 }
 
 /** Splits a text at the separators that are outside any brackets. */

@@ -28,7 +28,7 @@ export interface ChainFileOptions {
 export type ChainDatabase = ReturnType<typeof openChainDatabase>
 
 /** How long to wait for a file lock, because another process may be writing to the ledger. */
-const PATIENCE_MS = 5_000
+const BUSY_TIMEOUT_MS = 5_000
 /** Size at which one read stops adding blocks. A single block can hold a record of a megabyte. */
 const READ_CHARACTERS_MAX = 4_000_000
 
@@ -62,7 +62,7 @@ export function openChainDatabase({ isReadOnly = false, path }: ChainFileOptions
     () =>
       new DatabaseSync(path, {
         readOnly: isReadOnly,
-        timeout: PATIENCE_MS,
+        timeout: BUSY_TIMEOUT_MS,
         enableForeignKeyConstraints: true,
       }),
   )
@@ -163,12 +163,12 @@ function repairedIndexes(path: string): string | undefined {
       'SELECT chain_id FROM chains ORDER BY chain_id; SELECT max(height) FROM blocks GROUP BY chain_id',
     )
   try {
-    withDatabase(path, read, { timeout: PATIENCE_MS })
+    withDatabase(path, read, { timeout: BUSY_TIMEOUT_MS })
     return undefined
   } catch (error) {
     // Errors other than corruption will surface when the file is used.
     if (primaryCode(error) !== CORRUPT) return undefined
-    const kept = repairChainFile(path, TABLES, PATIENCE_MS)
+    const kept = repairChainFile(path, TABLES, BUSY_TIMEOUT_MS)
     if (kept === undefined) throw error
     return `an index of ${path} was damaged. All blocks were copied into a new file, and the damaged one is now ${kept}`
   }

@@ -23,7 +23,7 @@ import { type EncodedRecord, encodeRecord, type JournalChange } from './record.t
 import { JOURNAL_HEADER, scanJournal } from './scan.ts'
 
 /** How much space is preallocated at a time. */
-const ROOM_BYTES = 2 ** 18
+const PREALLOCATION_BYTES = 2 ** 18
 /** Windows has no `O_DSYNC`, so there each write is followed by a separate sync call. */
 const SYNCED_WRITES: number | undefined = constants.O_DSYNC
 
@@ -34,9 +34,9 @@ export class JournalFile {
   /** Offset at which the next record is written. */
   #end = JOURNAL_HEADER.length
   /** Offset up to which the file has been preallocated with zeros. */
-  #ready = JOURNAL_HEADER.length
+  #preallocatedEnd = JOURNAL_HEADER.length
   /** Whether each write needs a separate `fdatasync` call. */
-  #isSyncedApart = false
+  #needsSeparateSync = false
 
   private constructor(file: number, isSynced: boolean) {
     this.#file = file
@@ -62,7 +62,7 @@ export class JournalFile {
         found.logs.apply(record, place),
       )
       found.#end = end
-      found.#ready = fileBytes
+      found.#preallocatedEnd = fileBytes
       // Zero out the torn record, so that its remains do not follow the records written over it.
       if (isTorn) await found.#write(Buffer.alloc(fileBytes - end), end)
       await found.#sync()
@@ -102,12 +102,12 @@ export class JournalFile {
   async append(record: EncodedRecord): Promise<LogBounds[]> {
     const place = this.#end
     const end = place + record.bytes
-    const isReady = end <= this.#ready
+    const isReady = end <= this.#preallocatedEnd
     await this.#write(
-      isReady ? record.data : Buffer.concat([record.data], record.bytes + ROOM_BYTES),
+      isReady ? record.data : Buffer.concat([record.data], record.bytes + PREALLOCATION_BYTES),
       place,
     )
-    if (!isReady) this.#ready = end + ROOM_BYTES
+    if (!isReady) this.#preallocatedEnd = end + PREALLOCATION_BYTES
     this.#end = end
     return this.logs.apply(record, place)
   }
@@ -175,7 +175,7 @@ export class JournalFile {
     const file = openSync(path, constants.O_RDWR | (SYNCED_WRITES ?? 0))
     closeSync(this.#file)
     this.#file = file
-    this.#isSyncedApart = SYNCED_WRITES === undefined
+    this.#needsSeparateSync = SYNCED_WRITES === undefined
   }
 
   #entries(
@@ -195,7 +195,7 @@ export class JournalFile {
         write(this.#file, data, from, data.length - from, place + from, (error, written) => {
           if (error !== null) reject(error)
           else if (from + written < data.length) writeFrom(from + written)
-          else if (this.#isSyncedApart)
+          else if (this.#needsSeparateSync)
             fdatasync(this.#file, (unsynced) => (unsynced === null ? resolve() : reject(unsynced)))
           else resolve()
         })

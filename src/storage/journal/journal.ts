@@ -52,7 +52,7 @@ export class OpenJournal implements Journal {
   #endPause = (): void => {}
   /** Records written since compaction began. They must be appended to the compacted file too. */
   #missed: EncodedRecord[] | undefined
-  #shrinking: Promise<void> | undefined
+  #compacting: Promise<void> | undefined
   /** The number of dead bytes above which the file is compacted. */
   #wasteMax = WASTE_BYTES
   #closed: Promise<void> | undefined
@@ -129,8 +129,8 @@ export class OpenJournal implements Journal {
     for (let at = 0; at < group.length; at++) group[at]?.resolve(bounds[at] as LogBounds)
     const wasteMax = Math.max(this.#wasteMax, this.#file.logs.bytes)
     if (this.#file.waste > wasteMax)
-      this.#shrinking ??= this.#shrink().finally(() => {
-        this.#shrinking = undefined
+      this.#compacting ??= this.#compact().finally(() => {
+        this.#compacting = undefined
       })
   }
 
@@ -159,7 +159,7 @@ export class OpenJournal implements Journal {
     }
   }
 
-  async #shrink(): Promise<void> {
+  async #compact(): Promise<void> {
     let smaller: JournalFile | undefined
     try {
       smaller = JournalFile.create(this.path, this.#isSynced)
@@ -211,7 +211,7 @@ export class OpenJournal implements Journal {
   async #end(): Promise<void> {
     this.#refusal ??= storageClosed()
     this.#endPause()
-    await this.#shrinking
+    await this.#compacting
     await this.#writing
     this.#file.close()
   }

@@ -80,10 +80,12 @@ export class MemoryQueues implements QueueStore {
     const of = this.#data.get(queue)
     if (of === undefined) return { messages: [], next: null, dueMs: null }
     const isDue = ({ dueMs }: Message): boolean => dueMs === null || dueMs <= nowMs
-    const messages = this.#left(of, isDue).slice(0, max)
+    const messages = this.#untaken(of, isDue).slice(0, max)
     for (const message of messages) message.isTaken = true
-    const [next] = this.#left(of, ({ dueMs }) => dueMs === null)
-    const later = this.#left(of, ({ dueMs }) => dueMs !== null).map(({ dueMs }) => dueMs as number)
+    const [next] = this.#untaken(of, ({ dueMs }) => dueMs === null)
+    const later = this.#untaken(of, ({ dueMs }) => dueMs !== null).map(
+      ({ dueMs }) => dueMs as number,
+    )
     return {
       messages: messages.map(
         ({ attempt, body, id, rank }): TakenMessage => ({
@@ -124,7 +126,7 @@ export class MemoryQueues implements QueueStore {
 
   removeSentBefore(queue: string, ms: number): number {
     const of = this.#find(queue)
-    const old = this.#left(of, ({ dueMs, id }) => dueMs === null && id < firstIdOf(ms)).slice(
+    const old = this.#untaken(of, ({ dueMs, id }) => dueMs === null && id < firstIdOf(ms)).slice(
       0,
       1_000,
     )
@@ -169,7 +171,7 @@ export class MemoryQueues implements QueueStore {
   }
 
   /** Returns the matching messages that the node has not taken, in delivery order. */
-  #left({ messages }: QueueState, isWanted: (message: Message) => boolean): Message[] {
+  #untaken({ messages }: QueueState, isWanted: (message: Message) => boolean): Message[] {
     return [...messages.values()]
       .filter((message) => !message.isTaken && isWanted(message))
       .sort((a, b) => b.rank - a.rank || a.id - b.id)
@@ -184,7 +186,8 @@ export class MemoryQueues implements QueueStore {
     const isKept =
       keep &&
       (dueMs !== null ||
-        this.#left(of, (message) => message.rank === rank && message.dueMs === null).length === 0)
+        this.#untaken(of, (message) => message.rank === rank && message.dueMs === null).length ===
+          0)
     const id = idAfter(this.#lastId, sentMs)
     this.#lastId = id
     const previous = replaceable && this.#replace(of, replaceable.key)

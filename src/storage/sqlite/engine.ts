@@ -52,7 +52,7 @@ export interface SqliteOptions {
  * How long to wait for a lock, which a backup or another tool with the file open may hold. See
  * https://www.sqlite.org/c3ref/busy_timeout.html
  */
-const PATIENCE_MS = 5_000
+const BUSY_TIMEOUT_MS = 5_000
 /** The `synchronous` levels, indexed by their number in SQLite. */
 const LEVELS: readonly Synchronous[] = ['OFF', 'NORMAL', 'FULL', 'EXTRA']
 
@@ -314,7 +314,7 @@ function silentLoss(path: string): StorageRemark | undefined {
  */
 function openTables(path: string, options: SqliteOptions, undo: (() => void)[]) {
   const { bytesMax = Number.POSITIVE_INFINITY, synchronous, writeAheadLog } = options
-  const db = new DatabaseSync(path, { timeout: PATIENCE_MS })
+  const db = new DatabaseSync(path, { timeout: BUSY_TIMEOUT_MS })
   try {
     bringUpToDate(db, path)
     const journal = writeAheadLog ? 'WAL' : 'DELETE'

@@ -32,7 +32,7 @@ const WAITING_BYTES_MAX = 16 * 2 ** 20
  */
 const GROUP_BYTES = 2 ** 16
 /** How long non-urgent calls wait for other calls to share a transaction with. */
-const PATIENCE_MS = 3
+const LINGER_MS = 3
 /**
  * The timeout for a blocking call. It is long because the worker cannot reply until the disk does.
  */
@@ -57,7 +57,7 @@ export class GroupCommit {
   /**
    * The timer that runs while only non-urgent calls are waiting. Those calls join the next group.
    */
-  #patience: NodeJS.Timeout | undefined
+  #lingerTimer: NodeJS.Timeout | undefined
   /** The error with which new calls are rejected, once the storage has failed or been closed. */
   #end: unknown
 
@@ -155,7 +155,7 @@ export class GroupCommit {
     if (this.#isUrgent) {
       this.#isScheduled = true
       setImmediate(() => this.#postNext())
-    } else this.#patience ??= setTimeout(() => this.#endPatience(), PATIENCE_MS)
+    } else this.#lingerTimer ??= setTimeout(() => this.#endLinger(), LINGER_MS)
   }
 
   /**
@@ -177,8 +177,8 @@ export class GroupCommit {
     else this.#receive(answers)
   }
 
-  #endPatience(): void {
-    this.#patience = undefined
+  #endLinger(): void {
+    this.#lingerTimer = undefined
     this.#isUrgent = this.#waiting.length > 0
     this.#schedule()
   }
@@ -186,8 +186,8 @@ export class GroupCommit {
   #postNext(): void {
     this.#isScheduled = false
     if (this.#running !== undefined || this.#waiting.length === 0) return
-    clearTimeout(this.#patience)
-    this.#patience = undefined
+    clearTimeout(this.#lingerTimer)
+    this.#lingerTimer = undefined
     const alone = this.#waiting.findIndex(({ asked }) => typeof asked === 'string')
     const group = alone === -1 ? this.#waiting : this.#waiting.slice(0, Math.max(1, alone))
     this.#waiting = alone === -1 ? [] : this.#waiting.slice(group.length)

@@ -20,7 +20,7 @@ import { walDamage } from './wal-damage.ts'
 export type StorageReport = ReturnType<typeof inspectDatabase>
 
 /** How long to wait for a lock, because a node may be writing to the database. */
-const PATIENCE_MS = 5_000
+const BUSY_TIMEOUT_MS = 5_000
 
 const QUEUES = `SELECT name, (SELECT count(*) FROM message WHERE queue = number) AS messages,
   (SELECT count(*) FROM letter WHERE queue = number) AS dead_letters FROM queue WHERE name IS NOT NULL ORDER BY name`
@@ -277,7 +277,7 @@ function reading<T>(path: string, read: (db: DatabaseSync, gap: string | undefin
     // A writable connection deletes the write-ahead log when it closes, and the node could then not
     // report the data loss.
     const readOnly = gap !== undefined
-    return withDatabase(path, (db) => read(db, gap), { readOnly, timeout: PATIENCE_MS })
+    return withDatabase(path, (db) => read(db, gap), { readOnly, timeout: BUSY_TIMEOUT_MS })
   } catch (error) {
     throw storageError(error, path)
   }

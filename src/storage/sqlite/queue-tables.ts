@@ -133,7 +133,7 @@ export class SqliteQueueTables implements QueueStore {
     for (const { name, number } of this.#sql.queues.all() as unknown as (StoredQueue & {
       number: number
     })[]) {
-      this.#served.set(name, { number, unread: allOf(db, number), unchecked: 0 })
+      this.#served.set(name, { number, unread: allUnreadRanges(db, number), unchecked: 0 })
     }
   }
 
@@ -458,7 +458,7 @@ function highest(unread: ReadonlyMap<number, Unread>): number | null {
 /**
  * Returns unread ranges that cover all of a queue's messages, which is the state after a restart.
  */
-function allOf(db: DatabaseSync, queue: number): Map<number, Unread> {
+function allUnreadRanges(db: DatabaseSync, queue: number): Map<number, Unread> {
   const nextRank = db.prepare('SELECT min(rank) AS rank FROM message WHERE queue = ? AND rank > ?')
   const lastOf = db.prepare('SELECT max(id) AS id FROM message WHERE queue = ? AND rank = ?')
   const unread = new Map<number, Unread>()

@@ -35,11 +35,11 @@ const RECENT_PUBLICATIONS = 'pubsub.backlog'
  * The path of a marker file that a running node creates when it finds damage, so that the database
  * is repaired at the next start.
  */
-const noteOf = (path: string): string => `${path}.to-repair`
+const repairMarkerPath = (path: string): string => `${path}.to-repair`
 
 export function noteDamage(path: string): void {
   try {
-    writeFileSync(noteOf(path), '')
+    writeFileSync(repairMarkerPath(path), '')
   } catch {
     // The failure is ignored, because the error from the original call already tells the operator
     // what to do.
@@ -47,7 +47,7 @@ export function noteDamage(path: string): void {
 }
 
 export function hasNotedDamage(path: string): boolean {
-  return existsSync(noteOf(path))
+  return existsSync(repairMarkerPath(path))
 }
 
 /**
@@ -74,7 +74,7 @@ export function repairDatabase(path: string, isAnyLossMeant: boolean): Repaired 
   }
   renameSync(unfinished, restoredCopy(path))
   const kept = placeRestored(path, 'damaged') ?? path
-  rmSync(noteOf(path), { force: true })
+  rmSync(repairMarkerPath(path), { force: true })
   return { kept, losses: [...losses.grave, ...losses.others] }
 }
 

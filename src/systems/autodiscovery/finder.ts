@@ -115,7 +115,7 @@ export class Finder {
   }
 
   start(): void {
-    for (const one of this.sources) void this.#ask(one)
+    for (const one of this.sources) void this.#poll(one)
   }
 
   stop(): void {
@@ -123,12 +123,12 @@ export class Finder {
     for (const { cancel } of this.sources) cancel()
   }
 
-  async #ask(one: Watched): Promise<void> {
+  async #poll(one: Watched): Promise<void> {
     let pauseSeconds: number
     try {
       const answer = await one.source.ask(this.#stopping.signal, one.since)
       if (this.#stopping.signal.aborted) return
-      this.#take(one, answer)
+      this.#applyAnswer(one, answer)
       const usual = answer.since === undefined ? one.source.intervalSeconds : CHANGE_PAUSE_SECONDS
       pauseSeconds = this.#isAlone() ? Math.min(usual, ALONE_SECONDS) : usual
     } catch (error) {
@@ -140,10 +140,10 @@ export class Finder {
       pauseSeconds =
         Math.min(longest, RETRY_SECONDS_MIN * 2 ** one.failures++) * (1 + this.#random.next() / 4)
     }
-    one.cancel = this.#timers.after(1000 * pauseSeconds, () => void this.#ask(one))
+    one.cancel = this.#timers.after(1000 * pauseSeconds, () => void this.#poll(one))
   }
 
-  #take(one: Watched, answer: SourceAnswer): void {
+  #applyAnswer(one: Watched, answer: SourceAnswer): void {
     const { clusters: listed, omitted, remark, since } = answer
     if (remark !== undefined && remark !== one.remark) this.#log.info(`${one.name}: ${remark}`)
     one.remark = remark

@@ -166,7 +166,7 @@ async function lookedUp(
 ): Promise<readonly string[]> {
   const found = lookup(name, { all: true }).then(
     (addresses) => addresses.map(({ address }) => address),
-    (error: unknown) => noneOr(name, error),
+    (error: unknown) => emptyOrThrow(name, error),
   )
   const deadline = AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)])
   const late = new Promise<never>((_, reject) =>
@@ -191,7 +191,7 @@ async function resolved<T>(
   try {
     return await ask(resolver)
   } catch (error) {
-    return noneOr(name, error)
+    return emptyOrThrow(name, error)
   } finally {
     signal.removeEventListener('abort', cancel)
   }
@@ -213,7 +213,7 @@ async function addressesOf(server: string, signal: AbortSignal): Promise<readonl
  * Returns an empty list if the error only means that the name has no records. Throws SourceError
  * for any other error.
  */
-function noneOr(name: string, error: unknown): readonly never[] {
+function emptyOrThrow(name: string, error: unknown): readonly never[] {
   const { code } = error as NodeJS.ErrnoException
   if (code === 'ENOTFOUND' || code === 'ENODATA') return []
   throw new SourceError(

@@ -156,13 +156,15 @@ export class CacheLevels {
     const text = textOf(key)
     const levels = levelsOf(options)
     if (!options.prefer_local)
-      return this.#far(key, levels, options).then(
-        (reading) => reading ?? this.#near(text, levels, options),
+      return this.#findRemote(key, levels, options).then(
+        (reading) => reading ?? this.#findLocal(text, levels, options),
       )
-    const reading = this.#near(text, levels, options)
-    if (isThenable(reading)) return reading.then((late) => late ?? this.#far(key, levels, options))
+    const reading = this.#findLocal(text, levels, options)
+    if (isThenable(reading))
+      return reading.then((late) => late ?? this.#findRemote(key, levels, options))
     return (
-      reading ?? (this.#deps.others() === undefined ? undefined : this.#far(key, levels, options))
+      reading ??
+      (this.#deps.others() === undefined ? undefined : this.#findRemote(key, levels, options))
     )
   }
 
@@ -182,7 +184,7 @@ export class CacheLevels {
   ): boolean => {
     if (
       this.#changes.size > 0 ||
-      !this.#isRewritten(wholeCacheKey(key), key.indexOf(':'), number, value, metadata)
+      !this.#tryRewrite(wholeCacheKey(key), key.indexOf(':'), number, value, metadata)
     )
       return false
     this.counts.puts++
@@ -214,7 +216,7 @@ export class CacheLevels {
     const isPlain = options === ORDINARY && key.tags.length === 0
     if (
       isPlain &&
-      this.#isRewritten(text, key.namespace.length, NOT_PREFETCHED, value.text, metadata)
+      this.#tryRewrite(text, key.namespace.length, NOT_PREFETCHED, value.text, metadata)
     )
       return 'L1'
     const level = this.#keep(this.#copyOf(key, value, metadata, readAt), options)
@@ -267,7 +269,7 @@ export class CacheLevels {
     this.#lastAt = timeAfterLast(this.#clock.wall(), this.#lastAt)
     const at = this.#lastAt
     const removed = await this.#copies.drop((copy) => matchesEntry(pattern, copy.key), nodeId())
-    if (isFar(options)) others()?.invalidated(pattern, at, options)
+    if (involvesOtherNodes(options)) others()?.invalidated(pattern, at, options)
     return removed
   }
 
@@ -303,7 +305,7 @@ export class CacheLevels {
     return reading
   }
 
-  #near(text: string, levels: ReadonlySet<CacheLevel>, options: CacheOptions): Read {
+  #findLocal(text: string, levels: ReadonlySet<CacheLevel>, options: CacheOptions): Read {
     const found = this.#copies.find(text, levels)
     return isThenable(found)
       ? found.then((late) => this.#freshEnough(late, options))
@@ -327,12 +329,12 @@ export class CacheLevels {
     this.#clock.monotonic() - receivedMs <= options.max_staleness_seconds * 1000 ||
     this.#deps.former?.wrote(writer, receivedMs) === true
 
-  async #far(
+  async #findRemote(
     key: CacheKey | string,
     levels: ReadonlySet<CacheLevel>,
     options: CacheOptions,
   ): Promise<Reading | undefined> {
-    const found = isFar(options)
+    const found = involvesOtherNodes(options)
       ? await this.#deps.others()?.find(membersOf(key), options)
       : undefined
     if (found?.copy.value === undefined || hasExpired(found.copy, this.#clock)) return undefined
@@ -370,7 +372,7 @@ export class CacheLevels {
     return { writtenAt, counter: ++this.#written }
   }
 
-  #isRewritten(
+  #tryRewrite(
     key: string,
     namespaceLength: number,
     number: number,
@@ -402,12 +404,12 @@ export class CacheLevels {
         this.#copies.statistics().bytesMax,
       )
     }
-    if (isFar(options)) this.#deps.others()?.changed(copy, options)
+    if (involvesOtherNodes(options)) this.#deps.others()?.changed(copy, options)
     return options.cache_levels[0] ?? 'L1'
   }
 }
 
-function isFar(options: CacheOptions): boolean {
+function involvesOtherNodes(options: CacheOptions): boolean {
   return (
     options.consistency_level !== 'weak' &&
     options.cache_levels.some((level) => level === 'L3' || level === 'L4')

@@ -14,7 +14,7 @@ import { conditionsText, shortcoming } from './conditions.ts'
  */
 const PAUSE_MS = 100
 /** The duration of each long poll. */
-const SECONDS = 20
+const LONG_POLL_SECONDS = 20
 
 /**
  * Waits for a message from a queue. The request owns the message: it is acknowledged if the request
@@ -35,7 +35,7 @@ export function waitForQueue(
       const { text } = await asking.ask('queue_receive', {
         queue_name,
         max_messages: 1,
-        wait_seconds: SECONDS,
+        wait_seconds: LONG_POLL_SECONDS,
         subscriber_id,
       })
       const messages: string[] = []
@@ -80,7 +80,7 @@ export function waitForCache(
     let after: RawJson | null = null
     if (changed) after = writtenAt(await asking.ask('cache_wait', { key, seconds: 0 }))
     while (!isOver) {
-      const answer = await asking.ask('cache_wait', { key, after, seconds: SECONDS })
+      const answer = await asking.ask('cache_wait', { key, after, seconds: LONG_POLL_SECONDS })
       if (sliceAt(answer.text, ['found']) !== 'true') continue
       const value = sliceAt(answer.text, ['value']) ?? 'null'
       last = shortcoming(value, where)

@@ -28,7 +28,7 @@ export interface RequestEvent {
   readonly error_message: string | null
 }
 
-interface Happened {
+interface StageEvent {
   readonly stage: Stage
   readonly command?: string
   readonly level?: number
@@ -51,7 +51,7 @@ export class RequestTopics {
     this.#correlationId = host.env.random.ulid()
   }
 
-  happened(event: Happened): void {
+  happened(event: StageEvent): void {
     const { command = null, error = null, level = 0, percent, result, stage, step = null } = event
     const payload = {
       request_id: this.#id,

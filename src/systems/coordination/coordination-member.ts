@@ -199,7 +199,7 @@ export class CoordinationMember {
       id: this.#id,
       nodes: this.nodes,
       isUsed: () => this.isUsed,
-      found: (members) => this.#found(members),
+      found: (members) => this.#storeInitialMembers(members),
       begin: () => this.#begin(true),
       send: (node, body) => {
         if (!this.#others.isPython(node))
@@ -237,7 +237,7 @@ export class CoordinationMember {
     // A Raft message shows that the group is running, so start. This member has either just been
     // added or was waiting for the first leader.
     if (this.#stored !== undefined) this.#begin(false)
-    else void this.#found({ voters: [], learners: [] }).then(() => this.#begin(false))
+    else void this.#storeInitialMembers({ voters: [], learners: [] }).then(() => this.#begin(false))
   }
 
   /**
@@ -260,7 +260,7 @@ export class CoordinationMember {
     const missing = this.#bootstrap?.missing() ?? []
     const unlinked = this.nodes.filter((node) => node !== this.node && !this.#others.isLinked(node))
     return {
-      missing: [...new Set([...missing, ...unlinked, ...this.#silent()])],
+      missing: [...new Set([...missing, ...unlinked, ...this.#unresponsiveMembers()])],
       members: this.nodes.length,
     }
   }
@@ -330,7 +330,7 @@ export class CoordinationMember {
   }
 
   /** Stores the group's initial membership. */
-  async #found(members: Members): Promise<void> {
+  async #storeInitialMembers(members: Members): Promise<void> {
     this.#stored = await this.#store?.found(this.#id, members)
   }
 
@@ -406,7 +406,7 @@ export class CoordinationMember {
    * Returns the members that do not respond to the leader, even if their nodes are linked. The list
    * is empty unless this node is the leader.
    */
-  #silent(): string[] {
+  #unresponsiveMembers(): string[] {
     const { leadership, members } = this.#group?.member ?? {}
     if (leadership === undefined || members === undefined) return []
     const sinceMs = this.#host.env.clock.monotonic() - SILENT_MS

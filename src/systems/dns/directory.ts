@@ -30,7 +30,7 @@ export interface DirectoryDeps {
  * A busy catalog changes many times per second, and a large one is slow to index. The index is
  * therefore kept for at least this long, and for `WORK_SHARE` times as long as it took to build.
  */
-const STANDS_MS_MIN = 100
+const REBUILD_INTERVAL_MS_MIN = 100
 const WORK_SHARE = 20
 /** Dead nodes disappear from answers within this time. */
 const LIVENESS_MS = 1_000
@@ -43,7 +43,7 @@ export class Directory {
   #rules: NamespacePolicy['rules'] | undefined
   #isPolicyOn = false
   /** The monotonic time, in milliseconds, at which the index may next be rebuilt. */
-  #standsUntilMs = 0
+  #nextRebuildMs = 0
   #livenessMs = 0
   #version = 0
 
@@ -69,14 +69,14 @@ export class Directory {
   find(asked: AskedName): readonly Endpoint[] | undefined {
     const index = this.#current()
     const endpoints = index.find(asked)
-    if (endpoints.length > 0) return endpoints.filter(({ nodeId }) => this.#isThere(nodeId))
+    if (endpoints.length > 0) return endpoints.filter(({ nodeId }) => this.#isAlive(nodeId))
     if (asked.kind !== 'service' || asked.protocol !== undefined) return undefined
     // The name may be a parent of an existing one, as `_tcp.feed.market` is of
     // `_svc._tcp.feed.market`.
     return index.above.has(dottedName(asked).replace(/^_[^.]+\./, '')) ? [] : undefined
   }
 
-  #isThere(nodeId: string): boolean {
+  #isAlive(nodeId: string): boolean {
     const state = this.#deps.membership.stateOf(nodeId)
     return state !== 'failed' && state !== 'left'
   }
@@ -88,7 +88,7 @@ export class Directory {
       catalog.generation !== this.#generation ||
       policy.rules !== this.#rules ||
       policy.enabled !== this.#isPolicyOn
-    if (this.#index === undefined || (isStale && nowMs >= this.#standsUntilMs)) {
+    if (this.#index === undefined || (isStale && nowMs >= this.#nextRebuildMs)) {
       const isVisible = (kind: CatalogKind, entry: CatalogEntry): boolean =>
         viewerDenial(policy, governedNames(kind, entry), viewer) === undefined
       this.#index = new Index(catalog, isVisible)
@@ -96,7 +96,8 @@ export class Directory {
       this.#rules = policy.rules
       this.#isPolicyOn = policy.enabled
       const endedMs = clock.monotonic()
-      this.#standsUntilMs = endedMs + Math.max(STANDS_MS_MIN, WORK_SHARE * (endedMs - nowMs))
+      this.#nextRebuildMs =
+        endedMs + Math.max(REBUILD_INTERVAL_MS_MIN, WORK_SHARE * (endedMs - nowMs))
       this.#version++
     }
     if (nowMs - this.#livenessMs >= LIVENESS_MS) {

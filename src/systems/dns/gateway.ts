@@ -36,7 +36,9 @@ export async function openGateway(deps: GatewayDeps) {
   const sockets = new Set<Socket>()
   const server = createServer((socket) => {
     sockets.add(socket.on('close', () => sockets.delete(socket)))
-    converse(socket, (message) => responder.reply(message, socket.remoteAddress ?? '', 'tcp'))
+    serveConnection(socket, (message) =>
+      responder.reply(message, socket.remoteAddress ?? '', 'tcp'),
+    )
   })
   server.maxConnections = CONNECTIONS_MAX
   const datagrams = await listenOnBoth(
@@ -140,7 +142,7 @@ class Responder {
  * Answers the queries on a TCP connection in order. Reading pauses while the client is not
  * consuming its responses.
  */
-function converse(socket: Socket, reply: (message: Buffer) => Buffer | undefined): void {
+function serveConnection(socket: Socket, reply: (message: Buffer) => Buffer | undefined): void {
   let rest = Buffer.alloc(0)
 
   function answerAll(): void {

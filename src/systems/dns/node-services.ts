@@ -111,7 +111,7 @@ export function createNodeServices(
     const look = async (): Promise<void> => {
       if (isRunning) return
       isRunning = true
-      const reason = await troubleOf(service, http, timeoutSeconds * 1000)
+      const reason = await checkHealth(service, http, timeoutSeconds * 1000)
       isRunning = false
       failures = reason === undefined ? 0 : failures + 1
       // A new service starts out unhealthy, so it is not announced until a check succeeds.
@@ -164,7 +164,7 @@ export function createNodeServices(
 /**
  * Runs one health check. Returns the reason for a failure, or undefined if the server is healthy.
  */
-async function troubleOf(
+async function checkHealth(
   { port }: Service,
   http: string | undefined,
   timeoutMs: number,

@@ -76,7 +76,7 @@ export class Registry {
    * @throws {StorageError} If the service cannot be persisted.
    */
   async keep(service: Service): Promise<Registered> {
-    this.#checkRoom(service)
+    this.#checkCapacity(service)
     const { keys } = this.#deps.storage() ?? {}
     await keys?.put(NAMESPACE, serviceKey(service), JSON.stringify(service), null)
     return this.add(service)
@@ -89,7 +89,7 @@ export class Registry {
    * @throws {QueryError} If the node has reached its limit on services.
    */
   add(service: Service, reason?: string): Registered {
-    this.#checkRoom(service)
+    this.#checkCapacity(service)
     const { clock, log, random } = this.#deps
     const registeredAt = clock.wall()
     log.info(
@@ -147,7 +147,7 @@ export class Registry {
    * Checks the limit on the number of services.
    * @throws {QueryError} If the service is new and the limit has been reached.
    */
-  #checkRoom(service: Service): void {
+  #checkCapacity(service: Service): void {
     if (this.#all.size < SERVICES_MAX || this.#all.has(serviceKey(service))) return
     throw new QueryError(
       `this node has ${SERVICES_MAX} services, and takes no more: remove some, or use another node`,

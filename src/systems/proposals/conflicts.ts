@@ -74,10 +74,10 @@ export function withValue(values: readonly StateValue[], added: StateValue): rea
   const kept: StateValue[] = []
   for (const value of values) {
     const order = causalOrder(added, value)
-    if (order === 'before' || (order === 'equal' && inTime(added, value) <= 0)) return values
+    if (order === 'before' || (order === 'equal' && byTimestamp(added, value) <= 0)) return values
     if (order === 'concurrent') kept.push(value)
   }
-  return [...kept, added].sort(inTime)
+  return [...kept, added].sort(byTimestamp)
 }
 
 export interface Settled {
@@ -96,7 +96,7 @@ export function settle(
   rule: ConflictRule = {},
   failed: (error: unknown) => void = () => {},
 ): Settled {
-  const ordered = [...values].sort(inTime)
+  const ordered = [...values].sort(byTimestamp)
   const last = ordered.at(-1) as StateValue
   if (ordered.length === 1) return won(last)
   if (rule.resolve !== undefined) {
@@ -152,6 +152,6 @@ function merged(
 }
 
 /** Orders values by timestamp. On a tie, the value with the greater node id counts as later. */
-function inTime(a: StateValue, b: StateValue): number {
+function byTimestamp(a: StateValue, b: StateValue): number {
   return a.timestamp - b.timestamp || Number(a.nodeId > b.nodeId) - Number(a.nodeId < b.nodeId)
 }

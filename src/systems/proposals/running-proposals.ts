@@ -273,7 +273,7 @@ export class RunningProposals implements System<NodeProposals> {
     const frame = readFrame(consensusProposal, read.frame, read.text, 0)
     const { proposal_id: id, proposer_node_id: proposer, state_key: key } = frame
     const { length } = frame.proposed_value.value.text
-    let why = this.#objection(from, frame.cluster_id, proposer)
+    let why = this.#reasonToIgnore(from, frame.cluster_id, proposer)
     if (why === undefined && this.#ballots.has(id)) return
     if (length > VALUE_CHARACTERS_MAX || key.length > KEY_CHARACTERS_MAX) why ??= 'too_large'
     if (this.#deadlines.size >= OPEN_MAX) why ??= 'too_many'
@@ -283,18 +283,18 @@ export class RunningProposals implements System<NodeProposals> {
     const ballot = this.#begin(kept, kept.proposed_value.value.parse(), seconds)
     this.#log.info(`proposal ${id} stored key=${key} votes_required=${frame.required_votes}`)
     if (!isOpen(ballot)) return
-    this.#passOn(kept, from, proposer)
+    this.#relay(kept, from, proposer)
     void this.#askJudges(ballot)
   }
 
   #onVote(from: string, read: TextFrame): void {
     const frame = readFrame(consensusVote, read.frame, read.text, 0)
     const { proposal_id: id, vote, voter_id: voter } = frame
-    const why = this.#objection(from, frame.cluster_id, voter)
+    const why = this.#reasonToIgnore(from, frame.cluster_id, voter)
     const ballot = this.#ballots.get(id)
     if (why !== undefined) this.#ignore(why, from, 'vote')
     else if (ballot === undefined) this.#keepEarly(copiedText(id), copiedText(voter), vote)
-    else if (this.#count(ballot, copiedText(voter), vote)) this.#passOn(frame, from, voter)
+    else if (this.#count(ballot, copiedText(voter), vote)) this.#relay(frame, from, voter)
   }
 
   /**
@@ -302,7 +302,7 @@ export class RunningProposals implements System<NodeProposals> {
    * allowed to send it.
    * @param of The node that created the proposal or vote.
    */
-  #objection(from: string, cluster: string, of: string): Ignored | undefined {
+  #reasonToIgnore(from: string, cluster: string, of: string): Ignored | undefined {
     const { links } = this.#joined()
     if (cluster !== this.#clusterId || links.clusterOf(from) !== this.#clusterId)
       return 'other_cluster'
@@ -486,7 +486,7 @@ export class RunningProposals implements System<NodeProposals> {
   }
 
   /** Relays a frame to linked nodes, except its sender and its creator. */
-  #passOn(frame: ConsensusProposal | ConsensusVote, from: string, maker: string): void {
+  #relay(frame: ConsensusProposal | ConsensusVote, from: string, maker: string): void {
     const siblings = this.#joined().siblings()
     this.#send(
       frame,

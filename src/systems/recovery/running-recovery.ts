@@ -25,9 +25,9 @@ import { WayCheck } from './way-check.ts'
  * The review interval while all clusters are healthy. It can be long, because a lost link triggers
  * a review itself.
  */
-const LOOK_MS = 5_000
+const REVIEW_INTERVAL_MS = 5_000
 /** The review interval while a cluster has a problem. */
-const LOOK_AGAIN_MS = 1_000
+const TROUBLED_REVIEW_INTERVAL_MS = 1_000
 /** The delay between a link change and its review, because changes tend to come in bursts. */
 const CHANGE_SETTLES_MS = 250
 const STEPS_KEPT = 12
@@ -107,7 +107,7 @@ export class RunningRecovery implements System<NodeRecovery> {
   }
 
   start(): void {
-    this.#cancelReviews = this.#timers.every(LOOK_MS, () => this.#review())
+    this.#cancelReviews = this.#timers.every(REVIEW_INTERVAL_MS, () => this.#review())
   }
 
   /**
@@ -187,11 +187,11 @@ export class RunningRecovery implements System<NodeRecovery> {
       const judgement = this.#judge(subject, nodes, known, now)
       if (judgement.condition !== 'healthy') troubled++
       else if (known === undefined) continue
-      this.#note(subject, judgement, nodes, now)
+      this.#recordJudgement(subject, judgement, nodes, now)
     }
     for (const [subject, recovery] of this.#recoveries)
       if (!seen.has(subject)) this.#noteGone(recovery, now)
-    if (troubled > 0) this.#reviewWithin(LOOK_AGAIN_MS)
+    if (troubled > 0) this.#reviewWithin(TROUBLED_REVIEW_INTERVAL_MS)
   }
 
   #judge(
@@ -229,7 +229,12 @@ export class RunningRecovery implements System<NodeRecovery> {
 
   // --- Tracking one cluster ---
 
-  #note(subject: string, judgement: Judgement, nodes: readonly SeenNode[], now: number): void {
+  #recordJudgement(
+    subject: string,
+    judgement: Judgement,
+    nodes: readonly SeenNode[],
+    now: number,
+  ): void {
     const known = this.#recoveries.get(subject)
     const before = known?.judgement
     const recovery = known ?? { subject, since: now, judgement, nodes, steps: [] }

@@ -27,11 +27,11 @@ const ROUNDS = 2
 const LINKS_MAX = 8
 const CLUSTERS_MAX = 1_000
 /**
- * The minimum time between two checks of a cluster. `STANDS_MS` is how long a measurement stays
- * valid.
+ * The minimum time between two checks of a cluster. `MEASUREMENT_TTL_MS` is how long a measurement
+ * stays valid.
  */
-const AGAIN_MS = 5_000
-const STANDS_MS = 15_000
+const RECHECK_INTERVAL_MS = 5_000
+const MEASUREMENT_TTL_MS = 15_000
 
 export class WayCheck {
   readonly #deps: WayCheckDeps
@@ -49,7 +49,7 @@ export class WayCheck {
    */
   roundTripMs(cluster: string): number | undefined {
     const { atMs = Number.NEGATIVE_INFINITY, ms } = this.#checked.get(cluster) ?? {}
-    return this.#deps.clock.monotonic() - atMs <= STANDS_MS ? ms : undefined
+    return this.#deps.clock.monotonic() - atMs <= MEASUREMENT_TTL_MS ? ms : undefined
   }
 
   /** Starts measuring a cluster, unless a measurement is in progress or has just finished. */
@@ -57,7 +57,7 @@ export class WayCheck {
     const { atMs = Number.NEGATIVE_INFINITY } = this.#checked.get(cluster) ?? {}
     const sinceMs = this.#runningSinceMs.get(cluster) ?? Number.NEGATIVE_INFINITY
     const nowMs = this.#deps.clock.monotonic()
-    if (nowMs - sinceMs < STANDS_MS || nowMs - atMs < AGAIN_MS) return
+    if (nowMs - sinceMs < MEASUREMENT_TTL_MS || nowMs - atMs < RECHECK_INTERVAL_MS) return
     this.#runningSinceMs.set(cluster, nowMs)
     void this.#measure(nodeIds.slice(0, LINKS_MAX)).then((ms) => {
       this.#runningSinceMs.delete(cluster)

@@ -23,8 +23,8 @@ export class OwnCertificate {
     this.file = options.certFile
     this.#options = options
     this.#files = [options.certFile, ...(options.keyFile === undefined ? [] : [options.keyFile])]
-    void this.#look()
-    this.#cancel = timers.every(CERTIFICATE_POLL_MS, () => void this.#look())
+    void this.#refresh()
+    this.#cancel = timers.every(CERTIFICATE_POLL_MS, () => void this.#refresh())
   }
 
   /**
@@ -39,7 +39,7 @@ export class OwnCertificate {
     this.#cancel()
   }
 
-  async #look(): Promise<void> {
+  async #refresh(): Promise<void> {
     const state = await fingerprint(this.#files)
     if (state === this.#state) return
     try {

@@ -233,14 +233,14 @@ interface Worker {
  */
 function workerOf(environment: Readonly<Record<string, string | undefined>>): Worker {
   const id =
-    environment.PYTEST_XDIST_WORKER ?? ownWorkerId(environment) ?? namedWorkerId(environment)
+    environment.PYTEST_XDIST_WORKER ?? vitestWorkerId(environment) ?? namedWorkerId(environment)
   if (id === undefined) return { id: 'master', offset: 0, sliced: false }
   const number = /(\d+)$/.exec(id)?.[1]
   const offset = number === undefined ? 0 : SLICE_PORTS * ((Number(number) % SLICES) + 1)
   return { id, offset, sliced: true }
 }
 
-function ownWorkerId(
+function vitestWorkerId(
   environment: Readonly<Record<string, string | undefined>>,
 ): string | undefined {
   const number = environment.VITEST_POOL_ID ?? environment.VITEST_WORKER_ID

@@ -115,7 +115,7 @@ class NativeWebSocketConnection implements Connection {
   #budget: SendBudget | undefined
   #handlers: ConnectionHandlers | undefined
   #isOpen = true
-  #verdict: CloseInfo | undefined
+  #closeCause: CloseInfo | undefined
   /**
    * The events that arrived before handlers were attached. They are buffered because browsers
    * cannot pause a socket.
@@ -196,7 +196,7 @@ class NativeWebSocketConnection implements Connection {
   }
 
   #drop(code: number, error: Error): void {
-    this.#verdict ??= { code, reason: firstLine(error), error }
+    this.#closeCause ??= { code, reason: firstLine(error), error }
     this.close(CLOSE_NORMAL, firstLine(error))
   }
 
@@ -243,6 +243,6 @@ class NativeWebSocketConnection implements Connection {
       code === CLOSE_ABNORMAL
         ? { error: new TransportConnectionError('WebSocket connection closed') }
         : {}
-    this.#handlers?.close(this.#verdict ?? { code, reason, ...lost })
+    this.#handlers?.close(this.#closeCause ?? { code, reason, ...lost })
   }
 }

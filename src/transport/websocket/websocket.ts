@@ -357,7 +357,7 @@ export interface Upgrades {
 }
 
 /** The listener state that is needed to set up each accepted connection. */
-interface Accepting {
+interface AcceptContext {
   readonly context: TransportContext
   readonly options: UpgradeOptions
   readonly protocol: 'ws' | 'wss'
@@ -432,7 +432,7 @@ async function createServer(protocol: 'ws' | 'wss', { tls }: ListenOptions): Pro
 
 /** Answers a client's handshake by either accepting or refusing the connection. */
 function upgrade(
-  accepting: Accepting,
+  accepting: AcceptContext,
   sockets: WebSocketServer,
   request: IncomingMessage,
   socket: Socket,
@@ -473,7 +473,7 @@ interface Handshake {
  * Refuses the connection and returns true if the listener is closing or has reached its connection
  * limit.
  */
-function isFull({ connections, context, options }: Accepting, socket: Socket): boolean {
+function isFull({ connections, context, options }: AcceptContext, socket: Socket): boolean {
   if (connections.isClosing) refuse(context, socket, 503, 'shutting down')
   else if (connections.size >= (options.connectionsMax ?? CONNECTIONS_MAX))
     refuse(context, socket, 503, 'too many connections')
@@ -482,7 +482,7 @@ function isFull({ connections, context, options }: Accepting, socket: Socket): b
 }
 
 function admit(
-  { accept, connections, context, limits, options, protocol }: Accepting,
+  { accept, connections, context, limits, options, protocol }: AcceptContext,
   sockets: WebSocketServer,
   { address, head, headers, request, socket }: Handshake,
   identity: RemoteIdentity | AccessRefused,

@@ -29,7 +29,7 @@ export function frameSchema<S extends TSchema>(schema: S): FrameSchema<Static<S>
     check: (value): value is Static<S> => validator().Check(value),
     parse(value) {
       if (validator().Check(value)) return value as Static<S>
-      throw complaint(validator().Errors(abridged(value, schema)))
+      throw toFrameError(validator().Errors(abridged(value, schema)))
     },
   }
 }
@@ -79,7 +79,7 @@ interface SchemaError {
  * Builds a single FrameError for the first validation error. For a union, the validator reports
  * every branch that did not match, so those errors are combined.
  */
-function complaint(errors: readonly SchemaError[]): FrameError {
+function toFrameError(errors: readonly SchemaError[]): FrameError {
   const first = errors[0]
   if (first === undefined)
     return new FrameError('', `has a mistake beyond the first ${ELEMENTS_MAX} elements of a list`)
@@ -108,7 +108,7 @@ function complaint(errors: readonly SchemaError[]): FrameError {
   const tags = inside.filter((error) => error.keyword === 'const')
   const meant = inside.find((error) => !tags.some((tag) => branchOf(tag) === branchOf(error)))
   if (meant !== undefined)
-    return complaint(inside.filter((error) => branchOf(error) === branchOf(meant)))
+    return toFrameError(inside.filter((error) => branchOf(error) === branchOf(meant)))
   const tag = tags[0] ?? first
   return new FrameError(fieldPath(tag), `must be ${tags.map(wanted).join(' or ')}`)
 }

@@ -85,7 +85,7 @@ function suggestionsFor({ graph, hasAllLinks }: KnownGraph): GraphSuggestion[] {
         nodeId,
       )
     for (const neighbor of neighbors) {
-      const use = nodeId < neighbor ? useOf(graph, nodeId, neighbor) : 0
+      const use = nodeId < neighbor ? utilizationOf(graph, nodeId, neighbor) : 0
       if (use > EDGE_UTILIZATION_HIGH) {
         suggest(
           'add_parallel_connection',
@@ -124,7 +124,7 @@ function* edgesOf(
 }
 
 /** Returns the utilisation of an edge's busier direction. */
-function useOf(graph: FederationGraph, a: string, b: string): number {
+function utilizationOf(graph: FederationGraph, a: string, b: string): number {
   return Math.max(
     graph.edge(a, b)?.currentUtilization ?? 0,
     graph.edge(b, a)?.currentUtilization ?? 0,

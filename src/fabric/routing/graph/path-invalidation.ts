@@ -143,7 +143,7 @@ export class PathInvalidation {
     this.#invalidate((found) =>
       found === null
         ? Number.isFinite(helpsAbove)
-        : found.cost > helpsAbove || leadsOver(found, sourceId, targetId),
+        : found.cost > helpsAbove || usesEdge(found, sourceId, targetId),
     )
   }
 
@@ -175,7 +175,7 @@ function hasWorsened(before: State | undefined, after: State | undefined): boole
   return before.usable === after.usable ? after.weight > before.weight : before.usable
 }
 
-function leadsOver({ path }: CheapestPath, sourceId: string, targetId: string): boolean {
+function usesEdge({ path }: CheapestPath, sourceId: string, targetId: string): boolean {
   const at = path.indexOf(sourceId)
   return at !== -1 && path[at + 1] === targetId
 }

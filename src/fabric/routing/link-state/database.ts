@@ -81,7 +81,7 @@ export class LinkStateDatabase {
       expiresAtMs,
       adjacencies: adjacenciesOf(update),
     }
-    if (!this.#hasRoom(view, before)) return 'full'
+    if (!this.#hasCapacity(view, before)) return 'full'
     this.#replace(key, before, view)
     this.#nextExpiryMs = Math.min(this.#nextExpiryMs, expiresAtMs)
     return undefined
@@ -133,7 +133,7 @@ export class LinkStateDatabase {
     return [...this.#viewsOfArea.names()].sort(compareCodePoints)
   }
 
-  #hasRoom(view: View, before: View | undefined): boolean {
+  #hasCapacity(view: View, before: View | undefined): boolean {
     const { origin, area } = view
     if (
       this.#adjacencies + view.adjacencies.size - (before?.adjacencies.size ?? 0) >

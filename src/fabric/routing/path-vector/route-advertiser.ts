@@ -142,7 +142,7 @@ export class RouteAdvertiser {
   /** Sends all relevant routes to a newly linked node. */
   peerConnected(nodeId: string): void {
     this.#newPeers.add(nodeId)
-    this.#reviseAll(this.#deps.neighbors.clusterOf(nodeId) !== this.#clusterId)
+    this.#reviewAll(this.#deps.neighbors.clusterOf(nodeId) !== this.#clusterId)
   }
 
   /**
@@ -175,7 +175,7 @@ export class RouteAdvertiser {
   announceAgain(): void {
     this.#withdrawn.clear()
     for (const { nodeId } of this.#deps.neighbors.connectedPeers()) this.#newPeers.add(nodeId)
-    this.#reviseAll(true)
+    this.#reviewAll(true)
   }
 
   /**
@@ -214,7 +214,7 @@ export class RouteAdvertiser {
 
   setRules(rules: ExportRules): void {
     this.#rules = rules
-    this.#reviseAll(true)
+    this.#reviewAll(true)
   }
 
   stop(): void {
@@ -237,13 +237,13 @@ export class RouteAdvertiser {
    * @param withOwn Whether to include the route to this cluster. Pass false for changes that
    *   concern only nodes of this cluster, because they are not sent that route.
    */
-  #reviseAll(withOwn: boolean): void {
+  #reviewAll(withOwn: boolean): void {
     this.#haveReceiversChanged = true
     for (const destination of this.#advertised.keys())
       if (withOwn || destination !== this.#clusterId) this.routeChanged(destination)
     for (const destination of this.#deps.table.destinations()) this.routeChanged(destination)
     if (withOwn && this.#ownRoute !== undefined) this.routeChanged(this.#clusterId)
-    if (this.#pending.size === 0) this.#allRevised()
+    if (this.#pending.size === 0) this.#finishReview()
   }
 
   #flush(): void {
@@ -262,10 +262,10 @@ export class RouteAdvertiser {
     }
     if (this.#pending.size > 0)
       this.#cancelFlush ??= this.#deps.env.timers.after(0, () => this.#flush())
-    else this.#allRevised()
+    else this.#finishReview()
   }
 
-  #allRevised(): void {
+  #finishReview(): void {
     this.#haveReceiversChanged = false
     this.#newPeers.clear()
   }

@@ -56,7 +56,7 @@ export function pathRefusal(
   local: string,
 ): RouteRefusal | undefined {
   const isLoop = announcement.path.hops.includes(local)
-  return endsRefusal(announcement) ?? (isLoop ? 'loop' : contentRefusal(announcement))
+  return pathEndsRefusal(announcement) ?? (isLoop ? 'loop' : contentRefusal(announcement))
 }
 
 /**
@@ -68,7 +68,7 @@ export function sharedPathRefusal(
   local: string,
 ): RouteRefusal | undefined {
   const { hops } = announcement.path
-  const ends = endsRefusal(announcement)
+  const ends = pathEndsRefusal(announcement)
   if (ends !== undefined) return ends
   if (hops[0] !== local) return 'advertiser_mismatch'
   return hops.length < 2 ? 'loop' : contentRefusal(announcement)
@@ -76,10 +76,10 @@ export function sharedPathRefusal(
 
 /** Returns true if a withdrawal comes from its advertiser and names a valid path. */
 export function isValidWithdrawal(withdrawal: RouteWithdrawal, senderCluster: string): boolean {
-  return withdrawal.advertiser === senderCluster && endsRefusal(withdrawal) === undefined
+  return withdrawal.advertiser === senderCluster && pathEndsRefusal(withdrawal) === undefined
 }
 
-function endsRefusal(route: RouteAnnouncement | RouteWithdrawal): RouteRefusal | undefined {
+function pathEndsRefusal(route: RouteAnnouncement | RouteWithdrawal): RouteRefusal | undefined {
   const { hops } = route.path
   if (hops.length === 0) return 'empty_path'
   if (hops[0] !== route.advertiser) return 'advertiser_mismatch'

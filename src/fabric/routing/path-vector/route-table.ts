@@ -383,7 +383,7 @@ export class RouteTable {
     } else {
       const { routes } = entry
       const before = routes.filter(
-        (held) => !isExpired(held, nowMs) && isBefore(held, route, replaces),
+        (held) => !isExpired(held, nowMs) && isReplacedBy(held, route, replaces),
       )
       if (before.some((held) => isStale(route, held, nowMs))) return this.#reject('stale')
       for (const held of before) routes.splice(routes.indexOf(held), 1)
@@ -499,7 +499,7 @@ export class RouteTable {
  * each still hold an outdated route from the next one would send traffic in circles until the last
  * of those routes has expired.
  */
-function isBefore(held: Route, route: Route, replaces: boolean): boolean {
+function isReplacedBy(held: Route, route: Route, replaces: boolean): boolean {
   if (peerOf(held) !== peerOf(route)) return false
   return (
     (replaces && (held.source === route.source || held.source === '')) ||

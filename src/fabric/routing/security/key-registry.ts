@@ -180,7 +180,7 @@ export class KeyRegistry {
 
   isPinned(clusterId: string): boolean {
     const source = this.#clusters.get(clusterId)?.source ?? this.#lapsed.get(clusterId)
-    return this.#isPinning && source !== undefined && isOperators(source)
+    return this.#isPinning && source !== undefined && isOperatorSource(source)
   }
 
   /**
@@ -383,7 +383,7 @@ export class KeyRegistry {
     // The nodes of a cluster learn of a rotation at different times. A node that has not learned of
     // it yet must not make the old key valid again, so keep the earlier expiry.
     const expires_at =
-      source === 'gossip' && same !== undefined ? earlierEnd(same.key.expires_at, given) : given
+      source === 'gossip' && same !== undefined ? earlierExpiry(same.key.expires_at, given) : given
     cluster.keys.delete(keyId)
     const key = { key_id: keyId, public_key: publicKey, added_at, expires_at }
     cluster.keys.set(keyId, {
@@ -392,7 +392,7 @@ export class KeyRegistry {
     })
     if (primary) cluster.primary = keyId
     cluster.order = undefined
-    if (this.#isPinning && isOperators(source)) this.#dropGossipKeys(clusterId, cluster)
+    if (this.#isPinning && isOperatorSource(source)) this.#dropGossipKeys(clusterId, cluster)
     return 'registered'
   }
 
@@ -481,7 +481,7 @@ export class KeyRegistry {
    */
   #distrust(clusterId: string, source: KeySource): void {
     const cluster = this.#clusters.get(clusterId)
-    if (cluster !== undefined && this.#isPinning && isOperators(source))
+    if (cluster !== undefined && this.#isPinning && isOperatorSource(source))
       this.#dropGossipKeys(clusterId, cluster)
     this.noteLapsed(clusterId, source)
   }
@@ -494,12 +494,12 @@ export class KeyRegistry {
   }
 }
 
-function earlierEnd(a: number | null, b: number | null): number | null {
+function earlierExpiry(a: number | null, b: number | null): number | null {
   if (a === null || b === null) return a ?? b
   return Math.min(a, b)
 }
 
-function isOperators(source: KeySource): boolean {
+function isOperatorSource(source: KeySource): boolean {
   return source === 'configured' || source === 'provider'
 }
 

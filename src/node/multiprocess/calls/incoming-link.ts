@@ -21,7 +21,7 @@ export interface IncomingLinkDeps {
 }
 
 /** A call that has not been answered yet. */
-interface Open extends CallOrigin, RequestSource {
+interface PendingCall extends CallOrigin, RequestSource {
   isClosed: boolean
   hasBegun: boolean
   /** If set, this callback receives the reply instead of the link. */
@@ -38,7 +38,7 @@ const ANSWER_CHARACTERS_MAX = 4 * 1024 * 1024
 export class IncomingLink {
   readonly #deps: IncomingLinkDeps
   readonly #socket: LineSocket
-  readonly #open = new Map<number, Open>()
+  readonly #open = new Map<number, PendingCall>()
   readonly #answers = new Map<number, string>()
   #answerCharacters = 0
   #stream: CallStream | undefined
@@ -107,7 +107,7 @@ export class IncomingLink {
     const tab = line.indexOf('\t')
     const text = line.slice(tab + 1)
     const request = decodeRpcRequest(parseFrame(text), text)
-    const open: Open = {
+    const open: PendingCall = {
       caller: JSON.parse(line.slice(0, tab)) as Caller,
       inFlight: new LinkedList(),
       stream: this.#stream,
@@ -131,7 +131,7 @@ export class IncomingLink {
     })
   }
 
-  #answered(number: number, { collector }: Open, answer: string): void {
+  #answered(number: number, { collector }: PendingCall, answer: string): void {
     this.#open.delete(number)
     if (collector === undefined) this.#reply(number, { answer })
     else collector({ answer })

@@ -38,7 +38,7 @@ const END_REPORTED_MS = 5_000
  * The fraction of the drain time after which clients are moved even if they have long calls
  * running.
  */
-const PATIENCE = 1 / 3
+const URGENT_AFTER_SHARE = 1 / 3
 
 export class MachineCalls {
   readonly #host: NodeHost
@@ -56,7 +56,9 @@ export class MachineCalls {
    * Caches the journal that was read last, because the clients of a dead process all arrive at
    * about the same time.
    */
-  #read: { readonly id: number; readonly fateOf: ReturnType<typeof readJournal> } | undefined
+  #cachedJournal:
+    | { readonly id: number; readonly fateOf: ReturnType<typeof readJournal> }
+    | undefined
   /**
    * The monotonic time from which clients are moved urgently. Undefined unless the process is
    * leaving.
@@ -130,7 +132,7 @@ export class MachineCalls {
 
   /** Starts leaving. From now on, calls stay in the process that has them. */
   leave(drainMs: number): void {
-    this.#urgentFromMs = this.#host.env.clock.monotonic() + drainMs * PATIENCE
+    this.#urgentFromMs = this.#host.env.clock.monotonic() + drainMs * URGENT_AFTER_SHARE
   }
 
   /**
@@ -215,9 +217,9 @@ export class MachineCalls {
   }
 
   #lookUp(id: number, ticket: string, seq: number, settle: Settle): void {
-    if (this.#read?.id !== id)
-      this.#read = { id, fateOf: readJournal(filesOf(this.#assignment.directory, id)) }
-    const fate = this.#read.fateOf(ticket, seq)
+    if (this.#cachedJournal?.id !== id)
+      this.#cachedJournal = { id, fateOf: readJournal(filesOf(this.#assignment.directory, id)) }
+    const fate = this.#cachedJournal.fateOf(ticket, seq)
     if (typeof fate === 'string') {
       settle(fate)
       return

@@ -5,7 +5,7 @@ import { type Handover, readJournal } from './journal.ts'
 import { FROM_RUNNER, LineSocket, TO_RUNNER } from './line-socket.ts'
 import { type CallOrigin, type MachineCall, newTicket, type Outcome } from './machine-call.ts'
 
-interface Asked {
+interface PendingCall {
   /** Undefined when collecting a call that came from a process that has exited. */
   readonly call: MachineCall | undefined
   /** The call's contribution to the backlog. It counts until the call has started. */
@@ -21,7 +21,7 @@ export class OutgoingLink {
   readonly #files: ProcessFiles
   readonly #ticket: string
   readonly #socket: LineSocket
-  readonly #asked = new Map<number, Asked>()
+  readonly #pending = new Map<number, PendingCall>()
   #state: 'opening' | 'open' | 'closed' = 'opening'
   #lastNumber = 0
   #backlogMs = 0
@@ -52,7 +52,7 @@ export class OutgoingLink {
   }
 
   get isIdle(): boolean {
-    return this.#asked.size === 0
+    return this.#pending.size === 0
   }
 
   /** The process id and number that will identify the next call handed over. */
@@ -64,22 +64,22 @@ export class OutgoingLink {
     return this.#state === 'open' && nowMs >= this.#pausedUntilMs
   }
 
-  hand(call: MachineCall, settle: Asked['settle']): void {
+  hand(call: MachineCall, settle: PendingCall['settle']): void {
     const { costMs, source, text } = call
-    this.#asked.set(++this.#lastNumber, { call, costMs, settle })
+    this.#pending.set(++this.#lastNumber, { call, costMs, settle })
     this.#backlogMs += costMs
     this.#socket.send(TO_RUNNER.call, this.#lastNumber, `${JSON.stringify(source.caller)}\t${text}`)
   }
 
   /** Asks for the outcome of a call that another process handed over before it exited. */
-  collect(from: number, number: number, settle: Asked['settle']): void {
-    this.#asked.set(++this.#lastNumber, { call: undefined, costMs: 0, settle })
+  collect(from: number, number: number, settle: PendingCall['settle']): void {
+    this.#pending.set(++this.#lastNumber, { call: undefined, costMs: 0, settle })
     this.#socket.send(TO_RUNNER.collect, this.#lastNumber, `${from} ${number}`)
   }
 
   /** Aborts the calls of a client that has disconnected. */
   abandon(origin: CallOrigin): void {
-    for (const [number, { call }] of this.#asked) {
+    for (const [number, { call }] of this.#pending) {
       if (call?.origin !== origin) continue
       this.#socket.send(TO_RUNNER.abandon, number)
       this.#settle(number, 'not_begun')
@@ -92,7 +92,7 @@ export class OutgoingLink {
 
   close(): void {
     this.#state = 'closed'
-    for (const number of this.#asked.keys()) this.#settle(number, 'maybe_begun')
+    for (const number of this.#pending.keys()) this.#settle(number, 'maybe_begun')
     this.#socket.close()
   }
 
@@ -102,13 +102,13 @@ export class OutgoingLink {
         if (this.#state === 'opening') this.#state = 'open'
         break
       case FROM_RUNNER.begun:
-        this.#release(this.#asked.get(number))
+        this.#release(this.#pending.get(number))
         break
       case FROM_RUNNER.answer:
         this.#settle(number, { answer: text })
         break
       case FROM_RUNNER.returned:
-        if (this.#asked.get(number)?.call !== undefined)
+        if (this.#pending.get(number)?.call !== undefined)
           this.#pausedUntilMs = performance.now() + PAUSE_MS
         this.#settle(number, 'not_begun')
         break
@@ -117,18 +117,18 @@ export class OutgoingLink {
     }
   }
 
-  #release(asked: Asked | undefined): void {
+  #release(asked: PendingCall | undefined): void {
     if (asked === undefined) return
     this.#backlogMs -= asked.costMs
     asked.costMs = 0
   }
 
   #settle(number: number, outcome: Outcome): void {
-    const asked = this.#asked.get(number)
+    const asked = this.#pending.get(number)
     this.#release(asked)
-    this.#asked.delete(number)
+    this.#pending.delete(number)
     // Reset the sum so that rounding errors do not accumulate.
-    if (this.#asked.size === 0) this.#backlogMs = 0
+    if (this.#pending.size === 0) this.#backlogMs = 0
     asked?.settle(outcome)
   }
 
@@ -138,9 +138,9 @@ export class OutgoingLink {
    */
   #closed(): void {
     this.#state = 'closed'
-    if (this.#asked.size === 0) return
+    if (this.#pending.size === 0) return
     const fateOf = readJournal(this.#files)
-    for (const [number, { call }] of this.#asked) {
+    for (const [number, { call }] of this.#pending) {
       const isNew = call !== undefined && fateOf(this.#ticket, number) === 'not_begun'
       this.#settle(number, isNew ? 'not_begun' : 'maybe_begun')
     }

@@ -81,7 +81,7 @@ export function etcdSource(config: SourceConfig, io: Pick<SourceIo, 'request'>):
       for (let hasMore = true; hasMore && values.length < FOUND_MAX; ) {
         const page = await ask(
           '/v3/kv/range',
-          { key: from, range_end: base64(after(prefix)), limit: `${KEYS_PER_PAGE}` },
+          { key: from, range_end: base64(prefixRangeEnd(prefix)), limit: `${KEYS_PER_PAGE}` },
           signal,
         )
         if (memberAt(page, 'header') === undefined)
@@ -195,7 +195,7 @@ function holderOf(pair: unknown): string | undefined {
  * Returns the first key after all keys with this prefix. The gateway needs it as the end of the
  * range.
  */
-function after(prefix: string): string {
+function prefixRangeEnd(prefix: string): string {
   return prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1)
 }
 

@@ -19,7 +19,7 @@ import {
 import { needed, type SourceConfig, serverOf } from '../source-config.ts'
 
 /** The known EndpointSlices, and the resource version that they reflect. */
-interface Known {
+interface KnownSlices {
   readonly version: string
   readonly slices: ReadonlyMap<string, readonly FoundCluster[]>
 }
@@ -82,7 +82,7 @@ export function kubernetesSource(
    * Lists all slices. Returns undefined if the listing expired on the server before it was fully
    * read.
    */
-  async function list(signal: AbortSignal): Promise<Known | undefined> {
+  async function list(signal: AbortSignal): Promise<KnownSlices | undefined> {
     const slices = new Map<string, readonly FoundCluster[]>()
     let version = ''
     for (let next = '', isFirst = true; isFirst || next !== ''; isFirst = false) {
@@ -104,7 +104,10 @@ export function kubernetesSource(
    * Waits for a change and returns the updated slices, or undefined if the server no longer has the
    * known version.
    */
-  async function changed(known: Known, signal: AbortSignal): Promise<Known | undefined> {
+  async function changed(
+    known: KnownSlices,
+    signal: AbortSignal,
+  ): Promise<KnownSlices | undefined> {
     const query = {
       watch: '1',
       allowWatchBookmarks: 'true',
@@ -122,7 +125,7 @@ export function kubernetesSource(
     intervalSeconds: config.discoveryInterval ?? 30,
     knowsClusters: false,
     async ask(signal, since) {
-      let known = since === undefined ? undefined : await changed(since as Known, signal)
+      let known = since === undefined ? undefined : await changed(since as KnownSlices, signal)
       for (let lists = 0; known === undefined; lists++) {
         if (lists === LISTS_MAX)
           throw new SourceError(`${path} forgot its list ${LISTS_MAX} times while it was read`)
@@ -181,11 +184,11 @@ function parsed(text: string): unknown {
  * @throws {SourceError} If an event is not JSON or reports an error.
  */
 function withEvents(
-  known: Known,
+  known: KnownSlices,
   text: string,
   path: string,
   namespace: string,
-): Known | undefined {
+): KnownSlices | undefined {
   const slices = new Map(known.slices)
   let { version } = known
   // Drop the text after the last newline, which may be a truncated event. A response without any

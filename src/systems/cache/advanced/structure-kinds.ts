@@ -49,7 +49,7 @@ function stored(text: string, wanted: 'an array' | 'an object'): string {
   throw new CacheInputError(`the entry is ${kind}, and this operation needs ${wanted}`)
 }
 
-const OF_LISTS: Operations<unknown[]> = {
+const ARRAY_OPERATIONS: Operations<unknown[]> = {
   size: (members) => answer(members.length),
   clear(members) {
     members.length = 0
@@ -58,17 +58,17 @@ const OF_LISTS: Operations<unknown[]> = {
 }
 
 /** Defines a kind of structure that is stored as a JSON array of its members. */
-function listed(operations: Operations<string[]>): StructureKind<string[]> {
+function arrayBackedKind(operations: Operations<string[]>): StructureKind<string[]> {
   return {
     read: (text) => elementsOf(stored(text, 'an array')),
     empty: '[]',
     write: arrayOf,
     size: (members) => members.length,
-    operations: { ...OF_LISTS, ...operations },
+    operations: { ...ARRAY_OPERATIONS, ...operations },
   }
 }
 
-function placeOf(members: readonly string[], member: string): number {
+function indexOfMember(members: readonly string[], member: string): number {
   const identity = identityOf(member)
   return members.findIndex((other) => other === member || identityOf(other) === identity)
 }
@@ -82,7 +82,7 @@ function distinct(members: readonly string[]): Map<string, string> {
   return new Map(members.map((member) => [identityOf(member), member]))
 }
 
-const set = listed({
+const set = arrayBackedKind({
   add(members, { values }) {
     const known = distinct(members)
     const fresh = [...distinct(values)]
@@ -124,7 +124,7 @@ const set = listed({
  * Removes one element and returns it.
  * @param place The element's index. A negative index counts from the end.
  */
-function taken(elements: string[], place: number, whenEmpty: string): Done {
+function removeAt(elements: string[], place: number, whenEmpty: string): Done {
   if (elements.length === 0) return failed(whenEmpty)
   const element = elements.at(place)
   if (element === undefined) return failed('Invalid index')
@@ -132,7 +132,7 @@ function taken(elements: string[], place: number, whenEmpty: string): Done {
   return changed(json(element))
 }
 
-function looked(elements: readonly string[], place: number, whenEmpty: string): Done {
+function peekAt(elements: readonly string[], place: number, whenEmpty: string): Done {
   const element = elements.at(place)
   return element === undefined ? failed(whenEmpty) : answer(json(element))
 }
@@ -146,7 +146,7 @@ const slice = (elements: string[], { end, start }: Operands): Done =>
   answer(arrayOf(elements.slice(start, end)))
 const EMPTY_LIST = 'Cannot pop from empty list'
 
-const list = listed({
+const list = arrayBackedKind({
   append: appended,
   prepend(elements, { values }) {
     const after = elements.splice(0)
@@ -160,33 +160,33 @@ const list = listed({
     return changed(place)
   },
   remove(elements, { value }) {
-    const place = placeOf(elements, value)
+    const place = indexOfMember(elements, value)
     if (place < 0) return answer(false)
     elements.splice(place, 1)
     return changed(true)
   },
-  pop: (elements, { index }) => taken(elements, index ?? -1, EMPTY_LIST),
-  pop_front: (elements) => taken(elements, 0, EMPTY_LIST),
-  pop_back: (elements) => taken(elements, -1, EMPTY_LIST),
+  pop: (elements, { index }) => removeAt(elements, index ?? -1, EMPTY_LIST),
+  pop_front: (elements) => removeAt(elements, 0, EMPTY_LIST),
+  pop_back: (elements) => removeAt(elements, -1, EMPTY_LIST),
   get: (elements, { index }) =>
     index === null || index < 0
       ? failed('Invalid index')
-      : looked(elements, index, 'Invalid index'),
+      : peekAt(elements, index, 'Invalid index'),
   slice,
   get_range: slice,
   length: (elements) => answer(elements.length),
 })
 
-const queue = listed({
+const queue = arrayBackedKind({
   enqueue: appended,
-  dequeue: (elements) => taken(elements, 0, 'Queue is empty'),
-  peek: (elements) => looked(elements, 0, 'Queue is empty'),
+  dequeue: (elements) => removeAt(elements, 0, 'Queue is empty'),
+  peek: (elements) => peekAt(elements, 0, 'Queue is empty'),
 })
 
-const stack = listed({
+const stack = arrayBackedKind({
   push: appended,
-  pop: (elements) => taken(elements, -1, 'Stack is empty'),
-  peek: (elements) => looked(elements, -1, 'Stack is empty'),
+  pop: (elements) => removeAt(elements, -1, 'Stack is empty'),
+  peek: (elements) => peekAt(elements, -1, 'Stack is empty'),
 })
 
 type Fields = Map<string, string>
@@ -342,7 +342,7 @@ function found(
   member: string,
   value: (entry: Scored, rank: number) => unknown,
 ): Done {
-  const rank = placeOf(
+  const rank = indexOfMember(
     ranking.map((entry) => entry.member),
     member,
   )
@@ -369,7 +369,7 @@ const sortedSet: StructureKind<Scored[]> = {
     arrayOf(ranking.map(({ member, score }) => `[${encodeJson(score)},${member}]`)),
   size: (ranking) => ranking.length,
   operations: {
-    ...OF_LISTS,
+    ...ARRAY_OPERATIONS,
     add: (ranking, { index, scored, values }) =>
       put(
         ranking,
@@ -377,7 +377,7 @@ const sortedSet: StructureKind<Scored[]> = {
       ),
     add_scored: (ranking, { scored }) => put(ranking, scored),
     remove(ranking, { value }) {
-      const place = placeOf(
+      const place = indexOfMember(
         ranking.map(({ member }) => member),
         value,
       )

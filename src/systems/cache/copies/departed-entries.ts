@@ -48,7 +48,7 @@ export class Departures {
     const limit = LIMITS.findIndex(([name]) => name === reason)
     if (limit < 0) return this.#removed.note(text, { reason, at, by })
     const [high, low] = hash64(text)
-    const place = this.#placeOf(high, low)
+    const place = this.#slotOf(high, low)
     this.#hashes[PARTS * place] = high
     this.#hashes[PARTS * place + 1] = (low & ~REASON_BITS) | (limit + 1)
     this.#times[NUMBERS * place + 1] = at
@@ -56,7 +56,7 @@ export class Departures {
 
   get(text: string): Departure | undefined {
     const [high, low] = hash64(text)
-    const place = this.#placeOf(high, low)
+    const place = this.#slotOf(high, low)
     const known = this.#isAt(place, high, low)
       ? LIMITS[((this.#hashes[PARTS * place + 1] as number) & REASON_BITS) - 1]
       : undefined
@@ -75,7 +75,7 @@ export class Departures {
   }
 
   /** Returns the slot that holds a hash or, if none does, the oldest of its candidate slots. */
-  #placeOf(high: number, low: number): number {
+  #slotOf(high: number, low: number): number {
     const first = WAYS * (high & this.#mask)
     let place = first
     for (let at = first; at < first + WAYS; at++) {
@@ -98,7 +98,7 @@ class RemovedEntries {
    * dropping old records costs nothing.
    */
   #younger = new Map<string, Departure>()
-  #elder = new Map<string, Departure>()
+  #older = new Map<string, Departure>()
   #characters = 0
 
   constructor(max: number) {
@@ -110,7 +110,7 @@ class RemovedEntries {
       this.#younger.size >= this.#max / 2 ||
       this.#characters >= (this.#max / 2) * CHARACTERS_EACH
     ) {
-      this.#elder = this.#younger
+      this.#older = this.#younger
       this.#younger = new Map()
       this.#characters = 0
     }
@@ -119,6 +119,6 @@ class RemovedEntries {
   }
 
   get(text: string): Departure | undefined {
-    return this.#younger.get(text) ?? this.#elder.get(text)
+    return this.#younger.get(text) ?? this.#older.get(text)
   }
 }

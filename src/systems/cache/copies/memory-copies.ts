@@ -48,10 +48,10 @@ const ENTRIES_SHARE = 0.8
  * The share of the memory limit, in bytes, for which one tombstone and one removal record are
  * allowed.
  */
-const BYTES_PER_TRACE = 16_000
-const TRACES_MIN = 1_000
+const LIMIT_BYTES_PER_TOMBSTONE = 16_000
+const TOMBSTONES_MIN = 1_000
 /** The average size allowed per tombstone. A tombstone with a typical key takes half of this. */
-const TRACE_BYTES_MAX = 1_000
+const TOMBSTONE_BYTES_MAX = 1_000
 /** The maximum number of expired entries that are removed per second. */
 const EXPIRED_MAX = 5_000
 
@@ -69,7 +69,7 @@ export class MemoryCopies implements Copies {
   readonly #notifications: Pick<Notifications, 'evicted' | 'isOn'> | undefined
   readonly #table: PackedTable<HeldCopy, Origin>
   readonly #entries: LocalCache<HeldCopy>
-  readonly #traces: PackedTable<HeldCopy, Origin>
+  readonly #tombstoneTable: PackedTable<HeldCopy, Origin>
   readonly #tombstones: LocalCache<HeldCopy>
   readonly #departures: Departures
   /** The node responsible for the removal in progress. */
@@ -79,8 +79,8 @@ export class MemoryCopies implements Copies {
   readonly #hashes = new Int32Array(PREFETCHED_MAX)
   readonly #scratch = new Int32Array(PREFETCHED_MAX)
   /** The origin and metadata of the latest write made by {@link rewrite}. */
-  #usualOrigin: Origin | undefined
-  #usualMetadata: CacheMetadata | undefined
+  #lastOrigin: Origin | undefined
+  #lastMetadata: CacheMetadata | undefined
   #cancel: Cancel = () => {}
 
   /**
@@ -97,19 +97,19 @@ export class MemoryCopies implements Copies {
     this.#env = { clock, timers }
     this.#tombstoneSeconds = tombstoneSeconds
     this.#notifications = notifications
-    const tracesMax = Math.max(TRACES_MIN, Math.floor(bytesMax / BYTES_PER_TRACE))
+    const tracesMax = Math.max(TOMBSTONES_MIN, Math.floor(bytesMax / LIMIT_BYTES_PER_TOMBSTONE))
     /** This is only an upper bound: the memory limit is always reached first. */
     const entriesMax = Math.ceil(bytesMax / HELD_BYTES_MIN)
     const codec = createCopyCodec()
     this.#table = new PackedTable(codec, random.int(2 ** 32), entriesMax)
-    this.#traces = new PackedTable(codec, random.int(2 ** 32), tracesMax)
+    this.#tombstoneTable = new PackedTable(codec, random.int(2 ** 32), tracesMax)
     this.#departures = new Departures(tracesMax)
     this.#tombstones = new LocalCache({
       clock,
       policy: 'lru',
       entriesMax: tracesMax,
-      bytesMax: tracesMax * TRACE_BYTES_MAX,
-      table: this.#traces,
+      bytesMax: tracesMax * TOMBSTONE_BYTES_MAX,
+      table: this.#tombstoneTable,
     })
     this.#entries = new LocalCache({
       clock,
@@ -121,7 +121,7 @@ export class MemoryCopies implements Copies {
   }
 
   readonly find = (text: string, levels: ReadonlySet<CacheLevel>): Found | undefined => {
-    const entry = isMeant(levels) ? this.#entries.get(text) : undefined
+    const entry = includesMemory(levels) ? this.#entries.get(text) : undefined
     return entry && this.#found(text, entry)
   }
 
@@ -179,7 +179,7 @@ export class MemoryCopies implements Copies {
       this.#entries.invalidateDependents(text)
     }
     if (this.#tombstones.size > 0) this.#tombstones.delete(text)
-    if (isMeant(levels)) this.#put(text, entry, sizeBytes)
+    if (includesMemory(levels)) this.#put(text, entry, sizeBytes)
     else this.#entries.delete(text)
     return 'stored'
   }
@@ -192,7 +192,8 @@ export class MemoryCopies implements Copies {
       : table.find(key, this.#hashAt(number) ?? table.hash(key))
     if (slot === NONE) return false
     const place = table.placeOf(slot)
-    if (!isAsCostly(place, metadata) || !this.#isUsual(table.commonAt(slot), write)) return false
+    if (!isAsCostly(place, metadata) || !this.#keepsOrigin(table.commonAt(slot), write))
+      return false
     const bytes = Buffer.byteLength(text)
     const { clock } = this.#env
     const now = clock.wall()
@@ -255,7 +256,7 @@ export class MemoryCopies implements Copies {
     const slot = this.#entries.find(text)
     if (slot !== NONE) return this.#table.read(slot, text, decode)
     const trace = this.#tombstones.size === 0 ? NONE : this.#tombstones.find(text)
-    return trace === NONE ? undefined : this.#traces.read(trace, text, decode)
+    return trace === NONE ? undefined : this.#tombstoneTable.read(trace, text, decode)
   }
 
   #isOld(copy: Copy, text: string): boolean {
@@ -275,16 +276,16 @@ export class MemoryCopies implements Copies {
    * Returns whether a write leaves the entry's origin unchanged. The last match is cached, because
    * most writes resemble the previous one.
    */
-  #isUsual(origin: Origin, write: PlainWrite): boolean {
+  #keepsOrigin(origin: Origin, write: PlainWrite): boolean {
     if (
-      origin === this.#usualOrigin &&
-      write.metadata === this.#usualMetadata &&
+      origin === this.#lastOrigin &&
+      write.metadata === this.#lastMetadata &&
       write.writer === origin.writer
     )
       return write.namespaceLength === origin.namespace.length
     if (!isSameOrigin(origin, write)) return false
-    this.#usualOrigin = origin
-    this.#usualMetadata = write.metadata
+    this.#lastOrigin = origin
+    this.#lastMetadata = write.metadata
     return true
   }
 
@@ -323,7 +324,7 @@ export class MemoryCopies implements Copies {
 }
 
 /** Returns whether the levels refer to memory. On a node without a storage, L2 is in memory too. */
-function isMeant(levels: ReadonlySet<CacheLevel>): boolean {
+function includesMemory(levels: ReadonlySet<CacheLevel>): boolean {
   return levels.has('L1') || levels.has('L2')
 }
 

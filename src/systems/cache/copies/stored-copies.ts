@@ -163,7 +163,7 @@ export class StoredCopies implements Copies {
       return near
     }
     const indexed = levels.has('L2') ? this.#index.get(text) : undefined
-    return indexed && this.#read(text, indexed, levels).catch((error) => this.#failed(error))
+    return indexed && this.#read(text, indexed, levels).catch((error) => this.#logFailure(error))
   }
 
   readonly stamp: Copies['stamp'] = (text) => {
@@ -195,7 +195,7 @@ export class StoredCopies implements Copies {
     // Only deletions made on this node are persisted. A deletion from another node is remembered by
     // that node.
     return copy.value === undefined && from === undefined
-      ? this.#noteDeletion(text, copy)
+      ? this.#storeTombstone(text, copy)
       : this.#settled(text)
   }
 
@@ -226,7 +226,7 @@ export class StoredCopies implements Copies {
     const { env, memory } = this.#deps
     memory.start()
     await this.#restore()
-    const see = (): void => void this.#seen().catch((error) => this.#failed(error))
+    const see = (): void => void this.#recordHeartbeat().catch((error) => this.#logFailure(error))
     see()
     this.#series = [
       removeExpired(env, EXPIRED_MAX, this.#index),
@@ -237,7 +237,7 @@ export class StoredCopies implements Copies {
   readonly stop = async (): Promise<void> => {
     for (const cancel of this.#series) cancel()
     this.#deps.memory.stop()
-    await Promise.allSettled([this.#changes.settled(), this.#seen()])
+    await Promise.allSettled([this.#changes.settled(), this.#recordHeartbeat()])
   }
 
   get #keys(): StateStorage['keys'] {
@@ -253,7 +253,7 @@ export class StoredCopies implements Copies {
     return storedAt * 1000 - this.#aheadMs
   }
 
-  #failed(error: unknown): undefined {
+  #logFailure(error: unknown): undefined {
     this.#oncePer.log('failed', (more) =>
       this.#log.error(`the storage does not keep the cache${more}`, error),
     )
@@ -269,7 +269,7 @@ export class StoredCopies implements Copies {
   #removeLater(text: string, isApart: boolean): void {
     this.#changes
       .run(text, () => this.#removeRows(text, isApart))
-      .catch((error) => this.#failed(error))
+      .catch((error) => this.#logFailure(error))
   }
 
   /**
@@ -296,7 +296,7 @@ export class StoredCopies implements Copies {
           : this.#keys.put(VALUES, text, valueRow, expiresMs),
       ])
     } catch (error) {
-      this.#failed(error)
+      this.#logFailure(error)
       await this.#removeRows(text, true)
       this.#index.delete(text)
     }
@@ -373,7 +373,7 @@ export class StoredCopies implements Copies {
     for (let after = ''; ; ) {
       const page = await this.#keys.page(ENTRIES, after, PAGE, this.#nowMs())
       for (const { key: text, value: row } of page)
-        if (!this.#restored(text, row)) this.#removeLater(text, true)
+        if (!this.#restoreRow(text, row)) this.#removeLater(text, true)
       if (page.length < PAGE) return
       after = page.at(-1)?.key ?? ''
     }
@@ -383,7 +383,7 @@ export class StoredCopies implements Copies {
    * Adds a stored row to the index at startup. Returns false if the row should be removed because
    * it is invalid, outdated, expired or too large.
    */
-  #restored(text: string, row: string): boolean {
+  #restoreRow(text: string, row: string): boolean {
     const { memory, nodeId } = this.#deps
     const stored = readRow(row, nodeId())
     if (stored === undefined || keyText(stored.copy.key) !== text) return false
@@ -398,7 +398,7 @@ export class StoredCopies implements Copies {
   }
 
   /** Records in the storage that this node is running now. */
-  async #seen(): Promise<void> {
+  async #recordHeartbeat(): Promise<void> {
     const wallMs = String(this.#clock.wall() * 1000)
     await Promise.all([
       this.#keys.put(STATE, SEEN, wallMs, null),
@@ -406,7 +406,7 @@ export class StoredCopies implements Copies {
     ])
   }
 
-  async #noteDeletion(text: string, copy: Copy): Promise<Kept> {
+  async #storeTombstone(text: string, copy: Copy): Promise<Kept> {
     const now = this.#nowMs()
     const { row } = rowsOf(copy, now / 1000, now / 1000)
     const expiresMs = Math.ceil(now + this.#tombstoneSeconds * 1000)

@@ -50,7 +50,7 @@ type Head = readonly [
  * Values of at least this length get a separate row, because a restart reads all values that are
  * stored inline.
  */
-const APART_LENGTH = 1_000
+const SEPARATE_ROW_LENGTH_MIN = 1_000
 
 export function rowsOf(
   { clock, key, metadata, value, writer, writtenAt }: Copy,
@@ -58,7 +58,7 @@ export function rowsOf(
   bornAt: number,
 ): Rows {
   const length = value?.text.length ?? 0
-  const isApart = length >= APART_LENGTH
+  const isApart = length >= SEPARATE_ROW_LENGTH_MIN
   const head: Head = [key, writtenAt, receivedAt, writer, clock, isApart ? length : 0, bornAt]
   return {
     row: `${JSON.stringify(head)}\n${cacheMetadata.write(metadata)}\n${isApart || value === undefined ? '' : value.text}`,

@@ -13,21 +13,21 @@ const DOUBLINGS_BELOW_SIZE = 5
 /** The number of age buckets, called steps. There are two for each doubling of the age. */
 const AGES = 64
 /** The decay factor: the weight that past observations keep at each update of the model. */
-const MEMORY = 0.92
+const DECAY = 0.92
 /**
  * The weight of the prior. Until there are observations, it makes every entry worth less the older
  * it is.
  */
 const PRIOR = 1
 /** The weight of the latest reuse distance in the moving average. */
-const NEWS = 0.25
+const LATEST_WEIGHT = 0.25
 
 export const NEVER = -1
 
 /** Returns an entry's updated estimate of its reuse distance after a read. */
 export function nextDistance(distance: number, age: number): number {
   const latest = logarithm(age)
-  return distance === NEVER ? latest : distance + NEWS * (latest - distance)
+  return distance === NEVER ? latest : distance + LATEST_WEIGHT * (latest - distance)
 }
 
 /** Approximates the base-2 logarithm by linear interpolation between powers of two. */
@@ -98,9 +98,9 @@ export function createLessons() {
     sizeLogarithm = Math.log2(size + 1)
     for (let kind = 0; kind < CLASSES; kind++) {
       judge(kind)
-      ;(begun[kind] as number) *= MEMORY
+      ;(begun[kind] as number) *= DECAY
     }
-    for (let at = 0; at < read.length; at++) (read[at] as number) *= MEMORY
+    for (let at = 0; at < read.length; at++) (read[at] as number) *= DECAY
   }
   draw(0)
 

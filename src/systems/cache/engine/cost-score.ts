@@ -34,14 +34,14 @@ const COST_MIN_MS = 1
  * The model is updated each time the cache has been used as many times as it has entries, but with
  * at least this many uses between updates.
  */
-const LESSON_MIN = 1_000
+const UPDATE_INTERVAL_MIN = 1_000
 /** A reuse counts as soon if it comes within half as many uses as there are entries. */
 const SOON_SHIFT = 1
 /**
  * The youngest entry of a list is evicted only if its worth is below this fraction of the oldest
  * entry's, so that noise does not decide.
  */
-const CLEARLY = 0.95
+const YOUNGER_WORTH_RATIO = 0.95
 /**
  * While one end of a list is still worth less than all other lists were at the last comparison, up
  * to this many entries are evicted from it without comparing again.
@@ -60,7 +60,7 @@ export class CostScoreOrder implements EvictionOrder {
   /** The lists that have entries, or that have had some since the last update of the model. */
   #used: number[] = []
   readonly #isUsed = new Uint8Array(CLASSES * PRICES)
-  readonly #lessons = createLessons()
+  readonly #model = createLessons()
   #departed = new DepartedTable(1)
   #facts: SlotFacts | undefined
   /**
@@ -75,7 +75,7 @@ export class CostScoreOrder implements EvictionOrder {
    * billion uses looks younger than it is.
    */
   #now = 0
-  #lessonAt = 0
+  #usesUntilUpdate = 0
   /**
    * An entry that is used again within this many uses is far from eviction. It keeps its position
    * in its list, which saves most of the work for most reads.
@@ -101,12 +101,12 @@ export class CostScoreOrder implements EvictionOrder {
     let distance = NEVER
     if (this.#departed.has(hash)) {
       const age = (this.#now - this.#departed.lastUse(hash)) >>> 0
-      this.#lessons.read(this.#lessons.classOf(this.#departed.distance(hash)), age)
+      this.#model.read(this.#model.classOf(this.#departed.distance(hash)), age)
       distance = nextDistance(this.#departed.distance(hash), age)
     }
     this.#distances[2 * slot + 1] = distance
-    const kind = this.#lessons.classOf(distance)
-    this.#lessons.begin(kind)
+    const kind = this.#model.classOf(distance)
+    this.#model.begin(kind)
     this.#add(slot, this.#priceOf(slot), kind)
   }
 
@@ -115,11 +115,11 @@ export class CostScoreOrder implements EvictionOrder {
     const age = (this.#now - (this.#lastUses[2 * slot] as number)) >>> 0
     if (age <= this.#soon && !isWritten && this.#distances[2 * slot + 1] !== NEVER) return
     const list = this.#lists.listOf(slot)
-    this.#lessons.read(list % CLASSES, age)
+    this.#model.read(list % CLASSES, age)
     const distance = nextDistance(this.#distances[2 * slot + 1] as number, age)
     this.#distances[2 * slot + 1] = distance
-    const kind = this.#lessons.classOf(distance)
-    this.#lessons.begin(kind)
+    const kind = this.#model.classOf(distance)
+    this.#model.begin(kind)
     this.#lists.remove(slot)
     this.#add(slot, isWritten ? this.#priceOf(slot) : (list / CLASSES) | 0, kind)
   }
@@ -175,9 +175,9 @@ export class CostScoreOrder implements EvictionOrder {
 
   #tick(): void {
     this.#now = (this.#now + 1) | 0
-    if (--this.#lessonAt > 0) return
-    this.#lessons.draw(this.#size)
-    this.#lessonAt = Math.max(LESSON_MIN, this.#size)
+    if (--this.#usesUntilUpdate > 0) return
+    this.#model.draw(this.#size)
+    this.#usesUntilUpdate = Math.max(UPDATE_INTERVAL_MIN, this.#size)
     this.#soon = this.#size >> SOON_SHIFT
     this.#chosen = NONE
     this.#used = this.#used.filter((list) => {
@@ -189,10 +189,8 @@ export class CostScoreOrder implements EvictionOrder {
   #worthOf(slot: number, list: number): number {
     const price = (list / CLASSES) | 0
     return (
-      this.#lessons.worth(
-        list % CLASSES,
-        (this.#now - (this.#lastUses[2 * slot] as number)) >>> 0,
-      ) * (POWERS[price] as number)
+      this.#model.worth(list % CLASSES, (this.#now - (this.#lastUses[2 * slot] as number)) >>> 0) *
+      (POWERS[price] as number)
     )
   }
 
@@ -206,7 +204,7 @@ export class CostScoreOrder implements EvictionOrder {
       const youngest = this.#lists.youngest(list)
       const [old, young] = [this.#worthOf(oldest, list), this.#worthOf(youngest, list)]
       // If the two are close, evict the older one.
-      const takesYounger = young < old * CLEARLY
+      const takesYounger = young < old * YOUNGER_WORTH_RATIO
       const worth = takesYounger ? young : old
       if (worth >= least) {
         this.#limit = Math.min(this.#limit, worth)

@@ -142,7 +142,7 @@ export class LocalCache<V> {
    */
   find(key: string): number {
     const slot = this.#table.slotOf(key)
-    return slot === NONE || this.#isOver(slot) ? NONE : slot
+    return slot === NONE || this.#isExpired(slot) ? NONE : slot
   }
 
   /**
@@ -150,7 +150,7 @@ export class LocalCache<V> {
    * expired.
    */
   use(slot: number): boolean {
-    if (this.#expiries.first !== undefined && this.#isOver(slot)) return false
+    if (this.#expiries.first !== undefined && this.#isExpired(slot)) return false
     this.counts.hits++
     ;(this.#reads[slot] as number)++
     this.#order.use(slot, false)
@@ -194,12 +194,12 @@ export class LocalCache<V> {
       this.#makeRoom(sizeBytes)
       slot = this.#table.add(key, hash, value)
       if (slot >= this.#sizes.length) this.#grow()
-      this.#describe(slot, details)
+      this.#setDetails(slot, details)
       this.#order.add(slot)
     } else {
       this.#bytes -= this.#sizes[slot] as number
       this.#table.replace(slot, key, value)
-      this.#describe(slot, details)
+      this.#setDetails(slot, details)
       this.#order.use(slot, true)
     }
     this.#dependents.set(key, dependencies)
@@ -213,7 +213,7 @@ export class LocalCache<V> {
   delete(key: string, reason: RemovalReason = 'deleted'): boolean {
     const slot = this.#table.slotOf(key)
     if (slot === NONE) return false
-    const wasThere = !this.#isOver(slot)
+    const wasThere = !this.#isExpired(slot)
     this.#remove(slot, key, wasThere ? reason : 'expired')
     return wasThere
   }
@@ -244,7 +244,7 @@ export class LocalCache<V> {
     let expired = 0
     for (; expired < max; expired++) {
       const slot = this.#expiries.first
-      if (slot === undefined || !this.#isOver(slot)) break
+      if (slot === undefined || !this.#isExpired(slot)) break
       this.#remove(slot, this.#table.keyAt(slot), 'expired')
     }
     return expired
@@ -255,13 +255,13 @@ export class LocalCache<V> {
    */
   *entries(): Generator<readonly [key: string, value: V]> {
     for (const slot of this.#table.slots()) {
-      if (this.#isOver(slot)) continue
+      if (this.#isExpired(slot)) continue
       const key = this.#table.keyAt(slot)
       yield [key, this.#table.valueAt(slot, key)]
     }
   }
 
-  #isOver(slot: number): boolean {
+  #isExpired(slot: number): boolean {
     const time = this.#expiries.timeOf(slot)
     return time !== Number.POSITIVE_INFINITY && time < this.#clock.monotonic()
   }
@@ -282,7 +282,7 @@ export class LocalCache<V> {
     })
   }
 
-  #describe(slot: number, { costMs = 0, sizeBytes = 0, ttlSeconds = null }: EntryDetails): void {
+  #setDetails(slot: number, { costMs = 0, sizeBytes = 0, ttlSeconds = null }: EntryDetails): void {
     this.#reads[slot] = 0
     this.#sizes[slot] = sizeBytes
     this.#costs[slot] = costMs

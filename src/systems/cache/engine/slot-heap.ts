@@ -33,7 +33,7 @@ export class SlotHeap {
     this.#times[slot] = time
     if (time === Number.POSITIVE_INFINITY) return
     this.#heap.push(slot)
-    this.#rise(slot, this.#heap.length - 1)
+    this.#siftUp(slot, this.#heap.length - 1)
   }
 
   /** Removes a slot. Does nothing if the slot is not in the heap. */
@@ -43,15 +43,15 @@ export class SlotHeap {
     this.#places[slot] = 0
     const last = this.#heap.pop() as number
     if (last === slot) return
-    this.#rise(last, at)
-    this.#sink(last, (this.#places[last] as number) - 1)
+    this.#siftUp(last, at)
+    this.#siftDown(last, (this.#places[last] as number) - 1)
   }
 
   #isBefore(a: number, b: number): boolean {
     return (this.#times[a] as number) < (this.#times[b] as number)
   }
 
-  #rise(slot: number, from: number): void {
+  #siftUp(slot: number, from: number): void {
     let at = from
     while (at > 0) {
       const up = (at - 1) >> 1
@@ -63,7 +63,7 @@ export class SlotHeap {
     this.#put(slot, at)
   }
 
-  #sink(slot: number, from: number): void {
+  #siftDown(slot: number, from: number): void {
     const { length } = this.#heap
     let at = from
     for (let down = 2 * at + 1; down < length; down = 2 * at + 1) {

@@ -108,7 +108,7 @@ export interface NotificationsDeps {
   publish(message: Message): void
 }
 
-interface Active {
+interface ActiveNotification {
   readonly topic: string
   readonly types: ReadonlySet<string>
   readonly holds: (event: object) => boolean
@@ -116,17 +116,17 @@ interface Active {
   readonly parts: ReadonlySet<string>
 }
 
-interface Note {
+interface QueuedEvent {
   readonly event: CacheEvent
   readonly at: number
   readonly characters: number
-  readonly wantedBy: readonly Active[]
+  readonly wantedBy: readonly ActiveNotification[]
 }
 
 const WAITING_MAX = 10_000
 const WAITING_CHARACTERS_MAX = 16 * 2 ** 20
 /** The number of events published per batch, which takes a few milliseconds. */
-const TURN = 100
+const BATCH_SIZE = 100
 /** Longer values are omitted from messages. Subscribers can read the entry instead. */
 const TEXT_CHARACTERS_MAX = 2 ** 20
 const LOGGED_EVERY_MS = 60_000
@@ -135,8 +135,8 @@ export class Notifications {
   readonly #deps: NotificationsDeps
   readonly #log: LogScope
   readonly #oncePer: OncePer
-  readonly #active = new Map<string, readonly Active[]>()
-  readonly #waiting = new BoundedQueue<Note>(WAITING_MAX)
+  readonly #active = new Map<string, readonly ActiveNotification[]>()
+  readonly #waiting = new BoundedQueue<QueuedEvent>(WAITING_MAX)
   readonly #counts = { published: 0, failed: 0, left_out: 0 }
   #waitingCharacters = 0
   #cancel: Cancel | undefined
@@ -238,13 +238,13 @@ export class Notifications {
 
   #publishSome(): void {
     this.#cancel = undefined
-    for (let left = TURN; left > 0 && this.#waiting.length > 0; left--) this.#publishNext()
+    for (let left = BATCH_SIZE; left > 0 && this.#waiting.length > 0; left--) this.#publishNext()
     if (this.#waiting.length > 0)
       this.#cancel = this.#deps.env.timers.after(0, () => this.#publishSome())
   }
 
   #publishNext(): void {
-    const note = this.#waiting.shift() as Note
+    const note = this.#waiting.shift() as QueuedEvent
     this.#waitingCharacters -= note.characters
     for (const notification of note.wantedBy) {
       if (this.#active.get(note.event.key.namespace)?.includes(notification) !== true) continue
@@ -259,7 +259,10 @@ export class Notifications {
     }
   }
 
-  #publishTo({ holds, parts, payload, topic }: Active, { at, event }: Note): void {
+  #publishTo(
+    { holds, parts, payload, topic }: ActiveNotification,
+    { at, event }: QueuedEvent,
+  ): void {
     const { key, type } = event
     const { identifier, namespace, tags, version } = key
     const subject = {
@@ -303,7 +306,7 @@ export class Notifications {
  * Validates a notification and compiles its condition.
  * @throws {CacheInputError} If an option is invalid.
  */
-function activeOf(notification: CacheNotification): Active {
+function activeOf(notification: CacheNotification): ActiveNotification {
   const problem = optionProblem('notify', notification, OPTIONS)
   if (problem !== undefined) throw new CacheInputError(problem)
   const {

@@ -76,7 +76,7 @@ export function eventfulLevels(
       if (!notifications.isOn) return levels.invalidate(pattern, options)
       const startedMs = clock.monotonic()
       return levels.invalidate(pattern, options).then((removed) => {
-        invalidated(notifications, pattern, removed, clock.monotonic() - startedMs)
+        reportInvalidation(notifications, pattern, removed, clock.monotonic() - startedMs)
         return removed
       })
     },
@@ -99,7 +99,7 @@ export function eventfulRequests(
           : undefined
       return requests.answer(request).then((response) => {
         if (response.status === 'hit')
-          answered(notifications, request, response, oldValue, clock.monotonic() - startedMs)
+          reportResponse(notifications, request, response, oldValue, clock.monotonic() - startedMs)
         return response
       })
     },
@@ -112,7 +112,7 @@ function presentValue(copies: Pick<Copies, 'peek'>, key: CacheKey): RawJson | un
   return copy && loadedValue(copy)
 }
 
-function invalidated(
+function reportInvalidation(
   notifications: Notifications,
   pattern: string,
   removed: number,
@@ -126,7 +126,7 @@ function invalidated(
   })
 }
 
-function answered(
+function reportResponse(
   notifications: Notifications,
   request: CacheRequest,
   response: CacheResponse,
@@ -137,7 +137,7 @@ function answered(
   const { namespace_operation: onNamespace } = request
   const answer = response.entry?.value.text ?? '{}'
   if (operation === 'invalidate' && pattern !== undefined) {
-    invalidated(notifications, pattern, Number(sliceAt(answer, ['invalidated'])), durationMs)
+    reportInvalidation(notifications, pattern, Number(sliceAt(answer, ['invalidated'])), durationMs)
   } else if (operation === 'namespace' && onNamespace !== undefined) {
     const { dry_run: isRehearsal, namespace, operation_type, pattern: identifiers } = onNamespace
     if (isRehearsal || (operation_type !== 'clear' && operation_type !== 'restore')) return

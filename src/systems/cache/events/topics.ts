@@ -18,7 +18,7 @@ import { readReplicated } from './replicated.ts'
 
 const COORDINATION = 'cache.coordination'
 /** Options that send a change to no other node, because each node receives the message itself. */
-const HERE = { ...ORDINARY, cache_levels: [] }
+const LOCAL_ONLY = { ...ORDINARY, cache_levels: [] }
 
 export interface CacheTopicsDeps {
   readonly env: Pick<Env, 'clock' | 'log'>
@@ -96,7 +96,7 @@ export class CacheTopics {
         : keyText(cacheKeyOf(cache_key as CacheKeyInit | undefined))
     fetching.invalidated((key) => matchesEntry(subject, key))
     // Record the invalidation, so that no older copy comes back from another node.
-    others()?.invalidated(subject, env.clock.wall(), HERE)
+    others()?.invalidated(subject, env.clock.wall(), LOCAL_ONLY)
     const removed = await copies.drop((copy) => matchesEntry(subject, copy.key), cluster)
     if (this.#log.debugOn)
       this.#log.debug(`${cluster} invalidated ${shown(subject)}: ${removed} entries were here`)
@@ -107,7 +107,7 @@ export class CacheTopics {
     const copy = readReplicated(payload, message, cluster)
     const isOld = others()?.isOutdated(copy) === true
     const kept = isOld ? 'older' : await copies.keep(copy, ALL_LEVELS, cluster)
-    if (kept === 'stored') others()?.changed(copy, HERE)
+    if (kept === 'stored') others()?.changed(copy, LOCAL_ONLY)
     if (this.#log.debugOn)
       this.#log.debug(`${cluster} replicated ${shown(keyText(copy.key))}: ${kept}`)
   }

@@ -43,7 +43,7 @@ export interface ComparingDeps {
   returned(before: number): void
 }
 
-interface Question extends Partial<PartsQuestion> {
+interface PendingComparison extends Partial<PartsQuestion> {
   readonly peer: CachePeer
   readonly sinceMs: number
   readonly range: Pick<CacheChangeSums, 'from_slot' | 'to_slot'>
@@ -54,7 +54,7 @@ interface Question extends Partial<PartsQuestion> {
  * remainder is left for finding the changes that it missed.
  */
 const AWAY_SHARE = 2 / 3
-const LOOK_MS = 2_000
+const PRESENCE_CHECK_MS = 2_000
 const COMPARED_EVERY_MS = 60_000
 /**
  * If several nodes appear at once, this node compares with at most this many, because all nodes on
@@ -75,7 +75,7 @@ export class AntiEntropy {
   readonly #random: Env['random']
   readonly #timers: Env['timers']
   /** The unanswered requests, by request id. */
-  readonly #waiting = new Map<string, Question>()
+  readonly #waiting = new Map<string, PendingComparison>()
   readonly #presence: Presence
   readonly #startedAt
   #series: readonly Cancel[] = []
@@ -159,7 +159,7 @@ export class AntiEntropy {
 
   start(): void {
     this.#series = [
-      this.#timers.every(LOOK_MS, () => this.#look()),
+      this.#timers.every(PRESENCE_CHECK_MS, () => this.#checkPresence()),
       this.#timers.every(COMPARED_EVERY_MS * (0.75 + this.#random.next() / 2), () =>
         this.#compareWithOne(),
       ),
@@ -183,7 +183,7 @@ export class AntiEntropy {
   }
 
   #ask(
-    question: Omit<Question, 'sinceMs'>,
+    question: Omit<PendingComparison, 'sinceMs'>,
     asked: Pick<CacheDigestRequest, 'recent' | 'root' | 'parts'>,
   ): boolean {
     const request_id = this.#random.ulid()
@@ -238,7 +238,7 @@ export class AntiEntropy {
     }
   }
 
-  #look(): void {
+  #checkPresence(): void {
     const { appeared, wasAway } = this.#presence.look()
     const now = this.#clock.wall()
     if (wasAway) this.#deps.returned(now - this.#knownSeconds())

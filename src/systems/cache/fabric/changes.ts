@@ -52,7 +52,7 @@ const FORGOTTEN_AT_ONCE = 4
  * The number of old changes discarded at each comparison between nodes, which takes a few
  * milliseconds.
  */
-const FORGOTTEN_A_MINUTE = 5_000
+const FORGOTTEN_PER_COMPARISON = 5_000
 /** A list of changes ends with the slot that brings it to at least this length. */
 const LISTED_MIN = 1_000
 /** A slot with fewer changes than this is listed in full instead of being split into parts. */
@@ -94,11 +94,11 @@ export class Changes {
   /** Slots before this one are incomplete, because changes were discarded for lack of space. */
   #lowest = Number.NEGATIVE_INFINITY
   /**
-   * The slot that was current at the last check, into which most changes fall (`#usual`), and the
-   * oldest slot that was still compared at that time (`#usualOldest`).
+   * The slot that was current at the last check, into which most changes fall (`#currentSlot`), and
+   * the oldest slot that was still compared at that time (`#oldestSlot`).
    */
-  #usual = Number.NaN
-  #usualOldest = Number.NEGATIVE_INFINITY
+  #currentSlot = Number.NaN
+  #oldestSlot = Number.NEGATIVE_INFINITY
 
   constructor({ wall }: Pick<Clock, 'wall'>, hashStart = 0) {
     this.#wall = wall
@@ -138,7 +138,7 @@ export class Changes {
       if (this.#patterns.size > PATTERNS_MAX)
         this.#patterns.delete(this.#patterns.keys().next().value as string)
     }
-    if (this.#first < this.#usualOldest || this.#isFull()) this.#forgetOldest(FORGOTTEN_AT_ONCE)
+    if (this.#first < this.#oldestSlot || this.#isFull()) this.#forgetOldest(FORGOTTEN_AT_ONCE)
     return true
   }
 
@@ -156,7 +156,7 @@ export class Changes {
     const place = this.#table.placeOf(change)
     const at = timeAfter(from, place.numbers[place.at] as number)
     const number = slotOf(at)
-    if (number !== this.#usual) return undefined
+    if (number !== this.#currentSlot) return undefined
     const list = this.#lists.listOf(change)
     if (this.#numbers[list] === number) this.#sums[list] = undefined
     else {
@@ -328,12 +328,12 @@ export class Changes {
    * the future that a clock must have been wrong.
    */
   #isCompared(number: number): boolean {
-    if (number === this.#usual) return true
+    if (number === this.#currentSlot) return true
     const now = this.#present()
-    this.#usualOldest = this.#oldest()
+    this.#oldestSlot = this.#oldest()
     // The condition is negated so that NaN is rejected too.
-    if (!(number >= this.#usualOldest && number <= now + SLOTS)) return false
-    if (number === now) this.#usual = number
+    if (!(number >= this.#oldestSlot && number <= now + SLOTS)) return false
+    if (number === now) this.#currentSlot = number
     return true
   }
 
@@ -345,7 +345,7 @@ export class Changes {
   #find(text: string): number {
     const change = this.#table.slotOf(text)
     return change !== NONE &&
-      (this.#numbers[this.#lists.listOf(change)] as number) < this.#usualOldest
+      (this.#numbers[this.#lists.listOf(change)] as number) < this.#oldestSlot
       ? NONE
       : change
   }
@@ -392,8 +392,8 @@ export class Changes {
         while (this.#lists.oldest(list) !== NONE) this.#forget(this.#lists.oldest(list))
     this.#last = newest
     this.#lowest = Math.min(this.#lowest, this.#present())
-    this.#usual = Number.NaN
-    this.#usualOldest = this.#oldest()
+    this.#currentSlot = Number.NaN
+    this.#oldestSlot = this.#oldest()
     this.#invalidatedAt = Math.max(
       0,
       ...Array.from(this.#patterns.values(), ({ timestamp }) => timestamp),
@@ -412,11 +412,11 @@ export class Changes {
   #forgetOldest(max: number): void {
     for (let spare = max; this.#table.size > 0; spare--) {
       while (this.#listOf(this.#first) === NONE) this.#first++
-      const isOld = this.#first < this.#usualOldest
+      const isOld = this.#first < this.#oldestSlot
       if (!this.#isFull() && (!isOld || spare <= 0)) return
       if (!isOld) {
-        this.#lowest = this.#usualOldest = this.#first + 1
-        if (this.#usual < this.#lowest) this.#usual = Number.NaN
+        this.#lowest = this.#oldestSlot = this.#first + 1
+        if (this.#currentSlot < this.#lowest) this.#currentSlot = Number.NaN
       }
       this.#forget(this.#lists.oldest(this.#listOf(this.#first)))
     }
@@ -424,9 +424,9 @@ export class Changes {
 
   #oldestCompared(): number {
     this.#forgetAhead()
-    this.#usualOldest = this.#oldest()
-    this.#forgetOldest(FORGOTTEN_A_MINUTE)
-    return this.#usualOldest
+    this.#oldestSlot = this.#oldest()
+    this.#forgetOldest(FORGOTTEN_PER_COMPARISON)
+    return this.#oldestSlot
   }
 
   /**

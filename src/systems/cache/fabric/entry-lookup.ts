@@ -36,7 +36,7 @@ const ROUND_MS = 1_000
  */
 const DOUBTED_MS = 5_000
 
-interface Question {
+interface PendingRequest {
   readonly peer: CachePeer
   readonly receive: (copy: Copy | undefined) => void
 }
@@ -44,7 +44,7 @@ interface Question {
 export class EntryLookup {
   readonly #deps: EntryLookupDeps
   /** The unanswered requests, by request id. */
-  readonly #waiting = new Map<string, Question>()
+  readonly #waiting = new Map<string, PendingRequest>()
   /** The nodes whose link was lost, with the time of the loss. */
   readonly #lostMs = new Map<string, number>()
 

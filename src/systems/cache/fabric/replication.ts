@@ -104,7 +104,7 @@ export class Replication implements OtherCopies {
   }
   readonly #questions = { asked: 0, found: 0, received: 0 }
   #returns = 0
-  readonly #comparing: AntiEntropy
+  readonly #antiEntropy: AntiEntropy
   readonly #lookup: EntryLookup
   readonly #outbox: Outbox<Outgoing>
 
@@ -121,7 +121,7 @@ export class Replication implements OtherCopies {
       windowMs: HELD_SECONDS * 1000,
       keysMax: OPERATIONS_REMEMBERED_MAX,
     })
-    this.#comparing = new AntiEntropy({
+    this.#antiEntropy = new AntiEntropy({
       ...deps,
       changes: this.#changes,
       applyChange: (change) => this.#applyChange(change),
@@ -162,7 +162,7 @@ export class Replication implements OtherCopies {
       env,
       isBusy: (id) => network.isBusy(id),
       deliver: (target, parcels) => this.#deliver(target, parcels),
-      withoutValue: bare,
+      withoutValue: stripValue,
       leftOut: () => {
         this.#counts.unsent++
       },
@@ -176,14 +176,14 @@ export class Replication implements OtherCopies {
     // The change is rejected if another node changed the entry while this copy was being stored.
     if (!this.#changes.note(change)) return
     if (this.#deps.network.peers().length === 0) return
-    const all = this.#reached(options)
+    const all = this.#peersFor(options)
     const wanted =
       copy.value === undefined || copy.metadata.replication_policy === 'none'
         ? 0
         : options.replication_factor
     const chosen = new Set(selectNodes(all, copy.metadata, this.#deps.coordinates, wanted))
     const full = outgoing(change, copy)
-    const empty = bare(full)
+    const empty = stripValue(full)
     for (const peer of all) this.#outbox.add(peer.nodeId, text, chosen.has(peer) ? full : empty)
   }
 
@@ -207,7 +207,7 @@ export class Replication implements OtherCopies {
     }
     this.#changes.note(change)
     const shared = outgoing(change)
-    for (const peer of this.#reached(options))
+    for (const peer of this.#peersFor(options))
       this.#outbox.add(peer.nodeId, subjectOf(change), shared)
   }
 
@@ -236,7 +236,7 @@ export class Replication implements OtherCopies {
     const latest = this.#changes.latest(text)
     if (latest?.deleted === true || (this.#absent.get(text) ?? 0) > this.#clock.monotonic())
       return undefined
-    const asked = this.#likeliest(key, this.#reached(options))
+    const asked = this.#likeliest(key, this.#peersFor(options))
     const found =
       asked.length === 0 ? undefined : await this.#lookup.find(key, asked, options.timeout_ms)
     if (found !== undefined && this.#outdating(found.copy) === undefined) {
@@ -297,9 +297,9 @@ export class Replication implements OtherCopies {
         return
       }
       case 'cache_digest_request':
-        return this.#comparing.answer(from, payload)
+        return this.#antiEntropy.answer(from, payload)
       case 'cache_digest_response':
-        return this.#comparing.answered(from, payload)
+        return this.#antiEntropy.answered(from, payload)
     }
   }
 
@@ -325,11 +325,11 @@ export class Replication implements OtherCopies {
   start(): void {
     // Record the copies restored from an earlier run of this node.
     for (const copy of this.#deps.copies.all()) this.#changes.note(changeOf(copy))
-    this.#comparing.start()
+    this.#antiEntropy.start()
   }
 
   stop(): void {
-    this.#comparing.stop()
+    this.#antiEntropy.stop()
     this.#lookup.stop()
     this.#outbox.stop()
   }
@@ -346,7 +346,7 @@ export class Replication implements OtherCopies {
       ...others,
       waiting: this.#outbox.waiting,
       changes_known: this.#changes.size,
-      comparisons: { ...this.#comparing.counts },
+      comparisons: { ...this.#antiEntropy.counts },
       questions: { ...this.#questions },
       /** How often this node dropped its old copies after being unreachable for too long. */
       returns: this.#returns,
@@ -374,7 +374,7 @@ export class Replication implements OtherCopies {
         characters < BATCH_CHARACTERS
       )
       const isNull = !takesMany && batch[0]?.copy?.value?.text === 'null'
-      const [operation, ...more] = (isNull ? batch.map(bare) : batch).map((outgoing) =>
+      const [operation, ...more] = (isNull ? batch.map(stripValue) : batch).map((outgoing) =>
         this.#operationOf(outgoing),
       ) as [CacheOperation, ...CacheOperation[]]
       const message = {
@@ -403,7 +403,7 @@ export class Replication implements OtherCopies {
     this.#outbox.add(target, subjectOf(change), outgoing(change, copy))
   }
 
-  #reached(options: CacheOptions): readonly CachePeer[] {
+  #peersFor(options: CacheOptions): readonly CachePeer[] {
     const isAsked = (peer: CachePeer) =>
       options.cache_levels.includes(peer.clusterId === this.#deps.clusterId ? 'L3' : 'L4')
     return this.#deps.network.peers().filter(isAsked)
@@ -472,7 +472,7 @@ export class Replication implements OtherCopies {
     const done = (): void => {
       this.#applied.add(operation.operation_id)
       this.#counts.applied++
-      if (operation.ttl_hops > 0) this.#passOn(from, operation)
+      if (operation.ttl_hops > 0) this.#forward(from, operation)
     }
     switch (operation.operation_type) {
       case 'put':
@@ -522,7 +522,7 @@ export class Replication implements OtherCopies {
    * nodes receive the operation itself, and the nodes of this implementation receive only the
    * change.
    */
-  #passOn(from: string, operation: CacheOperation): void {
+  #forward(from: string, operation: CacheOperation): void {
     const others = this.#deps.network
       .peers()
       .filter(
@@ -593,7 +593,7 @@ export class Replication implements OtherCopies {
    */
   #likeliest(key: CacheKey, among: readonly CachePeer[]): readonly CachePeer[] {
     const writer = this.#changes.latest(keyText(key))?.source_node
-    const sound = among.filter((peer) => !this.#comparing.isDoubtful(peer.nodeId))
+    const sound = among.filter((peer) => !this.#antiEntropy.isDoubtful(peer.nodeId))
     const ranked = selectNodes(sound, NO_METADATA, this.#deps.coordinates, sound.length)
     return [
       ...ranked.filter((peer) => peer.nodeId === writer),
@@ -609,7 +609,7 @@ function outgoing(change: CacheChange, copy?: Copy): Outgoing {
 }
 
 /** Returns the same operation without its value. */
-function bare({ change }: Outgoing): Outgoing {
+function stripValue({ change }: Outgoing): Outgoing {
   return outgoing(change)
 }
 

@@ -40,7 +40,7 @@ const LEASE_END_FUNCTION = 'cache_lease_end'
  */
 const AVOIDED_MS = 5_000
 /** The time allowed for a network round trip. */
-const WAY_MS = 5_000
+const ROUND_TRIP_MS = 5_000
 
 export function createCoordinators(deps: CoordinatorsDeps) {
   const { clusterId, env, fabric, leases, nodeId } = deps
@@ -97,7 +97,7 @@ export function createCoordinators(deps: CoordinatorsDeps) {
       const { missSeconds, staleSeconds, ttlSeconds } = freshness
       const name = [key.namespace, key.identifier, key.version]
       const args = [...name, asker, ttlSeconds, staleSeconds, missSeconds]
-      const text = await call(target, LEASE_FUNCTION, args, ANSWER_MS + WAY_MS, [changedAt])
+      const text = await call(target, LEASE_FUNCTION, args, ANSWER_MS + ROUND_TRIP_MS, [changedAt])
       return text === undefined ? undefined : readAnswer(text, target, clock)
     },
 
@@ -109,7 +109,7 @@ export function createCoordinators(deps: CoordinatorsDeps) {
           target,
           LEASE_END_FUNCTION,
           [key.namespace, key.identifier, key.version, lease, outcomeText(outcome, clock)],
-          WAY_MS,
+          ROUND_TRIP_MS,
         )
     },
   }

@@ -78,7 +78,7 @@ const LOADS_MAX = 100_000
  * How long news of a change on another node may take to arrive. A loaded value is backdated by up
  * to this much, so that such a change wins over a value that was read before it.
  */
-const UNHEARD_SECONDS = 0.25
+const PROPAGATION_SECONDS = 0.25
 /**
  * After this many coordinators have failed to respond, the node loads the value without a lease.
  */
@@ -134,7 +134,7 @@ interface Flight {
   isOutdated: boolean
 }
 
-interface Order {
+interface LoadRequest {
   readonly load: () => unknown
   readonly options: FetchOptions
   readonly freshness: Freshness
@@ -197,7 +197,7 @@ export class Fetching {
     load: () => unknown,
     options: FetchOptions,
   ): Promise<RawJson | undefined> {
-    const order: Order = { load, options, freshness: freshnessOf(options) }
+    const order: LoadRequest = { load, options, freshness: freshnessOf(options) }
     const present = (await this.#deps.levels.read(key, OWN_COPIES))?.copy
     const state = present && stateOf(present, order.freshness, this.#clock)
     if (present !== undefined && state === 'fresh') return loadedValue(present)
@@ -207,7 +207,7 @@ export class Fetching {
       this.#counts.served_old++
       return loadedValue(present)
     }
-    const outcome = await this.#landing(flight, text, options.timeoutMs ?? TIMEOUT_MS)
+    const outcome = await this.#waitForOutcome(flight, text, options.timeoutMs ?? TIMEOUT_MS)
     if ('error' in outcome) throw outcome.error
     return loadedValue(outcome.copy)
   }
@@ -297,7 +297,7 @@ export class Fetching {
    * Returns this node's current load of an entry, or starts a new one.
    * @throws {CacheBusyError} If too many loads are in progress.
    */
-  #flightFor(key: CacheKey, text: string, order: Order): Flight {
+  #flightFor(key: CacheKey, text: string, order: LoadRequest): Flight {
     const nowMs = this.#clock.monotonic()
     const present = this.#flights.get(text)
     if (present !== undefined && nowMs < present.untilMs && !this.#isOutdated(present, text))
@@ -329,7 +329,7 @@ export class Fetching {
   }
 
   /** Gets the value from the key's coordinator, or by loading it on this node. */
-  async #obtain(flight: Flight, text: string, order: Order): Promise<Outcome> {
+  async #obtain(flight: Flight, text: string, order: LoadRequest): Promise<Outcome> {
     const { key } = flight
     const question: LeaseQuestion = {
       key,
@@ -356,7 +356,7 @@ export class Fetching {
     return this.#run(flight, text, order)
   }
 
-  async #run(flight: Flight, text: string, order: Order): Promise<Outcome> {
+  async #run(flight: Flight, text: string, order: LoadRequest): Promise<Outcome> {
     const startedMs = this.#clock.monotonic()
     const before = this.#deps.copies.peek(text)
     const meter = this.#deps.meters?.loads(flight.key)
@@ -397,7 +397,7 @@ export class Fetching {
     text: string,
     value: RawJson,
     costMs: number,
-    order: Order,
+    order: LoadRequest,
   ): Promise<Outcome> {
     const { key } = flight
     const { dependsOn = [], replicas = 2 } = order.options
@@ -428,7 +428,10 @@ export class Fetching {
         value,
         metadata,
         isNone ? OWN_COPIES : { ...ANYWHERE, replication_factor: replicas },
-        timeAfter(this.#clock.wall() - Math.min(costMs / 1000, UNHEARD_SECONDS), flight.changedAt),
+        timeAfter(
+          this.#clock.wall() - Math.min(costMs / 1000, PROPAGATION_SECONDS),
+          flight.changedAt,
+        ),
       )
     } catch (error) {
       this.#oncePerKey.log(text, (more) =>
@@ -444,7 +447,7 @@ export class Fetching {
    * Waits for a load. Rejects with `CacheTimeoutError` when the caller's timeout elapses, whether
    * or not the load continues.
    */
-  #landing({ outcome }: Flight, text: string, timeoutMs: number): Promise<Outcome> {
+  #waitForOutcome({ outcome }: Flight, text: string, timeoutMs: number): Promise<Outcome> {
     return new Promise((resolve, reject) => {
       const expire = (): void => {
         this.#counts.timed_out++

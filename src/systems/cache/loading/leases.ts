@@ -46,7 +46,7 @@ export const LEASE_MS = 60_000
  * for ever.
  */
 export const ANSWER_MS = 15_000
-const LOOK_MS = 1_000
+const TIMEOUT_CHECK_MS = 1_000
 /** Beyond this number of leases, requesters load without one. */
 const LEASES_MAX = 100_000
 
@@ -104,12 +104,12 @@ export class Leases {
       signal?.addEventListener('abort', () => lease.waiting.delete(waiter), { once: true })
       if (known !== undefined) {
         const isOutdated = lease.holder !== undefined && question.changedAt > lease.changedAt
-        if (isOutdated) void this.#passOn(text, lease)
+        if (isOutdated) void this.#handOver(text, lease)
         return
       }
       this.#leases.set(text, lease)
-      this.#cancel ??= this.#deps.env.timers.every(LOOK_MS, () => this.#look())
-      void this.#passOn(text, lease)
+      this.#cancel ??= this.#deps.env.timers.every(TIMEOUT_CHECK_MS, () => this.#checkTimeouts())
+      void this.#handOver(text, lease)
     })
   }
 
@@ -129,7 +129,7 @@ export class Leases {
    */
   lost(nodeId: string): void {
     for (const [text, lease] of this.#leases)
-      if (lease.holder === nodeId) void this.#passOn(text, lease)
+      if (lease.holder === nodeId) void this.#handOver(text, lease)
   }
 
   close(): void {
@@ -144,7 +144,7 @@ export class Leases {
     return this.#leases.size
   }
 
-  #look(): void {
+  #checkTimeouts(): void {
     const nowMs = this.#clock.monotonic()
     for (const [text, lease] of this.#leases) {
       for (const waiter of lease.waiting) {
@@ -153,14 +153,14 @@ export class Leases {
         waiter.answer({ again: true })
       }
       if (lease.holder !== undefined && (nowMs >= lease.untilMs || this.#deps.isGone(lease.holder)))
-        void this.#passOn(text, lease)
+        void this.#handOver(text, lease)
     }
     if (this.#leases.size > 0) return
     this.#cancel?.()
     this.#cancel = undefined
   }
 
-  async #passOn(text: string, lease: Lease): Promise<void> {
+  async #handOver(text: string, lease: Lease): Promise<void> {
     lease.holder = undefined
     const [first] = lease.waiting
     const copy = first && (await this.#deps.find(first.question).catch(() => undefined))

@@ -50,7 +50,7 @@ function exchanged(of: Source): [string, number][] | undefined {
 }
 
 /** Returns the non-zero counts of reads and changes, under the labels given in `names`. */
-function happened(
+function labelledCounts(
   of: Source,
   names: Readonly<Partial<Record<keyof LevelCounts, string>>>,
 ): [string, number][] | undefined {
@@ -70,7 +70,7 @@ export const cacheMetrics: readonly MetricSection<Source>[] = [
         'cache_reads',
         'Reads, by where the value was: in memory (l1) or storage (l2) of this node, at another node (l3) or cluster (l4), or nowhere (miss).',
         (of) =>
-          happened(of, {
+          labelledCounts(of, {
             l1_hits: 'l1',
             l2_hits: 'l2',
             l3_hits: 'l3',
@@ -82,7 +82,7 @@ export const cacheMetrics: readonly MetricSection<Source>[] = [
         'operation',
         'cache_changes',
         'Entries written and deleted, and patterns invalidated.',
-        (of) => happened(of, { puts: 'put', deletes: 'delete', invalidations: 'invalidate' }),
+        (of) => labelledCounts(of, { puts: 'put', deletes: 'delete', invalidations: 'invalidate' }),
       ),
       gauge(
         'cache_hit_ratio',

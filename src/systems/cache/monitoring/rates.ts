@@ -7,7 +7,7 @@ import { createCountRates } from '../../../telemetry/index.ts'
 import type { CacheNumbers } from './columns.ts'
 import type { CacheSnapshot } from './metrics.ts'
 
-const LOOK_MS = 5_000
+const SAMPLE_INTERVAL_MS = 5_000
 
 export function watchNumbers(
   { clock, timers }: Pick<Env, 'clock' | 'timers'>,
@@ -34,7 +34,7 @@ export function watchNumbers(
   return {
     start() {
       look()
-      cancel = timers.every(LOOK_MS, look)
+      cancel = timers.every(SAMPLE_INTERVAL_MS, look)
     },
     stop: () => cancel(),
     read(): CacheNumbers {

@@ -21,20 +21,20 @@ export interface CacheWatchDeps {
   readonly copies: Pick<Copies, 'peek' | 'statistics'>
 }
 
-const LOOK_MS = 10_000
+const SAMPLE_INTERVAL_MS = 10_000
 /**
- * The number of samples in the last five minutes (`RECENT_LOOKS`), and in that period plus the half
- * hour before it (`LOOKS_KEPT`).
+ * The number of samples in the last five minutes (`RECENT_SAMPLES`), and in that period plus the
+ * half hour before it (`SAMPLES_KEPT`).
  */
-const RECENT_LOOKS = 30
-const LOOKS_KEPT = 210
+const RECENT_SAMPLES = 30
+const SAMPLES_KEPT = 210
 /** The number of sampled reads that are kept to find the most frequently read keys. */
 const READS_KEPT = 512
 const HOT_READS_MIN = 200
 const VERSIONS_MAX = 20
 const KEY_CHARACTERS_MAX = 500
 
-interface Look {
+interface CounterSample {
   readonly hits: number
   readonly misses: number
   readonly evicted: number
@@ -48,7 +48,7 @@ export class RecentReads {
   /** A ring buffer of the keys of the latest sampled reads. The oldest is at `#next`. */
   readonly #reads: string[] = []
   #next = 0
-  readonly #looks: Look[] = []
+  readonly #samples: CounterSample[] = []
   #cancel: Cancel = () => {}
 
   constructor(deps: CacheWatchDeps) {
@@ -83,8 +83,8 @@ export class RecentReads {
    * there were no reads.
    */
   hitRatio(): number | undefined {
-    const now = this.#look()
-    const { hits, misses } = this.#looks.at(-RECENT_LOOKS) ?? this.#looks[0] ?? now
+    const now = this.#readCounters()
+    const { hits, misses } = this.#samples.at(-RECENT_SAMPLES) ?? this.#samples[0] ?? now
     const reads = now.hits - hits + now.misses - misses
     return reads === 0 ? undefined : (now.hits - hits) / reads
   }
@@ -97,9 +97,9 @@ export class RecentReads {
   }
 
   facts(): CacheFacts {
-    const now = this.#look()
-    const recent = this.#looks.at(-RECENT_LOOKS) ?? this.#looks[0] ?? now
-    const before = this.#looks[0] ?? now
+    const now = this.#readCounters()
+    const recent = this.#samples.at(-RECENT_SAMPLES) ?? this.#samples[0] ?? now
+    const before = this.#samples[0] ?? now
     const most = this.#frequencies()
     const [first] = most
     return {
@@ -121,15 +121,15 @@ export class RecentReads {
   }
 
   start(): void {
-    this.#note()
-    this.#cancel = this.#deps.env.timers.every(LOOK_MS, () => this.#note())
+    this.#recordSample()
+    this.#cancel = this.#deps.env.timers.every(SAMPLE_INTERVAL_MS, () => this.#recordSample())
   }
 
   stop(): void {
     this.#cancel()
   }
 
-  #look(): Look {
+  #readCounters(): CounterSample {
     const { l1_hits, l2_hits, l3_hits, l4_hits, misses } = this.#deps.counts()
     const { evictions, evictedUnread } = this.#deps.copies.statistics()
     return {
@@ -140,9 +140,9 @@ export class RecentReads {
     }
   }
 
-  #note(): void {
-    this.#looks.push(this.#look())
-    if (this.#looks.length > LOOKS_KEPT) this.#looks.shift()
+  #recordSample(): void {
+    this.#samples.push(this.#readCounters())
+    if (this.#samples.length > SAMPLES_KEPT) this.#samples.shift()
     if (!this.#log.debugOn) return
     const { bytes, entries, evictions } = this.#deps.copies.statistics()
     this.#log.debug(`entries=${entries} bytes=${bytes} evicted=${evictions}`)

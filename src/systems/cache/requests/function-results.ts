@@ -68,7 +68,7 @@ export function withKeptResults(
         version: `v${versionText}`,
         tags: tagsOf(...given) as readonly string[],
       }
-      const result = cache.fetchText(entry, () => invoke(args, lasting(call)), {
+      const result = cache.fetchText(entry, () => invoke(args, detachedCall(call)), {
         ...times,
         timeoutMs: call.remainingMs(),
       })
@@ -86,7 +86,7 @@ function presence(arg: unknown): readonly unknown[] {
  * Returns the call that the cached function receives. It is not aborted when the first caller
  * cancels, because other callers may be waiting for the result.
  */
-function lasting(call: Call): Call {
+function detachedCall(call: Call): Call {
   const { caller, command, deadlineMs, fun, requestId, version } = call
   return {
     caller,

@@ -89,7 +89,7 @@ export class CacheRequests {
 
   /** Executes a request. It never rejects; any error is reported in the response. */
   async answer(request: CacheRequest): Promise<CacheResponse> {
-    const run = this.#elsewhere(request)
+    const run = this.#routeFor(request)
     if (run === undefined) return this.#perform(request)
     try {
       return await run(request)
@@ -169,16 +169,16 @@ export class CacheRequests {
     const { atomic_operation: wanted, key, metadata, options } = request
     if (wanted === undefined) return refused('ATOMIC operation requires atomic_operation')
     const change = atomicChange(wanted, metadata && this.#metadataOf(metadata))
-    return this.#identified(key, await this.#change(key, options, change))
+    return this.#resultWithId(key, await this.#change(key, options, change))
   }
 
   async #structure({ key, options, structure_operation: wanted }: CacheRequest): Promise<Outcome> {
     if (wanted === undefined) return refused('STRUCTURE operation requires structure_operation')
     const problem = structureProblem(wanted)
     if (problem === undefined)
-      return this.#identified(key, await this.#change(key, options, structureChange(wanted)))
+      return this.#resultWithId(key, await this.#change(key, options, structureChange(wanted)))
     return {
-      ...this.#identified(key, { success: false, value: problem, error_message: problem }),
+      ...this.#resultWithId(key, { success: false, value: problem, error_message: problem }),
       ...refused(problem),
     }
   }
@@ -186,7 +186,7 @@ export class CacheRequests {
   async #namespace({ namespace_operation: wanted, options }: CacheRequest): Promise<Outcome> {
     if (wanted === undefined) return refused('NAMESPACE operation requires namespace_operation')
     const result = await runOnNamespace(this.#deps, wanted, options)
-    return this.#identified({ ...NO_KEY, namespace: wanted.namespace }, result)
+    return this.#resultWithId({ ...NO_KEY, namespace: wanted.namespace }, result)
   }
 
   #entryOf(
@@ -235,7 +235,7 @@ export class CacheRequests {
     )
   }
 
-  #identified(key: CacheKey | undefined, answer: object): Outcome {
+  #resultWithId(key: CacheKey | undefined, answer: object): Outcome {
     const operation_id = this.#newId()
     return { ...this.#result(key, { ...answer, operation_id }), operation_id }
   }
@@ -283,7 +283,7 @@ export class CacheRequests {
    * Returns the function that routes a request to the node responsible for it, or undefined if it
    * simply runs on this node.
    */
-  #elsewhere({ operation, options }: CacheRequest): CacheRequests['answer'] | undefined {
+  #routeFor({ operation, options }: CacheRequest): CacheRequests['answer'] | undefined {
     switch (options.consistency_level) {
       case 'strong':
         return STRONG.has(operation) ? this.#deps.atHome : undefined

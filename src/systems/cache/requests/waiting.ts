@@ -23,7 +23,7 @@ export interface CacheWaitingDeps {
 
 /** The longest wait, because a request between nodes must not stay open for ever. */
 const WAIT_SECONDS_MAX = 20
-const LOOK_MS = 50
+const POLL_MS = 50
 
 export function waitingFunction({
   copies,
@@ -59,7 +59,7 @@ export function waitingFunction({
         if (isOver) resolve()
         return isOver
       })
-      cancel ??= timers.every(LOOK_MS, lookAgain)
+      cancel ??= timers.every(POLL_MS, lookAgain)
     })
   }
 

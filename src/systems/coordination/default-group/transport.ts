@@ -43,7 +43,7 @@ export interface ReceivedMessage {
 }
 
 /** A received request that this member has not answered yet. */
-interface Asked {
+interface PendingRequest {
   readonly id: string
   readonly sender: string
   readonly cluster: string | null
@@ -56,26 +56,26 @@ const TOPIC = `${RAFT_TOPICS}rpc`
 /**
  * The maximum number of unanswered requests that are remembered. A leader sends only one at a time.
  */
-const ASKED_MAX = 1_000
+const PENDING_MAX = 1_000
 
 /** Members are identified by their normalized URLs. */
 export class PythonTransport {
   readonly #deps: PythonTransportDeps
   readonly #log: LogScope
-  readonly #asked = new Map<number, Asked>()
-  #lastAsked = 0
+  readonly #pending = new Map<number, PendingRequest>()
+  #lastPendingTicket = 0
   /**
    * The latest ticket sent. A request id contains only a ticket's low digits, so this is needed to
    * reconstruct the full ticket.
    */
   #lastTicket = 0
   /** A random id for this run of the node, so that responses to an earlier run are ignored. */
-  readonly #run: string
+  readonly #runId: string
 
   constructor(deps: PythonTransportDeps) {
     this.#deps = deps
     this.#log = deps.env.log.scope('raft.rpc')
-    this.#run = hex(deps.env.random.int(2 ** 32))
+    this.#runId = hex(deps.env.random.int(2 ** 32))
   }
 
   send({ answer, request, ticket, to }: Outgoing): void {
@@ -84,12 +84,12 @@ export class PythonTransport {
       const payload = requestText(nodeId, request)
       if (payload === undefined) return
       this.#lastTicket = ticket
-      const id = `raft_${this.#run}${hex(ticket)}`
+      const id = `raft_${this.#runId}${hex(ticket)}`
       this.#transmit('request', id, request.kind as RpcKind, idOf(to), payload)
     } else if (answer !== undefined) {
-      const asked = this.#asked.get(ticket)
+      const asked = this.#pending.get(ticket)
       if (asked === undefined) return
-      this.#asked.delete(ticket)
+      this.#pending.delete(ticket)
       const payload = answerText(nodeId, answer)
       this.#transmit('response', asked.id, answer.kind as RpcKind, asked.sender, payload, asked)
     }
@@ -115,7 +115,7 @@ export class PythonTransport {
     rpc: RpcKind,
     target: string,
     payload: string,
-    to?: Asked,
+    to?: PendingRequest,
   ): void {
     const { clusterOf, nodeId, router } = this.#deps
     if (this.#log.debugOn) this.#log.debug(`${rpc} ${kind} target=${target}`)
@@ -133,7 +133,7 @@ export class PythonTransport {
     const kind = scannedText(payload, 'kind')
     const text = scannedMember(payload, 'payload') ?? '{}'
     if (kind === 'raft-rpc-response') {
-      const isOfThisRun = id.startsWith(`raft_${this.#run}`)
+      const isOfThisRun = id.startsWith(`raft_${this.#runId}`)
       const answer = isOfThisRun ? readAnswer(rpc as RpcKind, text, sender) : undefined
       const last = this.#lastTicket
       const ticket = last - ((last - Number.parseInt(id.slice(-8), 16)) >>> 0)
@@ -143,9 +143,10 @@ export class PythonTransport {
     const request = readRequest(rpc as RpcKind, text, sender)
     if (request === undefined) return undefined
     const { routing_path: path, source_cluster: cluster } = message.headers
-    const ticket = ++this.#lastAsked
-    this.#asked.set(ticket, { id, sender, cluster, via: path.at(-1) })
-    if (this.#asked.size > ASKED_MAX) this.#asked.delete(this.#asked.keys().next().value as number)
+    const ticket = ++this.#lastPendingTicket
+    this.#pending.set(ticket, { id, sender, cluster, via: path.at(-1) })
+    if (this.#pending.size > PENDING_MAX)
+      this.#pending.delete(this.#pending.keys().next().value as number)
     return { from, body: { ticket, request } }
   }
 }

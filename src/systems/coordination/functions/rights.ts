@@ -35,12 +35,12 @@ export class Rights {
   }
 
   mayRead(asker: Asker, name: string): boolean {
-    return this.#refusing(asker, 'read', name) === undefined
+    return this.#denyingRule(asker, 'read', name) === undefined
   }
 
   /** @throws {CoordinationDeniedError} If the caller may not access `name` in the requested way. */
   demand(asker: Asker, what: 'read' | 'write', name: string): void {
-    const rule = this.#refusing(asker, what, name)
+    const rule = this.#denyingRule(asker, what, name)
     if (rule === undefined) return
     const who = knownIdentity(asker) ?? asker.viewerTenant ?? 'a caller whose token no node names'
     throw new CoordinationDeniedError(
@@ -49,7 +49,7 @@ export class Rights {
   }
 
   /** Returns the rule that denies the access, or undefined if the access is allowed. */
-  #refusing(asker: Asker, what: 'read' | 'write', name: string): Rule | undefined {
+  #denyingRule(asker: Asker, what: 'read' | 'write', name: string): Rule | undefined {
     if (asker.isAdmin) return undefined
     const rule = this.#rules.find(({ prefix }) => name.startsWith(prefix))
     if (rule === undefined || isOneOf(rule.writers, asker)) return undefined

@@ -142,7 +142,7 @@ export class FollowerProgress {
       while (this.#inflight.length < window && this.#nextIndex <= leader.log.lastIndex)
         this.#sendEntries(nowMs, leader, out)
     }
-    if (this.#mustAnswer(leader)) return
+    if (this.#isPaused(leader)) return
     if (this.#lastRequestId < neededRequestId || nowMs >= this.#heartbeatDueMs(leader))
       this.#send(nowMs, leader, 0, out)
   }
@@ -150,7 +150,7 @@ export class FollowerProgress {
   /** Returns when `replicate` must run next if nothing else happens. */
   wakeMs(leader: SendingLeader): number {
     const givenUpMs = this.#inflight[0]?.dueMs ?? Number.POSITIVE_INFINITY
-    return this.#mustAnswer(leader) ? givenUpMs : Math.min(this.#heartbeatDueMs(leader), givenUpMs)
+    return this.#isPaused(leader) ? givenUpMs : Math.min(this.#heartbeatDueMs(leader), givenUpMs)
   }
 
   /**
@@ -215,7 +215,7 @@ export class FollowerProgress {
   }
 
   /** Returns whether sending must pause until an answer arrives or the open request times out. */
-  #mustAnswer(leader: SendingLeader): boolean {
+  #isPaused(leader: SendingLeader): boolean {
     if (this.#inflight.length === 0) return false
     return (
       this.#snapshot !== undefined ||

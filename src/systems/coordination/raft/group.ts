@@ -257,7 +257,7 @@ export class Group<Result> {
       if (read !== undefined) this.#confirmed.push({ ...read, index })
     }
     const isChanged = this.#apply()
-    if (member.needsSnapshot && this.#now >= this.#nextOfferMs) this.#offer()
+    if (member.needsSnapshot && this.#now >= this.#nextOfferMs) this.#offerSnapshot()
     this.#write()
     if (member.role !== 'leader' && this.#reads.size > 0) this.#refuseReads()
     if (isChanged || this.#leader !== member.leader) {
@@ -315,20 +315,20 @@ export class Group<Result> {
   #compact(): void {
     this.#appliedSize = 0
     this.#savedIndex = this.appliedIndex
-    const snapshot = this.#saved()
+    const snapshot = this.#takeSnapshot()
     if (snapshot !== undefined) this.member.compact(snapshot)
   }
 
-  #offer(): void {
+  #offerSnapshot(): void {
     this.#nextOfferMs = this.#now + OFFERS_APART_MS
-    const snapshot = this.#saved()
+    const snapshot = this.#takeSnapshot()
     if (snapshot === undefined) return
     this.member.offerSnapshot(snapshot)
     this.#pumpSoon()
   }
 
   /** Takes a snapshot of everything applied so far. Returns undefined if that is not possible. */
-  #saved(): Snapshot | undefined {
+  #takeSnapshot(): Snapshot | undefined {
     const { appliedIndex: index, member } = this
     const term = member.log.termAt(index)
     const state = term === undefined ? undefined : this.#deps.machine.save()

@@ -71,7 +71,7 @@ export async function openLogLocation(
       // Change the format first, so that an earlier release cannot use the log during the
       // migration.
       await before.logs.write(log, { entries: [], state: JSON.stringify({ ...left, format: 2 }) })
-      await move(before, location, log, left)
+      await migrateLog(before, location, log, left)
       report.info(`log moved path=${path}`)
     } else {
       if (old.state === MOVED) {
@@ -100,7 +100,7 @@ export async function openLogLocation(
  * Copies a log to its new location. The state is written last, so an interrupted migration is
  * simply repeated.
  */
-async function move(
+async function migrateLog(
   from: LogLocation,
   to: LogLocation,
   log: string,

@@ -6,7 +6,7 @@ import type { Clock } from '../../../base/index.ts'
 import type { MemberStore } from './member-store.ts'
 
 /** The weight of the latest write in the moving average. */
-const SHARE = 0.1
+const LATEST_WEIGHT = 0.1
 
 export class TimedStore {
   /**
@@ -26,6 +26,6 @@ export class TimedStore {
     await this.#store.write(change)
     const tookMs = this.#clock.monotonic() - beganMs
     const beforeMs = this.averageMs ?? tookMs
-    this.averageMs = beforeMs + SHARE * (tookMs - beforeMs)
+    this.averageMs = beforeMs + LATEST_WEIGHT * (tookMs - beforeMs)
   }
 }

@@ -148,13 +148,13 @@ async function askNodes(
 }
 
 /** A non-empty list of functions that are on the same node. */
-type OfNode = readonly [ListedFunction, ...ListedFunction[]]
+type NodeFunctions = readonly [ListedFunction, ...ListedFunction[]]
 
 /** Groups functions by node, sorted by cluster and node id. */
-function nodesOf(functions: readonly ListedFunction[]): OfNode[] {
+function nodesOf(functions: readonly ListedFunction[]): NodeFunctions[] {
   const nodes = [
     ...Map.groupBy(functions, ({ node_id }) => node_id).values(),
-  ] as unknown as OfNode[]
+  ] as unknown as NodeFunctions[]
   return nodes.sort(([a], [b]) => byClusterAndNode(a, b))
 }
 
@@ -177,7 +177,7 @@ function numberAsked(
  * Builds the request for one node. It selects functions by digest if they all have one, and
  * otherwise by name and id.
  */
-function questionFor(node: OfNode, request: QueryFields, { tenantId }: Viewer): object {
+function questionFor(node: NodeFunctions, request: QueryFields, { tenantId }: Viewer): object {
   const digests = node.map(({ specDigest }) => specDigest)
   return {
     mode: 'local',
@@ -219,7 +219,7 @@ function endpoint({ cluster_id, node_id }: ListedFunction): FunctionEntry {
  * Extracts the requested specifications from a node's response, and ignores any others.
  * @throws {RpcError} If the node reported an error.
  */
-function specsIn(answered: unknown, node: OfNode): (readonly [string, unknown])[] {
+function specsIn(answered: unknown, node: NodeFunctions): (readonly [string, unknown])[] {
   const [{ cluster_id, node_id }] = node
   const asked = new Set(node.map(keyOf))
   return itemsIn(answered).flatMap(({ identity, spec }) => {

@@ -33,7 +33,7 @@ import {
 import type { CatalogSource } from '../catalog-source.ts'
 
 /** When an operation last ran, in Unix seconds, and the counts that it produced. */
-interface Happened<C> {
+interface LastRun<C> {
   readonly at: number | null
   readonly counts?: C
 }
@@ -54,10 +54,10 @@ export class CatalogCopy implements CatalogSource {
   #generation = 0
   #applied = 0
   #skipped = 0
-  #lastDelta: Happened<CatalogCounts> & Partial<Pick<CatalogDelta, 'update_id' | 'cluster_id'>> =
+  #lastDelta: LastRun<CatalogCounts> & Partial<Pick<CatalogDelta, 'update_id' | 'cluster_id'>> =
     NEVER
-  #lastSeed: Happened<EntryCounts> = NEVER
-  #lastPrune: Happened<EntryCounts> = NEVER
+  #lastSeed: LastRun<EntryCounts> = NEVER
+  #lastPrune: LastRun<EntryCounts> = NEVER
 
   /**
    * @param namespaces The namespaces to follow, including their descendants. An empty list follows
@@ -86,7 +86,7 @@ export class CatalogCopy implements CatalogSource {
     for (const kind of CATALOG_KINDS) {
       const table = this.#tables[kind]
       for (const key of delta[REMOVALS_OF[kind]]) {
-        const at = placeOf(kind, key)
+        const at = tableKeyOf(kind, key)
         const known = table.get(at)
         // A node's table key does not include its cluster, so the cluster is compared separately.
         if (known === undefined || (typeof key !== 'string' && known.cluster_id !== key.cluster_id))
@@ -95,7 +95,7 @@ export class CatalogCopy implements CatalogSource {
         touched++
       }
       for (const entry of delta[kind]) {
-        const at = placeOf(kind, entry)
+        const at = tableKeyOf(kind, entry)
         if (this.#isFollowed({ kind, entry } as AnyEntry)) table.set(at, entry)
         // The entry may have been followed before it moved to other namespaces, so remove any old
         // copy.
@@ -123,7 +123,7 @@ export class CatalogCopy implements CatalogSource {
     for (const table of Object.values(this.#tables)) table.clear()
     this.#fabric.each((listed) => {
       if (this.#isFollowed(listed))
-        this.#tables[listed.kind].set(placeOf(listed.kind, listed.entry), listed.entry)
+        this.#tables[listed.kind].set(tableKeyOf(listed.kind, listed.entry), listed.entry)
     })
     this.#generation++
     this.#lastSeed = {
@@ -244,7 +244,7 @@ function namespacesOf({ entry, kind }: AnyEntry): readonly string[] | undefined 
  * Returns an entry's key in its table. Nodes are keyed by node id alone, and subscriptions by their
  * own id.
  */
-function placeOf(kind: CatalogKind, key: CatalogKey | CatalogEntry): string {
+function tableKeyOf(kind: CatalogKind, key: CatalogKey | CatalogEntry): string {
   if (typeof key === 'string') return key
   if (kind === 'topics') return (key as { readonly subscription_id: string }).subscription_id
   return kind === 'nodes' ? key.node_id : `${key.node_id} ${keyText(kind, key)}`

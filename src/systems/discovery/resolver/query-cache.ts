@@ -63,7 +63,7 @@ export class QueryCache {
   /** The cached results, in the order in which they were computed. */
   readonly #entries = new Map<string, Entry>()
   /** The total number of items in all cached results. */
-  #kept = 0
+  #itemCount = 0
   #generation = 0
   readonly #counters = {
     catalog: { hits: 0, misses: 0, stale_serves: 0, negative_hits: 0, refreshes: 0 },
@@ -108,7 +108,7 @@ export class QueryCache {
   /** Removes all results, so that they are not even served as stale during a refresh. */
   clear(): void {
     this.#entries.clear()
-    this.#kept = 0
+    this.#itemCount = 0
   }
 
   /** Removes results that are too old to be served. */
@@ -135,7 +135,7 @@ export class QueryCache {
     const generatedAt = clock.wall()
     this.#drop(key)
     if (entriesMax <= 0 || items.length > itemsMax) return { items, generatedAt }
-    while (this.#entries.size >= entriesMax || this.#kept + items.length > itemsMax)
+    while (this.#entries.size >= entriesMax || this.#itemCount + items.length > itemsMax)
       this.#drop(this.#entries.keys().next().value as string)
     const lifeSeconds = items.length === 0 ? negativeTtlSeconds : ttlSeconds
     const expiresAtMs = clock.monotonic() + lifeSeconds * 1000
@@ -148,12 +148,12 @@ export class QueryCache {
       generation: this.#generation,
       isRefreshing: false,
     })
-    this.#kept += items.length
+    this.#itemCount += items.length
     return { items, generatedAt }
   }
 
   #drop(key: string): void {
-    this.#kept -= this.#entries.get(key)?.items.length ?? 0
+    this.#itemCount -= this.#entries.get(key)?.items.length ?? 0
     this.#entries.delete(key)
   }
 

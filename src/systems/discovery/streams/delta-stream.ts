@@ -118,7 +118,7 @@ function idOf({ subscription_id }: TopicEntry): string {
 /** Returns the sorted namespaces that a delta affects, or its cluster id if it affects none. */
 function namespacesIn(delta: CatalogDelta): readonly string[] {
   const found = new Set<string>()
-  share(delta, (namespace) => {
+  splitByNamespace(delta, (namespace) => {
     found.add(namespace)
     return undefined
   })
@@ -130,7 +130,7 @@ function partsOf(
   namespaces: readonly string[],
 ): ReadonlyMap<string, DeltaDraft> {
   const parts = new Map(namespaces.map((namespace) => [namespace, draftDelta()]))
-  share(delta, (namespace) => parts.get(namespace))
+  splitByNamespace(delta, (namespace) => parts.get(namespace))
   return parts
 }
 
@@ -139,7 +139,10 @@ function partsOf(
  * namespace.
  * @param partOf Returns the part for a namespace, or undefined if that namespace is not needed.
  */
-function share(delta: CatalogDelta, partOf: (namespace: string) => DeltaDraft | undefined): void {
+function splitByNamespace(
+  delta: CatalogDelta,
+  partOf: (namespace: string) => DeltaDraft | undefined,
+): void {
   const of = (namespace: string) => (namespace === '' ? undefined : partOf(namespace))
   const named = (name: string) => of(namespaceOf(name) || name)
   for (const entry of delta.functions) named(entry.identity.name)?.add('functions', entry)

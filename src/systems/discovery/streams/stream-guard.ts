@@ -26,7 +26,7 @@ import {
 type Sees = (namespace: string) => boolean
 
 /** The filtering state for one message, shared by all its subscribers. */
-interface Judged {
+interface FilterState {
   readonly message: Message
   readonly rules: NamespacePolicy['rules']
   readonly defaultAllow: boolean
@@ -47,7 +47,7 @@ export class StreamGuard {
    * The most recent message. A message goes to many subscribers, most of whom see the same parts of
    * it, so it is cached and parsed only once.
    */
-  #last: Judged | undefined
+  #last: FilterState | undefined
 
   constructor(clock: Pick<Clock, 'wall'>, policy: NamespacePolicy) {
     this.#clock = clock
@@ -60,7 +60,7 @@ export class StreamGuard {
    */
   shownTo(message: Message, viewer: Viewer): Message | undefined {
     if (!this.#policy.enabled) return message
-    const known = this.#judged(message)
+    const known = this.#filterStateOf(message)
     const who = JSON.stringify([viewer.clusterId, viewer.tenantId])
     if (known.shown.has(who)) return known.shown.get(who)
     const sees = (namespace: string): boolean =>
@@ -70,7 +70,7 @@ export class StreamGuard {
     return seen
   }
 
-  #judged(message: Message): Judged {
+  #filterStateOf(message: Message): FilterState {
     const { defaultAllow, rules } = this.#policy
     const last = this.#last
     if (last?.message === message && last.rules === rules && last.defaultAllow === defaultAllow)
@@ -88,7 +88,7 @@ export class StreamGuard {
   }
 }
 
-function shown({ delta, message, summaries }: Judged, sees: Sees): Message | undefined {
+function shown({ delta, message, summaries }: FilterState, sees: Sees): Message | undefined {
   const { topic } = message
   try {
     if (isUnder(SUMMARY_TOPIC, topic)) return summariesShown(message, summaries(), sees)

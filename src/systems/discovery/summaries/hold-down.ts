@@ -45,7 +45,7 @@ export class HoldDown {
    * @param now The current time, in Unix seconds.
    */
   decide(namespace: string, current: readonly ServiceSummary[], now: number): HoldDownDecision {
-    const said = whatIsSaid(current)
+    const said = comparisonKeyOf(current)
     const last = this.#accepted.get(namespace)
     if (last?.said === said)
       return { verdict: 'unchanged', summaries: refreshed(last.summaries, now), gone: [] }
@@ -81,7 +81,7 @@ function serviceOf({ service_id, source_cluster }: ServiceSummary): string {
  * Serializes summaries for comparison, with one line per service. It includes every field that
  * matters to readers, but not timestamps or TTLs.
  */
-function whatIsSaid(summaries: readonly ServiceSummary[]): string {
+function comparisonKeyOf(summaries: readonly ServiceSummary[]): string {
   const lines = summaries.map((summary) =>
     [
       summary.service_id,

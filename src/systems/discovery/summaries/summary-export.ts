@@ -70,7 +70,7 @@ export class SummaryExport {
   /** When each namespace last had its own message, in Unix seconds. */
   readonly #announcedAt = new Map<string, number>()
   /** Statistics per namespace, with the least recently exported first. */
-  readonly #figures = new Map<string, NamespaceExport>()
+  readonly #namespaceStats = new Map<string, NamespaceExport>()
   #totals = {
     /** The number of export rounds. */
     exports_total: 0,
@@ -172,7 +172,7 @@ export class SummaryExport {
   exportedOf(
     namespace: string,
   ): Pick<NamespaceExport, 'last_export_at' | 'summaries_exported'> | undefined {
-    const exported = [...this.#figures.values()].filter((each) =>
+    const exported = [...this.#namespaceStats.values()].filter((each) =>
       namespaceMatches(namespace, each.namespace),
     )
     if (exported.length === 0) return undefined
@@ -187,7 +187,7 @@ export class SummaryExport {
       ...this.#totals,
       last_export_namespaces: this.#lastNamespaces,
       store_forward_queued: this.#deps.storeForward.size,
-      per_namespace: [...this.#figures.values()].sort((a, b) =>
+      per_namespace: [...this.#namespaceStats.values()].sort((a, b) =>
         compareCodePoints(a.namespace, b.namespace),
       ),
       ...(this.#lastExportAt !== undefined && { last_export_at: this.#lastExportAt }),
@@ -230,17 +230,17 @@ export class SummaryExport {
     now: number,
     isExported: (namespace: string) => boolean,
   ): void {
-    const before = this.#figures.get(namespace)
-    if (before === undefined && this.#figures.size >= EXPORTED_NAMESPACES_MAX) {
-      const [oldest = ''] = this.#figures.keys()
+    const before = this.#namespaceStats.get(namespace)
+    if (before === undefined && this.#namespaceStats.size >= EXPORTED_NAMESPACES_MAX) {
+      const [oldest = ''] = this.#namespaceStats.keys()
       if (isExported(oldest)) {
         this.#uncounted++
         return
       }
-      this.#figures.delete(oldest)
+      this.#namespaceStats.delete(oldest)
     }
-    this.#figures.delete(namespace)
-    this.#figures.set(namespace, {
+    this.#namespaceStats.delete(namespace)
+    this.#namespaceStats.set(namespace, {
       namespace,
       exports_total: (before?.exports_total ?? 0) + 1,
       summaries_exported: (before?.summaries_exported ?? 0) + summaries,

@@ -156,10 +156,10 @@ class HubBridge implements QueueBridge {
     }
     try {
       await this.#route(sender, message, destinationHub)
-      note(sender, true)
+      recordDelivery(sender, true)
       return true
     } catch (error) {
-      note(sender, false)
+      recordDelivery(sender, false)
       this.#log.warn(
         `message for ${destinationHub} not sent by ${senderHub}: ${describeThrown(error).message}`,
       )
@@ -296,7 +296,7 @@ function chainOf(env: Env, { hub_id: id }: QueueHub): Ledger {
   return createLedger({ env }, createChain(env, { id: `hub_${id}`, genesis }))
 }
 
-function note(sender: Joined, hasArrived: boolean): void {
+function recordDelivery(sender: Joined, hasArrived: boolean): void {
   sender[hasArrived ? 'routed' : 'failed']++
   sender.latest.push(hasArrived)
   if (sender.latest.length > LATEST_KEPT) sender.latest.shift()

@@ -70,14 +70,14 @@ export async function loadChain(
     else
       chain = chain.restoreDecoded(
         block,
-        isOwn && block.header_hash !== undefined ? isSealedBefore : checkSignature,
+        isOwn && block.header_hash !== undefined ? skipSignatureCheck : checkSignature,
       )
   })
   if (chain === undefined) throw new ChainError(`Chain ${id} has no blocks`)
   return chain
 }
 
-const isSealedBefore: CheckSignature = () => undefined
+const skipSignatureCheck: CheckSignature = () => undefined
 
 /**
  * Parses a stored chain's configuration.

@@ -219,7 +219,8 @@ export class Chain {
     let height = Math.min(this.height, other.height)
     while (!isSame(this.at(height), other.at(height))) height--
     let chain: Chain = height === this.height ? this : this.#upTo(height)
-    for (const block of other.blocks(height + 1)) chain = chain.restoreDecoded(block, signedAsItIs)
+    for (const block of other.blocks(height + 1))
+      chain = chain.restoreDecoded(block, skipSignatureCheck)
     return chain
   }
 
@@ -272,7 +273,7 @@ export class Chain {
 }
 
 /** Skips signature checks, because a chain in memory has already verified its signatures. */
-const signedAsItIs: CheckSignature = () => undefined
+const skipSignatureCheck: CheckSignature = () => undefined
 
 /**
  * Checks the chain-wide rules, which cannot be checked from the previous block alone. Returns the

@@ -43,7 +43,7 @@ export interface LedgerDeps {
   readonly rows?: ChainRows | undefined
 }
 
-interface Writing {
+interface PendingBlock {
   readonly chain: Chain
   readonly block: Block
   readonly resolve: (chain: Chain) => void
@@ -54,7 +54,7 @@ interface Writing {
 export function createLedger({ env, rows }: LedgerDeps, initial: Chain): Ledger {
   let chain = initial
   let head = initial
-  let waiting: Writing[] = []
+  let waiting: PendingBlock[] = []
   let isWriting = false
 
   async function write(): Promise<void> {
@@ -83,7 +83,7 @@ export function createLedger({ env, rows }: LedgerDeps, initial: Chain): Ledger 
    * Rejects all pending blocks after a failed write, because they follow a block that was not
    * stored.
    */
-  function giveUp(error: unknown, group: readonly Writing[] = []): void {
+  function giveUp(error: unknown, group: readonly PendingBlock[] = []): void {
     for (const { reject } of [...group, ...waiting]) reject(error)
     waiting = []
     head = chain

@@ -78,7 +78,7 @@ interface DaoParts {
 
 type DaoEnv = Pick<Env, 'clock' | 'random'>
 
-const NOBODY: Organisation = {
+const EMPTY_ORGANISATION: Organisation = {
   members: new Map(),
   proposals: new Map(),
   votes: new Map(),
@@ -111,7 +111,7 @@ export function createDao(env: DaoEnv, init: DaoInit): Dao {
     ...init.config,
   })
   const parts = { id, name, description, config: rules, chain, createdAt, signer }
-  return new Dao(env, parts, init.organisation ?? NOBODY)
+  return new Dao(env, parts, init.organisation ?? EMPTY_ORGANISATION)
 }
 
 export class Dao implements Organisation {
@@ -359,7 +359,9 @@ export class Dao implements Organisation {
       ...proposal,
       status: passed ? ('passed' as const) : ('rejected' as const),
     })
-    const deposits = this.config.returns_deposits ? this.#returned(proposal, quorum_reached) : {}
+    const deposits = this.config.returns_deposits
+      ? this.#settleDeposit(proposal, quorum_reached)
+      : {}
     return this.#recorded({ proposals, ...deposits }, now, DAO_MINER, 'consensus_vote', 0, {
       action: 'finalize_proposal',
       dao_id: this.id,
@@ -368,7 +370,7 @@ export class Dao implements Organisation {
     })
   }
 
-  #returned(
+  #settleDeposit(
     { deposit_amount: deposit, proposer_id: id }: Proposal,
     hasQuorum: boolean,
   ): Partial<Organisation> {

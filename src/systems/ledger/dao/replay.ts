@@ -51,12 +51,12 @@ export function replayDao(
     // are never in a block mined by an organisation, so they are skipped.
     if (miner !== DAO_MINER) continue
     for (const transaction of transactions)
-      if (transaction.receiver === init.id) take(transaction, draft, config)
+      if (transaction.receiver === init.id) applyStep(transaction, draft, config)
   }
   return createDao(env, { ...given, organisation: draft })
 }
 
-function take(transaction: Transaction, draft: Draft, config: Dao['config']): void {
+function applyStep(transaction: Transaction, draft: Draft, config: Dao['config']): void {
   const { fee, sender, timestamp: at } = transaction
   const { executions, members, proposals, votes } = draft
   const data = readable(transaction)

@@ -101,7 +101,7 @@ class RecordedQueue implements LedgerQueue {
 
   constructor(env: Env, init: LedgerQueueInit) {
     const { id = `queue_${Math.floor(env.clock.wall())}`, signer = newSigner(env) } = init
-    const ledger = init.ledger ?? ledgerOfItsOwn(env)
+    const ledger = init.ledger ?? createMemoryLedger(env)
     this.#env = env
     this.id = id
     this.ledger = ledger
@@ -280,7 +280,7 @@ class RecordedQueue implements LedgerQueue {
 }
 
 /** Creates the default in-memory ledger, which is lost when the process exits. */
-function ledgerOfItsOwn(env: Env): Ledger {
+function createMemoryLedger(env: Env): Ledger {
   const chain = createChain(env, {
     id: 'message_queue',
     genesis: createGenesis(env, { miner: 'queue_genesis' }),
