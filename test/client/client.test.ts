@@ -236,13 +236,17 @@ describe('failures', () => {
     await expect(connect('gopher://x')).rejects.toThrow('Unsupported transport protocol: gopher')
   })
 
-  it('caused by invalid options are also detected if the options follow the URL', async () => {
+  it('do not follow from an invalid option after the URL, which only causes a warning', async () => {
+    const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
     for (const dial of [connect, connectInBrowser]) {
       const connecting = Reflect.apply(dial, undefined, ['gopher://x', { timeoutMs: -1 }])
-      await expect(connecting).rejects.toThrow('timeoutMs')
+      await expect(connecting).rejects.toThrow('Unsupported transport protocol')
+      expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining("'timeoutMs'"))
+      warn.mockClear()
       // `map` passes an index as the second argument.
       await expect(['gopher://x'].map(dial)[0]).rejects.toThrow('Unsupported transport protocol')
     }
+    warn.mockRestore()
   })
 
   it('of a closed client say that it is closed', async () => {
@@ -283,7 +287,7 @@ describe('topics', () => {
     await expect(client.publishWithReply('nobody', 1, { timeoutMs: 50 })).rejects.toThrow(
       'Reply timeout after 0.05 seconds',
     )
-    expect(client.stats().subscriptions).toBe(1)
+    await expect.poll(() => client.stats().subscriptions).toBe(1)
   })
 
   it('survive a subscriber that throws', async () => {

@@ -45,7 +45,7 @@ interface FakeNode {
         node_id?: string
         advertised_urls?: string[]
         region?: string
-        load?: { load_score: number; status?: string }
+        load?: { active_clients?: number; load_score: number; status?: string }
       }
     | undefined
   /** How long a call takes. */

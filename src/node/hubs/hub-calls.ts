@@ -52,26 +52,6 @@ export function createHubCalls(deps: HubCallsDeps) {
   const log = env.log.scope('fabric.hub_hierarchy')
   const unwanted = createUnwantedTopics(env.clock)
 
-  /**
-   * Builds a catalog entry that points at a hub. The hub decides which matching function is called
-   * and where it runs.
-   */
-  function entryAt(
-    hub: string,
-    { constraintText, fun, functionId, resources }: Selector,
-  ): FunctionEntry {
-    return {
-      identity: { name: fun, function_id: functionId ?? '', version: constraintText ?? '' },
-      resources: [...resources],
-      node_id: hub,
-      cluster_id: deps.clusterOf(hub) ?? '',
-      scope: 'global',
-      tags: [],
-      advertised_at: env.clock.wall(),
-      ttl_seconds: 0,
-    }
-  }
-
   return {
     /**
      * Returns a function that is called through the hubs. Returns undefined if no hub is linked, or
@@ -90,7 +70,7 @@ export function createHubCalls(deps: HubCallsDeps) {
           let answer: unknown
           for (const hub of hubs.uplinks()) {
             answer = await deps.calls
-              .functionAt(entryAt(hub, selector), true)
+              .functionAt(entryAt(deps, hub, selector), true)
               .call(cmd, args, kwargs, call)
             const failure = routingFailure(answer, cmd.fun)
             if (log.debugOn)
@@ -121,7 +101,7 @@ export function createHubCalls(deps: HubCallsDeps) {
     async ask(fun: string, request: Readonly<Record<string, unknown>>, parent?: Call) {
       for (const hub of hubs.uplinks()) {
         const cluster = deps.clusterOf(hub) ?? ''
-        const target = entryAt(hub, { ...ANY_VERSION, fun, targetCluster: cluster })
+        const target = entryAt(deps, hub, { ...ANY_VERSION, fun, targetCluster: cluster })
         const call = parent ?? ownCall(env, ownCaller(clusterId), fun, QUERY_TIMEOUT_MS)
         const answer = await deps
           .callNode(target, { args: [request] }, call, QUERY_TIMEOUT_MS)
@@ -183,4 +163,25 @@ function routingFailure(answer: unknown, fun: string): string | undefined {
   return refused_by === undefined && (error === NOT_FOUND || error === 'fabric_forward_failed')
     ? error
     : undefined
+}
+
+/**
+ * Builds a catalog entry that points at a hub. The hub decides which matching function is called
+ * and where it runs.
+ */
+function entryAt(
+  deps: HubCallsDeps,
+  hub: string,
+  { constraintText, fun, functionId, resources }: Selector,
+): FunctionEntry {
+  return {
+    identity: { name: fun, function_id: functionId ?? '', version: constraintText ?? '' },
+    resources: [...resources],
+    node_id: hub,
+    cluster_id: deps.clusterOf(hub) ?? '',
+    scope: 'global',
+    tags: [],
+    advertised_at: deps.env.clock.wall(),
+    ttl_seconds: 0,
+  }
 }

@@ -31,8 +31,7 @@ export function FabricMap({ onPick, route }: MapProps) {
     undefined,
   )
 
-  // The layout is only recomputed when clusters or links are added or removed. Both are sorted by
-  // name, so that the map looks the same on every screen.
+  // The layout changes only with the clusters and links. Sorting makes it the same on all screens.
   const fabric: Fabric = {
     clusters: clusters.value
       .map(({ cluster_id: id, nodes: count }) => ({ id, size: count }))
@@ -90,8 +89,7 @@ export function FabricMap({ onPick, route }: MapProps) {
   }
   const click = (): void => {
     const { cluster, node } = under.value ?? {}
-    // Clicking an unhealthy node opens its page, because the user probably wants to know what is
-    // wrong.
+    // Clicking an unhealthy node opens its page, which says what is wrong.
     if (node !== undefined && !isWell(node.status)) go(pageOf('node', node.node_id))
     else if (cluster !== undefined) onPick(cluster)
   }

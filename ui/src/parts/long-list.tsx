@@ -99,8 +99,7 @@ export function LongList<T extends object>({
       .filter(({ priority = 1 }) => priority <= priorityMax)
       .map(({ width }, i) => (priorityMax === 1 && i === 0 ? 'minmax(0, 1fr)' : width))
       .join(' ')
-  // Reuse the rows that are already rendered, so that they are not diffed again while scrolling and
-  // only new rows cost time.
+  // Rendered rows are reused, so that only new rows are diffed while scrolling.
   const before =
     drawn.current?.items === items && drawn.current.height === height
       ? drawn.current.rows
