@@ -2,7 +2,7 @@
  * Writes the generated parts of the documentation: all of docs/reference/settings.md and
  * docs/reference/metrics.md, the log tables in docs/operate/monitoring.md, the actions in
  * docs/reference/cli.md, the module table in docs/architecture.md, and the tools in
- * docs/build/testing.md.
+ * docs/reference/debug-tools.md.
  *
  *     node scripts/gen-docs.ts           writes the files
  *     node scripts/gen-docs.ts --check
@@ -43,7 +43,7 @@ const pages = [
     render: (old: string) => fill(old, 'modules', moduleTable()),
   },
   {
-    file: join(docs, 'build/testing.md'),
+    file: join(docs, 'reference/debug-tools.md'),
     render: (old: string) => fill(old, 'tools', toolTable()),
   },
 ]
