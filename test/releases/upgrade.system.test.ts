@@ -1,5 +1,5 @@
 /**
- * docs/deploy/production.md promises that a cluster is upgraded node by node while it is in use.
+ * docs/deploy/upgrading.md promises that a cluster is upgraded node by node while it is in use.
  * Here one node of each earlier release is replaced; upgrade-with-queues.system.test.ts replaces
  * all, with queues too.
  */
