@@ -25,7 +25,7 @@ const simulated = [
   'diagnosis/diagnosis',
   'fabric/{discovery,doctor,explanations,fabric,federation,forwarding,hubs,losses}',
   'fabric/{namespace-policy,own-changes,topologies}',
-  'monitoring/measured-work',
+  'monitoring/{measured-work,measured-messages}',
   'queue/{jobs-in-fabric,one-queue,queue-federation,queue-reach,trouble}',
   'raft/{histories,mixed-groups}',
   'simulator/**',

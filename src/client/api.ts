@@ -111,6 +111,11 @@ export interface ClientOptions {
    */
   readonly release?: string | undefined
   /**
+   * Whether the calls, sends and publications of a queue's handler are linked to that queue. On
+   * Node.js 22 this slows the promises of the whole process. Default true.
+   */
+  readonly callGraph?: boolean | undefined
+  /**
    * Records calls and publications as spans. Default in Node.js: the OpenTelemetry SDK, if one was
    * registered before.
    */
@@ -177,6 +182,10 @@ export interface ClientStats {
   /** Inbound frames that were not JSON, or answered no request. */
   readonly framesIgnored: number
   readonly reconnects: number
+  /** Messages that a `messages()` loop dropped, because it did not read them in time. */
+  readonly messagesDropped: number
+  /** Calls that timed out in this client, or that their signal aborted. */
+  readonly callsAbandoned: number
 }
 
 export interface Client<F = Functions> extends Presence {

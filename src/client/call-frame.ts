@@ -8,8 +8,23 @@
  * JavaScript engine parses objects of a known shape in half the time. Only a call whose text
  * contains something like that label uses its own id as label, which no argument can contain.
  */
-import { listedNames, type TraceContext } from '../base/index.ts'
+import { currentScope, listedNames, type TraceContext } from '../base/index.ts'
 import { CALL_LABEL, encodeJson, encodePlainCall, encodeRpcRequest } from '../wire/browser.ts'
+
+/** An internal option of a call, which names the function or handler that it is made in. */
+export const WITHIN = Symbol('within')
+
+export interface InternalTarget extends CallTarget {
+  readonly [WITHIN]?: string | undefined
+}
+
+/** Returns the `caller` label for a call that is made now, if it is made inside other work. */
+export function callerOf(options: CallTarget, fun: string): string | undefined {
+  // Sends are collected and leave later, and consumers poll for themselves.
+  if (fun.startsWith('queue_') && fun !== 'queue_job_submit')
+    return (options as InternalTarget)[WITHIN]
+  return fun === 'lock_renew' ? undefined : currentScope()?.site?.label
+}
 
 /** Selects one of several functions, and passes arguments by name. */
 export interface CallTarget {

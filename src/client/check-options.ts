@@ -36,6 +36,7 @@ const connection = {
   env: is.object,
   program: is.object,
   release: is.text,
+  callGraph: is.flag,
   tracer: is.object,
   contract: contractRule,
 } as const

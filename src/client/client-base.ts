@@ -9,8 +9,10 @@ import type {
   PresenceEvent,
   PresenceWatch,
   ResultStream,
+  Tracer,
   WatchPresenceOptions,
 } from '../base/index.ts'
+import type { ClientLoss } from '../wire/browser.ts'
 import type { CallOptions, StreamOptions } from './api.ts'
 import { type AskCache, createClientCache } from './cache/cache.ts'
 import type { ClientCache } from './cache/cache-api.ts'
@@ -22,6 +24,7 @@ import {
   checkOptions,
   checkPatterns,
 } from './check-options.ts'
+import { ClientLosses } from './client-losses.ts'
 import type { ContractChecks } from './contract/checks.ts'
 import { createClientCoordination } from './coordination.ts'
 import type { PartReceiver } from './followed-requests.ts'
@@ -40,6 +43,7 @@ import type {
   Subscription,
   SubscriptionRequest,
 } from './topics/subscription.ts'
+import { tracedReceiver } from './traced-call.ts'
 
 export type SubscribeArguments = [
   patterns: string | readonly string[],
@@ -48,7 +52,9 @@ export type SubscribeArguments = [
 ]
 
 export abstract class ClientBase extends QueueClient {
+  protected readonly losses: ClientLosses
   readonly #env: Env
+  readonly #tracer: Tracer | undefined
   readonly #addSubscription = (...given: SubscribeArguments) => this.addSubscription(...given)
   #cache: ClientCache | undefined
   #coordination: Coordination | undefined
@@ -56,6 +62,8 @@ export abstract class ClientBase extends QueueClient {
   constructor(env: Env, options: ProgramOptions) {
     super(env, options)
     this.#env = env
+    this.#tracer = options.tracer
+    this.losses = new ClientLosses(env.timers, (losses) => this.reportLosses(losses))
     if (this.checks !== undefined) this.#checkPublications(this.checks)
   }
 
@@ -70,6 +78,8 @@ export abstract class ClientBase extends QueueClient {
   /** Subscribes with valid arguments. */
   protected abstract addSubscription(...given: SubscribeArguments): Promise<Subscription>
   abstract askCache<T>(...request: Parameters<AskCache>): Promise<T>
+  /** Sends a report if there is a connection. Otherwise only the counters know of the losses. */
+  abstract reportLosses(losses: readonly ClientLoss[]): void
   abstract close(): Promise<void>
 
   get cache(): ClientCache {
@@ -106,7 +116,8 @@ export abstract class ClientBase extends QueueClient {
     checkPatterns(patterns)
     checkCallback('the receiver of messages', receive)
     checkOptions('subscribe', options)
-    const checked = this.checks?.receiving(receive) ?? receive
+    const traced = this.#tracer === undefined ? receive : tracedReceiver(this.#tracer, receive)
+    const checked = this.checks?.receiving(traced) ?? traced
     if (options.presence === undefined) return this.addSubscription(patterns, checked, options)
     return subscribeAsMember(this.#env, this.#addSubscription, patterns, checked, options)
   }
@@ -132,7 +143,12 @@ export abstract class ClientBase extends QueueClient {
     patterns: string | readonly string[],
     options: MessagesOptions = {},
   ): AsyncIterableIterator<Message> {
-    return streamOf((...args) => this.subscribe(...args), patterns, options)
+    return streamOf(
+      (...args) => this.subscribe(...args),
+      patterns,
+      options,
+      ({ topic }) => this.losses.add('dropped', topic),
+    )
   }
 
   async publishWithReply(

@@ -22,7 +22,13 @@ import {
   MessageTooLargeError,
   Reconnector,
 } from '../transport/browser.ts'
-import { type CommandInit, parseJson, type RawJson, scanPlainResult } from '../wire/browser.ts'
+import {
+  type ClientLoss,
+  type CommandInit,
+  parseJson,
+  type RawJson,
+  scanPlainResult,
+} from '../wire/browser.ts'
 import { outcomeOf, type ResponseFrame } from './answer.ts'
 import type {
   CallOptions,
@@ -147,7 +153,7 @@ export class NodeClient extends ClientBase {
       clock,
       timers,
       onExpire: (pending) => {
-        this.#unregister(pending)
+        this.#abandon(pending)
         const seconds = Math.round(pending.timeoutMs) / 1000
         pending.reject(
           pending.sent
@@ -177,7 +183,8 @@ export class NodeClient extends ClientBase {
       ask: (...request) => this.#askInOrder(...request),
     })
     const calls: CallLink = {
-      ask: (u, text, kind, timeoutMs, signal) => this.#askInOrder(u, text, kind, timeoutMs, signal),
+      ask: (u, text, kind, timeoutMs, signal, fun) =>
+        this.#askInOrder(u, text, kind, timeoutMs, signal, fun),
       isDisconnected: () => this.#state === 'disconnected',
     }
     this.#calls = new NodeCalls(env, calls, this.#followed, options, this.#timeoutMs)
@@ -395,6 +402,7 @@ export class NodeClient extends ClientBase {
 
   #end(cause: Error, closed?: CloseInfo): void {
     this.#publisher.flush()
+    this.losses.report()
     this.#become('closed', cause)
     this.#stopHeartbeat()
     this.#reconnector.stop()
@@ -413,9 +421,16 @@ export class NodeClient extends ClientBase {
   }
 
   /** As {@link #ask}, for a request of the program. It follows the messages sent before it. */
-  #askInOrder<T>(u: string, text: string, kind: Kind, timeoutMs: number, signal?: AbortSignal) {
+  #askInOrder<T>(
+    u: string,
+    text: string,
+    kind: Kind,
+    timeoutMs: number,
+    signal?: AbortSignal,
+    fun?: string,
+  ) {
     this.flushSends()
-    return this.#ask<T>(u, text, kind, timeoutMs, signal)
+    return this.#ask<T>(u, text, kind, timeoutMs, signal, fun)
   }
 
   /**
@@ -428,6 +443,7 @@ export class NodeClient extends ClientBase {
     kind: Kind,
     timeoutMs: number,
     signal?: AbortSignal,
+    fun?: string,
   ): Promise<T> {
     this.#publisher.flush()
     return new Promise<T>((resolve, reject) => {
@@ -444,6 +460,7 @@ export class NodeClient extends ClientBase {
       const pending: Pending = {
         u,
         kind,
+        fun,
         text: text ?? '',
         characters: text?.length ?? 0,
         resolve: resolve as Pending['resolve'],
@@ -457,7 +474,7 @@ export class NodeClient extends ClientBase {
       }
       if (signal !== undefined) {
         const abort = () => {
-          this.#unregister(pending)
+          this.#abandon(pending)
           reject(signal.reason)
         }
         signal.addEventListener('abort', abort, { once: true })
@@ -499,6 +516,20 @@ export class NodeClient extends ClientBase {
     this.#pending.remove(pending.place)
     if (pending.handle !== undefined) this.#deadlines.remove(pending.handle)
     pending.unhook?.()
+  }
+
+  #abandon(pending: Pending): void {
+    this.#unregister(pending)
+    if (pending.fun !== undefined && !pending.fun.startsWith('queue_'))
+      this.losses.add('abandoned', pending.fun)
+  }
+
+  reportLosses(losses: readonly ClientLoss[]): void {
+    this.#sendQuietly(`${this.#heartbeatFrame().slice(0, -1)},"losses":${JSON.stringify(losses)}}`)
+  }
+
+  #heartbeatFrame(): string {
+    return encodeCall(`${HEARTBEAT_PREFIX}${this.#env.random.ulid()}`, 'echo', [null], NO_OPTIONS)
   }
 
   #answered(frame: ResponseFrame, text: string): void {
@@ -616,8 +647,7 @@ export class NodeClient extends ClientBase {
       idleMs >= HEARTBEAT_AFTER_MS ||
       this.#silentChecks * HEARTBEAT_CHECK_MS >= HEARTBEAT_AFTER_MS
     ) {
-      const u = `${HEARTBEAT_PREFIX}${this.#env.random.ulid()}`
-      this.#sendQuietly(encodeCall(u, 'echo', [null], NO_OPTIONS))
+      this.#sendQuietly(this.#heartbeatFrame())
     }
   }
 
@@ -639,6 +669,8 @@ export class NodeClient extends ClientBase {
       messagesReceived: this.#subscriptions.messagesReceived,
       framesIgnored: this.#framesIgnored,
       reconnects: Math.max(0, this.#connects - 1),
+      messagesDropped: this.losses.counts.dropped,
+      callsAbandoned: this.losses.counts.abandoned,
     }
   }
 }

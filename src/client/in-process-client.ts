@@ -7,7 +7,7 @@ import { type Coordination, type DeadlineHandle, DeadlineQueue, type Env } from 
 import { parseJson } from '../wire/browser.ts'
 import { outcomeOf, type ResponseFrame } from './answer.ts'
 import type { CallOptions } from './api.ts'
-import { encodeCall } from './call-frame.ts'
+import { callerOf, encodeCall } from './call-frame.ts'
 import { createClientCoordination } from './coordination.ts'
 import {
   ClientClosedError,
@@ -22,11 +22,17 @@ import { type ProgramOptions, QueueClient } from './queue/queue-client.ts'
  * Runs the frame of a request, and passes its answer to `respond`.
  * @returns abandons the request
  */
-export type RunFrame = (text: string, respond: (answer: string) => void) => () => void
+export type RunFrame = (
+  text: string,
+  respond: (answer: string) => void,
+  caller: string | undefined,
+) => () => void
 
 interface OpenCall {
   readonly fun: string
   readonly text: string
+  /** The function or handler that makes the call. */
+  readonly caller: string | undefined
   readonly resolve: (answer: string) => void
   readonly reject: (error: unknown) => void
   /** Undefined: the node has not got the frame yet. */
@@ -130,7 +136,15 @@ export class InProcessClient extends QueueClient {
     const { clock, random } = this.#env
     const text = encodeCall(random.ulid(), fun, args, options)
     const { promise, reject, resolve } = Promise.withResolvers<string>()
-    const call: OpenCall = { fun, text, resolve, reject, abandon: undefined, deadline: undefined }
+    const call: OpenCall = {
+      fun,
+      text,
+      caller: callerOf(options, fun),
+      resolve,
+      reject,
+      abandon: undefined,
+      deadline: undefined,
+    }
     const abort = (): void => this.#fail(call, signal?.reason)
     signal?.addEventListener('abort', abort)
     this.#open.add(call)
@@ -173,10 +187,14 @@ export class InProcessClient extends QueueClient {
 
   #execute(call: OpenCall): void {
     try {
-      call.abandon = this.#run(call.text, (answer) => {
-        this.#unregister(call)
-        call.resolve(answer)
-      })
+      call.abandon = this.#run(
+        call.text,
+        (answer) => {
+          this.#unregister(call)
+          call.resolve(answer)
+        },
+        call.caller,
+      )
     } catch (error) {
       this.#fail(call, error)
     }

@@ -2,16 +2,24 @@
  * The calls of a client to its node: checks their options, and makes their frames. The client sends
  * them and waits for the answers.
  */
-import { backOff, type Env, type TraceContext } from '../base/index.ts'
+import {
+  backOff,
+  currentScope,
+  type Env,
+  inCurrentScope,
+  type TraceContext,
+} from '../base/index.ts'
 import {
   type CommandInit,
   encodeRpcRequest,
   followedFrame,
+  isConsumerTraffic,
   type WaitFor,
   type WaitTarget,
+  withCaller,
 } from '../wire/browser.ts'
 import type { CallOptions, ClientOptions, RequestOptions } from './api.ts'
-import { encodeCall, NO_TARGET } from './call-frame.ts'
+import { callerOf, encodeCall, NO_TARGET } from './call-frame.ts'
 import { checkCommands, checkFunctionName, checkOptions } from './check-options.ts'
 import { OverloadedError } from './errors.ts'
 import type { Followed, PartReceiver } from './followed-requests.ts'
@@ -24,7 +32,14 @@ export interface CallLink {
    * Sends a frame as soon as there is a connection, and settles with what `kind` makes of its
    * answer.
    */
-  ask<T>(u: string, text: string, kind: Kind, timeoutMs: number, signal?: AbortSignal): Promise<T>
+  ask<T>(
+    u: string,
+    text: string,
+    kind: Kind,
+    timeoutMs: number,
+    signal?: AbortSignal,
+    fun?: string,
+  ): Promise<T>
   isDisconnected(): boolean
 }
 
@@ -61,7 +76,8 @@ export class NodeCalls {
 
   call<T>(kind: Kind, options: CallOptions, fun: string, args: readonly unknown[]): Promise<T> {
     const { tracer } = this.#options
-    if (tracer === undefined) return this.#send(kind, options, fun, args, undefined)
+    if (tracer === undefined || isConsumerTraffic(fun))
+      return this.#send(kind, options, fun, args, undefined)
     const span = clientSpan(tracer, 'call', fun)
     return endedWith(span, this.#send(kind, options, fun, args, span?.context))
   }
@@ -86,7 +102,12 @@ export class NodeCalls {
     } catch (error) {
       return Promise.reject(error)
     }
-    return this.#link.ask(u, text, kind, options.timeoutMs ?? this.#timeoutMs, options.signal)
+    const { signal, timeoutMs = this.#timeoutMs } = options
+    const caller = callerOf(options, fun)
+    if (caller === undefined) return this.#link.ask(u, text, kind, timeoutMs, signal, fun)
+    const ask = () => this.#link.ask<T>(u, withCaller(text, caller), kind, timeoutMs, signal, fun)
+    // A send or a job is a step of its own, with the id of its message.
+    return fun.startsWith('queue_') ? ask() : inCurrentScope(fun, u, ask)
   }
 
   callFollowed(
@@ -110,11 +131,19 @@ export class NodeCalls {
     const u = this.#env.random.ulid()
     const { id, signal, timeoutMs = this.#timeoutMs, waitFor } = options
     const plain = encodeCall(u, fun, args, options, trace)
+    const caller = callerOf(options, fun)
     const { partsAhead } = receiver ?? {}
     const request = { u, kind, signal, receiver }
     if (waitFor === undefined) {
       const text = followedFrame(plain, { id, timeoutMs, partsAhead, waits: [] })
-      return this.#followed.run({ ...request, text, timeoutMs, plainText: plain })
+      return inCurrentScope(fun, u, () =>
+        this.#followed.run<T>({
+          ...request,
+          text: withCaller(text, caller),
+          timeoutMs,
+          plainText: plain,
+        }),
+      )
     }
     return this.#outlastStops(timeoutMs, signal, (leftMs, waitedSeconds) => {
       const waits = [{ waitFor: waitingSince(waitFor, waitedSeconds) }]
@@ -186,8 +215,11 @@ export class NodeCalls {
     const waits = cmds.flatMap(({ name: command, waitFor }) =>
       waitFor === undefined ? [] : { command, waitFor },
     )
-    if (waits.length === 0 && id === undefined)
-      return this.#link.ask(u, text, kind, timeoutMs, signal)
+    if (waits.length === 0 && id === undefined) {
+      const [{ fun = '' } = {}] = cmds
+      const frame = withCaller(text, currentScope()?.site?.label)
+      return inCurrentScope(fun, u, () => this.#link.ask<T>(u, frame, kind, timeoutMs, signal, fun))
+    }
     const followed = {
       u,
       text: followedFrame(text, { id, timeoutMs, waits }),

@@ -29,6 +29,8 @@ export type CacheKind = 'cached' | 'cachedMany' | 'cache' | 'cacheRaw'
 export interface Pending {
   readonly u: string
   readonly kind: Kind
+  /** The function, if the request is a call. */
+  readonly fun?: string | undefined
   /** The frame, until it is sent. */
   text: string
   /** Of the frame. */

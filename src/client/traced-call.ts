@@ -2,12 +2,13 @@
 import {
   type Clock,
   describeThrown,
+  isThenable,
   type Random,
   type TraceContext,
   type Tracer,
   type TraceSpan,
 } from '../base/index.ts'
-import type { RawJson, RpcError, TraceHop } from '../wire/browser.ts'
+import { type RawJson, type RpcError, type TraceHop, traceContextOf } from '../wire/browser.ts'
 import type { MessageHeaders } from './headers.ts'
 
 /** The outcome of a call, and what each node did for it. */
@@ -78,12 +79,73 @@ export function clientSpan(
 
 export function publishSpan(tracer: Tracer | undefined, topic: string): TraceSpan | undefined {
   if (tracer === undefined || !tracer.begins()) return undefined
-  const attributes = {
-    'messaging.system': 'mpreg',
-    'messaging.destination.name': topic,
-    'messaging.operation.type': 'send',
-  }
+  const attributes = messaging(topic, 'send')
   return tracer.start(undefined, { event: 'publish', kind: 'producer', attributes })
+}
+
+export function sendSpan(tracer: Tracer | undefined, queue: string): TraceSpan | undefined {
+  if (tracer === undefined || !tracer.begins()) return undefined
+  const attributes = messaging(queue, 'send')
+  return tracer.start(undefined, { event: 'send', subject: queue, kind: 'producer', attributes })
+}
+
+/**
+ * Runs a handler in a span that continues the trace of its message's sender. The span of a batch
+ * starts a trace of its own, with links to those of the senders.
+ */
+export function processTraced(
+  tracer: Tracer,
+  queue: string,
+  messages: readonly { readonly headers: Readonly<Record<string, unknown>> }[],
+  handle: () => unknown,
+): unknown {
+  const senders = messages.flatMap(({ headers }) => traceContextOf(headers) ?? [])
+  if (senders.length === 0 && !tracer.begins()) return handle()
+  const isBatch = messages.length > 1
+  const span = tracer.start(isBatch ? undefined : senders[0], {
+    event: 'process',
+    subject: queue,
+    kind: 'consumer',
+    attributes: messaging(queue, 'process'),
+    links: isBatch ? senders : [],
+    isDetached: true,
+  })
+  return runWithin(span, handle)
+}
+
+/** Returns a subscriber that continues the traces of its messages' publishers. */
+export function tracedReceiver<
+  M extends { readonly topic: string; readonly headers: Readonly<Record<string, unknown>> },
+>(tracer: Tracer, receive: (message: M) => unknown): (message: M) => unknown {
+  return (message) => {
+    const publisher = traceContextOf(message.headers)
+    const attributes = messaging(message.topic, 'process')
+    const span =
+      publisher && tracer.start(publisher, { event: 'process', kind: 'consumer', attributes })
+    return runWithin(span, () => receive(message))
+  }
+}
+
+function runWithin(span: TraceSpan | undefined, work: () => unknown): unknown {
+  if (span === undefined) return work()
+  let result: unknown
+  try {
+    result = span.within(work)
+  } catch (error) {
+    span.fail(describeThrown(error).message)
+    throw error
+  } finally {
+    if (!isThenable(result)) span.end()
+  }
+  return isThenable(result) ? endedWith(span, Promise.resolve(result)) : result
+}
+
+function messaging(destination: string, operation: 'send' | 'process') {
+  return {
+    'messaging.system': 'mpreg',
+    'messaging.destination.name': destination,
+    'messaging.operation.type': operation,
+  }
 }
 
 /** By which subscribers, too, learn of what a message is part. */

@@ -2,7 +2,7 @@
  * The context of a running call, as seen by its function, its authorisation hook and the
  * middleware.
  */
-import type { TraceSpan } from '../base/index.ts'
+import type { NestedWork, TraceSpan, WorkScope, WorkSite } from '../base/index.ts'
 import type { WorkMeter, WorkOrigin } from '../telemetry/index.ts'
 import type { Reporter } from './execution/partial-results.ts'
 
@@ -134,7 +134,7 @@ export interface CalledFunction {
  */
 export type Abortable = Pick<RunningCall, 'abortReason' | 'offAbort' | 'onAbort'>
 
-export class RunningCall implements Call {
+export class RunningCall implements Call, WorkScope {
   readonly requestId: string
   readonly command: string
   readonly caller: Caller
@@ -154,6 +154,12 @@ export class RunningCall implements Call {
   startedMs = 0
   /** When the call sent its first partial result, in monotonic milliseconds. */
   firstPartMs: number | undefined
+  /** The node to which the call was last sent, and the id that it has there. */
+  forwardedTo: string | undefined
+  forwardedAs = ''
+  site: WorkSite | undefined
+  nested: NestedWork | undefined
+  isFollowed = false
   readonly #fn: CalledFunction
   readonly #cancellation: Cancellation
   readonly #now: () => number
@@ -186,6 +192,10 @@ export class RunningCall implements Call {
 
   get signal(): AbortSignal {
     return this.#cancellation.signal
+  }
+
+  now(): number {
+    return this.#now()
   }
 
   remainingMs(): number {

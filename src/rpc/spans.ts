@@ -5,6 +5,7 @@
 import {
   isThenable,
   type SpanAttributes,
+  type SpanInit,
   type TraceContext,
   type Tracer,
   type TraceSpan,
@@ -23,10 +24,19 @@ import {
 const SYSTEM = { 'rpc.system.name': 'mpreg', 'rpc.system': 'mpreg' } as const
 
 /** Starts the span for a client's request. Returns undefined if the request is not traced. */
-export function requestSpan(tracer: Tracer, { cmds, trace, u }: RpcRequest): TraceSpan | undefined {
+export function requestSpan(tracer: Tracer, request: RpcRequest): TraceSpan | undefined {
+  return tracer.start(request.trace, requestInit(request))
+}
+
+/** Starts the span for a request that a function of the same node makes. */
+export function nestedSpan(parent: TraceSpan, request: RpcRequest): TraceSpan {
+  return parent.child(requestInit(request))
+}
+
+function requestInit({ cmds, u }: RpcRequest): SpanInit {
   const [only, ...more] = cmds
   const method = more.length > 0 ? undefined : only?.fun
-  return tracer.start(trace, {
+  return {
     event: 'request',
     ...(method !== undefined && { subject: method }),
     kind: 'server',
@@ -35,7 +45,7 @@ export function requestSpan(tracer: Tracer, { cmds, trace, u }: RpcRequest): Tra
       ...(method !== undefined && { 'rpc.method': method }),
       'mpreg.request_id': u,
     },
-  })
+  }
 }
 
 /**

@@ -703,6 +703,11 @@ const monitoring = {
   monitoringEnabled: setting(boolean(), true, 'Serve health, metrics and topology over HTTP.', {
     flag: '--monitoring',
   }),
+  callGraph: setting(
+    boolean(),
+    true,
+    'Link calls, sends and publications to the function or handler that makes them. On Node.js 22 this slows the promises of the whole process.',
+  ),
   monitoringPort: optional(
     port(),
     'Port of the monitoring service; 0 or null: the first free port from 50000 to 55000.',

@@ -22,6 +22,7 @@ export {
   RpcError,
   type RpcErrorObject,
 } from './errors.ts'
+export type { ClientLoss } from './monitoring/work.ts'
 export {
   BATCH_CHARACTERS_MAX,
   encodePublishBatch,
@@ -41,6 +42,7 @@ export {
   type MessageParts,
   NO_HEADERS_TEXT,
 } from './pubsub/pubsub-client.ts'
+export { withCaller } from './rpc/caller-member.ts'
 export {
   followCancel,
   followedFrame,
@@ -72,7 +74,12 @@ export {
   cacheKeyParts,
   shortCacheKey,
 } from './systems/cache-key.ts'
-export { CONSUMER_STOPPED, consumerId, type ProgramName } from './systems/consumer-id.ts'
+export {
+  CONSUMER_STOPPED,
+  consumerId,
+  isConsumerTraffic,
+  type ProgramName,
+} from './systems/consumer-id.ts'
 export {
   CoordinationDeniedError,
   CoordinationInputError,
@@ -91,3 +98,4 @@ export {
 } from './systems/jobs.ts'
 export type { QueueConfig, QueueInfo, QueueSchedule, RouteStrategy } from './systems/queue.ts'
 export type { TraceHop } from './trace-context.ts'
+export { traceContextOf } from './trace-context.ts'

@@ -70,6 +70,26 @@ describe.runIf(isPostgresNeeded)('a storage in PostgreSQL', () => {
     await expect.poll(outcome).toBe('stored')
   })
 
+  it('names the session and the table when a lock makes a statement time out', async () => {
+    await open().opened
+    await admin.query("ALTER ROLE mpreg SET statement_timeout = '300ms'")
+    const { keys, opened: ready } = open(undefined, 'Bob')
+    await ready
+    const migration = await admin.connect()
+    try {
+      await migration.query("SET application_name = 'schema-migration'; BEGIN; LOCK mpreg.pair")
+      await expect(keys.put('n', 'k', 'v', null)).rejects.toMatchObject({
+        code: 'storage_unavailable',
+        message: expect.stringMatching(
+          /schema-migration \(user mpreg, pid \d+\) has locked the table pair/,
+        ),
+      })
+    } finally {
+      migration.release(true)
+      await admin.query('ALTER ROLE mpreg RESET statement_timeout')
+    }
+  })
+
   it('keeps entries whose keys are too long for an index', async () => {
     const { keys } = open()
     const long = (end: string) =>

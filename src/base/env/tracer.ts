@@ -33,6 +33,8 @@ export interface SpanInit {
   readonly attributes?: SpanAttributes
   /** The trace contexts of other work whose results this work uses. */
   readonly links?: readonly TraceContext[]
+  /** Without a parent, the span starts a new trace instead of joining the one that is active. */
+  readonly isDetached?: boolean
 }
 
 /** A piece of work in progress. */

@@ -40,6 +40,7 @@ type NodeOptions = Pick<
   | 'env'
   | 'program'
   | 'release'
+  | 'callGraph'
   | 'tracer'
   | 'contract'
 >
@@ -141,6 +142,10 @@ export interface ClusterClientStats {
   readonly mapFailures: number
   /** How often subscriptions moved to another endpoint. */
   readonly topicMoves: number
+  /** Messages that a `messages()` loop dropped, because it did not read them in time. */
+  readonly messagesDropped: number
+  /** Attempts of calls that timed out in this client, or that their signal aborted. */
+  readonly callsAbandoned: number
 }
 
 type SameAsClient<F> = Pick<

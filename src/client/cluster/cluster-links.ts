@@ -40,6 +40,7 @@ export function createClusterLinks({
   const links = new Map<string, Link>()
   const opening = new Map<string, Promise<NodeClient>>()
   let isClosed = false
+  let abandonedOnClosedLinks = 0
 
   async function connect(url: string): Promise<NodeClient> {
     let client: NodeClient | undefined
@@ -49,6 +50,7 @@ export function createClusterLinks({
         url,
         reconnect: false,
         onState(state, cause) {
+          if (state === 'closed') abandonedOnClosedLinks += client?.stats().callsAbandoned ?? 0
           const link = links.get(url)
           if (state !== 'closed' || link === undefined || link.client !== client) return
           links.delete(url)
@@ -75,6 +77,10 @@ export function createClusterLinks({
   return {
     get size(): number {
       return links.size
+    },
+    get callsAbandoned(): number {
+      const open = [...links.values()].map(({ client }) => client.stats().callsAbandoned)
+      return open.reduce((sum, count) => sum + count, abandonedOnClosedLinks)
     },
     isOpen: (url: string): boolean => links.has(url),
     /** Returns the open connection to an endpoint, if there is one, and marks it as used. */

@@ -2,6 +2,7 @@
  * The implementation of the cluster client: which endpoint gets a request, and what happens when it
  * fails there. Its interface is in cluster-api.ts.
  */
+
 import {
   type CallEnding,
   consoleLogWith,
@@ -12,7 +13,7 @@ import {
   unlessAborted,
   withTimeLimit,
 } from '../../base/index.ts'
-import type { CommandInit, RawJson } from '../../wire/browser.ts'
+import type { ClientLoss, CommandInit, RawJson } from '../../wire/browser.ts'
 import { RpcError } from '../../wire/browser.ts'
 import type { CallOptions, Dial, Functions, RequestOptions, Response } from '../api.ts'
 import type { CacheOptions } from '../cache/cache-api.ts'
@@ -660,6 +661,10 @@ class ClusterNodesClient extends ClientBase {
     return this.#topics.subscribe(...given)
   }
 
+  reportLosses(losses: readonly ClientLoss[]): void {
+    this.#links.ready(this.#topics.homeUrl ?? '')?.reportLosses(losses)
+  }
+
   explainEndpoints(): readonly EndpointExplanation[] {
     return this.#endpoints.explain((url) => this.#links.isOpen(url), this.#topics.homeUrl)
   }
@@ -675,6 +680,8 @@ class ClusterNodesClient extends ClientBase {
       mapRefreshes: this.#mapRefreshes,
       mapFailures: this.#mapFailures,
       topicMoves: this.#topics.moves,
+      messagesDropped: this.losses.counts.dropped,
+      callsAbandoned: this.#links.callsAbandoned,
     }
   }
 

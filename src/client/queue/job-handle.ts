@@ -1,5 +1,5 @@
 /** Submits jobs and creates their handles. */
-import { type Cancel, type Env, unlessAborted } from '../../base/index.ts'
+import { type Cancel, type Env, inCurrentScope, unlessAborted } from '../../base/index.ts'
 import { InvalidOptionError, isOpenJob, JOB_HEADER, type JobReport } from '../../wire/browser.ts'
 import { checkName, checkOptions } from '../check-options.ts'
 import { OperationRefusedError, RequestTimeoutError } from '../errors.ts'
@@ -89,7 +89,10 @@ class JobHandle<R> implements Job<R> {
 
   async result(options: JobWaitOptions = {}): Promise<R> {
     checkOptions('result', options)
-    const { signal, timeoutMs } = options
+    return inCurrentScope(`wait for a job of ${this.queue}`, '', () => this.#awaitResult(options))
+  }
+
+  async #awaitResult({ signal, timeoutMs }: JobWaitOptions): Promise<R> {
     const end = Promise.withResolvers<JobReport<unknown>>()
     const stop = this.#follow(false, end.resolve, end.reject)
     const cancelTimer =

@@ -3,13 +3,22 @@
  * cluster and nodes themselves share it.
  */
 
-import { type Env, macroTurn, withTimeLimit } from '../../base/index.ts'
+import {
+  currentScope,
+  type Env,
+  inCurrentScope,
+  macroTurn,
+  type TraceSpan,
+  withTimeLimit,
+} from '../../base/index.ts'
 import type { ProgramName } from '../../wire/browser.ts'
 import type { CallOptions, ClientOptions } from '../api.ts'
 import { checkCallback, checkName, checkOptions } from '../check-options.ts'
 import type { ContractChecks } from '../contract/checks.ts'
+import { endedWith, sendSpan, traceHeaders } from '../traced-call.ts'
 import { BatchConsumer, type BatchHandler, type ConsumeBatchOptions } from './batch-consumer.ts'
 import { type ConsumeOptions, type Consumer, QueueConsumer } from './consumer.ts'
+import { HandlerScopes, type HandlerScopesDeps } from './handler-scopes.ts'
 import type { Job, SubmitOptions } from './job-api.ts'
 import { Jobs } from './job-handle.ts'
 import { createQueueManagement } from './management.ts'
@@ -19,7 +28,7 @@ import type { QueuedMessage } from './queued-message.ts'
 
 type Handler<T> = (message: QueuedMessage<T>) => unknown
 
-export type ProgramOptions = Pick<ClientOptions, 'contract' | 'program'>
+export type ProgramOptions = Pick<ClientOptions, 'callGraph' | 'contract' | 'program' | 'tracer'>
 
 /** The longest time that `close()` waits for what the program has handed over. */
 const HAND_OVER_MS = 2_000
@@ -35,13 +44,20 @@ export abstract class QueueClient {
   readonly #sendToQueue = this.#sender.send
   /** The consumers that have not ended. */
   readonly #running = new Set<Pick<QueueConsumer<unknown>, 'leave'>>()
+  readonly #scopeDeps: HandlerScopesDeps
   #queues: QueueManagement | undefined
   #madeJobs: Jobs | undefined
 
-  constructor(env: Env, { contract, program }: ProgramOptions) {
+  constructor(env: Env, { callGraph = true, contract, program, tracer }: ProgramOptions) {
     this.checks = contract?.createChecks(env)
     this.#env = env
     this.#program = program
+    this.#scopeDeps = {
+      env,
+      tracer,
+      callGraph,
+      call: (options, fun) => this.callWith(options, fun),
+    }
   }
 
   abstract callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown>
@@ -57,7 +73,11 @@ export abstract class QueueClient {
   consume<T>(queue: string, handle: Handler<T>, options: ConsumeOptions = {}): Consumer {
     checkCallback('the handler of messages', handle)
     checkOptions('consume', options)
-    const consumer = this.#startConsumer(queue, handle, options)
+    const consumer = this.#startConsumer(
+      queue,
+      new HandlerScopes(this.#scopeDeps, queue).single(handle),
+      options,
+    )
     return this.adopt(consumer, consumer.stopped)
   }
 
@@ -74,22 +94,53 @@ export abstract class QueueClient {
       resolve(single.stopped)
       return single
     }
-    return this.adopt(new BatchConsumer<T>(this.#env, consume, handle, options), stopped)
+    const scoped = new HandlerScopes(this.#scopeDeps, queue).batch(handle)
+    return this.adopt(new BatchConsumer<T>(this.#env, consume, scoped, options), stopped)
   }
 
   async send(queue: string, payload: unknown, options?: SendOptions): Promise<string> {
     checkName('the name of a queue', queue)
     if (options !== undefined) checkOptions('send', options)
+    const span = sendSpan(this.#scopeDeps.tracer, queue)
+    if (span === undefined && currentScope() === undefined)
+      return this.#send(queue, payload, options)
+    return this.#asPartOfTrace(queue, span, options, (given) => this.#send(queue, payload, given))
+  }
+
+  #send(queue: string, payload: unknown, options: SendOptions | undefined): Promise<string> {
     if (this.checks === undefined) return this.#sendToQueue(queue, payload, options)
-    return this.checks.sending(queue, payload, (kept) => this.#sendToQueue(queue, kept, options))
+    const send = (kept: unknown) => this.#sendToQueue(queue, kept, options)
+    return this.checks.sending(queue, payload, send) as Promise<string>
   }
 
   async submit<R>(queue: string, payload: unknown, options: SubmitOptions = {}): Promise<Job<R>> {
     checkName('the name of a queue', queue)
     checkOptions('submit', options)
-    const submit = (kept: unknown) => this.#jobs.submit(queue, kept, options)
-    const id = await (this.checks?.sending(queue, payload, submit) ?? submit(payload))
+    const span = sendSpan(this.#scopeDeps.tracer, queue)
+    const id = await this.#asPartOfTrace(queue, span, options, async (given) => {
+      const submit = (kept: unknown) => this.#jobs.submit(queue, kept, given)
+      return this.checks?.sending(queue, payload, submit) ?? submit(payload)
+    })
     return this.#jobs.submitted(queue, id)
+  }
+
+  /**
+   * Sends a message as a step of the running function, and with the span's trace in its headers.
+   */
+  #asPartOfTrace<O extends Pick<SendOptions, 'headers'> | undefined>(
+    queue: string,
+    span: TraceSpan | undefined,
+    options: O,
+    send: (options: O) => Promise<string>,
+  ): Promise<string> {
+    return inCurrentScope(`send to queue ${queue}`, undefined, () => {
+      if (span === undefined) return send(options)
+      const headers = { ...traceHeaders(span.context), ...options?.headers }
+      return endedWith(
+        span,
+        span.within(() => send({ ...options, headers })),
+      )
+    })
   }
 
   job<R>(queue: string, id: string): Job<R> {

@@ -6,7 +6,9 @@
  * Batching does not change the outcome. Each message has its own answer, the messages of a queue
  * keep their order, and the client calls {@link QueueSender.flush} before any other request.
  */
+import { currentScope } from '../../base/index.ts'
 import { encodeJson, encodeValidated, fitsInList, RawJson } from '../../wire/browser.ts'
+import { type InternalTarget, WITHIN } from '../call-frame.ts'
 import { CommandNotFoundError, OperationRefusedError } from '../errors.ts'
 import { type SqlTransaction, sendInTransaction } from './transactional-send.ts'
 
@@ -42,7 +44,7 @@ export interface SendOptions {
 
 /** Calls a function of the node. */
 export type CallFunction = (
-  options: { readonly kwargs?: Readonly<Record<string, unknown>> },
+  options: Pick<InternalTarget, 'kwargs' | typeof WITHIN>,
   fun: string,
   ...args: readonly unknown[]
 ) => Promise<unknown>
@@ -58,6 +60,8 @@ interface Waiting {
   readonly options: SendOptions | undefined
   /** False if it has options, or if the node would refuse a whole batch because of it. */
   readonly mayJoin: boolean
+  /** The function or handler that sends it. A batch has messages of only one. */
+  readonly caller: string | undefined
   readonly resolve: (messageId: string) => void
   readonly reject: (error: unknown) => void
 }
@@ -89,7 +93,6 @@ const PROBE_CHARACTERS = 1_000
 const UNPROBED_MESSAGES_MAX = 1_000
 /** Room in a frame for all but the payloads. */
 const ENVELOPE_BYTES = 2_000
-const NO_OPTIONS = {}
 
 export class QueueSender {
   readonly #call: CallFunction
@@ -109,7 +112,14 @@ export class QueueSender {
       const payload = new RawJson(encodeValidated(encodeJson, given))
       const mayJoin = options === undefined && fitsInList(payload.text)
       const outbox = this.#outboxFor(queue, payload)
-      outbox.messages.push({ payload, options, mayJoin, resolve, reject })
+      outbox.messages.push({
+        payload,
+        options,
+        mayJoin,
+        caller: currentScope()?.site?.label,
+        resolve,
+        reject,
+      })
       outbox.characters += payload.text.length + 1
       if (!mayJoin) this.#drain(queue, outbox)
     })
@@ -165,7 +175,12 @@ export class QueueSender {
   async #sendTogether(queue: string, messages: readonly Waiting[]): Promise<void> {
     try {
       const payloads = messages.map(({ payload }) => payload)
-      const answered = this.#ask(NO_OPTIONS, 'queue_send_many', queue, payloads)
+      const answered = this.#ask(
+        { [WITHIN]: messages[0]?.caller },
+        'queue_send_many',
+        queue,
+        payloads,
+      )
       const answers = (await answered) as readonly SendAnswer[]
       const bytes = (answers[0]?.frame_bytes_max ?? Number.POSITIVE_INFINITY) - ENVELOPE_BYTES
       // A character takes up to three bytes.
@@ -184,7 +199,7 @@ export class QueueSender {
   async #sendAlone(queue: string, message: Waiting): Promise<void> {
     const { options, payload } = message
     try {
-      const given = options === undefined ? NO_OPTIONS : { kwargs: kwargsOf(options) }
+      const given = { kwargs: options && kwargsOf(options), [WITHIN]: message.caller }
       const transaction = options?.transaction
       const fun = transaction === undefined ? 'queue_send' : 'queue_prepare_send'
       const answer = await this.#ask(given, fun, queue, [payload])
@@ -214,9 +229,9 @@ export class QueueSender {
 function batchAt(messages: readonly Waiting[], start: number, charactersMax: number): Waiting[] {
   let end = start
   for (let characters = 0; end < messages.length && end - start < MESSAGES_MAX; end++) {
-    const { mayJoin, payload } = messages[end] as Waiting
+    const { caller, mayJoin, payload } = messages[end] as Waiting
     characters += payload.text.length + 1
-    if (!mayJoin || characters > charactersMax) break
+    if (!mayJoin || characters > charactersMax || caller !== messages[start]?.caller) break
   }
   return messages.slice(start, Math.max(end, start + 1))
 }

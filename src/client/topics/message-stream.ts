@@ -38,8 +38,9 @@ export function streamOf(
   subscribe: Subscribe,
   patterns: string | readonly string[],
   options: MessagesOptions,
+  onDrop?: (message: Message) => void,
 ): AsyncIterableIterator<Message> {
-  const inbox = createInbox(options.queueMax)
+  const inbox = createInbox(options.queueMax, onDrop)
   const messages = iterate(subscribe, patterns, options, inbox)
   const { return: finish } = messages
   // Not a generator: its `return` would wait behind a `next` that waits for a message.

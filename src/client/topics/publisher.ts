@@ -5,7 +5,7 @@
  * A single publication does not wait. The client calls {@link Publisher.flush} before it sends
  * anything else, so its frames keep their order.
  */
-import { type Env, type Tracer, TurnCounter } from '../../base/index.ts'
+import { currentScope, type Env, type Tracer, TurnCounter } from '../../base/index.ts'
 import {
   BATCH_CHARACTERS_MAX,
   encodeJson,
@@ -16,6 +16,7 @@ import {
   NO_HEADERS_TEXT,
   offeringBatches,
   type RefusedRow,
+  withCaller,
 } from '../../wire/browser.ts'
 import { checkName } from '../check-options.ts'
 import { OperationRefusedError } from '../errors.ts'
@@ -59,6 +60,8 @@ class Publication implements MessageParts {
   readonly idText: string
   readonly payloadText: string
   readonly headersText: string
+  /** The function or handler that publishes it. */
+  readonly caller = currentScope()?.site?.label
   readonly outcome = Promise.withResolvers<void>()
 
   /** @throws EncodingError */
@@ -147,7 +150,8 @@ export class Publisher {
   #add(publication: Publication): void {
     const { characters } = publication
     const isLone = this.#turn.add()
-    if (this.#unsentCharacters + characters > BATCH_CHARACTERS_MAX) this.flush()
+    const hasOtherCaller = this.#unsent[0]?.caller !== publication.caller
+    if (hasOtherCaller || this.#unsentCharacters + characters > BATCH_CHARACTERS_MAX) this.flush()
     this.#unsent.push(publication)
     this.#unsentCharacters += characters
     const isFull = this.#unsent.length === MESSAGES_MAX
@@ -159,7 +163,8 @@ export class Publisher {
     const { outcome, topic } = publication
     const u = this.#env.random.ulid()
     const frame = encodePublish(u, publication)
-    this.#link.ask(u, offersBatches ? offeringBatches(frame) : frame).then((isAccepted) => {
+    const text = withCaller(offersBatches ? offeringBatches(frame) : frame, publication.caller)
+    this.#link.ask(u, text).then((isAccepted) => {
       if (isAccepted) outcome.resolve()
       else
         outcome.reject(
@@ -172,7 +177,8 @@ export class Publisher {
   #sendBatch(publications: readonly Publication[]): boolean {
     if (!this.#link.takesBatch(publications.length)) return false
     const u = this.#env.random.ulid()
-    const answer = this.#link.askBatch(u, encodePublishBatch(u, publications), publications.length)
+    const text = withCaller(encodePublishBatch(u, publications), publications[0]?.caller)
+    const answer = this.#link.askBatch(u, text, publications.length)
     if (answer !== undefined) void this.#settle(publications, answer)
     return answer !== undefined
   }

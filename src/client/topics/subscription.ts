@@ -154,8 +154,8 @@ export function messagesIn(rows: readonly Row[]): Message[] {
 export type Inbox = ReturnType<typeof createInbox>
 
 /** Messages waiting for one consumer; the oldest go first when there are too many. */
-export function createInbox(capacity = 1000) {
-  const queue = new BoundedQueue<Message>(capacity)
+export function createInbox(capacity = 1000, onDrop?: (message: Message) => void) {
+  const queue = new BoundedQueue<Message>(capacity, onDrop)
   let waiting:
     | { resolve(message: Message | undefined): void; reject(error: Error): void }
     | undefined

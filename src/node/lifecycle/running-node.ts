@@ -163,7 +163,9 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       queueMax: WORKER_QUEUE_MAX,
       log: env.log,
     })
-    this.#ownCalls = createOwnCalls(host.executor, env.random, settings.clusterId)
+    this.#ownCalls = createOwnCalls(host.executor, env.random, settings.clusterId, (caller) =>
+      host.originWithin(caller),
+    )
     this.#client = createProgramClient(host, init.network === undefined, init.contract)
     const queues = this.system(queueSystem)
     this.queues = queues && programQueues(queues, this.#client)

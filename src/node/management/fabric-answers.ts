@@ -2,8 +2,10 @@
  * What several nodes know together: each question goes to those that can answer it, and what does
  * not come in time is left out.
  */
+
 import type { ManagementViews } from '../../http-api/index.ts'
 import type { NodeDetail, NodeRow, RefusalRow, Resolution, RouteAnswer } from '../../wire/index.ts'
+import { withNestedWork } from './calls/trace-tree.ts'
 import { functionRows, topicRows } from './fabric/catalog-rows.ts'
 import { clusterEdges } from './fabric/clusters.ts'
 import { wayAlong } from './fabric/shortest-path.ts'
@@ -183,10 +185,13 @@ export function historyAnswers(
     },
 
     async call(id) {
-      const own = self.story(id)
-      if (own !== undefined) return own
-      // It came to another node.
-      return (await asking.askAll(idsOf(others()), 'story', id))[0]?.answer
+      const spans = async (ids: readonly string[]) => {
+        const answers = await asking.askAll(idsOf(others()), 'spans', ids)
+        return [...self.spans(ids), ...answers.flatMap(({ answer }) => answer)]
+      }
+      const nameOf = (nodeId: string) => table.row(nodeId)?.name ?? nodeId
+      const story = self.story(id) ?? (await asking.askAll(idsOf(others()), 'story', id))[0]?.answer
+      return withNestedWork({ spans, nameOf }, id, story)
     },
 
     async timeline(question) {

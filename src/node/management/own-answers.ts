@@ -123,6 +123,8 @@ export function selfAnswers(
         .slice(0, CALLS_MAX)
         .map((call) => ({ ...call, node_id: ranOn(stories, call) })),
     story: (id: string) => storyOf(stories, id),
+    spans: (ids: readonly string[]) =>
+      running.host.work.examples.find(ids).map((span) => ({ ...span, node_id: nodeId })),
     // Whoever asks for a system asks each node for its own numbers.
     timeline: (question: ChartQuestion) =>
       charts.timeline(

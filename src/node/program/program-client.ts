@@ -41,18 +41,23 @@ const HANDLER_SECONDS_MIN = 30
  * @param isReal False for a simulated node, whose behaviour must not depend on the real process.
  */
 export function createProgramClient(
-  { env, executor, settings }: Pick<NodeHost, 'env' | 'executor' | 'settings'>,
+  host: Pick<NodeHost, 'env' | 'executor' | 'originWithin' | 'settings' | 'tracer'>,
   isReal: boolean,
   contract: Contract | undefined,
 ): InProcessClient {
+  const { env, executor, settings, tracer } = host
   const caller = ownCaller(settings.clusterId)
-  const run: RunFrame = (text, respond) => {
+  const run: RunFrame = (text, respond, within) => {
     // Each request gets its own source, so that it can be abandoned individually.
-    const source = { caller, inFlight: new LinkedList<object>() }
+    const source = { caller, inFlight: new LinkedList<object>(), origin: host.originWithin(within) }
     executor.execute(decodeRpcRequest(parseFrame(text), text), source, respond)
     return () => executor.abandon(source)
   }
-  return new InProcessClient(env, { contract, program: isReal ? ownProgram() : undefined }, run)
+  return new InProcessClient(
+    env,
+    { contract, program: isReal ? ownProgram() : undefined, tracer, callGraph: settings.callGraph },
+    run,
+  )
 }
 
 /**

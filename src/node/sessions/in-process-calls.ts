@@ -3,14 +3,18 @@
  * without a connection.
  */
 import {
+  asStep,
+  currentScope,
   LinkedList,
   type OptionRules,
   optionProblem,
   optionRules,
   type Random,
+  type WorkScope,
 } from '../../base/index.ts'
 import { type Executor, ownCaller, resultIn } from '../../rpc/index.ts'
-import { InvalidOptionError } from '../../wire/index.ts'
+import type { WorkOrigin } from '../../telemetry/index.ts'
+import { bareRequest, type Command, InvalidOptionError } from '../../wire/index.ts'
 
 /** Options for a call, including requirements on the function other than its name. */
 export interface CallOptions {
@@ -44,38 +48,63 @@ const OPTIONS: OptionRules<CallOptions> = {
   raiseRemoteFailures: flag,
 }
 
-/** A failed call rejects with the same `RpcError` that a client would get. */
-export function createOwnCalls(executor: Executor, random: Random, clusterId: string): OwnCall {
-  const source = { caller: ownCaller(clusterId), inFlight: new LinkedList<object>() }
-  return (options, fun, ...args) =>
-    new Promise((resolve, reject) => {
+/**
+ * A failed call rejects with the same `RpcError` that a client would get.
+ * @param originWithin Returns the origin of a call that is made inside other work.
+ */
+export function createOwnCalls(
+  executor: Executor,
+  random: Random,
+  clusterId: string,
+  originWithin: (caller: string | undefined) => WorkOrigin,
+): OwnCall {
+  const own = { caller: ownCaller(clusterId), inFlight: new LinkedList<object>() }
+
+  function call(
+    u: string,
+    options: CallOptions,
+    fun: string,
+    args: readonly unknown[],
+    scope?: WorkScope,
+  ): Promise<unknown> {
+    return new Promise((resolve, reject) => {
       const problem = optionProblem('a call', options, OPTIONS)
       if (problem !== undefined) throw new InvalidOptionError(problem)
-      const command = {
-        name: COMMAND,
-        fun,
-        args,
-        kwargs: options.kwargs ?? {},
-        locs: options.locs ?? [],
-        function_id: options.functionId ?? null,
-        version_constraint: options.versionConstraint ?? null,
-        target_cluster: options.targetCluster ?? null,
-        routing_topic: null,
-      }
-      const request = {
-        u: random.ulid(),
-        cmds: [command],
-        return_intermediate_results: false,
-        intermediate_result_callback_topic: null,
-        include_execution_summary: false,
-        debug_mode: false,
-      }
-      executor.execute(request, source, (text) => {
+      const source =
+        scope === undefined
+          ? own
+          : { caller: own.caller, inFlight: own.inFlight, origin: originWithin(scope.site?.label) }
+      // A call that asks for the report of each hop also gets those of its nested calls.
+      const parent = scope?.span?.context.hops === undefined ? undefined : scope.span
+      const respond = (text: string): void => {
         try {
           resolve(resultIn(text, COMMAND, options.raiseRemoteFailures !== false))
         } catch (error) {
           reject(error)
         }
-      })
+      }
+      executor.execute(bareRequest(u, commandOf(options, fun, args)), source, respond, parent)
     })
+  }
+
+  return (options, fun, ...args) => {
+    const u = random.ulid()
+    const scope = currentScope()
+    if (scope === undefined) return call(u, options, fun, args)
+    return asStep(scope, String(fun), u, () => call(u, options, fun, args, scope))
+  }
+}
+
+function commandOf(options: CallOptions, fun: string, args: readonly unknown[]): Command {
+  return {
+    name: COMMAND,
+    fun,
+    args,
+    kwargs: options.kwargs ?? {},
+    locs: options.locs ?? [],
+    function_id: options.functionId ?? null,
+    version_constraint: options.versionConstraint ?? null,
+    target_cluster: options.targetCluster ?? null,
+    routing_topic: null,
+  }
 }

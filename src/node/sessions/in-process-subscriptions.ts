@@ -3,7 +3,7 @@
  * does not have to keep an id.
  */
 
-import { type Env, isThenable } from '../../base/index.ts'
+import { type Env, isThenable, outsideScopes } from '../../base/index.ts'
 import type { Exchange, Subscriber } from '../../pubsub/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import type { WorkOrigin } from '../../telemetry/index.ts'
@@ -102,7 +102,8 @@ export function subscribeProgram<T>(
   const meters = deps.publications?.meters
   const deliver = (message: Message): unknown => {
     meters?.delivered(message, deps.ownOrigin)
-    return receive(new ReadMessage<T>(message))
+    // A publisher in this process calls its subscribers directly, but their work is not its own.
+    return outsideScopes(() => receive(new ReadMessage<T>(message)))
   }
   return subscribeInProcess(deps, list, deliver, joining, (message, error) =>
     meters?.handlerFailed(message, deps.ownOrigin, error),

@@ -9,8 +9,10 @@ import {
   type OncePer,
   type RefusalLedger,
   type WorkOrigin,
+  type WorkTable,
 } from '../../telemetry/index.ts'
 import { type Connection, dialingProgram, SlowConsumerError } from '../../transport/index.ts'
+import type { ClientLoss } from '../../wire/index.ts'
 import type { Meters } from '../monitoring/meters.ts'
 
 /** A connection that was accepted and is open. */
@@ -43,6 +45,10 @@ export interface SessionRecordsDeps {
   readonly refusals: Pick<RefusalLedger, 'record'>
   /** Undefined if monitoring is disabled. */
   readonly meters: Pick<Meters, 'connections' | 'subscribed'> | undefined
+  /** Undefined if monitoring is disabled. */
+  readonly work?: Pick<WorkTable, 'origins'> | undefined
+  /** Records a loss that a client reports. */
+  lost?(loss: ClientLoss, origin: WorkOrigin): void
 }
 
 export interface FrameCounters {
@@ -64,6 +70,7 @@ export interface FrameCounters {
 
 /** A peer that keeps sending bad frames is logged once per this interval. */
 const LOG_INTERVAL_MS = 10_000
+const LOSSES_PER_REPORT_MAX = 100
 
 export class SessionRecords {
   readonly counters: FrameCounters = {
@@ -93,6 +100,18 @@ export class SessionRecords {
     return this.#deps.meters?.connections
   }
 
+  /** Returns the origin of work that a client started inside a function or handler. */
+  originWithin(origin: WorkOrigin | undefined, caller: string): WorkOrigin | undefined {
+    return origin && this.#deps.work?.origins.within(origin, caller)
+  }
+
+  /** Records the losses in a client's report. Malformed entries are skipped. */
+  lost(report: unknown, origin: WorkOrigin | undefined): void {
+    if (!Array.isArray(report) || origin === undefined) return
+    for (const loss of report.slice(0, LOSSES_PER_REPORT_MAX))
+      if (isClientLoss(loss)) this.#deps.lost?.(loss, origin)
+  }
+
   warnOnce(kind: string, label: string, line: string): void {
     this.#once.log(`${kind} ${label}`, (more) => this.log.warn(`${line}${more}`))
   }
@@ -111,4 +130,11 @@ export class SessionRecords {
     const reader = nodeId ?? identity.name ?? dialingProgram(headers)?.program ?? remote
     refusals.record('slow_consumer', reader, 'dropped', error.message)
   }
+}
+
+function isClientLoss(loss: unknown): loss is ClientLoss {
+  if (!Array.isArray(loss)) return false
+  const [reason, name, count] = loss
+  const isCount = Number.isSafeInteger(count) && count > 0
+  return (reason === 'dropped' || reason === 'abandoned') && typeof name === 'string' && isCount
 }

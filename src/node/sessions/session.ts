@@ -36,6 +36,7 @@ import {
   type RpcRequest,
   type Subscription,
   scanRpcRequest,
+  splitCaller,
 } from '../../wire/index.ts'
 import type { ClientCalls } from '../multiprocess/calls/client-calls.ts'
 import { isCredentialRequired } from './admitted-peers.ts'
@@ -56,7 +57,8 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   readonly connection: Connection
   readonly inFlight = new LinkedList<object>()
   readonly connectedAt: number
-  readonly origin: WorkOrigin | undefined
+  /** While a frame that names a caller is served, the origin includes that caller. */
+  origin: WorkOrigin | undefined
   /** Takes the calls of a client, where the node is one of several processes of a machine. */
   machineCalls: ClientCalls | undefined
   readonly #deps: SessionDeps
@@ -142,11 +144,30 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
 
   message(text: string): void {
     const plain = this.machineCalls === undefined ? scanRpcRequest(text) : undefined
-    if (plain !== undefined) {
-      this.#deps.records.counters.rpc++
-      this.#execute(plain)
-      return
+    if (plain !== undefined) return this.#plainCall(plain)
+    const nested = splitCaller(text)
+    if (nested === undefined) this.#parsed(text)
+    else this.#nested(...nested)
+  }
+
+  #nested(caller: string, text: string): void {
+    const { origin } = this
+    this.origin = this.#deps.records.originWithin(origin, caller)
+    try {
+      const plain = this.machineCalls === undefined ? scanRpcRequest(text) : undefined
+      if (plain === undefined) this.#parsed(text)
+      else this.#plainCall(plain)
+    } finally {
+      this.origin = origin
     }
+  }
+
+  #plainCall(request: RpcRequest): void {
+    this.#deps.records.counters.rpc++
+    this.#execute(request)
+  }
+
+  #parsed(text: string): void {
     let frame: Frame
     try {
       frame = this.#peer?.link === undefined ? parseFrame(text) : glanceAtFrame(text)
@@ -277,6 +298,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
 
   #rpc(frame: Frame, text: string): void {
     this.#deps.records.counters.rpc++
+    this.#deps.records.lost(frame.losses, this.origin)
     let request: RpcRequest
     try {
       request = decodeRpcRequest(frame, text)

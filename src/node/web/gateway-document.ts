@@ -27,7 +27,9 @@ export class GatewayDocument {
     this.#host = host
     this.#functions = functions
     this.#title = title ?? settings.clusterId
-    this.#call = createOwnCalls(executor, env.random, settings.clusterId)
+    this.#call = createOwnCalls(executor, env.random, settings.clusterId, (caller) =>
+      host.originWithin(caller),
+    )
   }
 
   /** Returns the document, which lists only the functions that the caller's token may call. */

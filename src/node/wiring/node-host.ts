@@ -4,7 +4,7 @@
  */
 
 import { Visibility } from '../../authorization/index.ts'
-import type { Env, Tracer } from '../../base/index.ts'
+import { currentScope, type Env, type Tracer } from '../../base/index.ts'
 import { ENTRIES_PER_OWNER_MAX } from '../../fabric/index.ts'
 import { type PubsubForwarding, TopicExchange } from '../../pubsub/index.ts'
 import type { FunctionNames } from '../../rpc/index.ts'
@@ -24,6 +24,7 @@ import {
   type WorkOrigin,
   WorkTable,
 } from '../../telemetry/index.ts'
+import type { ClientLoss } from '../../wire/index.ts'
 import { namedSystems } from '../definitions.ts'
 import { Drain } from '../lifecycle/drain.ts'
 import { nodeName } from '../management/nodes/node-name.ts'
@@ -110,6 +111,8 @@ export class NodeHost {
   readonly callMiddleware: CallMiddleware[] = []
   readonly publishMiddleware: PublishMiddleware[] = []
   readonly publications: Publications
+  /** Undefined if monitoring is disabled. */
+  readonly callMeters: CallMeters | undefined
   readonly executor: Executor
   readonly systems: Systems
   readonly drain: Drain
@@ -166,6 +169,8 @@ export class NodeHost {
       open: this.sessions,
       refusals,
       meters: this.meters,
+      work,
+      lost: (...loss) => this.#lostAtClient(...loss),
     })
     const { policy } = this.visibility
     this.placement = new FabricPlacement({ refusals, foreign, policy }, env.log)
@@ -190,10 +195,11 @@ export class NodeHost {
       middleware: this.publishMiddleware,
       meters: this.meters,
       work,
-      ownOrigin: () => this.ownOrigin,
+      ownOrigin: () => this.originWithin(currentScope()?.site?.label),
       refusals,
       rights: visibility.rights,
     })
+    this.callMeters = work && this.#createCallMeters()
     this.executor = this.#createExecutor()
     this.systems = this.#createSystems()
     this.drain = new Drain({
@@ -212,6 +218,11 @@ export class NodeHost {
     // A node without a name goes by its address, which is final only once it has started.
     if (this.placement.fabric !== undefined) this.#ownOrigin = origin
     return origin
+  }
+
+  /** Like {@link ownOrigin}, for work that may be started inside other work. */
+  originWithin(caller: string | undefined): WorkOrigin {
+    return caller === undefined ? this.ownOrigin : this.work.origins.within(this.ownOrigin, caller)
   }
 
   /** How many functions and subscriptions the node offers, and how many it may offer. */
@@ -265,6 +276,22 @@ export class NodeHost {
     return `this node has ${OFFERED_MAX} functions and subscriptions, as many as other nodes take from one. Use patterns, or a further node`
   }
 
+  #lostAtClient([reason, name, count]: ClientLoss, origin: WorkOrigin): void {
+    if (reason === 'dropped') this.publications.meters?.dropped(name, origin, count)
+    else this.callMeters?.lost(name, origin, reason, 'the client stopped waiting', count)
+  }
+
+  #createCallMeters(): CallMeters {
+    const { isBuiltin } = this.declarations.builtins
+    return new CallMeters(this.work, {
+      clock: this.env.clock,
+      release: this.release,
+      callGraph: this.settings.callGraph,
+      ownOrigin: () => this.ownOrigin,
+      isMeasured: (fun) => !isBuiltin(fun),
+    })
+  }
+
   #createExecutor(): Executor {
     const { env, meters, publications, refusals, settings } = this
     const { isBuiltin } = this.declarations.builtins
@@ -291,13 +318,7 @@ export class NodeHost {
         publishIntermediate: (requestId, topic, messageId, payloadText, caller) =>
           publications.record(requestId, topic, messageId, payloadText, caller),
         observer: meters,
-        meters:
-          meters &&
-          new CallMeters(this.work, {
-            release: this.release,
-            ownOrigin: () => this.ownOrigin,
-            isMeasured: (fun) => !isBuiltin(fun),
-          }),
+        meters: this.callMeters,
         remoteCommands: meters && {
           tookLong: (fun, durationMs) => meters.tookLong(fun, durationMs),
           failed: meters.calls.note,
@@ -334,7 +355,7 @@ export class NodeHost {
       diagnostics: this.diagnostics,
       events: this.meters?.events,
       work: this.meters && this.work,
-      ownOrigin: () => this.ownOrigin,
+      ownOrigin: () => this.originWithin(currentScope()?.site?.label),
       publishEverywhere: (message) => publications.notice(message),
       subscribe: (patterns, receive) => subscribeInProcess(this, patterns, receive),
       viewerOf: (subscriber) =>

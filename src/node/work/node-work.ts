@@ -15,6 +15,8 @@ import { nodeResources } from './node-resources.ts'
 type WorkAnswers = {
   /** Returns undefined to a node of another cluster, because settings name people and machines. */
   chosenSettings(question: null, askingCluster?: string): ChosenSettings | undefined
+  /** Keeps the spans of calls that are part of another node's example. */
+  keepSpans(ids: readonly string[]): null
 }
 
 /** The first comparison waits for links to form. Each further attempt waits twice as long. */
@@ -44,6 +46,10 @@ export class NodeWork {
     this.#changes = new ChangeSources(host, node.settings, (id) => this.#nameOf(id))
     this.#asking = createAsking({ ...host.env, clusterId, catalog, callNode: remote.callNode })
     this.answers = {
+      keepSpans(ids) {
+        host.work.examples.keep(ids)
+        return null
+      },
       chosenSettings: (_question, cluster) =>
         cluster === clusterId ? this.#changes.chosen : undefined,
     }
@@ -55,6 +61,9 @@ export class NodeWork {
     // The limit of file descriptors must be read before they can run out.
     read()
     this.#stopResources = host.work.addResources(read)
+    const keepElsewhere = (nodeId: string, ids: readonly string[]): void =>
+      void this.#asking.ask(nodeId, 'keepSpans', ids)
+    host.work.examples.keepElsewhere = keepElsewhere
     await this.#changes.start(keys)
     this.#compareLater(COMPARE_AFTER_MS)
   }
@@ -62,6 +71,7 @@ export class NodeWork {
   stop(): void {
     this.#stopResources?.()
     this.#stopResources = undefined
+    this.#running.host.work.examples.keepElsewhere = undefined
     this.#cancelComparison?.()
     this.#changes.stop()
   }

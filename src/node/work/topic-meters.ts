@@ -34,6 +34,11 @@ export class TopicMeters {
     meterOf(this.#deliver, topic, subscriber)?.count(1, text.length)
   }
 
+  /** Records messages that a client dropped, because its application did not read them in time. */
+  dropped(topic: string, subscriber: Origin, count: number): void {
+    meterOf(this.#deliver, topic, subscriber)?.lost('dropped', count)
+  }
+
   handlerFailed({ topic }: Message, subscriber: Origin, error: unknown): void {
     meterOf(this.#deliver, topic, subscriber)?.failedLater(errorLine(error))
   }

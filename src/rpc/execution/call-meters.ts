@@ -1,37 +1,53 @@
 /** Records calls in the table of measurements: where they run, or where they are refused. */
-import type { WorkMeter, WorkOrigin, WorkSeries, WorkTable } from '../../telemetry/index.ts'
 import {
-  errorLine,
-  type LossReason,
-  messageWithCause,
-  RpcError,
-  type WorkLabels,
-} from '../../wire/index.ts'
+  type Clock,
+  closeScope,
+  copiedText,
+  type NestedStep,
+  runInScope,
+  WorkSite,
+} from '../../base/index.ts'
+import {
+  EXAMPLE_MS_MIN,
+  type WorkOrigin,
+  type WorkSeries,
+  type WorkTable,
+} from '../../telemetry/index.ts'
+import { errorLine, type LossReason, messageWithCause, RpcError } from '../../wire/index.ts'
 import type { Caller, RunningCall } from '../call.ts'
 import { knownIdentity } from '../forwarding/remote-caller.ts'
 import type { RegisteredFunction } from '../functions/registry.ts'
 import { NotAuthorized } from './middleware.ts'
 
 export interface CallMetersOptions {
+  readonly clock: Clock
   /** The release of the application that registered the functions. */
   readonly release: string | undefined
+  /** Whether the work that functions start is linked to them. */
+  readonly callGraph: boolean
   /** Returns the origin of the calls that the node's own application makes. */
   ownOrigin(): WorkOrigin
   /** Returns false for the node's internal functions, such as long polls. */
   isMeasured(fun: string): boolean
 }
 
+interface MeasuredFunction {
+  readonly series: WorkSeries
+  readonly site: WorkSite | undefined
+}
+
 /** Functions of one version share a series. An application rarely has more than a few versions. */
 const VERSIONS_MAX = 1_000
+const TEXT_CHARACTERS_MAX = 300
+const NO_STEPS: readonly NestedStep[] = []
 
 export class CallMeters {
   readonly #table: WorkTable
   readonly #options: CallMetersOptions
   readonly #requests: WorkSeries
   readonly #versions = new Map<string, WorkSeries>()
-  #lastFunction: RegisteredFunction | undefined
-  #lastOrigin: WorkLabels | undefined
-  #last: WorkMeter | undefined
+  /** Null for a function that is not measured. */
+  readonly #functions = new WeakMap<RegisteredFunction, MeasuredFunction | null>()
 
   constructor(table: WorkTable, options: CallMetersOptions) {
     this.#table = table
@@ -53,36 +69,66 @@ export class CallMeters {
     return this.#table.origins.of({ program })
   }
 
-  /** Returns the meter for calls of a function from one origin, unless it is not measured. */
-  of(fn: RegisteredFunction, origin: WorkLabels): WorkMeter | undefined {
-    if (fn !== this.#lastFunction || origin !== this.#lastOrigin) {
-      this.#lastFunction = fn
-      this.#lastOrigin = origin
-      this.#last = this.#options.isMeasured(fn.name)
-        ? this.#seriesOf(fn.versionText).meter(fn.name, origin)
-        : undefined
-    }
-    return this.#last
+  /** Runs a function of this node. {@link ended} must follow, whatever the outcome. */
+  run(fn: RegisteredFunction, call: RunningCall, invoke: () => unknown): unknown {
+    const known = this.#functions.get(fn)
+    const measured = known === undefined ? this.#add(fn) : known
+    if (measured === null || call.origin === undefined) return invoke()
+    call.meter = measured.series.meter(fn.name, call.origin)
+    return measured.site === undefined ? invoke() : runInScope(call, measured.site, invoke)
   }
 
   /**
-   * Records the end of a call that ran here. Later reports of the same call are ignored.
+   * Records the end of a call, which ran here or was forwarded. Later reports of it are ignored.
    * @param error The call's failure, or undefined if it had none.
    */
   ended(call: RunningCall, nowMs: number, error: unknown): void {
-    const { firstPartMs = nowMs, meter, origin, startedMs } = call
-    if (meter === undefined || origin === undefined) return
-    call.meter = undefined
+    const { firstPartMs = nowMs, meter, nested, origin, startedMs } = call
+    const isForwarded = call.forwardedTo !== undefined
+    if (origin === undefined || (meter === undefined && !isForwarded)) return
+    closeScope(call)
     const totalMs = firstPartMs - startedMs
-    if (error === undefined) meter.done(totalMs)
+    const nestedMs = nested?.unionMs(totalMs)
+    const failure = error === undefined ? '' : failureText(error)
+    if (error === undefined) meter?.done(totalMs, nestedMs)
     else if (error instanceof NotAuthorized) this.lost(call.fun, origin, 'refused', error)
-    else meter.failed(failureText(error), totalMs)
+    else meter?.failed(failure, totalMs, nestedMs)
+    const isInTrace = nested !== undefined || origin.caller !== undefined
+    if (isInTrace || error !== undefined || totalMs >= EXAMPLE_MS_MIN)
+      this.#addSpan(call, totalMs, nowMs, failure)
+    call.meter = undefined
+    call.forwardedTo = undefined
   }
 
   /** Records a call that never ran, or whose caller did not get the answer. */
-  lost(fun: string, origin: WorkOrigin, reason: LossReason, error: unknown): void {
+  lost(fun: string, origin: WorkOrigin, reason: LossReason, error: unknown, times = 1): void {
     if (!this.#options.isMeasured(fun)) return
-    this.#requests.meter(fun, origin).lost(reason, 1, failureText(error))
+    this.#requests
+      .meter(fun, origin)
+      .lost(reason, times, typeof error === 'string' ? error : failureText(error))
+  }
+
+  #addSpan(call: RunningCall, ms: number, nowMs: number, error: string): void {
+    const { forwardedAs, forwardedTo, fun, meter, nested, requestId, startedMs } = call
+    if (meter === undefined && !this.#options.isMeasured(fun)) return
+    const span = {
+      id: copiedText(requestId, TEXT_CHARACTERS_MAX),
+      name: meter?.name ?? copiedText(fun, TEXT_CHARACTERS_MAX),
+      at: this.#options.clock.wall() - (nowMs - startedMs) / 1000,
+      ms,
+      error: error && copiedText(error, TEXT_CHARACTERS_MAX),
+      steps: nested?.steps ?? NO_STEPS,
+      forwarded: forwardedTo === undefined ? undefined : { node_id: forwardedTo, id: forwardedAs },
+    }
+    if (this.#table.examples.add(span)) meter?.example(span)
+  }
+
+  #add(fn: RegisteredFunction): MeasuredFunction | null {
+    const { callGraph, isMeasured } = this.#options
+    const site = callGraph ? new WorkSite(`call:${fn.name}`) : undefined
+    const measured = isMeasured(fn.name) ? { series: this.#seriesOf(fn.versionText), site } : null
+    this.#functions.set(fn, measured)
+    return measured
   }
 
   #seriesOf(version: string): WorkSeries {

@@ -12,6 +12,7 @@ import {
   bareRequest,
   type Command,
   encodeRpcError,
+  isConsumerTraffic,
   RPC_CODES,
   RpcError,
   type RpcErrorObject,
@@ -19,7 +20,7 @@ import {
 } from '../../wire/index.ts'
 import { type CallRights, createCommandTargets } from '../forwarding/command-targets.ts'
 import type { Registry } from '../functions/registry.ts'
-import { requestSpan, respondTraced } from '../spans.ts'
+import { nestedSpan, requestSpan, respondTraced } from '../spans.ts'
 import { FollowedRun } from './followed-run.ts'
 import type { Following } from './following.ts'
 import { GraphRun } from './graph-run.ts'
@@ -82,12 +83,18 @@ export class Executor {
     }
   }
 
-  execute(request: RpcRequest, source: RequestSource, respond: (text: string) => void): void {
+  /** @param parent The span of the function of this node that makes the request, if it has one. */
+  execute(
+    request: RpcRequest,
+    source: RequestSource,
+    respond: (text: string) => void,
+    parent?: TraceSpan,
+  ): void {
     if (!this.#accepts(request, source, respond)) return
     const { observer } = this.#deps
     const { deadlineMs } = this.#options
     const isSingle = request.cmds.length === 1 && !isTracked(request)
-    const span = this.#spanOf(request)
+    const span = parent === undefined ? this.#spanOf(request) : nestedSpan(parent, request)
     const answer = span === undefined ? respond : respondTraced(span, respond)
     const run = isSingle
       ? new SingleRun(this.#host, request, source, answer, deadlineMs, observer)
@@ -189,7 +196,7 @@ export class Executor {
    * @param max The maximum number of requests to inspect.
    */
   openCalls(max: number): readonly OpenCall[] {
-    return this.#host.running.values(max).flatMap((run) => run.openCalls())
+    return this.#host.running.values(max).flatMap((run) => (run.isStreaming ? [] : run.openCalls()))
   }
 
   /**
@@ -213,6 +220,8 @@ export class Executor {
   #spanOf(request: RpcRequest): TraceSpan | undefined {
     const { tracer } = this.#deps
     if (tracer === undefined || (request.trace === undefined && !tracer.begins())) return undefined
+    if (request.trace === undefined && isConsumerTraffic(request.cmds[0]?.fun ?? ''))
+      return undefined
     return requestSpan(tracer, request)
   }
 

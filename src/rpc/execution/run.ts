@@ -182,6 +182,8 @@ export abstract class Run {
   #running: ListHandle | undefined
   #inFlight: ListHandle | undefined
   readonly #observer: RequestObserver | undefined
+  /** It is read at the start, because that of a connection changes from frame to frame. */
+  readonly #origin: WorkOrigin | undefined
   #error: unknown
   /** Set if the request ended while its functions were still running. */
   #cutShort: 'expired' | 'dropped' | undefined
@@ -211,6 +213,7 @@ export abstract class Run {
     this.limitMs = limitMs
     this.#respond = respond
     this.#observer = observer
+    this.#origin = host.deps.meters?.originOf(source)
   }
 
   get answered(): boolean {
@@ -326,7 +329,7 @@ export abstract class Run {
       this.cancellation,
       host.deps.env.clock.monotonic,
     )
-    call.origin = host.deps.meters?.originOf(source)
+    call.origin = this.#origin
     call.startedMs = this.startedMs
     this.#call = call
     if (this.reporters !== undefined) call.reportTo(this.reporters.reporterOf(cmd))
@@ -349,9 +352,19 @@ export abstract class Run {
     call: RunningCall,
   ): unknown {
     if ('remote' in fn) return fn.call(cmd, args, kwargs, call)
-    const { env, meters, middleware } = this.host.deps
+    const { meters } = this.host.deps
     this.begun = fn
-    if (call.origin !== undefined) call.meter = meters?.of(fn, call.origin)
+    if (meters === undefined) return this.#invokeHere(fn, args, kwargs, call)
+    return meters.run(fn, call, () => this.#invokeHere(fn, args, kwargs, call))
+  }
+
+  #invokeHere(
+    fn: RegisteredFunction,
+    args: readonly unknown[],
+    kwargs: Readonly<Record<string, unknown>>,
+    call: RunningCall,
+  ): unknown {
+    const { env, middleware } = this.host.deps
     const bound = bindArguments(fn.signature, args, kwargs, fn.raw)
     fn.watch?.called(call.caller)
     if (fn.authorize !== undefined || middleware.length > 0)
@@ -453,6 +466,11 @@ export abstract class Run {
     return this.begun === undefined ? [] : [{ fn: this.begun, startedMs: this.startedMs }]
   }
 
+  /** Whether the request has sent a part of a stream. From then on, it may stay open for long. */
+  get isStreaming(): boolean {
+    return this.#call?.firstPartMs !== undefined
+  }
+
   /** The caller is gone: there is no answer. */
   drop(reason: string): void {
     this.#respond = undefined
@@ -491,7 +509,7 @@ export abstract class Run {
   /** Records the calls that were still open when the request failed or was dropped. */
   #recordFailure(meters: CallMeters, nowMs: number, error: unknown): void {
     const last = this.#call
-    const origin = last?.origin ?? meters.originOf(this.source)
+    const origin = this.#origin as WorkOrigin
     if (last === undefined) {
       const fun = this.host.targets.missing(error)?.selector.fun ?? this.request.cmds[0]?.fun
       if (fun !== undefined)

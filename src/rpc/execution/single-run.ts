@@ -12,6 +12,7 @@ import {
   type RpcRequest,
   remoteFailure,
 } from '../../wire/index.ts'
+import type { CalledFunction, RunningCall } from '../call.ts'
 import type { RemoteOutcome } from '../forwarding/command-targets.ts'
 import { type RequestSource, Run, type RunHost } from './run.ts'
 
@@ -131,6 +132,12 @@ export class CommandRun extends OneCommandRun {
   #performHere(cmd: Command): unknown {
     const fn = this.host.targets.findHere(cmd, this.source.caller)
     return this.perform(cmd, fn, cmd.args, cmd.kwargs)
+  }
+
+  protected override beginCall(cmd: Command, fn: CalledFunction): RunningCall {
+    const call = super.beginCall(cmd, fn)
+    call.span = this.#execution
+    return call
   }
 
   protected succeed({ fun }: Command, value: unknown): void {

@@ -245,6 +245,8 @@ export class OutgoingCalls {
     if (problem !== undefined) return this.#giveUp(call, problem)
     call.requestId = this.#env.random.ulid()
     call.hop = hop
+    running.forwardedTo = call.target
+    running.forwardedAs = call.requestId
     call.isIndirect = call.plan === undefined && hop !== call.target
     call.callerMember = this.#callers.memberFor(running.caller) + originMember(running.origin)
     if (this.#log.debugOn && isWorthLogging(command.fun))
@@ -509,7 +511,7 @@ export class OutgoingCalls {
       target: call.target,
       cluster: call.cluster,
       hopCount: call.hopCount,
-      durationMs: this.#env.clock.monotonic() - call.sentMs,
+      durationMs: (call.running.firstPartMs ?? this.#env.clock.monotonic()) - call.sentMs,
       error,
     })
   }

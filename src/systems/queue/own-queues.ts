@@ -6,6 +6,7 @@ import { createNodeQueues } from './local/node-queues.ts'
 import { QueueMerging } from './merging/merging.ts'
 import { TransferredMessages } from './merging/transferred-messages.ts'
 import { ConsumerWatch } from './observability/consumer-watch.ts'
+import { withSendsMeasured } from './observability/measured-sends.ts'
 import { createQueueMeter } from './observability/meter.ts'
 
 export type OwnQueues = typeof ownQueues
@@ -14,6 +15,7 @@ export const ownQueues = {
   createNodeQueues,
   createQueueMeter,
   queueFunctions,
+  withSendsMeasured,
   QueueMerging,
   ConsumerWatch,
   TransferredMessages,

@@ -2,6 +2,7 @@
 
 import type { Caller } from '../../rpc/index.ts'
 import type { NodeStorage } from '../../storage/index.ts'
+import type { ResourceReading } from '../../wire/index.ts'
 import type {
   FabricHost,
   FabricPart,
@@ -11,6 +12,7 @@ import type {
   SystemMeter,
   Unfinished,
 } from '../contract/index.ts'
+import type { Queue } from './core/queue.ts'
 import type { QueueObserver } from './core/queue-state.ts'
 import type { NodeJobs } from './jobs/node-jobs.ts'
 import { JoinedQueues } from './joined-queues.ts'
@@ -37,6 +39,8 @@ export class RunningQueues implements System<NodeQueues, QueueSystemSnapshot> {
   readonly api: NodeQueues | undefined
   readonly meter: (QueueObserver & SystemMeter) | undefined
   readonly functions: readonly SystemFunction[] | undefined
+  /** The same as `api`, but its sends are not measured. They are measured where they began. */
+  readonly #queues: NodeQueues | undefined
   readonly #offers: QueueOffers
   /** Undefined: this node has no queues. */
   readonly #jobs: NodeJobs | undefined
@@ -63,6 +67,7 @@ export class RunningQueues implements System<NodeQueues, QueueSystemSnapshot> {
       own?.createQueueMeter({
         clock: env.clock,
         events,
+        work: host.work,
         systemName: settings.name,
         subscriptions: () => this.api?.totals().active_subscriptions ?? 0,
         waiting: () => this.api?.depth() ?? 0,
@@ -78,13 +83,19 @@ export class RunningQueues implements System<NodeQueues, QueueSystemSnapshot> {
       },
       this.#claims,
     )
-    this.api = queues
+    const meters = this.meter?.meters
+    const origin = () => host.ownOrigin?.()
+    this.#queues = queues
+    this.api =
+      (queues && meters && own?.withSendsMeasured(queues, meters, env.clock, origin)) ?? queues
+    host.work?.addResources(() => (queues?.list() ?? []).flatMap(capacityOf))
     this.#offers = new QueueOffers(settings, queues, this.#claims)
     const served =
       queues &&
       own?.queueFunctions({
         host,
         queues,
+        meters,
         joined,
         claims: this.#claims,
         asked: (...consumer) => this.#watch?.asked(...consumer),
@@ -98,7 +109,7 @@ export class RunningQueues implements System<NodeQueues, QueueSystemSnapshot> {
   }
 
   join(fabric: FabricHost): FabricPart {
-    const queues = this.api
+    const queues = this.#queues
     const claims = this.#claims
     queues?.restore()
     this.#offers.connect(fabric.announcer)
@@ -195,4 +206,17 @@ export class RunningQueues implements System<NodeQueues, QueueSystemSnapshot> {
     const storage = this.#host.storage()
     return storage?.isDurable === true ? storage : undefined
   }
+}
+
+function capacityOf(queue: Queue): ResourceReading[] {
+  const { config, name } = queue
+  const used = queue.statistics().current_queue_size
+  const reading = {
+    resource: 'queue_capacity',
+    name,
+    used,
+    limit: config.max_size,
+    setting: 'max_size',
+  }
+  return used === 0 ? [] : [reading]
 }

@@ -45,6 +45,7 @@ export const queueSystem: SystemDefinition<NodeQueues, QueueSystemSnapshot> = {
       'queue_job_complete',
       'queue_job_status',
       'queue_nack',
+      'queue_note_work',
       'queue_progress',
     ],
     queue_job_submit: ['queue_job_status'],

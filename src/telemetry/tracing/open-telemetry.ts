@@ -103,7 +103,7 @@ export function createOpenTelemetryRecorder({
 
   return {
     samples,
-    start(parent, name, { attributes, kind, links = [] }, at) {
+    start(parent, name, { attributes, isDetached, kind, links = [] }, at) {
       const span = tracer.startSpan(
         name,
         {
@@ -112,7 +112,7 @@ export function createOpenTelemetryRecorder({
           attributes: (attributes ?? {}) as Attributes,
           links: links.map((link) => ({ context: spanContextOf(link, false) })),
         },
-        contextOf(parent),
+        parent === undefined && isDetached ? ROOT_CONTEXT : contextOf(parent),
       )
       // Without a usable SDK behind it, the API gives spans that have no ids.
       return api.isSpanContextValid(span.spanContext()) ? new Recorded(span) : undefined

@@ -27,6 +27,8 @@ export function mergeCells(cells: readonly WorkCell[]): WorkCell {
   const bytes = sum((cell) => cell.bytes)
   const wait = merged((cell) => cell.wait)
   const total = merged((cell) => cell.total)
+  const [slowest] = cells.flatMap((cell) => cell.slowest ?? []).sort((a, b) => b.ms - a.ms)
+  const failed_id = cells.findLast((cell) => cell.failed_id !== undefined)?.failed_id
   // Where there were no nested calls, all of the time was own time.
   const own = cells.some((cell) => cell.own) && merged((cell) => cell.own ?? cell.total)
   return {
@@ -37,6 +39,8 @@ export function mergeCells(cells: readonly WorkCell[]): WorkCell {
     ...(total && { total }),
     ...(own && { own }),
     ...(bytes > 0 && { bytes }),
+    ...(slowest && { slowest }),
+    ...(failed_id !== undefined && { failed_id }),
     ...(losses.length > 0 && { losses: Object.fromEntries(losses) }),
   }
 }

@@ -1,6 +1,6 @@
 /** The counters of one row of the table of measurements during the current interval. */
 import { copiedText } from '../../base/index.ts'
-import type { ErrorCount, LossReason, WorkCell, WorkLabels } from '../../wire/index.ts'
+import type { ErrorCount, LossReason, WorkCell, WorkLabels, WorkSpan } from '../../wire/index.ts'
 import { ERRORS_MAX } from './cells.ts'
 import { DurationRecorder } from './durations.ts'
 import { errorFingerprint } from './names.ts'
@@ -8,6 +8,11 @@ import { errorFingerprint } from './names.ts'
 const EXAMPLE_CHARACTERS_MAX = 300
 /** More kinds of error are tracked than reported, so that the first ones do not hide later ones. */
 const ERRORS_TRACKED_MAX = 4 * ERRORS_MAX
+
+interface CountedError {
+  count: number
+  example: string
+}
 
 export class Tally {
   readonly labels: WorkLabels
@@ -21,10 +26,12 @@ export class Tally {
   readonly #total = new DurationRecorder()
   #own: DurationRecorder | undefined
   #wait: DurationRecorder | undefined
-  #errors: Map<string, { count: number; example: string }> | undefined
+  #errors: Map<string, CountedError> | undefined
+  #slowest: WorkCell['slowest']
+  #failedId: string | undefined
   #losses: Partial<Record<LossReason, number>> | undefined
   /** A function that fails often usually repeats one message, which then needs no fingerprint. */
-  #lastError: { readonly text: string; readonly counted: { count: number } } | undefined
+  #lastError: { readonly text: string; readonly counted: CountedError } | undefined
 
   constructor(labels: WorkLabels) {
     this.labels = labels
@@ -47,9 +54,19 @@ export class Tally {
     this.#wait.add(ms)
   }
 
-  failed(error: string): void {
+  /** @param subject What failed, such as a message. Only the example names it. */
+  failed(error: string, subject?: string): void {
     this.#failures++
-    this.#addError(error, 1)
+    const counted = this.#addError(error, 1)
+    if (counted !== undefined && subject !== undefined)
+      counted.example = copiedText(
+        `${error.slice(0, EXAMPLE_CHARACTERS_MAX)} (${subject.slice(0, EXAMPLE_CHARACTERS_MAX)})`,
+      )
+  }
+
+  example({ error, id, ms }: WorkSpan): void {
+    if (error !== '') this.#failedId = id
+    else if (ms > (this.#slowest?.ms ?? 0)) this.#slowest = { id, ms }
   }
 
   lost(reason: LossReason, times: number, error: string | undefined): void {
@@ -73,11 +90,15 @@ export class Tally {
       ...(total && { total }),
       ...(own && { own }),
       ...(this.#bytes > 0 && { bytes: this.#bytes }),
+      ...(this.#slowest && { slowest: this.#slowest }),
+      ...(this.#failedId !== undefined && { failed_id: this.#failedId }),
       ...(this.#losses && { losses: this.#losses }),
     }
     this.#count = 0
     this.#failures = 0
     this.#bytes = 0
+    this.#slowest = undefined
+    this.#failedId = undefined
     this.#own = undefined
     this.#errors = undefined
     this.#losses = undefined
@@ -85,23 +106,24 @@ export class Tally {
     return cell
   }
 
-  #addError(text: string, times: number): void {
+  #addError(text: string, times: number): CountedError | undefined {
     if (this.#lastError?.text === text) {
       this.#lastError.counted.count += times
-      return
+      return this.#lastError.counted
     }
     this.#errors ??= new Map()
     const example = copiedText(text, EXAMPLE_CHARACTERS_MAX)
     const fingerprint = errorFingerprint(example)
     let counted = this.#errors.get(fingerprint)
     if (counted === undefined) {
-      if (this.#errors.size >= ERRORS_TRACKED_MAX) return
+      if (this.#errors.size >= ERRORS_TRACKED_MAX) return undefined
       counted = { count: 0, example }
       this.#errors.set(fingerprint, counted)
     }
     counted.count += times
     counted.example = example
     this.#lastError = { text: example, counted }
+    return counted
   }
 }
 

@@ -1,6 +1,6 @@
 /** The handles through which work is recorded. Recording an operation allocates nothing. */
 import { copiedText } from '../../base/index.ts'
-import type { LossReason, WorkLabels } from '../../wire/index.ts'
+import type { LossReason, WorkLabels, WorkSpan } from '../../wire/index.ts'
 import type { KindRows } from './kind-rows.ts'
 import { foldIds, NAME_CHARACTERS_MAX } from './names.ts'
 import type { Tally } from './tally.ts'
@@ -42,9 +42,14 @@ export class WorkMeter {
 
   /** Records an operation that failed. */
   failed(error: string, totalMs?: number, nestedMs = 0): void {
+    this.failedOn(undefined, error, totalMs, nestedMs)
+  }
+
+  /** Like {@link failed}. The example of the error also names the subject, such as a message. */
+  failedOn(subject: string | undefined, error: string, totalMs?: number, nestedMs = 0): void {
     const tally = this.#current(true)
     tally.count(1, 0)
-    tally.failed(error)
+    tally.failed(error, subject)
     if (totalMs !== undefined) tally.took(totalMs, nestedMs, 1)
   }
 
@@ -56,6 +61,11 @@ export class WorkMeter {
   /** Records how long an operation waited before it began. This does not count the operation. */
   waited(ms: number): void {
     this.#current(false).waited(ms)
+  }
+
+  /** Notes that the trace of an operation, which has just been recorded, was kept. */
+  example(span: WorkSpan): void {
+    this.#current(false).example(span)
   }
 
   /** Records work that was not done. */

@@ -13,6 +13,7 @@ import {
 } from '../../wire/index.ts'
 import { KindRows } from './kind-rows.ts'
 import { WorkOrigins } from './origins.ts'
+import { TraceExamples } from './trace-examples.ts'
 import { WORK_INTERVAL_SECONDS, type WorkFeed } from './work-feed.ts'
 import { WorkMeter, WorkSeries } from './work-meter.ts'
 
@@ -24,6 +25,7 @@ const CHANGES_KEPT = 200
 
 export class WorkTable implements WorkFeed {
   readonly origins: WorkOrigins
+  readonly examples: TraceExamples
   readonly #env: Env
   readonly #nodeName: () => string
   readonly #rows = new Map(WORK_KINDS.map((kind) => [kind, new KindRows(kind)]))
@@ -37,6 +39,7 @@ export class WorkTable implements WorkFeed {
   constructor(env: Env, nodeName: () => string) {
     this.#env = env
     this.#nodeName = nodeName
+    this.examples = new TraceExamples(env.clock)
     this.origins = new WorkOrigins(nodeName)
   }
 

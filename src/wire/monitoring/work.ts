@@ -2,6 +2,7 @@
  * The table of measurements, as nodes exchange, store and serve it. Each unit of work is recorded
  * once, on the node where it runs. Charts, Prometheus and the doctor all read these records.
  */
+import type { NestedStep } from '../../base/index.ts'
 
 export const WORK_KINDS = [
   'call',
@@ -86,6 +87,10 @@ export interface WorkCell {
   /** The total time without nested calls. It is absent if no operation made a nested call. */
   readonly own?: Durations
   readonly bytes?: number
+  /** The slowest operation whose trace was kept. `/timelines/{id}` shows it. */
+  readonly slowest?: { readonly id: string; readonly ms: number }
+  /** The id of a failed operation whose trace was kept. */
+  readonly failed_id?: string
   readonly losses?: Readonly<Partial<Record<LossReason, number>>>
 }
 
@@ -133,3 +138,21 @@ export interface WorkChange {
   /** Where it happened, and the version or release that it brought. */
   readonly labels: Pick<WorkLabels, 'node' | 'program' | 'release' | 'version'>
 }
+
+/** One call or one delivery of a message on one node, as a part of a trace. */
+export interface WorkSpan {
+  /** The id of the request or message. */
+  readonly id: string
+  readonly name: string
+  /** When it began, in Unix seconds. */
+  readonly at: number
+  readonly ms: number
+  /** Empty if it succeeded. */
+  readonly error: string
+  readonly steps: readonly NestedStep[]
+  /** Set if another node ran the call, which knows it by another id. */
+  readonly forwarded?: { readonly node_id: string; readonly id: string } | undefined
+}
+
+/** A client reports how many messages of a topic it dropped, or calls of a function it gave up. */
+export type ClientLoss = readonly [reason: 'dropped' | 'abandoned', name: string, count: number]

@@ -35,6 +35,7 @@ import {
   GIVEN_BACK,
   isConsumerFailure,
   isUnseen,
+  TIMED_OUT,
 } from '../core/dead-letters.ts'
 import { fingerprintOf } from '../core/deduplication.ts'
 import { QueueMessageTooLargeError, SharedQueueError } from '../core/errors.ts'
@@ -65,6 +66,7 @@ import type { MessageOperations, SentMessage } from '../operations/message-opera
 import { letterIn, SharedOperations } from '../operations/shared-operations.ts'
 import { messageIn, storedText } from '../storage/message-format.ts'
 import { PushedMessages } from './pushed-messages.ts'
+import { TakenMessages } from './taken-messages.ts'
 
 export interface SharedQueueInit extends QueueInit {
   readonly number: number
@@ -97,6 +99,8 @@ export class SharedQueue implements Queue {
   readonly #store: SharedQueueStore
   readonly #onDelivered: SharedQueueInit['onDelivered']
   readonly #pushed: PushedMessages
+  /** Undefined if the node takes no measurements. */
+  readonly #taken: TakenMessages | undefined
   /** Undefined: the queue does not serve keys in turn. */
   readonly #fairShare: SharedFairShare | undefined
   /** Topic patterns, by subscription. */
@@ -152,6 +156,8 @@ export class SharedQueue implements Queue {
   constructor(init: SharedQueueInit) {
     const { clock } = init.env
     this.#state = new QueueState(init)
+    const meters = init.observer?.meters
+    this.#taken = meters && new TakenMessages(clock, meters, init.name)
     this.number = init.number
     this.#store = init.store
     this.#onDelivered = init.onDelivered
@@ -450,7 +456,8 @@ export class SharedQueue implements Queue {
 
   /** A consumer of any node had not acknowledged a message in time. */
   timedOut(outcome: SharedOutcome): void {
-    this.#failed(outcome, 'Max retries exceeded')
+    if (!outcome.isCancelled) this.#taken?.failed(outcome.id, undefined, TIMED_OUT.detail)
+    this.#failed(outcome, TIMED_OUT.reason)
   }
 
   /** A message was removed for a newer one with its `replace_key`. */
@@ -667,7 +674,9 @@ export class SharedQueue implements Queue {
     this.#inFlight += messages.length
     this.#state.lastDeliveryMs = env.clock.monotonic()
     this.#onDelivered(consumer ?? '', messages.length)
-    return messages.map(({ attempt, body }) => ({ ...messageIn(body, defaults), attempt }))
+    const taken = messages.map(({ attempt, body }) => ({ ...messageIn(body, defaults), attempt }))
+    for (const message of taken) this.#taken?.delivered(message, consumer)
+    return taken
   }
 
   /** Messages were taken and not delivered. */
@@ -729,6 +738,7 @@ export class SharedQueue implements Queue {
       if (hasKey || (this.config.max_in_flight_per_key ?? null) !== null) this.changed()
       counts.messages_acknowledged++
       outcomes.complete(ms)
+      this.#taken?.handled(claim.id, claim.consumer, ms)
       observer?.acknowledged(this.name, { message_id: claim.id }, ms)
       logStep(this.#state, 'acknowledged', claim.id)
       return true
@@ -758,6 +768,7 @@ export class SharedQueue implements Queue {
       if (outcome === undefined) return false
       const error = errorOf({ reason, detail })
       const isFirst = (claim.attempt ?? 1) === 1
+      if (!outcome.isCancelled) this.#taken?.failed(claim.id, claim.consumer, error)
       if (isConsumerFailure(detail) && !outcome.isCancelled)
         outcomes.fail(error, isFirst, env.clock.monotonic(), env.clock.wall())
       if (outcome.isDead) this.#deadErrors.add(error, env.clock.wall())
@@ -856,13 +867,17 @@ export class SharedQueue implements Queue {
     const lettersMax = config.enable_dead_letter_queue ? config.dead_letters_max : 0
     if (this.#dead > lettersMax) {
       const dropped = await this.#store.trimLetters(this.number, lettersMax)
-      if (config.enable_dead_letter_queue && dropped > 0) {
+      if (!config.enable_dead_letter_queue)
+        this.#state.observer?.meters?.lost(this.name, 'dropped', dropped)
+      else if (dropped > 0) {
         counts.dead_letters_dropped += dropped
         this.#state.reportDroppedLetters(counts.dead_letters_dropped)
       }
     }
-    if (config.message_ttl_seconds !== null && this.#waiting > 0)
-      counts.messages_expired += await this.#store.expire(this.number, config.message_ttl_seconds)
+    if (config.message_ttl_seconds === null || this.#waiting === 0) return
+    const expired = await this.#store.expire(this.number, config.message_ttl_seconds)
+    counts.messages_expired += expired
+    this.#state.observer?.meters?.lost(this.name, 'expired', expired)
   }
 
   async #refresh(): Promise<void> {

@@ -51,7 +51,9 @@ export function fingerprintOf(
   payload: RawJson,
   headers: Readonly<Record<string, string>>,
 ): string {
+  // Each send of a traced application has another trace context, which makes no other message.
+  const { traceparent: _parent, tracestate: _state, ...content } = headers
   return createHash('blake2s256')
-    .update(canonicalJson([topic, payload, headers]))
+    .update(canonicalJson([topic, payload, content]))
     .digest('base64')
 }

@@ -28,6 +28,7 @@ export function deliverAtOnce(state: QueueState, message: QueueMessage): QueueSe
   }
   counts.messages_received += delivered.length
   if (delivered.length > 0) counts.messages_acknowledged++
+  else observer?.meters?.lost(name, 'dropped', 1)
   observer?.sent(name, message)
   return { ...sendResult(env.clock, id, null, delivered), failed_deliveries: failed }
 }

@@ -16,6 +16,7 @@ import {
   type QueueMessage,
   type ReceivedQueueMessage,
 } from '../../../wire/index.ts'
+import type { HandledMessage } from '../observability/message-meters.ts'
 import {
   errorOf,
   isConsumerFailure,
@@ -116,6 +117,7 @@ export class MessageLifecycle {
     const { message } = stored
     stored.required = requiredAcknowledgements(message)
     stored.deliveries = deliveriesTo(targets)
+    this.#measureWait(stored)
     stored.isDelivering = true
     const received: ReceivedQueueMessage = { ...message, attempt: stored.attempt }
     for (const delivery of stored.deliveries) this.#callSubscriber(stored, delivery, received)
@@ -140,6 +142,7 @@ export class MessageLifecycle {
     this.#markInFlight(stored)
     stored.required = 1
     stored.deliveries = [{ subscriber, subscription: undefined, consumer, outcome: 'open' }]
+    this.#measureWait(stored)
     this.#setTimeout(stored, stored.deliveredMs + stored.timeoutMs)
     this.#state.counts.messages_received++
     this.#logDelivery(stored)
@@ -165,6 +168,11 @@ export class MessageLifecycle {
     this.#pending.begin(stored)
     this.#state.jobs.changed(stored.message)
     if (stored.early === undefined) journal?.recordDelivery(stored)
+  }
+
+  #measureWait({ attempt, deliveries, message }: StoredMessage): void {
+    const { name, observer } = this.#state
+    observer?.meters?.delivered(name, message, attempt, deliveries[0]?.subscriber)
   }
 
   #callSubscriber(stored: StoredMessage, delivery: Delivery, received: ReceivedQueueMessage): void {
@@ -272,6 +280,7 @@ export class MessageLifecycle {
     const consumer = stored.deliveries[0]?.consumer
     if (consumer !== undefined) consumer.acknowledgedMs = nowMs
     observer?.acknowledged(name, stored.message, ms)
+    observer?.meters?.handled(name, measured(stored), ms, nowMs)
     logStep(this.#state, 'acknowledged', stored.message.message_id)
     if (!this.#state.isClosed) this.#pending.end(stored)
   }
@@ -303,11 +312,13 @@ export class MessageLifecycle {
     this.#pending.add(stored)
   }
 
-  #countFailure({ attempt }: StoredMessage, reason: DeadLetterReason, detail: string | null): void {
-    if (!isConsumerFailure(detail)) return
-    const { env, outcomes } = this.#state
+  #countFailure(stored: StoredMessage, reason: DeadLetterReason, detail: string | null): void {
+    const { env, name, observer, outcomes } = this.#state
     const error = errorOf({ reason, detail })
-    outcomes.fail(error, attempt === 1, env.clock.monotonic(), env.clock.wall())
+    const nowMs = env.clock.monotonic()
+    observer?.meters?.failed(name, measured(stored), error, nowMs - stored.deliveredMs)
+    if (isConsumerFailure(detail))
+      outcomes.fail(error, stored.attempt === 1, nowMs, env.clock.wall())
   }
 
   #requeue(stored: StoredMessage): void {
@@ -350,6 +361,7 @@ export class MessageLifecycle {
         this.#state.reportDroppedLetters(deadLetters.dropped)
       }
     } else {
+      this.#state.observer?.meters?.lost(name, 'dropped', 1)
       this.#state.droppedErrors.add(errorOf({ reason, detail }), env.clock.wall())
       journal?.record(['remove', stored.order])
     }
@@ -426,4 +438,12 @@ function backoffMs({ config, env }: LocalQueueState, attempt: number): number {
   return base === 0
     ? 0
     : 1000 * Math.min(max, base * 2 ** Math.min(attempt - 1, 30)) * (0.5 + env.random.next() / 2)
+}
+
+function measured({ deliveries, message }: StoredMessage): HandledMessage {
+  return {
+    id: message.message_id,
+    consumer: deliveries[0]?.subscriber,
+    key: message.options.fair_key,
+  }
 }

@@ -173,6 +173,7 @@ export class PendingMessages {
     messages.delete(id)
     journal?.record(['remove', stored.order])
     counts.messages_expired++
+    this.#state.observer?.meters?.lost(name, 'expired', 1)
     this.#state.jobs.left(stored.message, 'expired', stored.attempt)
     if (log.debugOn) log.debug(`expired queue=${name} id=${id}`)
     this.end(stored)

@@ -18,6 +18,7 @@ import {
 import type { BlockedJob } from '../jobs/job-store.ts'
 import { isFair, unfairProblem } from '../keys/key-options.ts'
 import { DeliveryOutcomes } from '../observability/delivery-outcomes.ts'
+import type { MessageMeters } from '../observability/message-meters.ts'
 import { newCounts } from '../observability/statistics.ts'
 import { defaultOptions, sendOptions } from './config.ts'
 import { exceeds, type Sized } from './message-size.ts'
@@ -27,6 +28,8 @@ import { QueueSubscriptions } from './subscriptions.ts'
 
 /** Called at once for each message that is enqueued or ends. Must not throw. */
 export interface QueueObserver {
+  /** Records messages in the table of measurements. */
+  readonly meters?: MessageMeters | undefined
   /** A message was accepted. */
   sent(queue: string, message: QueueMessage): void
   /** @param processingMs from its delivery */

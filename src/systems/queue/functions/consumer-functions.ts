@@ -2,7 +2,7 @@
  * Functions for consumers: receive messages, then acknowledge or reject each. Those whose work
  * takes long ask for more time, and report progress.
  */
-import { type Call, RunningCall } from '../../../rpc/index.ts'
+import { type Call, originOf, RunningCall } from '../../../rpc/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import type { MessageAttempt } from '../core/acknowledgements.ts'
 import { andThen } from '../core/and-then.ts'
@@ -28,7 +28,7 @@ const MESSAGES_MAX = 1_000
 
 export function consumerFunctions(
   access: QueueAccess,
-  deps: Pick<QueueFunctionsDeps, 'asked'>,
+  deps: Pick<QueueFunctionsDeps, 'asked' | 'meters'>,
 ): SystemFunction[] {
   return [
     receiveFunction(access, deps),
@@ -43,7 +43,7 @@ export function consumerFunctions(
 
 function receiveFunction(
   access: QueueAccess,
-  { asked }: Pick<QueueFunctionsDeps, 'asked'>,
+  { asked, meters }: Pick<QueueFunctionsDeps, 'asked' | 'meters'>,
 ): SystemFunction {
   const receivedText = createReceivedText()
   return declare(
@@ -83,6 +83,7 @@ function receiveFunction(
       return access.at(queueName, isLocal, call, kwargs, (queue) => {
         const leftSeconds = Math.max(0, (call.remainingMs() - ANSWER_MS) / 1000)
         const waitSeconds = Math.max(0, Math.min(wait, WAIT_SECONDS_MAX, leftSeconds))
+        meters?.asked(subscriberId, originOf(call))
         const request = {
           max: Math.min(max, MESSAGES_MAX),
           bytesMax,

@@ -21,6 +21,7 @@ export const QUEUE_FUNCTIONS = {
   queue_list: 'anywhere',
   queue_merge: 'anywhere',
   queue_nack: 'anywhere',
+  queue_note_work: 'anywhere',
   queue_pause: 'anywhere',
   queue_peek: 'anywhere',
   queue_prepare_send: 'anywhere',

@@ -2,7 +2,8 @@
  * Functions for jobs: submit one, ask or wait for its outcome, cancel it, and complete it with a
  * result.
  */
-import type { Call } from '../../../rpc/index.ts'
+
+import { type Call, originOf } from '../../../rpc/index.ts'
 import {
   encodeJson,
   JOB_RESULT_CHARACTERS_MAX,
@@ -16,6 +17,7 @@ import { checkCount, checkSeconds } from '../core/request-checks.ts'
 import { JobArgumentError } from '../jobs/job-errors.ts'
 import { jobReport } from '../jobs/job-store.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
+import { measuredSend } from '../observability/measured-sends.ts'
 import {
   attempt,
   consumer,
@@ -43,7 +45,7 @@ const REASON_CHARACTERS_MAX = 1_000
 export function jobFunctions(
   access: QueueAccess,
   jobs: NodeJobs,
-  deps: Pick<QueueFunctionsDeps, 'claims' | 'queues'>,
+  deps: QueueFunctionsDeps,
 ): SystemFunction[] {
   return [
     submitFunction(access, jobs, deps),
@@ -90,7 +92,7 @@ export function jobFunctions(
 function submitFunction(
   access: QueueAccess,
   jobs: NodeJobs,
-  { claims, queues }: Pick<QueueFunctionsDeps, 'claims' | 'queues'>,
+  { claims, host, meters, queues }: QueueFunctionsDeps,
 ): SystemFunction {
   /** Where the preset says so, a job creates its queue as a message does. */
   async function createIfMissing(queueName: string): Promise<void> {
@@ -134,7 +136,14 @@ function submitFunction(
       const isKnown = queues.get(queueName) !== undefined || access.announced(queueName).length > 0
       if (queues.autoCreates && !isLocal && !isKnown) await createIfMissing(queueName)
       const kwargs = () => ({ payload: job.payload, topic, options, job_id: id, after })
-      return access.at(queueName, isLocal, call, kwargs, (queue) => jobs.submit(queue, call, job))
+      return access.at(queueName, isLocal, call, kwargs, (queue) =>
+        measuredSend(
+          meters,
+          host.env.clock,
+          { queue: queueName, origin: originOf(call), bytes: job.payload.text.length },
+          () => jobs.submit(queue, call, job),
+        ),
+      )
     },
     { raw: true },
   )

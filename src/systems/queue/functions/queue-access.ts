@@ -2,6 +2,7 @@
  * Finds the queue that a function is called for. If this node has it, the function runs here;
  * otherwise the call goes to the node that has it.
  */
+
 import type { Call, Caller } from '../../../rpc/index.ts'
 import { nearestName } from '../../../telemetry/index.ts'
 import { MpregError, type QueueEntry, RawJson } from '../../../wire/index.ts'
@@ -14,6 +15,7 @@ import type { NodeQueues } from '../local/node-queues.ts'
 import type { Claims } from '../merging/claims.ts'
 import type { QueueMerging } from '../merging/merging.ts'
 import type { KnownConsumer } from '../observability/known-consumer.ts'
+import type { MessageMeters } from '../observability/message-meters.ts'
 import { SETTLING, settleAnywhere } from './merging-calls.ts'
 
 /** No node has a queue of this name. */
@@ -37,6 +39,8 @@ export class QueueUnreachableError extends MpregError {
 export interface QueueFunctionsDeps {
   readonly host: SystemHost
   readonly queues: NodeQueues
+  /** Undefined if the node takes no measurements. */
+  readonly meters?: MessageMeters | undefined
   /** Undefined before the start. */
   joined(): JoinedQueues | undefined
   /** Undefined: queues are shared in a database, where no two have one name. */

@@ -14,6 +14,7 @@ import { creationFunctions } from './creation-functions.ts'
 import { inspectFunctions } from './inspect-functions.ts'
 import { jobFunctions } from './job-functions.ts'
 import { mergeFunction } from './merge-function.ts'
+import { noteFunction } from './note-function.ts'
 import { QueueAccess, type QueueFunctionsDeps } from './queue-access.ts'
 import { ReplacedProcess } from './replaced-process.ts'
 import { scheduleFunctions } from './schedule-functions.ts'
@@ -34,8 +35,9 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
   const jobs = new NodeJobs(host.env, queues, access)
   const functions = [
     ...creationFunctions(access, deps),
-    ...sendFunctions(host, queues),
-    transactionFunction(access),
+    ...sendFunctions(host, queues, deps.meters),
+    transactionFunction(access, deps.meters),
+    noteFunction(access, deps.meters),
     ...consumerFunctions(access, deps),
     ...jobFunctions(access, jobs, deps),
     ...inspectFunctions(access, deps),

@@ -1,5 +1,6 @@
 /** Functions that send messages to a queue, wherever it is. */
-import type { Call } from '../../../rpc/index.ts'
+
+import { type Call, originOf } from '../../../rpc/index.ts'
 import {
   encodeJson,
   type QueueMessageGuarantee,
@@ -11,6 +12,7 @@ import {
 import type { SystemFunction, SystemHost } from '../../contract/index.ts'
 import { andThen } from '../core/and-then.ts'
 import type { NodeQueues } from '../local/node-queues.ts'
+import type { MessageMeters } from '../observability/message-meters.ts'
 import type { RemoteSendInit } from '../remote/federation.ts'
 import {
   declare,
@@ -28,8 +30,10 @@ import {
 class Sender {
   readonly #host: SystemHost
   readonly #queues: NodeQueues
+  readonly #meters: MessageMeters | undefined
 
-  constructor(host: SystemHost, queues: NodeQueues) {
+  constructor(host: SystemHost, queues: NodeQueues, meters: MessageMeters | undefined) {
+    this.#meters = meters
     this.#host = host
     this.#queues = queues
   }
@@ -46,8 +50,11 @@ class Sender {
     if (this.#queues.get(queueName) === undefined)
       return this.sendAnywhere(call, queueName, payload, { topic, guarantee, options })
     const startedMs = this.#host.env.clock.monotonic()
-    const sent = this.#queues.submit(queueName, topic, payload, guarantee, options)
-    return andThen(sent, (result) => this.#report(call, queueName, startedMs, result))
+    const json = rawOf(payload)
+    const sent = this.#queues.submit(queueName, topic, json, guarantee, options)
+    return andThen(sent, (result) =>
+      this.#report(call, queueName, this.#since(startedMs), result, json),
+    )
   }
 
   /** Sends messages with nothing but a payload, to one queue. */
@@ -61,12 +68,12 @@ class Sender {
     if (queue === undefined)
       return Promise.all(payloads.map((payload) => this.send(call, queueName, payload)))
     const startedMs = env.clock.monotonic()
-    const texts = payloads.map((payload) =>
-      payload instanceof RawJson ? payload : new RawJson(encodeJson(payload)),
-    )
+    const texts = payloads.map(rawOf)
     return andThen(queue.durably.sendAll(texts), (results) => {
-      if (events !== undefined)
-        for (const result of results) this.#report(call, queueName, startedMs, result)
+      if (events === undefined) return results
+      const latencyMs = this.#since(startedMs)
+      for (let index = 0; index < results.length; index++)
+        this.#report(call, queueName, latencyMs, results[index] as QueueSendResult, texts[index])
       return results
     })
   }
@@ -78,15 +85,30 @@ class Sender {
     init: RemoteSendInit,
   ): Promise<QueueSendResult> {
     const startedMs = this.#host.env.clock.monotonic()
-    return this.#queues
-      .sendAnywhere(queueName, payload, init)
-      .then((result) => this.#report(call, queueName, startedMs, result))
+    return this.#queues.sendAnywhere(queueName, payload, init).then(
+      (result) => this.#report(call, queueName, this.#since(startedMs), result, payload),
+      (error: unknown) => {
+        this.#meters?.sendFailed(queueName, originOf(call), error)
+        throw error
+      },
+    )
   }
 
-  #report(call: Call, queue: string, startedMs: number, result: QueueSendResult): QueueSendResult {
-    const { env, events } = this.#host
+  #since(startedMs: number): number {
+    return this.#host.env.clock.monotonic() - startedMs
+  }
+
+  #report(
+    call: Call,
+    queue: string,
+    latencyMs: number,
+    result: QueueSendResult,
+    payload: unknown,
+  ): QueueSendResult {
+    const { events } = this.#host
     const { error_message: error, message_id: messageId, success: ok } = result
-    const latencyMs = env.clock.monotonic() - startedMs
+    const bytes = payload instanceof RawJson ? payload.text.length : 0
+    this.#meters?.sent(queue, originOf(call), error, latencyMs, bytes)
     events?.report({
       kind: 'enqueue',
       id: call.requestId,
@@ -101,8 +123,12 @@ class Sender {
   }
 }
 
-export function sendFunctions(host: SystemHost, queues: NodeQueues): SystemFunction[] {
-  const sender = new Sender(host, queues)
+export function sendFunctions(
+  host: SystemHost,
+  queues: NodeQueues,
+  meters?: MessageMeters,
+): SystemFunction[] {
+  const sender = new Sender(host, queues, meters)
   return [
     declare(
       'queue_send',
@@ -165,4 +191,8 @@ function answerText(results: readonly QueueSendResult[], frameBytesMax: number):
     return `{"message_id":${quoted(message_id)},"error_message":${error === null ? null : quoted(error)}${limit}}`
   })
   return new RawJson(`[${texts.join(',')}]`)
+}
+
+function rawOf(payload: unknown): RawJson {
+  return payload instanceof RawJson ? payload : new RawJson(encodeJson(payload))
 }

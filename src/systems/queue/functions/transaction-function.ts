@@ -2,10 +2,12 @@
  * The node's part of a send within the PostgreSQL transaction of a program: see
  * transactional-send.ts of the client.
  */
-import type { Call } from '../../../rpc/index.ts'
+
+import { type Call, originOf } from '../../../rpc/index.ts'
 import { encodeJson, type QueueSendOptions, RawJson } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import { checkMessageId } from '../core/config.ts'
+import type { MessageMeters } from '../observability/message-meters.ts'
 import {
   declare,
   type Given,
@@ -18,7 +20,10 @@ import {
 } from './function-parts.ts'
 import type { QueueAccess } from './queue-access.ts'
 
-export function transactionFunction(access: QueueAccess): SystemFunction {
+export function transactionFunction(
+  access: QueueAccess,
+  meters: MessageMeters | undefined,
+): SystemFunction {
   return declare(
     'queue_prepare_send',
     'Checks a message for a queue in PostgreSQL, and stores nothing. The caller passes queue_id and row to mpreg.send_prepared() within its own transaction.',
@@ -48,6 +53,8 @@ export function transactionFunction(access: QueueAccess): SystemFunction {
         const text = payload instanceof RawJson ? payload : new RawJson(encodeJson(payload))
         const checkedId = id === null ? undefined : checkMessageId(queueName, id)
         const prepared = shared.prepare(topic ?? queueName, text, options, checkedId)
+        // The node does not learn whether the transaction commits.
+        meters?.sent(queueName, originOf(call), 'row' in prepared ? null : prepared.problem)
         return 'row' in prepared
           ? { queue_id: shared.id, row: prepared.row, error_message: null }
           : { queue_id: shared.id, row: null, error_message: prepared.problem }

@@ -5,15 +5,22 @@
  * succeeded nor failed.
  */
 import type { Clock } from '../../../base/index.ts'
-import { createSystemMeter, type EventLog } from '../../../telemetry/index.ts'
+import {
+  createSystemMeter,
+  type EventLog,
+  foldIds,
+  type WorkTable,
+} from '../../../telemetry/index.ts'
 import type { SystemMeter } from '../../contract/index.ts'
 import type { QueueObserver } from '../core/queue-state.ts'
+import { MessageMeters } from './message-meters.ts'
 
 export interface QueueMeterDeps {
   readonly clock: Clock
   /** The node's name. */
   readonly systemName: string
   readonly events: Pick<EventLog, 'answered' | 'report'>
+  readonly work?: WorkTable | undefined
   subscriptions(): number
   /** Messages that wait, in all queues. */
   waiting(): number
@@ -25,13 +32,22 @@ export function createQueueMeter({
   subscriptions,
   systemName,
   waiting,
+  work,
 }: QueueMeterDeps): QueueObserver & SystemMeter {
   const init = { system: 'queue', systemName, activeConnections: subscriptions } as const
   const sends = createSystemMeter(clock, init)
   const ends = createSystemMeter(clock, init)
+  const meters = work && new MessageMeters(clock, work)
 
   return {
-    sent: () => sends.record(null, true),
+    meters,
+    sent(queue, { options }) {
+      sends.record(null, true)
+      if (meters === undefined) return
+      const { due_at: dueAt, schedule } = options.headers
+      if (dueAt !== undefined && schedule !== undefined)
+        meters.sentBy(queue, `schedule:${schedule}`, null)
+    },
     acknowledged(queue, { message_id }, processingMs) {
       const nowMs = clock.monotonic()
       ends.record(processingMs, true, nowMs)
@@ -42,7 +58,8 @@ export function createQueueMeter({
       ends.record(null, false, nowMs)
       events.answered(message_id, 'queue', queue, 0, nowMs, reason)
     },
-    routed: (queue, { messageId }, { error_message: error, message_id, success: ok }) => {
+    routed: (queue, { messageId, topic }, { error_message: error, message_id, success: ok }) => {
+      meters?.sentBy(queue, `publication:${foldIds(topic)}`, error)
       events.report({
         kind: 'enqueue',
         id: messageId,

@@ -202,6 +202,7 @@ export class Backlog {
     this.size -= removed
     if (removed === 0) return
     this.#state.counts.messages_expired += removed
+    this.#state.observer?.meters?.lost(this.#state.name, 'expired', removed)
     await this.#removeExpired(ttlSeconds)
   }
 }

@@ -1,0 +1,132 @@
+/**
+ * Knows which function or handler is running, so that the calls, sends and publications that it
+ * makes can be linked to it.
+ *
+ * Until the function first awaits, a variable is enough. After that it takes `AsyncLocalStorage`,
+ * which on Node.js 22 slows every promise of the process while it is enabled. So the storage
+ * follows only functions that were seen to start work after an await. All others are probed now and
+ * then, and the storage is disabled whenever it follows nothing.
+ *
+ * The state belongs to the process, because a function may use any client or node in it. Browsers
+ * have no such storage, and link only the work that starts before the first await.
+ */
+import type { TraceSpan } from '../env/tracer.ts'
+import { isThenable } from '../thenable.ts'
+import type { NestedWork } from './nested-work.ts'
+
+/** The first runs of a function are all probed. After that, one run in each interval is. */
+const FIRST_PROBES = 32
+const PROBE_INTERVAL_MS = 1_000
+
+/** A function or a handler, and what its earlier runs have shown. */
+export class WorkSite {
+  /** The `caller` label of nested work, such as `call:checkout`. */
+  readonly label: string
+  /** Whether a run has started work after an await. */
+  nestsLate = false
+  /** Whether a run has returned a promise. It is undefined before the first run. */
+  isAsync: boolean | undefined
+  #probes = 0
+  #probedMs = 0
+
+  constructor(label: string) {
+    this.label = label
+  }
+
+  wantsFollowing(scope: WorkScope): boolean {
+    if (this.nestsLate) return true
+    if (this.#probes >= FIRST_PROBES && scope.startedMs - this.#probedMs < PROBE_INTERVAL_MS)
+      return false
+    this.#probes++
+    this.#probedMs = scope.startedMs
+    return true
+  }
+}
+
+/** One run of a function or handler. */
+export interface WorkScope {
+  /** It is set while the run is open. Timers that outlive the run are not linked to it. */
+  site: WorkSite | undefined
+  /** Created when the run first starts other work. */
+  nested: NestedWork | undefined
+  /** Whether the storage follows the run. Only this file writes it. */
+  isFollowed: boolean
+  /** Monotonic milliseconds. */
+  readonly startedMs: number
+  readonly span?: TraceSpan | undefined
+  now(): number
+}
+
+interface ScopeStorage {
+  run<T>(scope: WorkScope | undefined, work: () => T): T
+  getStore(): WorkScope | undefined
+  disable(): void
+}
+
+interface NodeProcess {
+  getBuiltinModule?(name: 'async_hooks'): { AsyncLocalStorage: new () => ScopeStorage }
+}
+
+const hooks = (globalThis as { process?: NodeProcess }).process?.getBuiltinModule?.('async_hooks')
+const storage = hooks && new hooks.AsyncLocalStorage()
+/** The scope whose function is on the stack now. */
+let running: WorkScope | undefined
+let followedCount = 0
+/** Once any function needs the storage, switching it on and off would cost more than it saves. */
+let staysEnabled = false
+
+/** Runs a function in its scope. Call {@link closeScope} when the function has ended. */
+export function runInScope<T>(scope: WorkScope, site: WorkSite, work: () => T): T {
+  const outer = running
+  scope.site = site
+  running = scope
+  try {
+    const result = needsStorage(scope, site) ? follow(scope, work) : work()
+    if (site.isAsync !== true) site.isAsync = isThenable(result)
+    return result
+  } finally {
+    running = outer
+  }
+}
+
+export function closeScope(scope: WorkScope): void {
+  scope.site = undefined
+  if (!scope.isFollowed) return
+  scope.isFollowed = false
+  if (--followedCount === 0 && !staysEnabled) storage?.disable()
+}
+
+/** Returns the open scope that the present code runs in, if there is one. */
+export function currentScope(): WorkScope | undefined {
+  if (running !== undefined) return running.site && running
+  const scope = followedCount === 0 ? undefined : storage?.getStore()
+  if (scope?.site === undefined) return undefined
+  scope.site.nestsLate = true
+  staysEnabled = true
+  return scope
+}
+
+/** Runs code that is not part of the present scope, although that scope has set it off. */
+export function outsideScopes<T>(work: () => T): T {
+  if (running === undefined && followedCount === 0) return work()
+  const outer = running
+  running = undefined
+  try {
+    return storage?.getStore() === undefined ? work() : storage.run(undefined, work)
+  } finally {
+    running = outer
+  }
+}
+
+function needsStorage(scope: WorkScope, site: WorkSite): boolean {
+  if (storage === undefined || site.isAsync === false) return false
+  // Without a context of its own, the function would continue in that of its caller.
+  const inherits = followedCount > 0 && storage.getStore()?.site !== undefined
+  return inherits || scope.span?.context.hops !== undefined || site.wantsFollowing(scope)
+}
+
+function follow<T>(scope: WorkScope, work: () => T): T {
+  scope.isFollowed = true
+  followedCount++
+  return (storage as ScopeStorage).run(scope, work)
+}

@@ -1,0 +1,49 @@
+/**
+ * Lets a consumer report the calls and sends that its handler made, just before it acknowledges.
+ */
+import { copiedText, type NestedStep, STEPS_MAX } from '../../../base/index.ts'
+import type { SystemFunction } from '../../contract/index.ts'
+import type { MessageMeters } from '../observability/message-meters.ts'
+import type { QueueAccess } from './queue-access.ts'
+import { queueFunction } from './queue-function.ts'
+
+const TEXT_CHARACTERS_MAX = 300
+
+export function noteFunction(
+  access: QueueAccess,
+  meters: MessageMeters | undefined,
+): SystemFunction {
+  return queueFunction(
+    access,
+    'queue_note_work',
+    "Reports the nested calls of a message's handler, for measurements and traces.",
+    { message_id: 'str', nested_ms: 'float', steps: 'list[dict]' },
+    (_queue, _call, id: string, nestedMs: number, steps: readonly unknown[]) => {
+      const listed = steps.slice(0, STEPS_MAX).map(checkedStep)
+      meters?.noted(id.slice(0, TEXT_CHARACTERS_MAX), {
+        nestedMs: millisecondsIn(nestedMs),
+        steps: listed,
+      })
+      return {}
+    },
+  )
+}
+
+function checkedStep(given: unknown): NestedStep {
+  const { error, id, ms, name, offset_ms } = (given ?? {}) as Readonly<Record<string, unknown>>
+  return {
+    id: textIn(id),
+    name: textIn(name),
+    offset_ms: millisecondsIn(offset_ms),
+    ms: ms === null ? null : millisecondsIn(ms),
+    error: textIn(error),
+  }
+}
+
+function textIn(value: unknown): string {
+  return typeof value === 'string' ? copiedText(value, TEXT_CHARACTERS_MAX) : ''
+}
+
+function millisecondsIn(value: unknown): number {
+  return Number.isFinite(value) ? Math.max(0, value as number) : 0
+}

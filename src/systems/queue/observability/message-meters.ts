@@ -1,0 +1,192 @@
+/** Records the sending and handling of messages in the table of measurements, for both engines. */
+import { type Clock, copiedText, type NestedStep, TokenBucket } from '../../../base/index.ts'
+import {
+  EXAMPLE_MS_MIN,
+  foldIds,
+  type WorkMeter,
+  type WorkSeries,
+  type WorkTable,
+} from '../../../telemetry/index.ts'
+import {
+  CONSUMER_STOPPED,
+  errorLine,
+  programIn,
+  type QueueMessage,
+  type WorkLabels,
+} from '../../../wire/index.ts'
+
+/** A message with a consumer. The PostgreSQL engine knows less of it than the local one. */
+export interface HandledMessage {
+  readonly id: string
+  /** Undefined if the message was delivered by another node. */
+  readonly consumer: string | undefined
+  readonly key: string | undefined
+}
+
+/** What a consumer reports of the calls and sends that its handler made. */
+export interface HandlerNote {
+  readonly nestedMs: number
+  readonly steps: readonly NestedStep[]
+}
+
+const CONSUMERS_MAX = 2_000
+const KEYS_PER_CONSUMER_MAX = 200
+const NOTES_MAX = 1_000
+/** Up to this rate, all messages leave a span, in case they belong to the trace of a request. */
+const SPAN_RATE = { ratePerSecond: 100, burst: 100 }
+const NO_LABELS: WorkLabels = {}
+const NO_STEPS: readonly NestedStep[] = []
+
+interface ConsumerLabels {
+  readonly labels: WorkLabels
+  readonly byKey: Map<string, WorkLabels>
+}
+
+export class MessageMeters {
+  readonly #clock: Clock
+  readonly #work: WorkTable
+  readonly #send: WorkSeries
+  readonly #handle: WorkSeries
+  readonly #consumers = new Map<string, ConsumerLabels>()
+  /** By message id, until the message is acknowledged or rejected. */
+  readonly #notes = new Map<string, HandlerNote>()
+  readonly #spans: TokenBucket
+  /** The time before which the bucket is known to be empty. */
+  #nextSpanMs = 0
+
+  constructor(clock: Clock, work: WorkTable) {
+    this.#clock = clock
+    this.#work = work
+    this.#send = work.series('message', { operation: 'send', entry: undefined })
+    this.#handle = work.series('message', { operation: 'handle' })
+    this.#spans = new TokenBucket(clock, SPAN_RATE)
+  }
+
+  /**
+   * Records a send that was answered. A duplicate is no loss, because the queue has the message.
+   */
+  sent(
+    queue: string,
+    origin: WorkLabels | undefined,
+    refusal: string | null,
+    ms?: number,
+    bytes = 0,
+  ): void {
+    const meter = this.#send.meter(queue, origin ?? NO_LABELS)
+    if (refusal !== null && !refusal.startsWith('Duplicate message'))
+      meter.lost('refused', 1, refusal)
+    else if (ms === undefined) meter.count(1, bytes)
+    else meter.done(ms, 0, bytes)
+  }
+
+  sendFailed(queue: string, origin: WorkLabels | undefined, error: unknown): void {
+    this.#send.meter(queue, origin ?? NO_LABELS).failed(errorLine(error))
+  }
+
+  /** Records a send that the node made on its own, for a schedule or a routed topic. */
+  sentBy(queue: string, caller: string, refusal: string | null): void {
+    this.sent(queue, this.#work.origins.of({ caller }), refusal)
+  }
+
+  /** Called when a consumer asks for messages, to learn its program and release. */
+  asked(consumer: string, origin: WorkLabels | undefined): void {
+    if (!this.#consumers.has(consumer)) this.#addConsumer(consumer, origin)
+  }
+
+  /** Records how long a message waited for its first delivery, apart from its own delay. */
+  delivered(
+    queue: string,
+    message: QueueMessage,
+    attempt: number,
+    consumer: string | undefined,
+  ): void {
+    if (attempt !== 1) return
+    const { delay_seconds: delay, fair_key: key } = message.options
+    const waitedMs = 1000 * (this.#clock.wall() - message.created_at - delay)
+    this.#meterOf(queue, consumer, key).waited(Math.max(0, waitedMs))
+  }
+
+  noted(id: string, note: HandlerNote): void {
+    if (this.#notes.size >= NOTES_MAX) this.#notes.clear()
+    this.#notes.set(copiedText(id), note)
+  }
+
+  handled(queue: string, message: HandledMessage, ms: number, nowMs: number): void {
+    const note = this.#takeNote(message.id)
+    const meter = this.#meterOf(queue, message.consumer, message.key)
+    meter.done(ms, Math.min(ms, note?.nestedMs ?? 0))
+    if (note !== undefined || this.#wantsSpan(ms, nowMs))
+      this.#addSpan(meter, message.id, ms, '', note)
+  }
+
+  /**
+   * Records a delivery that was rejected, timed out or lost its consumer.
+   * @param ms The time since the delivery, if it is known.
+   */
+  failed(queue: string, message: HandledMessage, error: string, ms: number | undefined): void {
+    const note = this.#takeNote(message.id)
+    if (error === CONSUMER_STOPPED) return
+    const meter = this.#meterOf(queue, message.consumer, message.key)
+    meter.failedOn(`message ${message.id}`, error, ms, Math.min(ms ?? 0, note?.nestedMs ?? 0))
+    this.#addSpan(meter, message.id, ms ?? 0, error, note)
+  }
+
+  /** Records messages that left their queue without being handled or kept as dead letters. */
+  lost(queue: string, reason: 'expired' | 'dropped', count: number): void {
+    if (count > 0) this.#handle.meter(queue, NO_LABELS).lost(reason, count)
+  }
+
+  #wantsSpan(ms: number, nowMs: number): boolean {
+    if (nowMs < this.#nextSpanMs) return ms >= 100 * EXAMPLE_MS_MIN
+    if (this.#spans.tryTake()) return true
+    this.#nextSpanMs = nowMs + this.#spans.waitMs()
+    return false
+  }
+
+  #addSpan(
+    meter: WorkMeter,
+    id: string,
+    ms: number,
+    error: string,
+    note: HandlerNote | undefined,
+  ): void {
+    const at = this.#clock.wall() - ms / 1000
+    const name = `handle ${meter.name}`
+    const span = {
+      id: copiedText(id),
+      name,
+      at,
+      ms,
+      error: copiedText(error, 300),
+      steps: note?.steps ?? NO_STEPS,
+    }
+    if (this.#work.examples.add(span)) meter.example(span)
+  }
+
+  #takeNote(id: string): HandlerNote | undefined {
+    const note = this.#notes.size === 0 ? undefined : this.#notes.get(id)
+    if (note !== undefined) this.#notes.delete(id)
+    return note
+  }
+
+  #meterOf(queue: string, consumer: string | undefined, key: string | undefined): WorkMeter {
+    const id = consumer ?? ''
+    const { byKey, labels } = this.#consumers.get(id) ?? this.#addConsumer(id, undefined)
+    if (key === undefined) return this.#handle.meter(queue, labels)
+    let keyed = byKey.get(key)
+    if (keyed === undefined) {
+      if (byKey.size >= KEYS_PER_CONSUMER_MAX) byKey.clear()
+      keyed = { ...labels, key: copiedText(key) }
+      byKey.set(keyed.key as string, keyed)
+    }
+    return this.#handle.meter(queue, keyed)
+  }
+
+  #addConsumer(id: string, origin: WorkLabels | undefined): ConsumerLabels {
+    if (this.#consumers.size >= CONSUMERS_MAX) this.#consumers.clear()
+    const program = programIn(id)?.program ?? origin?.program ?? (foldIds(id) || undefined)
+    const consumer = { labels: { program, release: origin?.release }, byKey: new Map() }
+    this.#consumers.set(copiedText(id), consumer)
+    return consumer
+  }
+}

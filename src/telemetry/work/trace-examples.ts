@@ -1,0 +1,129 @@
+/**
+ * Keeps the spans from which the whole trace of a request can be put together, without any tracing
+ * being configured.
+ *
+ * A span lists its nested steps by id, so a trace is found from the top down and calls carry no
+ * trace id. All nodes keep their latest spans for a short while. When a request turns out to be the
+ * slowest of its name, or fails, its spans are kept for longer, here and on the nodes it went to.
+ */
+import { BoundedQueue, type Clock, RecentSet, TokenBucket } from '../../base/index.ts'
+import type { WorkSpan } from '../../wire/index.ts'
+
+const RECENT_MAX = 2_000
+const KEPT_MAX = 2_000
+/** A span takes as much memory as this many steps. A ring holds fewer spans if they have many. */
+const STEPS_PER_SPAN = 4
+/** Faster work is never an example of slowness. */
+export const EXAMPLE_MS_MIN = 10
+/** The next example of a name must be this much slower, or come later. */
+const SLOWER_FACTOR = 1.25
+const HALF_LIFE_MS = 60_000
+const NAMES_MAX = 2_000
+const KEEPING_RATE = { ratePerSecond: 2, burst: 20 }
+const AWAITED_MS = 3_600_000
+const TRACE_SPANS_MAX = 200
+
+export class TraceExamples {
+  /** Asks another node to keep a trace. It is set once the node has joined the fabric. */
+  keepElsewhere: ((nodeId: string, ids: readonly string[]) => void) | undefined
+  readonly #clock: Clock
+  readonly #recent = new SpanRing(RECENT_MAX)
+  readonly #kept = new SpanRing(KEPT_MAX)
+  readonly #everKept = new WeakSet<WorkSpan>()
+  /** The steps of kept traces that have no span yet, such as jobs that still wait. */
+  readonly #awaited: RecentSet
+  readonly #slowest = new Map<string, { readonly ms: number; readonly atMs: number }>()
+  readonly #failures: TokenBucket
+  readonly #slow: TokenBucket
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+    this.#awaited = new RecentSet(clock, { keysMax: KEPT_MAX, windowMs: AWAITED_MS })
+    this.#failures = new TokenBucket(clock, KEEPING_RATE)
+    this.#slow = new TokenBucket(clock, KEEPING_RATE)
+  }
+
+  /** Returns whether the span's trace is kept as an example. */
+  add(span: WorkSpan): boolean {
+    this.#recent.push(span)
+    const isExample = span.error === '' ? this.#isSlowest(span) : this.#failures.tryTake()
+    if (isExample || this.#awaited.has(span.id)) this.keep([span.id])
+    return isExample
+  }
+
+  /** Returns the spans with these ids and all the spans below them that this node has. */
+  find(ids: readonly string[]): WorkSpan[] {
+    return this.#below(ids, [this.#kept, this.#recent])
+  }
+
+  /** Keeps the spans with these ids and all the spans below them. */
+  keep(ids: readonly string[]): void {
+    const spans = this.#below(ids, [this.#recent]).filter((span) => !this.#everKept.has(span))
+    for (const span of spans) {
+      this.#everKept.add(span)
+      this.#kept.push(span)
+      for (const { id } of span.steps) if (id !== '') this.#awaited.add(id)
+    }
+    const hops = spans.flatMap(({ forwarded }) => forwarded ?? [])
+    for (const [nodeId, calls] of Map.groupBy(hops, ({ node_id }) => node_id))
+      this.keepElsewhere?.(
+        nodeId,
+        calls.map(({ id }) => id),
+      )
+  }
+
+  #below(ids: readonly string[], rings: readonly SpanRing[]): WorkSpan[] {
+    const found = new Set<WorkSpan>()
+    for (let wanted = new Set(ids); wanted.size > 0 && found.size < TRACE_SPANS_MAX; ) {
+      const spans = rings.flatMap((ring) => ring.withIds(wanted)).filter((span) => !found.has(span))
+      for (const span of spans) found.add(span)
+      wanted = new Set(spans.flatMap(idsBelow))
+    }
+    return [...found].slice(0, TRACE_SPANS_MAX)
+  }
+
+  #isSlowest({ ms, name }: WorkSpan): boolean {
+    if (ms < EXAMPLE_MS_MIN) return false
+    const nowMs = this.#clock.monotonic()
+    const known = this.#slowest.get(name)
+    const limitMs =
+      known === undefined
+        ? 0
+        : SLOWER_FACTOR * known.ms * 0.5 ** ((nowMs - known.atMs) / HALF_LIFE_MS)
+    if (ms <= limitMs || !this.#slow.tryTake()) return false
+    if (this.#slowest.size >= NAMES_MAX) this.#slowest.clear()
+    this.#slowest.set(name, { ms, atMs: nowMs })
+    return true
+  }
+}
+
+/** Returns the ids under which the spans directly below a span are found. */
+export function idsBelow({ forwarded, steps }: WorkSpan): string[] {
+  return [...steps, ...(forwarded ? [forwarded] : [])].map(({ id }) => id).filter((id) => id !== '')
+}
+
+/** The latest spans. It has no index, because it is written far more often than it is searched. */
+class SpanRing {
+  readonly #spans: BoundedQueue<WorkSpan>
+  readonly #weightMax: number
+  #weight = 0
+
+  constructor(spansMax: number) {
+    this.#spans = new BoundedQueue(spansMax + 1)
+    this.#weightMax = spansMax * STEPS_PER_SPAN
+  }
+
+  push(span: WorkSpan): void {
+    this.#spans.push(span)
+    this.#weight += weightOf(span)
+    while (this.#weight > this.#weightMax) this.#weight -= weightOf(this.#spans.shift() as WorkSpan)
+  }
+
+  withIds(ids: ReadonlySet<string>): WorkSpan[] {
+    return [...this.#spans].filter(({ id }) => ids.has(id))
+  }
+}
+
+function weightOf({ steps }: WorkSpan): number {
+  return STEPS_PER_SPAN + steps.length
+}
