@@ -35,8 +35,8 @@ for (const files of JSON.parse(process.argv[2])) {
     } catch (error) {
       outputs[file] += error.stack
     }
-    if (url === '') url = outputs[file].trim()
-    else outputs[file] = outputs[file].replaceAll(url, '${GUIDE_URL}')
+    if (url !== '') outputs[file] = outputs[file].replaceAll(url, '${GUIDE_URL}')
+    else if (outputs[file].startsWith('ws://')) url = outputs[file].trim()
   }
 }
 print(JSON.stringify(outputs))
@@ -44,7 +44,7 @@ process.exit()
 `
 
 const guides = GUIDES.map((guide) => ({ guide, samples: samplesOf(guide) }))
-const placeOf = (guide: string, file: string) => `${path.basename(guide, '.md')}/${file}`
+const placeOf = (guide: string, file: string) => `${guide.replace(/\W/g, '-')}/${file}`
 let folder: string
 let outputs: Readonly<Record<string, string>>
 
@@ -76,7 +76,10 @@ beforeAll(async () => {
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 describe.each(guides)('the samples of $guide', ({ guide, samples }) => {
-  it.for(samples.slice(1))('print what the guide says: $title', ({ file, output }) => {
+  // A first sample without output starts the node that the other samples use.
+  const printing = samples.filter(({ output }, index) => index > 0 || output !== '')
+
+  it.for(printing)('print what the guide says: $title', ({ file, output }) => {
     expect(output).not.toBe('')
     expect(outputs[placeOf(guide, file)]).toBe(output)
   })

@@ -22,6 +22,7 @@ const commands = [
       'deploy/fabric.md',
       'reference/cli.md',
       'build/queues.md',
+      'reference/queues.md',
       'deploy/discovery.md',
       'deploy/storage.md',
       'reference/discovery.md',

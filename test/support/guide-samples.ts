@@ -6,9 +6,12 @@ import { root } from '../../scripts/bootstrap.mjs'
 /** The guides whose samples must run and print the output that the guide shows. */
 export const GUIDES = [
   'docs/build/client.md',
+  'docs/build/topics.md',
+  'docs/build/types.md',
   'docs/build/queues.md',
   'docs/build/jobs.md',
   'docs/build/cache.md',
+  'docs/reference/queues.md',
 ] as const
 
 /** The pages whose samples must compile. */
