@@ -26,6 +26,11 @@ describe('end-to-end TLS', () => {
     await expect.poll(() => project.shell(commands), { timeout: 120_000 }).toContain('healthy')
   })
 
+  it('the certificates pass the strict checks that Python 3.13 applies', async () => {
+    const strict = ['verify', '-x509_strict', '-CAfile', 'tls/ca.pem', 'tls/oak.pem']
+    expect(await project.run('openssl', ...strict)).toBe('tls/oak.pem: OK\n')
+  })
+
   it('an application calls and publishes', async () => {
     expect(await project.run('node', 'client.mts')).toBe(project.block('output'))
   })
