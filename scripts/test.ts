@@ -119,12 +119,11 @@ async function main(args: string[]): Promise<void> {
 /** Without a suite, the selection may name tests of `npm test` and system tests alike. */
 function runSuite(suite: Suite | undefined, selection: readonly string[]): Promise<Totals> {
   if (suite === 'long') return runVitest('vitest.long.config.ts', selection)
-  const projects = {
-    quick: ['--project=unit'],
-    system: ['--project=system', `--maxWorkers=${SYSTEM_WORKERS}`],
-    any: [],
-  }
-  return runVitest(CONFIG, [...projects[suite ?? 'any'], ...selection])
+  if (suite === undefined) return runVitest(CONFIG, selection)
+  if (suite === 'quick') return runVitest(CONFIG, ['--project=unit', ...selection])
+  const hasWorkers = selection.some((word) => word.startsWith('--maxWorkers'))
+  const workers = hasWorkers ? [] : [`--maxWorkers=${SYSTEM_WORKERS}`]
+  return runVitest(CONFIG, ['--project=system', ...workers, ...selection])
 }
 
 /**
