@@ -94,7 +94,7 @@ export class ConnectionMeters {
  * Names the application behind a connection: as it calls itself, else by its credential, else by
  * its host. The port is left out, because it changes with each connection.
  */
-export function programOf({ headers, identity, remote }: Connection): string {
+function programOf({ headers, identity, remote }: Connection): string {
   return dialingProgram(headers)?.program ?? identity.name ?? remote.replace(/:\d+$/, '')
 }
 

@@ -93,7 +93,9 @@ export class CallMeters {
     if (error === undefined) meter?.done(totalMs, nestedMs)
     else if (error instanceof NotAuthorized) this.lost(call.fun, origin, 'refused', error)
     else meter?.failed(failure, totalMs, nestedMs)
-    const isInTrace = nested !== undefined || origin.caller !== undefined
+    const isInTrace =
+      (nested !== undefined || origin.caller !== undefined) &&
+      this.#table.examples.takesOrdinary(nowMs)
     if (isInTrace || error !== undefined || totalMs >= EXAMPLE_MS_MIN)
       this.#addSpan(call, totalMs, nowMs, failure)
     call.meter = undefined

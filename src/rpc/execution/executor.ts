@@ -13,6 +13,7 @@ import {
   type Command,
   encodeRpcError,
   isConsumerTraffic,
+  messageWithCause,
   RPC_CODES,
   RpcError,
   type RpcErrorObject,
@@ -233,7 +234,7 @@ export class Executor {
     const { env, meters, observer } = this.#deps
     respond(encodeRpcError(request.u, refused))
     for (const { fun } of request.cmds.slice(0, 1))
-      meters?.lost(fun, meters.originOf(source), 'refused', new RpcError(refused))
+      meters?.lost(fun, meters.originOf(source), 'refused', messageWithCause(refused))
     observer?.ended(request, 0, env.clock.monotonic(), refused, source.caller)
     return false
   }

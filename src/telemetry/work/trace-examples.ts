@@ -21,6 +21,7 @@ const HALF_LIFE_MS = 60_000
 const NAMES_MAX = 2_000
 const KEEPING_RATE = { ratePerSecond: 2, burst: 20 }
 const AWAITED_MS = 3_600_000
+const ORDINARY_PER_SECOND_MAX = 500
 const TRACE_SPANS_MAX = 200
 
 export class TraceExamples {
@@ -35,12 +36,26 @@ export class TraceExamples {
   readonly #slowest = new Map<string, { readonly ms: number; readonly atMs: number }>()
   readonly #failures: TokenBucket
   readonly #slow: TokenBucket
+  #secondEndsMs = Number.NEGATIVE_INFINITY
+  #ordinaryCount = 0
 
   constructor(clock: Clock) {
     this.#clock = clock
     this.#awaited = new RecentSet(clock, { keysMax: KEPT_MAX, windowMs: AWAITED_MS })
     this.#failures = new TokenBucket(clock, KEEPING_RATE)
     this.#slow = new TokenBucket(clock, KEEPING_RATE)
+  }
+
+  /**
+   * Returns whether to add the span of work that was fast and succeeded. A busy node leaves most of
+   * them out. A trace then still lists such a call, but not the calls that it made in turn.
+   */
+  takesOrdinary(nowMs: number): boolean {
+    if (nowMs >= this.#secondEndsMs) {
+      this.#secondEndsMs = nowMs + 1_000
+      this.#ordinaryCount = 0
+    }
+    return ++this.#ordinaryCount <= ORDINARY_PER_SECOND_MAX
   }
 
   /** Returns whether the span's trace is kept as an example. */

@@ -1,7 +1,6 @@
 /** Records the sending and handling of messages in the table of measurements, for both engines. */
-import { type Clock, copiedText, type NestedStep, TokenBucket } from '../../../base/index.ts'
+import { type Clock, copiedText, type NestedStep } from '../../../base/index.ts'
 import {
-  EXAMPLE_MS_MIN,
   foldIds,
   type WorkMeter,
   type WorkSeries,
@@ -32,8 +31,7 @@ export interface HandlerNote {
 const CONSUMERS_MAX = 2_000
 const KEYS_PER_CONSUMER_MAX = 200
 const NOTES_MAX = 1_000
-/** Up to this rate, all messages leave a span, in case they belong to the trace of a request. */
-const SPAN_RATE = { ratePerSecond: 100, burst: 100 }
+const SLOW_MS = 1_000
 const NO_LABELS: WorkLabels = {}
 const NO_STEPS: readonly NestedStep[] = []
 
@@ -50,16 +48,12 @@ export class MessageMeters {
   readonly #consumers = new Map<string, ConsumerLabels>()
   /** By message id, until the message is acknowledged or rejected. */
   readonly #notes = new Map<string, HandlerNote>()
-  readonly #spans: TokenBucket
-  /** The time before which the bucket is known to be empty. */
-  #nextSpanMs = 0
 
   constructor(clock: Clock, work: WorkTable) {
     this.#clock = clock
     this.#work = work
     this.#send = work.series('message', { operation: 'send', entry: undefined })
     this.#handle = work.series('message', { operation: 'handle' })
-    this.#spans = new TokenBucket(clock, SPAN_RATE)
   }
 
   /**
@@ -115,7 +109,8 @@ export class MessageMeters {
     const note = this.#takeNote(message.id)
     const meter = this.#meterOf(queue, message.consumer, message.key)
     meter.done(ms, Math.min(ms, note?.nestedMs ?? 0))
-    if (note !== undefined || this.#wantsSpan(ms, nowMs))
+    // Any message may be part of the trace of a request.
+    if (note !== undefined || ms >= SLOW_MS || this.#work.examples.takesOrdinary(nowMs))
       this.#addSpan(meter, message.id, ms, '', note)
   }
 
@@ -134,13 +129,6 @@ export class MessageMeters {
   /** Records messages that left their queue without being handled or kept as dead letters. */
   lost(queue: string, reason: 'expired' | 'dropped', count: number): void {
     if (count > 0) this.#handle.meter(queue, NO_LABELS).lost(reason, count)
-  }
-
-  #wantsSpan(ms: number, nowMs: number): boolean {
-    if (nowMs < this.#nextSpanMs) return ms >= 100 * EXAMPLE_MS_MIN
-    if (this.#spans.tryTake()) return true
-    this.#nextSpanMs = nowMs + this.#spans.waitMs()
-    return false
   }
 
   #addSpan(
