@@ -34,7 +34,8 @@ export type {
   SettingsViews,
   TimelineQuestion,
 } from './management/views.ts'
-export type { NodeFigures, StoreFigures } from './prometheus/figures.ts'
+export type { TimeRange, WorkFilter, WorkViews } from './management/work-views.ts'
+export type { NodeFigures, StoreFigures, WorkTotal } from './prometheus/figures.ts'
 export { renderMetricsGuide } from './prometheus/guide.ts'
 export { bearerOf } from './secret.ts'
 export {

@@ -188,6 +188,8 @@ export interface FunctionQuestion {
  * if the name is unknown.
  */
 export interface ExplainViews {
+  /** Asks another node of the cluster, for a system that is switched off at this one. */
+  elsewhere?(kind: string, name: string): Promise<object | undefined>
   function(name: string, question: FunctionQuestion): object | undefined
   route(cluster: string): object | undefined
   peer(nodeId: string): object | undefined

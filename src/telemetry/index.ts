@@ -6,6 +6,20 @@
  * refusals.ts why something was not done.
  */
 
+// The command line reads the answers about measurements, and does not import `wire` itself.
+export {
+  type ListedChange,
+  type ManagementAnswer,
+  type ManagementPath,
+  type OperationSeries,
+  type Problem,
+  WORK_KINDS,
+  WORK_SPLITS,
+  type WorkKind,
+  type WorkLine,
+  type WorkMeasure,
+  type WorkNumbers,
+} from '../wire/index.ts'
 export * from './alerts/index.ts'
 export type { Degradation } from './detectors/degradation.ts'
 export { suspicionsAbout } from './detectors/degradation-suspicions.ts'
@@ -197,7 +211,7 @@ export {
 } from './scopes.ts'
 export * from './tracing/index.ts'
 export { groupRows, mergeCells } from './work/cells.ts'
-export { countOf, quantileMs } from './work/durations.ts'
+export { bucketStartMs, countOf, quantileMs } from './work/durations.ts'
 export { errorKind, foldIds } from './work/names.ts'
 export type { WorkOrigin, WorkOrigins } from './work/origins.ts'
 export { EXAMPLE_MS_MIN, idsBelow } from './work/trace-examples.ts'

@@ -2,7 +2,9 @@
 
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import type { ManagementServing, ManagementViews } from '../../src/http-api/index.ts'
-import { createEventRing, type EventRing } from '../../src/telemetry/index.ts'
+import { FabricWork } from '../../src/node/management/work/fabric-work.ts'
+import { OwnWork } from '../../src/node/management/work/own-work.ts'
+import { createEventRing, type EventRing, WorkTable } from '../../src/telemetry/index.ts'
 import type { Problem } from '../../src/wire/index.ts'
 import { recordsOf } from '../dashboard/model-audit.ts'
 import { type ModelFabric, modelFabric } from '../dashboard/model-fabric.ts'
@@ -50,6 +52,7 @@ export function modelViews(size: number, changes: Partial<ManagementViews> = {})
         return problems.get(id)
       },
     },
+    work: noWork(),
     silences: () => [],
     nodes: () => nodes,
     node: none,
@@ -100,4 +103,17 @@ export function serving(
       ...more,
     },
   }
+}
+
+/** The measurements of a single node that has done nothing. */
+function noWork(): FabricWork {
+  const env = createRealEnv({ log: silentLog })
+  return new FabricWork({
+    clock: env.clock,
+    details: { clusterId: 'model', name: 'model' },
+    history: new OwnWork(env, new WorkTable(env, () => 'model'), 'model'),
+    asking: { ask: async () => undefined, askAll: async () => [], askableNodes: () => new Set() },
+    problems: { present: () => [], past: () => [] },
+    others: () => [],
+  })
 }

@@ -91,10 +91,17 @@ describe('a node that is asked about the fabric', () => {
     expect(await ask(`/nodes/${shopPath()}`)).not.toHaveProperty('debug')
   })
 
-  it('says that a system is switched off when asked to explain it', async () => {
-    const { body, status } = await shop.json('/explain/cache?name=quotes:eurusd')
+  it('explains what belongs to a system that only another node of its cluster has', async () => {
+    const asked = [shop, front].map((one) => one.json('/explain/cache?name=quotes:eurusd'))
+    const [relayed, own] = await Promise.all(asked)
+    expect(relayed?.status).toBe(200)
+    expect(relayed?.body.explanation.verdict).toBe(own?.body.explanation.verdict)
+  })
+
+  it('says that a system is switched off if no node of its cluster has it', async () => {
+    const { body, status } = await shop.json('/explain/lock?name=nightly')
     expect(status).toBe(404)
-    expect(body.message).toContain("the system 'cache' is switched off at this node")
+    expect(body.message).toContain("the system 'coordination' is switched off at this node")
   })
 
   it('shows what happens in a queue of another node', async () => {

@@ -53,6 +53,7 @@ import { routingRoutes } from './routes/routing.ts'
 import { sessionRoutes } from './routes/sessions.ts'
 import { settingsRoutes } from './routes/settings.ts'
 import { tokenRoutes } from './routes/tokens.ts'
+import { workRoutes } from './routes/work.ts'
 import type { ManagementViews } from './views.ts'
 
 export interface ManagementOptions extends Omit<ActorOptions, 'clock' | 'operatorPermissions'> {
@@ -142,6 +143,7 @@ class ManagementService {
       ...routingRoutes(context),
       ...catalogRoutes(context),
       ...historyRoutes(context, clock.wall),
+      ...workRoutes(context, clock.wall),
       ...auditRoutes(context, clock.wall),
       ...actionRoutes(context),
       ...tokenRoutes(context),

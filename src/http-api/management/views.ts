@@ -43,9 +43,11 @@ import type {
   TopicRow,
   Whoami,
 } from '../../wire/index.ts'
+import type { WorkViews } from './work-views.ts'
 
 export interface ManagementViews {
   readonly problems: ProblemViews
+  readonly work: WorkViews
   /**
    * Returns the silences, which suppress notifications during planned work. The one that ends
    * soonest comes first.

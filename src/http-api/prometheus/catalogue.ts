@@ -11,10 +11,12 @@ import { fabricMetrics } from './fabric-metrics.ts'
 import { nodeMetrics } from './node-metrics.ts'
 import type { MetricSources } from './sources.ts'
 import { trafficMetrics } from './traffic-metrics.ts'
+import { workMetrics } from './work-metrics.ts'
 
 export const metricSections: readonly MetricSection<MetricSources>[] = [
   ...nodeMetrics,
   ...trafficMetrics,
+  ...workMetrics,
   ...fabricMetrics,
 ]
 

@@ -4,13 +4,28 @@
  * undefined and its metrics are omitted.
  */
 import type { Histogram } from '../../base/index.ts'
-import type { MonitoredSystem } from '../../wire/index.ts'
+import type { MonitoredSystem, ResourceReading } from '../../wire/index.ts'
 
 type Counts<K extends string> = { readonly [name in K]: number }
 /** Counts keyed by the name of a reason, verdict or kind. */
 type CountsByName = Readonly<Record<string, number>>
 
+/** What one function, or the handlers of one queue, did since the node started. */
+export interface WorkTotal {
+  readonly count: number
+  readonly failures: number
+  readonly losses: CountsByName
+  /** In milliseconds, like `wait`. */
+  readonly duration: Histogram
+  readonly wait: Histogram
+}
+
 export interface NodeFigures {
+  readonly work?: {
+    readonly functions: ReadonlyMap<string, WorkTotal>
+    readonly queues: ReadonlyMap<string, WorkTotal>
+    readonly resources: readonly ResourceReading[]
+  }
   readonly node: NodeCounts
   /** The process statistics, if they are measured. */
   readonly process?: ProcessFigures | undefined

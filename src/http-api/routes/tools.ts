@@ -40,9 +40,11 @@ export function toolRoutes(context: MonitorContext): MonitorRoute[] {
     ),
     ...systems.flatMap((system) =>
       system.explains.map(({ kind, subject, summary }) =>
-        explainRoute(context, kind, subject, summary.replace(/\.$/, ''), (name) => {
+        explainRoute(context, kind, subject, summary.replace(/\.$/, ''), async (name) => {
           const explanation = system.explain(kind, name)
           if (explanation !== undefined || system.isEnabled()) return explanation
+          const elsewhere = await explain.elsewhere?.(kind, name)
+          if (elsewhere !== undefined) return elsewhere
           throw new RequestRefusal(
             404,
             `the system '${system.name}' is switched off at this node; name one that has it with --url`,
@@ -69,7 +71,7 @@ function explainRoute(
   kind: string,
   subject: string,
   description: string,
-  explain: (name: string) => object | Promise<object> | undefined,
+  explain: (name: string) => object | Promise<object | undefined> | undefined,
 ): MonitorRoute {
   return {
     method: 'GET',

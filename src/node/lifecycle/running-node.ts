@@ -583,6 +583,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     // Pending receives end empty, so that they do not delay the rest.
     systems.drain()
     await drained(this.#env, executor)
+    if (wasRunning) await this.#monitoring?.handOver()
     // While there are links to answer over.
     executor.close()
     supervised?.close()

@@ -63,7 +63,7 @@ export function nodeAnswers(
         .filter(({ code }) => code === 'function_failing')
         .flatMap(({ subjects }) => subjects.filter(({ kind }) => kind === 'node'))
         .map(({ id }) => id)
-      const asked = [...new Set([...failing, ...idsOf(busiest(others(isWorking)))])].filter(
+      const asked = [...new Set([...failing, ...idsOf(busiest(others()))])].filter(
         (id) => id !== nodeId,
       )
       const answers = await asking.askAll(asked, 'functions')
@@ -116,10 +116,10 @@ export function routeAnswers(sources: FabricSources): Pick<ManagementViews, 'res
       .present()
       .filter(({ subjects }) => subjects.some(({ id, kind }) => kind === 'function' && id === name))
       .flatMap(({ subjects }) => subjects.filter(({ kind }) => kind === 'node').map(({ id }) => id))
-    const busy = busiest(others(isWorking)).slice(0, CALLER_NODES_MAX / 2)
+    const busy = busiest(others()).slice(0, CALLER_NODES_MAX)
     const having = fabric.catalog.functionsNamed(name).map(({ node_id }) => node_id)
     const askable = asking.askableNodes()
-    return [...new Set([...troubled, ...idsOf(busy), ...having])]
+    return [...new Set([...troubled, ...having.slice(0, CALLER_NODES_MAX / 2), ...idsOf(busy)])]
       .filter((id) => id !== nodeId && askable.has(id))
       .slice(0, CALLER_NODES_MAX)
   }
@@ -269,11 +269,6 @@ function nothingKnown(
     times: [],
     series: Object.fromEntries(metrics.map((metric) => [metric, []])),
   }
-}
-
-/** Whether calls come to a node, or something is wrong with it. */
-function isWorking({ calls_per_second: calls, problem_id: problem }: NodeRow): boolean {
-  return (calls ?? 0) > 0 || problem !== null
 }
 
 function busiest(rows: readonly NodeRow[]): NodeRow[] {

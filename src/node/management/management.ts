@@ -42,7 +42,9 @@ import {
   createSharedAcknowledgements,
   type SharedAcknowledgements,
 } from './shared-acknowledgements.ts'
-import { systemViews } from './system-views.ts'
+import { type SystemViews, systemViews } from './system-views.ts'
+import { FabricWork } from './work/fabric-work.ts'
+import type { WorkTotals } from './work/work-totals.ts'
 
 /** An order may have been carried out when the answer is late: it is waited for. */
 const ORDER_PATIENCE_MS = 10_000
@@ -59,12 +61,14 @@ export class NodeManagement {
   readonly views: ManagementViews
   /** For other nodes that ask. */
   readonly answers: SelfAnswers
+  readonly explainElsewhere: SystemViews['explainElsewhere']
   readonly #explain: Explainer
   readonly #problems: NodeProblems
   readonly #audit: Audit
   readonly #records: NodeRecords
   readonly #actions: OwnActions
   readonly #changes: FabricChanges
+  readonly #work: FabricWork
   readonly #acknowledgements: SharedAcknowledgements
   readonly #stops: readonly Cancel[]
 
@@ -79,7 +83,7 @@ export class NodeManagement {
     this.#problems = problems
     this.#audit = systems.of(auditSystem).api as Audit
     this.#records = new NodeRecords(deps)
-    const { details, table } = this.#records
+    const { details, history, table } = this.#records
     const events = followedEvents(env, createEventRing(env))
     const edges = () => clusterEdges(details)
     this.#changes = new FabricChanges({ env, table, catalog, problems, events, edges })
@@ -115,22 +119,18 @@ export class NodeManagement {
       ...acknowledgements.answers,
       ...cluster.answers,
       ...clients.answers,
+      ...history.answers,
     }
     this.answers = selfAnswers(running, meters, this.#records, orders)
 
-    const sources = {
-      details,
-      table,
-      self: this.answers,
-      asking,
-      others,
-      problems,
-      systems,
-      startedAt: clock.wall(),
-    }
+    const known = { details, table, self: this.answers, problems, systems, startedAt: clock.wall() }
+    const sources = { ...known, asking, others }
     const shown = systemViews(sources)
+    this.explainElsewhere = shown.explainElsewhere
     const unavailable = new GoneQueues({ clock, catalog, table })
+    this.#work = new FabricWork({ clock, details, history, asking, problems, others })
     this.views = {
+      work: this.#work,
       ...nodeAnswers(sources),
       ...routeAnswers(sources),
       ...historyAnswers(sources, shown),
@@ -176,14 +176,25 @@ export class NodeManagement {
   }
 
   /** @param storage where what people did is kept; undefined: nowhere */
-  async start(storage: Pick<StateStorage, 'keys'> | undefined): Promise<void> {
+  async start(storage: Pick<StateStorage, 'isDurable' | 'keys'> | undefined): Promise<void> {
+    await this.#records.history.start(storage)
     await this.#changes.start(storage)
     this.#records.start()
     this.#acknowledgements.start()
     if (storage !== undefined) await this.#actions.runner.open(storage.keys)
   }
 
+  get workTotals(): WorkTotals {
+    return this.#records.history.totals
+  }
+
+  /** Call it while the node still has its links. Resolves once another node has the history. */
+  handOver(): Promise<void> {
+    return this.#work.handOver()
+  }
+
   stop(): void {
+    this.#records.history.stop()
     for (const stop of this.#stops) stop()
     this.#records.stop()
     this.#acknowledgements.stop()

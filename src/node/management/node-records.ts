@@ -23,6 +23,7 @@ import { NodeTable } from './nodes/node-table.ts'
 import { ownVitals, together } from './nodes/vitals.ts'
 import { type LastWork, rememberWork } from './nodes/work-of-lost-nodes.ts'
 import { QueueNumbers } from './queues/queue-statistics.ts'
+import { OwnWork } from './work/own-work.ts'
 
 export interface NodeRecordsDeps {
   readonly node: MonitoredNode
@@ -39,6 +40,7 @@ export class NodeRecords {
   readonly details: DetailSources
   readonly queues: QueueNumbers
   readonly work: WorkRates
+  readonly history: OwnWork
   readonly charts: Charts
   readonly #running: RunningFabric
   readonly #problems: NodeProblems
@@ -56,7 +58,8 @@ export class NodeRecords {
     const name = nodeName(settings.name, nodeId)
     this.#running = running
     this.#problems = problems
-    this.#vitals = ownVitals(telemetry, systems.meters, clock.wall())
+    this.history = new OwnWork(env, host.work, clusterId, host.machine ? 'plain' : 'deflate')
+    this.#vitals = ownVitals(telemetry, this.history, systems.meters, clock.wall())
     this.table = this.#createTable(name, node.version)
     const nameOf = (id: string): string => this.table.row(id)?.name ?? nodeName(undefined, id)
     const { api } = systems.of(queueSystem)

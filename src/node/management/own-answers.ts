@@ -22,6 +22,7 @@ import { ownSystemAnswers } from './own-system-answers.ts'
 import { messageAnswers } from './queues/queue-messages.ts'
 import { resolutionOf, routeAnswerOf } from './resolutions.ts'
 import type { AcknowledgementAnswers } from './shared-acknowledgements.ts'
+import type { WorkAnswers } from './work/own-work.ts'
 
 /** By the name of the question. */
 export type SelfAnswers = ReturnType<typeof selfAnswers>
@@ -40,7 +41,8 @@ export function selfAnswers(
     ClientAnswers &
     LogAnswers &
     SettingsAnswers &
-    TokenAnswers,
+    TokenAnswers &
+    WorkAnswers,
 ) {
   const { refusals, systems } = running.host
   const { charts, details, queues, table, work } = records

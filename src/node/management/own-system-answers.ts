@@ -14,6 +14,11 @@ export function ownSystemAnswers(details: DetailSources, systems: Systems) {
       const listed = systems.tables.find((table) => table.type === type)
       return rowsHere(details, listed, false)
     },
+    /** The explanation as `/explain/KIND` returns it. */
+    explanation: ({ kind, name }: { readonly kind: string; readonly name: string }) =>
+      systems.views
+        .find(({ explains }) => explains.some((one) => one.kind === kind))
+        ?.explain(kind, name),
     async explained({ kind, name: subject }: { readonly kind: string; readonly name: string }) {
       const system = systems.views.find(({ explains }) => explains.some((one) => one.kind === kind))
       if (system?.isEnabled() !== true) return undefined

@@ -19,6 +19,8 @@ export interface SystemViews {
   readonly views: Pick<ManagementViews, 'explained' | 'kinds' | 'listed' | 'systems'>
   /** Of a system: the numbers of all nodes that have it. */
   timeline(question: TimelineQuestion): Promise<Timeline | undefined>
+  /** Asks the nodes of this cluster that have a system which is switched off at this node. */
+  explainElsewhere(kind: string, name: string): Promise<object | undefined>
 }
 
 /** Nodes of a cluster that are asked for what all of them know. */
@@ -135,6 +137,17 @@ export function systemViews(sources: FabricSources): SystemViews {
         const known = answers.map(({ answer }) => answer)
         return known.find(isHeld) ?? own ?? known[0]
       },
+    },
+
+    async explainElsewhere(kind, name) {
+      const system = systems.views.find(({ explains }) => explains.some((one) => one.kind === kind))
+      const able = having(system?.capability)
+      const near = others((row) => able.has(row.node_id) && row.cluster_id === details.clusterId)
+      const answers = await asking.askAll(idsOf(someOfEachCluster(near)), 'explanation', {
+        kind,
+        name,
+      })
+      return answers[0]?.answer
     },
 
     async timeline(question) {

@@ -156,6 +156,11 @@ export class NodeMonitoring {
     await this.#server?.start()
   }
 
+  /** Gives another node what would be lost with this one. It needs the node's links. */
+  handOver(): Promise<void> {
+    return this.#management.handOver()
+  }
+
   async stop(): Promise<void> {
     await this.#server?.stop()
     this.degradations.stop()

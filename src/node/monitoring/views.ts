@@ -34,7 +34,7 @@ export interface ViewsDeps {
   readonly meters: Meters
   readonly telemetry: NodeTelemetry
   readonly log: LogSwitches
-  readonly management: Pick<NodeManagement, 'explainPeer'>
+  readonly management: Pick<NodeManagement, 'explainElsewhere' | 'explainPeer' | 'workTotals'>
   readonly problems: Pick<NodeProblems, 'problemOf'>
 }
 
@@ -99,6 +99,7 @@ export function nodeViews(deps: ViewsDeps): MonitorViews {
     explain: {
       ...explain,
       peer: (id) => management.explainPeer(id),
+      elsewhere: (kind, name) => management.explainElsewhere(kind, name),
     },
     systems: systems.views,
     diagnosis: () => node.diagnosis(),
@@ -178,7 +179,7 @@ function discoveryViews({ policyReport, status }: Discovery): Partial<MonitorVie
 
 /** Returns the metrics that Prometheus scrapes. */
 function figuresOf(
-  { log, meters, node, running, telemetry }: ViewsDeps,
+  { log, management, meters, node, running, telemetry }: ViewsDeps,
   startedAt: number,
 ): ReturnType<MonitorViews['figures']> {
   const { process } = telemetry.performance
@@ -188,6 +189,7 @@ function figuresOf(
   )
   return {
     node: node.snapshot(),
+    work: { ...management.workTotals, resources: running.host.work.resources() },
     process: process === null ? undefined : processFigures(process, startedAt),
     durations: {
       rpc: meters.rpc.lifetimeLatencies(),

@@ -5,6 +5,7 @@
  * clients. Start at core/local-queue.ts, then local/queues.ts and remote/federation.ts.
  */
 
+export { deliveriesMax } from './core/config.ts'
 export { errorOf } from './core/dead-letters.ts'
 export type { Queue } from './core/queue.ts'
 export type { NodeQueues } from './local/node-queues.ts'

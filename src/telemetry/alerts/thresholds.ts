@@ -160,7 +160,7 @@ export function figureText(metric: string, value: number, limit: number): string
   const { name, unit } = isAlertMetric(metric)
     ? TRAITS[metric]
     : { name: metric.replaceAll('_', ' '), unit: '' }
-  return `the ${name} is ${value.toFixed(1)}${unit}, the limit is ${limit}${unit}`
+  return `the ${name} is ${value.toFixed(1)}${unit}, the limit is ${Number(limit.toFixed(2))}${unit}`
 }
 
 function isAlertMetric(name: string): name is AlertMetric {

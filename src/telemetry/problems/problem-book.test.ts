@@ -52,6 +52,14 @@ const brief = (problems: readonly Problem[]) =>
   problems.map(({ code, subjects }) => `${code} ${subjects[0]?.id}`)
 
 describe('the problems of a fabric', () => {
+  it('remember their worst severity when they ease before they end', async () => {
+    const { book, holds } = setUp()
+    await holds(10, gone('b'))
+    await holds(20, gone('b', { severity: 'warning' }))
+    await holds(5)
+    expect(book.past()).toMatchObject([{ severity: 'warning', worst_severity: 'critical' }])
+  })
+
   it('have one id from their beginning to their end, and are history then', async () => {
     const { book, env, holds } = setUp()
     const began = env.clock.wall()

@@ -386,6 +386,12 @@ export class ProblemBook {
   }
 }
 
+/** Remembers the worst severity of a problem that has become less severe. */
+function worstSeverity(before: Problem | undefined, severity: Problem['severity']) {
+  const worst = before?.worst_severity ?? before?.severity ?? severity
+  return SEVERITIES.indexOf(worst) < SEVERITIES.indexOf(severity) && { worst_severity: worst }
+}
+
 function entryOf(
   { consequences, fault }: Conclusion,
   members: readonly Suspicion[],
@@ -405,6 +411,7 @@ function entryOf(
     id: before?.id ?? problemId(fault, since),
     code: fault.code,
     severity: fault.severity,
+    ...worstSeverity(before, fault.severity),
     summary: copiedText(fault.summary, TEXT_MAX),
     remedy: copiedText(fault.remedy, TEXT_MAX),
     command: copiedText(fault.command, TEXT_MAX),

@@ -32,6 +32,16 @@ import { nodeSettings, settingDifference } from './management-settings.ts'
 import { silence } from './management-silences.ts'
 import { tokenRow } from './management-tokens.ts'
 import {
+  listedChange,
+  resourceRow,
+  workCoverage,
+  workEdge,
+  workMoment,
+  workRange,
+  workSeries,
+  workSummary,
+} from './management-work.ts'
+import {
   anything,
   count,
   list,
@@ -178,6 +188,12 @@ export const managementAnswers = {
     page,
   }),
   '/metrics/timeline': answer({ timeline }),
+  '/work': answer({ ...workRange, work: list(workSummary) }),
+  '/work/series': answer({ ...workSeries.properties }),
+  '/work/graph': answer({ ...workRange, edges: list(workEdge) }),
+  '/work/changes': answer({ ...workCoverage, changes: list(listedChange) }),
+  '/work/resources': answer({ ...workCoverage, resources: list(resourceRow) }),
+  '/work/moment': answer({ ...workMoment.properties }),
 } as const
 
 export type ManagementPath = keyof typeof managementAnswers

@@ -226,6 +226,8 @@ export const problem = record({
   id: text,
   code: text,
   severity: oneOf(PROBLEM_SEVERITIES),
+  /** The worst severity that the problem has had. It is absent if that is `severity`. */
+  worst_severity: optional(oneOf(PROBLEM_SEVERITIES)),
   /** A one-sentence description of the problem. */
   summary: text,
   /** What to do, in one sentence. */
@@ -584,6 +586,8 @@ export const queueDetail = record({
   ),
   /** The queue's configuration, as `queue_info` returns it. */
   config: mapOf(anything),
+  /** How often a message is delivered before it becomes a dead letter, unless it sets its own. */
+  deliveries_max: optional(count),
   commands: list(text),
 })
 export type QueueDetail = ReadOnly<typeof queueDetail>

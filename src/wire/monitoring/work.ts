@@ -3,17 +3,7 @@
  * once, on the node where it runs. Charts, Prometheus and the doctor all read these records.
  */
 import type { NestedStep } from '../../base/index.ts'
-
-export const WORK_KINDS = [
-  'call',
-  'message',
-  'publication',
-  'lock',
-  'cache',
-  'connection',
-  'storage',
-] as const
-export type WorkKind = (typeof WORK_KINDS)[number]
+import type { WorkKind } from './work-kinds.ts'
 
 /** Stands for all the names, or values of a label, that did not fit into the table. */
 export const OTHER_WORK = '(other)'

@@ -2,34 +2,40 @@
 
 import { threeDigits } from '../../../base/index.ts'
 import type { SystemMeter } from '../../../systems/contract/index.ts'
+import { mergeCells, WORK_INTERVAL_SECONDS } from '../../../telemetry/index.ts'
 import type { Vitals } from '../../../wire/index.ts'
 import { vitals } from '../../../wire/index.ts'
 import type { NodeTelemetry } from '../../monitoring/telemetry.ts'
+import type { OwnWork } from '../work/own-work.ts'
+import { numbersOf } from '../work/work-numbers.ts'
 
 export const VITALS = Object.keys(vitals.properties) as readonly (keyof Vitals)[]
 
 /**
- * Returns how to read those of this node.
+ * Returns how to read those of this node. The numbers of calls are those of the calls that ran on
+ * it in the last interval, wherever they entered the fabric.
  * @param meters of the systems; some count messages that wait
  * @param startedAt Unix seconds
  */
 export function ownVitals(
-  { monitor, performance }: Pick<NodeTelemetry, 'monitor' | 'performance'>,
+  { performance }: Pick<NodeTelemetry, 'performance'>,
+  work: Pick<OwnWork, 'latest'>,
   meters: ReadonlyMap<string, SystemMeter>,
   startedAt: number,
 ): () => Vitals {
   return () => {
-    const { rpc } = monitor.metrics()
+    const ran = (work.latest?.rows ?? []).filter(
+      ({ kind, labels }) => kind === 'call' && labels.operation === undefined,
+    )
+    const calls = numbersOf(mergeCells(ran.map(({ cell }) => cell)), WORK_INTERVAL_SECONDS)
     const { process } = performance
-    const hasCalls = rpc !== null && rpc.operations_last_5_minutes > 0
     const delayMs = process?.event_loop_p99_ms ?? null
     const cpu = process?.cpu_usage_percent ?? null
     const waiting = [...meters.values()].flatMap((meter) => meter.waiting?.() ?? [])
     return {
-      calls_per_second: rpc && threeDigits(rpc.requests_per_second),
-      // Of no calls none is fast or has failed.
-      failed_percent: hasCalls ? threeDigits(rpc.error_rate_percent) : null,
-      p95_ms: hasCalls ? threeDigits(rpc.p95_latency_ms) : null,
+      calls_per_second: calls.per_second,
+      failed_percent: calls.failed_percent,
+      p95_ms: calls.p95_ms,
       loop_delay_ms: delayMs === null ? null : threeDigits(delayMs),
       cpu_percent: cpu === null ? null : threeDigits(cpu),
       memory_bytes: process && threeDigits(process.rss_bytes),

@@ -3,7 +3,7 @@
  * a verdict in words.
  */
 import { type Clock, threeDigits } from '../../../base/index.ts'
-import type { NodeQueues, QueueFault } from '../../../systems/queue/index.ts'
+import { deliveriesMax, type NodeQueues, type QueueFault } from '../../../systems/queue/index.ts'
 import { commands } from '../../../telemetry/index.ts'
 import {
   consumerProgram,
@@ -41,8 +41,6 @@ export interface QueueNumbersDeps {
 
 /** Rates are those of the last minute or so. */
 const RATE_MS = 60_000
-/** Sorting more of them, to see which comes next, would hold up the node. */
-const LOOKED_THROUGH_MAX = 1_000
 /** A consumer that finds nothing asks again after 20 s at the latest. */
 const ASKED_AGAIN_SECONDS = 25
 /** A difference between what comes and what goes that means nothing, as a share of the larger. */
@@ -128,10 +126,6 @@ export class QueueNumbers {
       queue.subscriptionCount + counts.waiting_receivers,
       queue.shared === undefined ? queue.heldMessages().size : 0,
     )
-    const [next] =
-      waiting > 0 && waiting <= LOOKED_THROUGH_MAX && queue.shared === undefined
-        ? await queue.peek(1)
-        : []
     const rates = this.#ratesOf(name)
     const now = this.#deps.clock.wall()
     const faults = this.#deps.queues?.faultsOf(queue) ?? []
@@ -169,7 +163,7 @@ export class QueueNumbers {
       consumers,
       sent_per_second: rates === undefined ? null : threeDigits(rates.sent),
       acknowledged_per_second: rates === undefined ? null : threeDigits(rates.acknowledged),
-      oldest_at: next?.created_at ?? null,
+      oldest_at: waiting === 0 ? null : await queue.oldestWaitingAt().catch(() => null),
       dead_letters,
       problem_id: null,
       shared_id: queue.shared?.id ?? null,
@@ -238,6 +232,7 @@ export class QueueNumbers {
         last_at: lastAt,
       })),
       ...holdsOf(queue),
+      deliveries_max: deliveriesMax(queue.config, queue.config),
       config: { ...queue.config } as unknown as QueueDetail['config'],
       commands: [commands.queueInfo(queue.name, this.#deps.nodeId), ...next],
     }

@@ -322,6 +322,12 @@ export class SharedQueue implements Queue {
     return fitting(this.name, messages, bytesMax)
   }
 
+  /** The database has no index by age, so this is the age of the message that comes next. */
+  async oldestWaitingAt(): Promise<number | null> {
+    const [next] = await this.peek(1)
+    return next?.created_at ?? null
+  }
+
   async purge(sentUntil?: number): Promise<number> {
     const blocked = await this.jobs.removeBlocked()
     const removed = blocked + (await this.#store.purge(this.number, sentUntil))

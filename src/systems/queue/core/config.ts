@@ -336,3 +336,11 @@ export function checkGuarantee(name: string, given: unknown): QueueMessageGuaran
     check(`message for queue ${name}`, 'delivery_guarantee', given, guarantee)
   return given as QueueMessageGuarantee
 }
+
+/** Returns the number of deliveries after which a message becomes a dead letter. */
+export function deliveriesMax(
+  { dead_letter_max_receives: receivesMax }: Pick<QueueConfig, 'dead_letter_max_receives'>,
+  { max_retries: retriesMax }: { readonly max_retries: number },
+): number {
+  return receivesMax ?? retriesMax + 1
+}

@@ -30,6 +30,15 @@ export class Contents {
     return this.#state.messages.values().filter((stored) => this.isWaiting(stored))
   }
 
+  /** Returns when the oldest message that is not delayed was sent. It does not sort them. */
+  oldestWaitingAt(): number | null {
+    const oldest = this.waiting().reduce(
+      (min, { message, place }) => (place === 'delayed' ? min : Math.min(min, message.created_at)),
+      Number.POSITIVE_INFINITY,
+    )
+    return Number.isFinite(oldest) ? oldest : null
+  }
+
   /** Those of these ids that wait in memory. */
   waitingOf(ids: readonly string[]): StoredMessage[] {
     const { messages } = this.#state

@@ -220,6 +220,10 @@ export class LocalQueue implements Queue {
     return this.#contents.peek(limit, bytesMax)
   }
 
+  async oldestWaitingAt(): Promise<number | null> {
+    return this.#contents.oldestWaitingAt()
+  }
+
   purge(sentUntil?: number): Promise<number> {
     return this.#contents.purge(sentUntil)
   }

@@ -20,7 +20,7 @@ import { isFair, unfairProblem } from '../keys/key-options.ts'
 import { DeliveryOutcomes } from '../observability/delivery-outcomes.ts'
 import type { MessageMeters } from '../observability/message-meters.ts'
 import { newCounts } from '../observability/statistics.ts'
-import { defaultOptions, sendOptions } from './config.ts'
+import { defaultOptions, deliveriesMax, sendOptions } from './config.ts'
 import { exceeds, type Sized } from './message-size.ts'
 import { Receivers } from './receivers.ts'
 import { sendResult } from './send-result.ts'
@@ -111,7 +111,7 @@ export class QueueState {
 
   /** After so many deliveries a message becomes a dead letter. */
   deliveriesMax({ options }: QueueMessage): number {
-    return this.config.dead_letter_max_receives ?? options.max_retries + 1
+    return deliveriesMax(this.config, options)
   }
 
   /**

@@ -126,6 +126,8 @@ export interface Queue {
    * Of the others: those that a limit of their key holds. Undefined: the queue has no such limits.
    */
   heldByKey(): HeldByKey | undefined
+  /** Resolves with the time at which the oldest waiting message was sent, or null if none waits. */
+  oldestWaitingAt(): Promise<number | null>
   /** Since a consumer got a message, or since the queue was made. */
   readonly idleSeconds: number
   /** It had messages before this process had it: what became of others is not known here. */

@@ -306,7 +306,7 @@ function countsLine(nodes: readonly string[], queue: QueueFacts): string {
     : ''
   const dropped = queue.dead_letters_dropped ?? 0
   const lost = dropped > 0 ? ` (${dropped} more were dropped for good at dead_letters_max)` : ''
-  return `${nodes.join(', ')}: ${waiting} of at most ${queue.waiting_max} messages wait, ${inFlight} are with consumers, ${dead} are dead${lost}, ${refused} were rejected; ${consumers} consumers${idle}`
+  return `${nodes.join(', ')}: ${waiting} of at most ${queue.waiting_max} messages wait, ${inFlight} are with consumers, ${dead} are dead${lost}, ${refused} were rejected; ${consumers} consumer${consumers === 1 ? '' : 's'}${idle}`
 }
 
 function moreConsumers({ held = 0, name, waiting }: QueueFacts): string {

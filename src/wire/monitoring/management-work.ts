@@ -1,0 +1,172 @@
+/**
+ * The table of measurements as the management API serves it under `/work`: added up over the nodes
+ * of the fabric, and turned into rates and quantiles.
+ */
+import { problem } from './management.ts'
+import {
+  amount,
+  count,
+  flag,
+  list,
+  mapOf,
+  nullable,
+  oneOf,
+  optional,
+  type ReadOnly,
+  record,
+  text,
+  time,
+} from './monitoring-fields.ts'
+import { WORK_KINDS } from './work-kinds.ts'
+
+/** What work can be split by. `caller` is the calling function or handler, or else the program. */
+export const WORK_SPLITS = [
+  'node',
+  'version',
+  'release',
+  'caller',
+  'program',
+  'entry',
+  'key',
+  'name',
+] as const
+export type WorkSplit = (typeof WORK_SPLITS)[number]
+
+export const WORK_MEASURES = [
+  'per_second',
+  'failed_percent',
+  'p50_ms',
+  'p95_ms',
+  'wait_p95_ms',
+  'lost_per_second',
+] as const
+export type WorkMeasure = (typeof WORK_MEASURES)[number]
+
+const perMeasure = <S>(schema: S) =>
+  Object.fromEntries(WORK_MEASURES.map((name) => [name, schema])) as Record<WorkMeasure, S>
+
+const workSubject = { kind: oneOf(WORK_KINDS), name: text }
+
+/** The numbers of some work over a range of time. Shares and durations of no work are null. */
+const workNumbers = record({
+  ...perMeasure(nullable(amount)),
+  count,
+  failures: count,
+  /** The 95th percentile of the time outside nested calls, or null if there were none. */
+  own_p95_ms: nullable(amount),
+  bytes: count,
+  /** The work that was not done, by reason. */
+  losses: mapOf(count),
+  /** The most frequent errors first. */
+  errors: list(record({ example: text, count })),
+})
+export type WorkNumbers = ReadOnly<typeof workNumbers>
+
+export const workSummary = record({
+  ...workSubject,
+  /** The step of the work, such as `send` or `handle`. It is empty for kinds that have only one. */
+  operation: text,
+  /** The value of the label that was given as `by`, or null if the work has no such label. */
+  label: nullable(text),
+  ...workNumbers.properties,
+})
+export type WorkSummary = ReadOnly<typeof workSummary>
+
+const workLine = record({
+  label: nullable(text),
+  /** The numbers of the whole range. */
+  numbers: workNumbers,
+  /** Each list has one value for each of the `times`. */
+  values: record(perMeasure(list(nullable(amount)))),
+})
+export type WorkLine = ReadOnly<typeof workLine>
+
+/** The range in which eight of ten steps lay during a reference period. */
+const usualWork = record({
+  since: time,
+  until: time,
+  ranges: record(perMeasure(nullable(record({ low: amount, high: amount })))),
+})
+export type UsualWork = ReadOnly<typeof usualWork>
+
+const operationSeries = record({
+  operation: text,
+  all: workLine,
+  /** The parts of `all` by the label that was given as `by`. */
+  parts: list(workLine),
+  /** Null until there is enough history. */
+  usual: nullable(usualWork),
+})
+export type OperationSeries = ReadOnly<typeof operationSeries>
+
+/** A deploy, setting, start or action. Equal changes at several nodes are listed once for each. */
+export const listedChange = record({
+  at: time,
+  kind: text,
+  summary: text,
+  subjects: optional(list(record(workSubject))),
+  labels: record({
+    node: optional(text),
+    program: optional(text),
+    release: optional(text),
+    version: optional(text),
+  }),
+})
+export type ListedChange = ReadOnly<typeof listedChange>
+
+/** An edge of the call graph. */
+export const workEdge = record({
+  /** `KIND:NAME`, where the kind is `program` or a kind of work. */
+  from: text,
+  to: text,
+  ...workNumbers.properties,
+})
+export type WorkEdge = ReadOnly<typeof workEdge>
+
+export const resourceRow = record({
+  node: text,
+  resource: text,
+  name: optional(text),
+  used: amount,
+  limit: amount,
+  /** Set if the resource makes room by itself, so that it is normal for it to be full. */
+  evicts: optional(flag),
+  setting: optional(text),
+  users: optional(list(record({ program: text, used: amount }))),
+})
+export type ResourceRow = ReadOnly<typeof resourceRow>
+
+/** A measure that differed clearly from the hour before. It describes, and is no verdict. */
+const workMove = record({
+  ...workSubject,
+  operation: text,
+  measure: oneOf(WORK_MEASURES),
+  before: amount,
+  during: amount,
+  summary: text,
+})
+export type WorkMove = ReadOnly<typeof workMove>
+
+/** Says how complete an answer is. Nodes of releases without the table never answer. */
+export const workCoverage = { asked: count, answered: count }
+/** The range that an answer covers, which is aligned to the resolution of the history. */
+export const workRange = { since: time, until: time, known_since: time, ...workCoverage }
+
+export const workSeries = record({
+  ...workRange,
+  step_seconds: amount,
+  /** The end of each step. */
+  times: list(time),
+  operations: list(operationSeries),
+})
+export type WorkOverTime = ReadOnly<typeof workSeries>
+
+export const workMoment = record({
+  ...workRange,
+  /** The problems that were open at any time in the range, including those that are over. */
+  problems: list(problem),
+  /** The changes in the range and in the 15 minutes before it, the latest first. */
+  changes: list(listedChange),
+  moves: list(workMove),
+})
+export type WorkMoment = ReadOnly<typeof workMoment>
