@@ -210,6 +210,24 @@ export const topCommands: readonly TopCommand[] = [
     },
   },
   {
+    name: 'work',
+    summary: 'Show rate, failures, latency and losses of functions, queues and topics.',
+    declare: async (command) => (await import('./work/commands.ts')).declareWorkCommands(command),
+    examples: {
+      list: 'mpreg work list --kind call --last 15m',
+      show: 'mpreg work show echo --by version',
+      graph: 'mpreg work graph',
+      changes: 'mpreg work changes --last 7d',
+      resources: 'mpreg work resources',
+    },
+  },
+  {
+    name: 'what',
+    summary: 'Ask what happened at a time: problems, changes and what moved.',
+    declare: async (command) => (await import('./work/commands.ts')).declareWhatCommand(command),
+    examples: { happened: 'mpreg what happened at 03:12' },
+  },
+  {
     name: 'console',
     summary:
       'Look at a fabric and change it at one prompt, with help by ? and Tab; or run a script.',

@@ -21,6 +21,8 @@ const MAY_FAIL = new Map([
   ['act', /Nothing can be changed through/],
   ['monitor acknowledge', /alert not found/],
   ['client dns-resolve', /does not answer/],
+  // The first interval of measurements may not have ended yet.
+  ['work show', /No work named 'echo' was measured/],
   ['raft hand-over', /Nobody can take over/],
   // This node has cluster discovery turned off.
   ['explain cluster', /switched off/],

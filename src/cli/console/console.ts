@@ -27,6 +27,7 @@ import {
   suggestionsFor,
 } from './step.ts'
 import { subjects, traces } from './subjects.ts'
+import { historyWord, whatWord } from './work-steps.ts'
 
 export const MODES = ['exec', 'config', 'diag'] as const
 export type Mode = (typeof MODES)[number]
@@ -168,8 +169,8 @@ export class Console {
   #root(client: MonitorClient): Step {
     const names = this.#names
     const changes = this.#changes(client)
-    const shown = showStep(subjects, names)
-    const health = shown.words?.find(({ word }) => word === 'health')
+    const shown = { words: [...(showStep(subjects, names).words ?? []), historyWord(names)] }
+    const health = shown.words.find(({ word }) => word === 'health')
     const own: StepWord[] = [
       { ...wordOf('show', 'Facts about the fabric'), next: () => shown },
       {
@@ -177,6 +178,7 @@ export class Console {
         next: () => explainStep(client, names, health),
       },
       { ...wordOf('trace', 'Where a call or a message goes'), next: () => showStep(traces, names) },
+      whatWord,
       { ...wordOf('ping', 'Whether a node answers'), next: () => pingStep(names) },
       { ...wordOf('watch', 'What show shows, repeated'), next: () => watchStep(subjects, names) },
       { ...wordOf('audit', 'Follow who changes what'), next: auditStep },

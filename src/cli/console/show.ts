@@ -79,6 +79,7 @@ function wordsFor(
   return subjects.map((subject) => ({
     word: subject.name,
     about: subject.about,
+    isWhole: subject.isWhole === true,
     next: () => grammar.first(subject),
   }))
 }

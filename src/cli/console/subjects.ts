@@ -6,6 +6,8 @@
 export interface Subject {
   readonly name: string
   readonly about: string
+  /** The name must be typed in full, because its beginning already stands for another subject. */
+  readonly isWhole?: true
   /**
    * The path on the monitoring service, where `{own}` stands for the connected node. If it is
    * absent, the user must name one of `parts`.
@@ -48,6 +50,26 @@ const LIMIT = { limit: 'limit' } as const
 const OF_CLUSTER = { cluster: 'cluster_id' } as const
 const SYSTEMS = ['unified', 'rpc', 'pubsub', 'queue', 'cache', 'transport'] as const
 const LOADS = ['calls_per_second', 'failed_percent', 'p95_ms', 'messages_waiting'] as const
+const FUNCTION_COLUMNS = [
+  'name',
+  'versions',
+  'status',
+  'nodes',
+  'clusters',
+  ...LOADS.slice(0, 3),
+  'refused',
+]
+const QUEUE_COLUMNS = [
+  'name',
+  'cluster_id',
+  'status',
+  'summary',
+  'waiting',
+  'in_flight',
+  'consumers',
+  'dead_letters',
+]
+const WORK_COLUMNS = ['per_second', 'failed_percent', 'p95_ms', 'lost_per_second']
 
 export const subjects: readonly Subject[] = [
   {
@@ -104,21 +126,74 @@ export const subjects: readonly Subject[] = [
     named: { kind: 'type', parameter: 'type', isOptional: true },
     filters: { name: 'name', ...OF_CLUSTER, ...LIMIT },
     columnsOf: {
-      functions: [
-        'name',
-        'versions',
-        'status',
-        'nodes',
-        'clusters',
-        ...LOADS.slice(0, 3),
-        'refused',
-      ],
+      functions: FUNCTION_COLUMNS,
       topics: ['pattern', 'subscribers', 'nodes', 'clusters', 'messages_per_second'],
-      queues: [
-        ...['name', 'cluster_id', 'status', 'summary', 'waiting', 'in_flight', 'consumers'],
-        'dead_letters',
-      ],
+      queues: QUEUE_COLUMNS,
     },
+  },
+  {
+    name: 'functions',
+    about: 'All functions with their versions and numbers',
+    path: '/mgmt/v1/catalog?type=functions',
+    filters: { name: 'name', ...OF_CLUSTER, ...LIMIT },
+    rows: ['functions'],
+    columns: FUNCTION_COLUMNS,
+    none: 'There is no such function.',
+  },
+  {
+    name: 'queues',
+    about: 'All queues with their backlog and consumers',
+    isWhole: true,
+    path: '/mgmt/v1/catalog?type=queues',
+    filters: { name: 'name', ...OF_CLUSTER, ...LIMIT },
+    rows: ['queues'],
+    columns: QUEUE_COLUMNS,
+    none: 'There is no such queue.',
+  },
+  {
+    name: 'work',
+    about: 'Rate, failures, latency and losses of all work, where it ran',
+    isWhole: true,
+    path: '/mgmt/v1/work',
+    filters: {
+      kind: 'kind',
+      name: 'name',
+      node: 'node',
+      program: 'program',
+      by: 'by',
+      last: 'last',
+    },
+    rows: ['work'],
+    columns: ['kind', 'name', 'operation', 'label', ...WORK_COLUMNS],
+    none: 'No such work was measured.',
+  },
+  {
+    name: 'graph',
+    about: 'Who calls, sends to and publishes on what',
+    path: '/mgmt/v1/work/graph',
+    filters: { last: 'last' },
+    rows: ['edges'],
+    columns: ['from', 'to', ...WORK_COLUMNS],
+    none: 'Nothing was called, sent or published.',
+  },
+  {
+    name: 'deploys',
+    about: 'Versions, releases, settings, starts and actions, as charts mark them',
+    isWhole: true,
+    path: '/mgmt/v1/work/changes',
+    filters: { last: 'last' },
+    rows: ['changes'],
+    columns: ['at', 'kind', 'summary'],
+    none: 'Nothing has changed.',
+  },
+  {
+    name: 'resources',
+    about: 'How full the bounded resources are',
+    isWhole: true,
+    path: '/mgmt/v1/work/resources',
+    rows: ['resources'],
+    columns: ['node', 'resource', 'name', 'used', 'limit', 'setting'],
+    none: 'No node reports a bounded resource.',
   },
   {
     name: 'queue',

@@ -35,6 +35,7 @@ import { type FabricWalk, type UnansweredNode, walkFabric } from './fabric-walk.
 import { knownProblems } from './known-problems.ts'
 import { withSilences } from './known-silences.ts'
 import { nodeNames } from './node-names.ts'
+import { pastProblems } from './past-problems.ts'
 import { isHealthy, printReport } from './report.ts'
 
 export interface WalkFlags extends SeveralMonitoringFlags {
@@ -60,7 +61,7 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
     .addOption(formatOption('table'))
     .option(
       '--since <seconds>',
-      'count only failures of the last <seconds>; default: 300',
+      'count only failures of the last <seconds>, and list the problems that ended since; default: 300',
       positiveSeconds,
     )
     .action(async (flags: DoctorFlags) => {
@@ -80,6 +81,7 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
       printReport({
         walk,
         compared: { ...compared, others },
+        over: flags.since === undefined ? [] : await pastProblems(named.client, flags.since),
         pending: isWhole ? 0 : known?.pending,
         format: flags.format ?? 'table',
         named: findings.length > 0 ? await nodeNames(named.client) : (text) => text,

@@ -2,12 +2,13 @@
  * The output of `mpreg doctor`. It says whether the fabric is healthy, and lists each fault with
  * its evidence, a remedy, and the command to run next.
  */
-import type { ComparedFindings, Finding } from '../../telemetry/index.ts'
+import type { ComparedFindings, Finding, Problem } from '../../telemetry/index.ts'
 import { bodyText, type FormatFlags, printJson } from '../output/body-output.ts'
 import { printable } from '../output/lines.ts'
 import type { NextCommand } from '../output/next-commands.ts'
 import { notice } from '../output/remark.ts'
 import { colored, colors, localTime } from '../output/table.ts'
+import { problemLines } from '../work/work-text.ts'
 import type { FabricWalk } from './fabric-walk.ts'
 import { markLines } from './marks.ts'
 import type { NamedText } from './node-names.ts'
@@ -18,6 +19,8 @@ const NAMED_MAX = 5
 export interface Report {
   readonly walk: FabricWalk
   readonly compared: ComparedFindings
+  /** The problems that ended within the time of `--since`. They do not change the verdict. */
+  readonly over: readonly Problem[]
   /**
    * The number of nodes that have not yet reported their problems to the queried node, or undefined
    * if that node does not provide the number.
@@ -37,6 +40,7 @@ export function printReport({
   completed,
   format,
   named,
+  over,
   pending,
   walk,
 }: Report): void {
@@ -55,6 +59,7 @@ export function printReport({
       unreachable,
       unmonitored,
       findings,
+      ...(over.length > 0 && { over }),
     })
   }
   notice(examinedLine(walk, pending))
@@ -69,9 +74,13 @@ export function printReport({
   const first = known.length === 0 ? texts : texts.slice(0, known.length)
   const second = texts.slice(first.length)
   process.stdout.write(`${[...verdict, ...first].join(separator)}\n`)
-  if (second.length === 0) return
-  notice('', 'Only the facts of several nodes show:')
-  process.stdout.write(`${isCompact ? '' : '\n'}${second.join(separator)}\n`)
+  if (second.length > 0) {
+    notice('', 'Only the facts of several nodes show:')
+    process.stdout.write(`${isCompact ? '' : '\n'}${second.join(separator)}\n`)
+  }
+  // The compact format has one line for each present finding, and scripts count them.
+  if (over.length > 0 && !isCompact)
+    process.stdout.write(`\nOver by now:\n${over.flatMap(problemLines).join('\n')}\n`)
 }
 
 /**
