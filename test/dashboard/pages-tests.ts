@@ -223,7 +223,7 @@ export function testPages(at: Looking): void {
     const plot = page.locator('.plot').first()
     const box = await plot.boundingBox()
     if (box === null) throw new Error('the chart is not there')
-    await page.mouse.move(box.x + 40, box.y + 30)
+    await page.mouse.move(box.x + 60, box.y + 30)
     await page.mouse.down()
     await page.mouse.move(box.x + 140, box.y + 30, { steps: 4 })
     await page.mouse.up()
@@ -243,7 +243,7 @@ export function testPages(at: Looking): void {
   it('fits into the README as a small picture', async () => {
     const page = await at.window.show(at.large, '', /^Not healthy since/, 1280)
     await page.setViewportSize({ width: 1280, height: 800 })
-    await page.locator('.plot svg').nth(3).waitFor()
+    await page.locator('.plot canvas').nth(3).waitFor()
     await page.locator('.squares').first().waitFor()
     const picture = await page.screenshot(
       process.env.MPREG_PICTURE ? { path: process.env.MPREG_PICTURE } : {},

@@ -47,7 +47,7 @@ export function testWatching(at: Looking): void {
     const model = await at.model({ nodes: 5, isTroubled: false })
     const page = await at.window.open(model)
     const plot = page.locator('.plot').first()
-    await plot.locator('svg').waitFor()
+    await plot.locator('canvas').waitFor()
     const top = async () => (await plot.boundingBox())?.y
     const before = await top()
     await plot.hover()

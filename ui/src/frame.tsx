@@ -47,6 +47,7 @@ export const ENTRIES: readonly Entry[] = [
   { path: '/cache', title: 'Cache', key: 'a' },
   { path: '/clients', title: 'Clients', key: undefined },
   { path: '/calls', title: 'Calls', key: undefined },
+  { path: '/call-map', title: 'Call map', key: undefined },
   { path: '/changes', title: 'Changes', key: undefined },
 ]
 

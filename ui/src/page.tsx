@@ -5,6 +5,7 @@ import { systems } from './data/fabric.ts'
 import { connection } from './data/live.ts'
 import { ENTRIES, Frame } from './frame.tsx'
 import { Caches } from './pages/caches.tsx'
+import { CallMap } from './pages/call-map.tsx'
 import { Calls } from './pages/calls.tsx'
 import { Changes } from './pages/changes.tsx'
 import { Clients } from './pages/clients.tsx'
@@ -18,6 +19,7 @@ import { OneFunction } from './pages/one-function.tsx'
 import { OneNode } from './pages/one-node.tsx'
 import { OneProblem } from './pages/one-problem.tsx'
 import { OneQueue } from './pages/one-queue.tsx'
+import { OneProgram, OneTopic, OneWork } from './pages/one-work.tsx'
 import { Overview } from './pages/overview.tsx'
 import { Problems } from './pages/problems.tsx'
 import { Queues } from './pages/queues.tsx'
@@ -51,6 +53,7 @@ const LISTS: ReadonlyMap<string, FunctionComponent> = new Map([
   ['cache', Caches],
   ['clients', Clients],
   ['calls', Calls],
+  ['call-map', CallMap],
   ['changes', Changes],
   ['settings', Settings],
   ['tokens', Tokens],
@@ -69,6 +72,8 @@ function contentOf(path: readonly string[]): ComponentChildren {
   }
   if (kind === 'queues' && first !== undefined && rest.length === 1)
     return <OneQueue cluster={first} name={rest[0] ?? ''} />
+  if (kind === 'work' && first !== undefined && rest.length === 1)
+    return <OneWork kind={first} name={rest[0] ?? ''} />
   if (path.join('/') === 'settings/nodes') return <ComparedSettings />
   if (first !== undefined && rest.length === 0) {
     switch (kind) {
@@ -78,6 +83,10 @@ function contentOf(path: readonly string[]): ComponentChildren {
         return <OneNode id={first} />
       case 'functions':
         return <OneFunction name={first} />
+      case 'topics':
+        return <OneTopic name={first} />
+      case 'programs':
+        return <OneProgram name={first} />
       case 'calls':
         return <OneCall id={first} />
     }

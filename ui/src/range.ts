@@ -12,6 +12,8 @@ export const RANGES = {
   '1h': ['1 h', 3_600, 'Last hour'],
   '3h': ['3 h', 10_800, 'Last 3 hours'],
   '24h': ['24 h', 86_400, 'Last 24 hours'],
+  '7d': ['7 d', 604_800, 'Last 7 days'],
+  '30d': ['30 d', 2_592_000, 'Last 30 days'],
 } as const
 export type RangeName = keyof typeof RANGES
 const DEFAULT: RangeName = '3h'
@@ -26,6 +28,8 @@ export interface Range {
    */
   readonly until: number | undefined
 }
+
+export type RangeQuery = Readonly<Record<string, number | undefined>>
 
 export const rangeName = computed<RangeName | undefined>(() => {
   place.value
@@ -56,7 +60,7 @@ export function rangeTitle(): string {
  * Returns the query parameters for the range. A moving range is requested by its length, so that
  * the query stays the same as time passes.
  */
-export function rangeQuery(): Readonly<Record<string, number | undefined>> {
+export function rangeQuery(): RangeQuery {
   const { name, since, until } = range()
   if (name === undefined) return { from: since, to: until }
   // If the node has only just started, show the last minutes in detail instead of hours without
@@ -66,4 +70,15 @@ export function rangeQuery(): Readonly<Record<string, number | undefined>> {
   return {
     last: Math.min(RANGES[name][1], lengths.find((seconds) => seconds >= age) ?? RANGES[name][1]),
   }
+}
+
+/** The same for the history of measurements, which reaches back before the node's own start. */
+export function wholeRangeQuery(): RangeQuery {
+  const { name, since, until } = range()
+  return name === undefined ? { from: since, to: until } : { last: RANGES[name][1] }
+}
+
+/** Whether the address names a range, or leaves it to the page. */
+export function isRangeChosen(): boolean {
+  return (parameter('range') ?? parameter('since')) !== undefined
 }

@@ -2,9 +2,11 @@
  * The changes page shows what changed before something broke, who changed it, and how to undo it.
  */
 import type { AuditRecord, Change } from '../../../src/wire/monitoring/management.ts'
+import type { ListedChange } from '../../../src/wire/monitoring/management-work.ts'
 import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now, problems } from '../data/fabric.ts'
+import { useChanges } from '../data/work-changes.ts'
 import { alike, gist } from '../parts/alike.ts'
 import { Asked } from '../parts/asked.tsx'
 import { Filter, isFound, NothingFound } from '../parts/filter.tsx'
@@ -27,6 +29,8 @@ const ACTION_OF: Readonly<Record<string, string>> = {
   node_drained: 'node.drain',
   node_undrained: 'node.undrain',
 }
+/** The history of events already has the other kinds of change, which are starts and actions. */
+const DEPLOYED: ReadonlySet<string> = new Set(['version', 'release', 'setting'])
 
 export function Changes() {
   const isOfPeople = parameter('by') === 'people'
@@ -56,10 +60,14 @@ function AllChanges() {
   const state = useAnswer('/events/history', { query: { limit: 1000 } }, EVERY_MS)
   const query = { last: LAST_SECONDS, limit: 1000 }
   const { answer } = useAnswer('/audit', { query }, RECORDS_EVERY_MS).value
+  const deploys = useChanges({ last: LAST_SECONDS }).filter(({ kind }) => DEPLOYED.has(kind))
   return (
     <Asked state={state.value}>
       {({ changes: known, known_since: since }) => {
-        const changes = withRecords(known, answer?.records ?? [])
+        const changes = [
+          ...withRecords(known, answer?.records ?? []),
+          ...deploys.map(asChange),
+        ].sort((a, b) => b.at - a.at)
         const shown = changes.filter((one) =>
           isFound(one.text, one.cluster_id ?? '', one.actor ?? ''),
         )
@@ -189,4 +197,22 @@ function Then({ problemId }: { readonly problemId: string }) {
       <a href={problemPage(problemId)}>{plainly(problem?.summary ?? 'A problem that is over')}</a>
     </>
   )
+}
+
+function asChange({ at, kind, subjects = [], summary }: ListedChange): Change {
+  return {
+    event_id: `${at} ${summary}`,
+    type: kind,
+    at,
+    text: summary,
+    subjects: subjects
+      .filter((subject) => subject.kind === 'call')
+      .map(({ name }) => ({ kind: 'function', id: name, text: name })),
+    cluster_id: null,
+    node_id: null,
+    count: 1,
+    actor: null,
+    undo: null,
+    problem_id: null,
+  }
 }

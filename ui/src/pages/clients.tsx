@@ -11,6 +11,7 @@ import { Asked } from '../parts/asked.tsx'
 import { Filter, NothingFound } from '../parts/filter.tsx'
 import { Name } from '../parts/links.tsx'
 import { Heads } from '../parts/listing.tsx'
+import { workPage } from '../parts/work-table.tsx'
 import { clock, counted, duration, named, whole } from '../words.ts'
 
 const EVERY_MS = 5_000
@@ -99,7 +100,13 @@ function Client({ row }: { readonly row: ClientRow }) {
   return (
     <tr>
       <td class="wrap" title={named(id)}>
-        <bdi>{named(program ?? address)}</bdi>
+        {program === null ? (
+          <bdi>{named(address)}</bdi>
+        ) : (
+          <a href={workPage('program', program.replace(/ \d+ on \S+$/, ''))}>
+            <bdi>{named(program)}</bdi>
+          </a>
+        )}
         {program !== null && (
           <div class="under faint">
             <bdi>{named(address)}</bdi>

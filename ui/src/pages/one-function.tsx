@@ -20,6 +20,7 @@ import { Glyph, MARK_OF } from '../parts/glyph.tsx'
 import { Name, Sentence } from '../parts/links.tsx'
 import { Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'
+import { WorkCharts } from '../parts/work-charts.tsx'
 import { amount, clock, counted, machineOf, named, percent, visible, whole } from '../words.ts'
 import { Missing } from './missing.tsx'
 
@@ -51,6 +52,10 @@ export function OneFunction({ name }: { readonly name: string }) {
       {row !== undefined && <p class="lead">{aboutOf(row)}</p>}
       {row !== undefined && <LastError row={row} />}
       <ProblemList problems={problemsOf('function', name)} detail="full" isOpen />
+      <WorkCharts scope={{ kind: 'call', name }} marked={problemsOf('function', name)} />
+      <section>
+        <h2>Where a call would run</h2>
+      </section>
       <form
         class="ask"
         aria-label="What the call asks for"

@@ -31,6 +31,8 @@ import { NodeSettings, onSettings } from '../parts/node-settings.tsx'
 import { ProblemList } from '../parts/problem.tsx'
 import { Silenced, silenceOn, useSilences } from '../parts/silences.tsx'
 import { WhenOpened } from '../parts/when-opened.tsx'
+import { WorkOfAllKinds } from '../parts/work-charts.tsx'
+import { Resources } from '../parts/work-lists.tsx'
 import {
   amount,
   capitalized,
@@ -90,13 +92,21 @@ function Detail({ nodeId }: { readonly nodeId: string }) {
               <Work node={node} />
               <Links node={node} />
             </div>
-            <Charts scope={`node:${node.node_id}`} marked={own(node)} metrics={METRICS} />
+            <Charts
+              scope={`node:${node.node_id}`}
+              marked={own(node)}
+              metrics={METRICS}
+              touched={{ node: node.name }}
+            />
+            <WorkOfAllKinds scope={{ node: node.name }} marked={own(node)} />
+            <Resources node={node.name} />
             {node.status !== 'unavailable' && <NodeLog node={node} />}
             {node.status !== 'unavailable' && mayReadChanges() && <NodeSettings node={node} />}
             <WhenOpened title="More charts">
               <Charts
                 scope={`node:${node.node_id}`}
                 marked={own(node)}
+                touched={{ node: node.name }}
                 metrics={[...MORE_METRICS, ...node.metrics]}
               />
             </WhenOpened>

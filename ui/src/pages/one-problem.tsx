@@ -1,12 +1,22 @@
-/**
- * The page for one problem, looked up by its id. It also shows problems that have been resolved.
- */
+/** One problem, also one that is over, with the charts and changes of its time. */
+import type { Problem } from '../../../src/wire/monitoring/management.ts'
 import { link } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { Refusal } from '../data/api.ts'
-import { problems } from '../data/fabric.ts'
+import { nameOf, problems } from '../data/fabric.ts'
+import { WORK_EVERY_MS } from '../data/work-changes.ts'
+import { Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'
+import { WorkCharts } from '../parts/work-charts.tsx'
+import { workPage } from '../parts/work-table.tsx'
+import { isRangeChosen, wholeRangeQuery } from '../range.ts'
+import { visible } from '../words.ts'
 import { Missing } from './missing.tsx'
+
+/** The charts show this much time before and after the problem. */
+const MARGIN_SECONDS = 900
+/** What moved is looked for in this much time from the beginning of the problem. */
+const ONSET_SECONDS = 300
 
 export function OneProblem({ id }: { readonly id: string }) {
   const { answer, problem: failure } = useAnswer('/problems/{id}', { parts: { id } }).value
@@ -18,13 +28,59 @@ export function OneProblem({ id }: { readonly id: string }) {
       <p class="lead">Asking the node…</p>
     )
   }
+  const { since, until } = problem
+  const ownTime = {
+    from: Math.floor(since - MARGIN_SECONDS),
+    to: until === null ? undefined : Math.ceil(until + MARGIN_SECONDS),
+  }
+  const scope = scopeOf(problem)
   return (
     <>
-      <h1>{problem.until === null ? 'Problem' : 'Problem that is over'}</h1>
+      <h1>{until === null ? 'Problem' : 'Problem that is over'}</h1>
       <ProblemList problems={[problem]} detail="full" isOpen />
-      <p>
+      <WorkCharts
+        scope={scope}
+        marked={[problem]}
+        range={isRangeChosen() ? wholeRangeQuery() : ownTime}
+        split={/\bversion\b/.test(problem.summary) ? 'version' : undefined}
+      />
+      <Moves problem={problem} />
+      <section>
         <a href={link('/problems')}>All problems</a>
-      </p>
+      </section>
     </>
+  )
+}
+
+/** Returns the work that the problem names, or else the calls of its node or of the fabric. */
+function scopeOf({ subjects }: Problem): Parameters<typeof WorkCharts>[0]['scope'] {
+  for (const { id, kind } of subjects) {
+    if (kind === 'function') return { kind: 'call', name: id }
+    if (kind === 'queue') return { kind: 'message', name: id.slice(id.indexOf('/') + 1) }
+    if (kind === 'topic') return { kind: 'publication', name: id }
+  }
+  const node = subjects.find(({ kind }) => kind === 'node')
+  return { kind: 'call', node: node && nameOf(node.id) }
+}
+
+function Moves({ problem: { since, until } }: { readonly problem: Problem }) {
+  const around = Math.ceil(Math.min(ONSET_SECONDS, (until ?? Number.POSITIVE_INFINITY) - since) / 2)
+  const query = { at: Math.floor(since + around), around }
+  const { answer } = useAnswer('/work/moment', { query }, 3 * WORK_EVERY_MS).value
+  if (answer === undefined) return null
+  return (
+    <Listing
+      title="What else moved when it began"
+      none="Nothing differed clearly from the time before."
+      heads={[['Compared with the hour before']]}
+    >
+      {answer.moves.map(({ kind, name, summary }) => (
+        <tr key={summary}>
+          <td class="wrap">
+            <a href={workPage(kind, name)}>{visible(summary)}</a>
+          </td>
+        </tr>
+      ))}
+    </Listing>
   )
 }

@@ -17,6 +17,7 @@ import { Facts, Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'
 import { QueueHolds } from '../parts/queue-holds.tsx'
 import { onWholeQueue, WaitingMessages } from '../parts/queue-messages.tsx'
+import { WorkCharts } from '../parts/work-charts.tsx'
 import { rangeTitle } from '../range.ts'
 import { capitalized, clock, counted, duration, named, visible, whole } from '../words.ts'
 import { Missing } from './missing.tsx'
@@ -63,6 +64,7 @@ export function OneQueue({ cluster, name }: { readonly cluster: string; readonly
             <Charts
               scope={`queue:${cluster}/${name}`}
               marked={own(queue)}
+              touched={{ name }}
               metrics={[
                 'messages_waiting',
                 'sent_per_second',
@@ -71,6 +73,7 @@ export function OneQueue({ cluster, name }: { readonly cluster: string; readonly
               ]}
             />
           )}
+          <WorkCharts scope={{ kind: 'message', name }} marked={own(queue)} />
           <QueueFacts queue={queue} />
           <Commands>{queue.commands}</Commands>
         </>
@@ -225,7 +228,9 @@ function isInVain(
   { last_acknowledged_at: last }: Consumer,
   { since, status }: QueueDetail,
 ): boolean {
-  return !isWell(status) && last !== undefined && (last ?? 0) < (since ?? 0)
+  if (isWell(status) || last === undefined) return false
+  // The trouble may have begun a moment ago, between two acknowledgements.
+  return (last ?? 0) < (since ?? 0) && now.value - (last ?? 0) > HELD_SECONDS
 }
 
 function ConsumerMark({
@@ -253,7 +258,7 @@ function lastSign({ last_acknowledged_at: acknowledged, last_at: asked }: Consum
 }
 
 function QueueFacts({
-  queue: { cluster_id: cluster, config, nodes, waiting_max },
+  queue: { cluster_id: cluster, config, deliveries_max, nodes, waiting_max },
 }: {
   readonly queue: QueueDetail
 }) {
@@ -271,10 +276,7 @@ function QueueFacts({
         [nodes.length > 1 ? 'Served by' : 'On', places],
         waiting_max > 0 && ['Holds at most', whole(waiting_max)],
         Number.isFinite(seconds) && ['Time to acknowledge', duration(seconds)],
-        config.max_retries !== undefined && [
-          'Deliveries at most',
-          whole(Number(config.max_retries) + 1),
-        ],
+        deliveries_max !== undefined && ['Deliveries at most', whole(deliveries_max)],
       ]}
     </Facts>
   )

@@ -40,7 +40,10 @@ export function Problems() {
   return (
     <>
       <h1>Problems</h1>
-      <p class="lead">{verdictOf(openFaults.value, acknowledged.length)}</p>
+      <p class="lead">
+        {verdictOf(openFaults.value, acknowledged.length)}
+        {state === 'over' && ' The problems below are over.'}
+      </p>
       <div class="filters">
         {Object.entries(STATES).map(([name, title]) => (
           <a

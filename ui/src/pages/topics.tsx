@@ -7,6 +7,7 @@ import { Commands } from '../parts/command.tsx'
 import { Filter, isFound } from '../parts/filter.tsx'
 import { Glyph } from '../parts/glyph.tsx'
 import { Heads } from '../parts/listing.tsx'
+import { PublishedTopics } from '../parts/work-lists.tsx'
 import { amount, counted, named, visible, whole } from '../words.ts'
 
 const EVERY_MS = 5_000
@@ -26,6 +27,7 @@ export function Topics() {
       </div>
       {/* Only a concrete topic can be published to, so skip this for input with wildcards. */}
       {topic !== undefined && !/[*#]/.test(topic) && <Hearers topic={topic} />}
+      <PublishedTopics />
       <Asked state={state.value}>
         {({ topics }) => {
           const shown = topics.filter(({ clusters, pattern }) => isFound(pattern, ...clusters))
@@ -72,7 +74,7 @@ export function Topics() {
   )
 }
 
-function Hearers({ topic }: { readonly topic: string }) {
+export function Hearers({ topic }: { readonly topic: string }) {
   const state = useAnswer('/routes/resolve', { query: { topic } })
   return (
     <Asked

@@ -7,6 +7,7 @@ import type { Problem, Timeline } from '../../../src/wire/monitoring/management.
 import { useAnswer } from '../data/answer.ts'
 import { Refusal } from '../data/api.ts'
 import { faults, now } from '../data/fabric.ts'
+import { useChanges, type WorkScope } from '../data/work-changes.ts'
 import { rangeQuery, rangeTitle } from '../range.ts'
 import { clock, visible } from '../words.ts'
 import { Chart } from './chart.tsx'
@@ -21,30 +22,26 @@ interface ChartsProps {
   readonly metrics: readonly string[]
   /** The problems whose start times are marked. Defaults to all faults. */
   readonly marked?: readonly Problem[]
+  /** Only the changes that may have touched this work are marked. */
+  readonly touched?: WorkScope
 }
 
-export function Charts({ marked = faults.value, metrics, scope }: ChartsProps) {
+export function Charts({ marked = faults.value, metrics, scope, touched }: ChartsProps) {
   const { answer, problem } = useAnswer(
     '/metrics/timeline',
     { query: { scope, metric: metrics.join(), ...rangeQuery() } },
     EVERY_MS,
   ).value
   const isTable = useSignal(false)
-  // The charts share this signal, so that they all follow the pointer.
-  const at = useSignal<number | undefined>(undefined)
-  const from = useSignal<number | undefined>(undefined)
+  const changes = useChanges(rangeQuery(), touched)
   const timeline = answer && knownPart(answer.timeline)
   const shown = timeline && hasNumbers(timeline, metrics) ? timeline : undefined
-  const time = at.value === undefined ? undefined : timeline?.times[at.value]
   return (
     <section>
       <div class="head">
         <h2>{rangeTitle()}</h2>
         {timeline !== undefined && timeline !== answer?.timeline && (
           <span class="faint">{`known since ${clock(timeline.known_since, now.value)}`}</span>
-        )}
-        {time !== undefined && (
-          <span class="quiet">{clock(time, now.value, (timeline?.step_seconds ?? 0) < 60)}</span>
         )}
         <button
           type="button"
@@ -67,11 +64,12 @@ export function Charts({ marked = faults.value, metrics, scope }: ChartsProps) {
             <Chart
               key={metric}
               isFirst={place === 0}
-              timeline={shown}
-              metric={metric}
+              shown={shownOf(metric)}
+              times={shown.times}
+              step={shown.step_seconds}
+              values={shown.series[metric] ?? []}
+              changes={changes}
               marked={marked}
-              at={at}
-              from={from}
             />
           ))}
         </div>
@@ -81,7 +79,7 @@ export function Charts({ marked = faults.value, metrics, scope }: ChartsProps) {
 }
 
 /** Explains why there is no data. Returns an empty string while the first response is pending. */
-function whyUnknown(problem: Error | undefined): string {
+export function whyUnknown(problem: Error | undefined): string {
   if (problem === undefined) return ''
   if (problem instanceof Refusal && problem.status === 404) return 'No numbers are known.'
   return `No numbers now: ${visible(problem.message)}.`

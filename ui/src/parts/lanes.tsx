@@ -20,7 +20,7 @@ export function Lanes({ problems }: { readonly problems: readonly Problem[] }) {
   const length = Math.min(DAY_SECONDS, hours * HOUR_SECONDS)
   // Nothing is known about the time before the serving node started observing.
   const start = Math.max(end - length, Math.min(first, health.value?.known_since ?? 0))
-  const kinds = [...Map.groupBy(problems, ({ code }) => code)]
+  const kinds = [...Map.groupBy(problems, laneOf)]
     .map(([code, all]) => ({ code, all: all.toSorted((a, b) => b.since - a.since) }))
     .sort((a, b) => (a.all.at(-1)?.since ?? 0) - (b.all.at(-1)?.since ?? 0))
   return (
@@ -42,6 +42,12 @@ export function Lanes({ problems }: { readonly problems: readonly Problem[] }) {
       </div>
     </section>
   )
+}
+
+/** Problems of different queues, functions or topics never share a line, which has one name. */
+function laneOf({ code, subjects }: Problem): string {
+  const work = subjects.filter(({ kind }) => kind !== 'node' && kind !== 'cluster')
+  return [code, ...work.map(({ id }) => id)].join(' ')
 }
 
 interface LaneProps {
@@ -68,12 +74,12 @@ function Lane({ end, problems, start }: LaneProps) {
       </span>
       <div class="bar">
         {problems.map((problem) => {
-          const { id, severity, since, summary, until } = problem
+          const { id, severity, since, summary, until, worst_severity: worst = severity } = problem
           const words = `${clock(since, end)}, ${until === null ? 'until now' : `for ${duration(until - since)}`}`
           return (
             <a
               key={id}
-              class={`${severity} ${until === null ? '' : 'over'}`}
+              class={`${worst} ${until === null ? '' : 'over'}`}
               href={problemPage(id)}
               title={`${words}: ${plainly(summary)}`}
               style={{ left: `${at(since)}%`, right: `${100 - at(until ?? end)}%` }}

@@ -12,7 +12,7 @@ const PAGES: Readonly<Record<Subject['kind'], (id: string) => string>> = {
   node: (id) => link(`/nodes/${encodeURIComponent(addressOf(id))}`),
   cluster: (id) => link('/nodes', { cluster: id }),
   function: (id) => link(`/functions/${encodeURIComponent(id)}`),
-  topic: (id) => link('/topics', { q: id }),
+  topic: (id) => link(`/topics/${encodeURIComponent(id)}`),
   queue: (id) => link(queuePath(id)),
   call: (id) => link(`/calls/${encodeURIComponent(id)}`),
 }

@@ -13,6 +13,8 @@ export interface Shown {
   readonly least?: number
   /** Values at or above this threshold indicate a problem. */
   readonly limit?: number
+  /** The size of the unit that the title names, such as the bytes of a megabyte. */
+  readonly unit?: number
 }
 
 const METRICS: Readonly<Record<TimelineMetric, Shown>> = {
@@ -22,7 +24,7 @@ const METRICS: Readonly<Record<TimelineMetric, Shown>> = {
   messages_waiting: { title: 'Messages waiting', write: whole, least: 10 },
   loop_delay_ms: { title: 'Event loop delay, ms', write: amount, least: 10, limit: 100 },
   cpu_percent: { title: 'CPU, % of a core', write: whole, least: 100 },
-  memory_bytes: { title: 'Memory, MB', write: megabytes },
+  memory_bytes: { title: 'Memory, MB', write: megabytes, unit: 2 ** 20 },
   sent_per_second: { title: 'Sent a second', write: amount },
   acknowledged_per_second: { title: 'Acknowledged a second', write: amount },
   dead_letters: { title: 'Dead letters', write: whole, least: 10 },

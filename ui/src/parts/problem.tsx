@@ -66,7 +66,7 @@ function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProp
   const page = problemPage(problem.id)
   return (
     <li class="problem" id={problem.id}>
-      <Glyph mark={severity} />
+      <Glyph mark={problem.until === null ? severity : (problem.worst_severity ?? severity)} />
       <div>
         <p class="what">
           <Sentence text={summary} subjects={subjects} />

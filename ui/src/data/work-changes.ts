@@ -1,0 +1,33 @@
+/** The deploys, settings, starts and actions that charts mark. */
+import type { ListedChange } from '../../../src/wire/monitoring/management-work.ts'
+import type { WorkKind } from '../../../src/wire/monitoring/work-kinds.ts'
+import type { RangeQuery } from '../range.ts'
+import { useAnswer } from './answer.ts'
+
+/** Selects the work that matches all the members that are given. */
+export interface WorkScope {
+  readonly kind?: WorkKind | undefined
+  readonly name?: string | undefined
+  /** The name of a node. */
+  readonly node?: string | undefined
+  readonly program?: string | undefined
+}
+
+/** The table of measurements has new numbers this often. */
+export const WORK_EVERY_MS = 10_000
+
+/** Returns the changes that may have touched the work, the latest first. */
+export function useChanges(range: RangeQuery, scope: WorkScope = {}): readonly ListedChange[] {
+  const { answer } = useAnswer('/work/changes', { query: range }, WORK_EVERY_MS).value
+  return (answer?.changes ?? []).filter((change) => touches(change, scope))
+}
+
+function touches(change: ListedChange, { kind, name, node, program }: WorkScope): boolean {
+  const { labels, subjects } = change
+  // Programs come and go all the time, and a function does not run in them.
+  const isProgramStart = change.kind === 'start' && labels.program !== undefined
+  if (isProgramStart && kind === 'call' && program === undefined) return false
+  if (node !== undefined && labels.node !== node) return false
+  if (program !== undefined && (labels.program ?? program) !== program) return false
+  return name === undefined || (subjects?.some((subject) => subject.name === name) ?? true)
+}

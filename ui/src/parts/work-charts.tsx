@@ -1,0 +1,251 @@
+/**
+ * Rate, failures, latency and losses of some work over time, split by node, version or caller. The
+ * usual range is drawn in, and changes and problems are marked.
+ */
+import type { ComponentChildren } from 'preact'
+import type { Problem } from '../../../src/wire/monitoring/management.ts'
+import type {
+  ListedChange,
+  OperationSeries,
+  WorkMeasure,
+  WorkOverTime,
+  WorkSplit,
+} from '../../../src/wire/monitoring/management-work.ts'
+import type { WorkKind } from '../../../src/wire/monitoring/work-kinds.ts'
+import { link, parameter } from '../address.ts'
+import { useAnswer } from '../data/answer.ts'
+import { now } from '../data/fabric.ts'
+import { useChanges, WORK_EVERY_MS, type WorkScope } from '../data/work-changes.ts'
+import { type RangeQuery, wholeRangeQuery } from '../range.ts'
+import { amount, capitalized, clock, counted, named, percent, visible, whole } from '../words.ts'
+import { Chart, Swatch } from './chart.tsx'
+import { whyUnknown } from './charts.tsx'
+import { Listing } from './listing.tsx'
+import type { Shown } from './metrics.ts'
+import { ChangeList, endOf, NumbersTable, WorkName } from './work-table.tsx'
+
+const COLOURS = 8
+
+/** What each kind of work is called, and what it can be split by. */
+const KINDS: Readonly<Record<WorkKind, readonly [title: string, ...splits: WorkSplit[]]>> = {
+  call: ['Calls', 'node', 'version', 'release', 'caller', 'entry'],
+  message: ['Messages', 'caller', 'node', 'key'],
+  publication: ['Publications', 'caller', 'node'],
+  lock: ['Locks', 'program', 'node'],
+  cache: ['Cache', 'node'],
+  connection: ['Connections', 'node'],
+  storage: ['Storage', 'node'],
+}
+
+const OPERATIONS: Readonly<Record<string, string>> = {
+  send: 'Sent',
+  handle: 'Handled',
+  publish: 'Published',
+  deliver: 'Delivered',
+  acquire: 'Acquired',
+  hold: 'Held',
+  read: 'Read',
+  load: 'Loaded',
+}
+
+const MEASURES: readonly (Shown & { measure: WorkMeasure; isSum?: true })[] = [
+  { measure: 'per_second', title: 'Per second', write: amount, isSum: true },
+  { measure: 'p95_ms', title: 'Latency p95, ms', write: amount },
+  { measure: 'wait_p95_ms', title: 'Waited p95, ms', write: amount },
+  { measure: 'failed_percent', title: 'Failed, %', write: percent },
+  { measure: 'lost_per_second', title: 'Lost a second', write: amount, isSum: true },
+]
+
+export function isWorkKind(kind: string): kind is WorkKind {
+  return Object.hasOwn(KINDS, kind)
+}
+
+interface WorkChartsProps {
+  readonly scope: WorkScope & { readonly kind: WorkKind }
+  readonly marked: readonly Problem[]
+  /** Without it, the charts show the time range of the page. */
+  readonly range?: RangeQuery
+  /** The split that is shown until the reader chooses another. */
+  readonly split?: WorkSplit | undefined
+  /** Shown in place of the heading. */
+  readonly children?: ComponentChildren
+}
+
+export function WorkCharts(props: WorkChartsProps) {
+  const { children, marked, range = wholeRangeQuery(), scope, split } = props
+  const [title, ...ofKind] = KINDS[scope.kind]
+  const splits = [...(scope.name === undefined ? (['name'] as const) : []), ...ofKind].filter(
+    (one) => one !== 'node' || scope.node === undefined,
+  )
+  const by = splits.find((one) => one === (parameter('by') ?? split)) ?? splits[0]
+  const query = { ...scope, by, ...range }
+  const { answer, problem } = useAnswer('/work/series', { query }, WORK_EVERY_MS).value
+  const changes = useChanges(range, scope)
+  const operations = answer?.operations ?? []
+  const errors = operations.flatMap(({ all }) => all.numbers.errors)
+  return (
+    <section class="work">
+      <div class="head">
+        {children ?? <h2>{title}</h2>}
+        {answer !== undefined && <Coverage answer={answer} />}
+        <nav class="filters end" aria-label="Split the charts">
+          <span>Split by</span>
+          {splits.map((one) => (
+            <a
+              key={one}
+              href={link(null, { by: one })}
+              aria-current={one === by ? 'true' : undefined}
+            >
+              {one}
+            </a>
+          ))}
+        </nav>
+      </div>
+      {operations.length === 0 && (
+        <p class="faint">
+          {answer === undefined ? whyUnknown(problem) : 'None were measured in this time.'}
+        </p>
+      )}
+      {answer !== undefined &&
+        operations.map((series) => (
+          <Operation
+            key={series.operation}
+            {...{ answer, by, changes, marked, series }}
+            kind={scope.kind}
+          />
+        ))}
+      {operations.length > 0 && (
+        <div class="halves">
+          <ChangeList changes={changes} />
+          <Listing
+            title="Errors"
+            none="None in this time."
+            heads={[['Example'], ['Times', 'num w-number']]}
+          >
+            {errors.map(({ count, example }) => (
+              <tr key={example}>
+                <td class="wrap">{visible(example)}</td>
+                <td class="num">{whole(count)}</td>
+              </tr>
+            ))}
+          </Listing>
+        </div>
+      )}
+    </section>
+  )
+}
+
+/** Shows the charts of a node or a program, which do several kinds of work. */
+export function WorkOfAllKinds({
+  marked,
+  scope,
+}: {
+  readonly scope: WorkScope
+  readonly marked: readonly Problem[]
+}) {
+  const { answer } = useAnswer(
+    '/work',
+    { query: { ...scope, ...wholeRangeQuery() } },
+    3 * WORK_EVERY_MS,
+  ).value
+  const kinds = Object.keys(KINDS)
+    .filter(isWorkKind)
+    .filter((kind) => answer?.work.some((one) => one.kind === kind))
+  const kind = kinds.find((one) => one === parameter('kind')) ?? kinds[0] ?? 'call'
+  return (
+    <WorkCharts key={kind} scope={{ ...scope, kind }} marked={marked}>
+      {kinds.length < 2 ? undefined : (
+        <nav class="filters kinds" aria-label="Kind of work">
+          {kinds.map((one) => (
+            <a
+              key={one}
+              href={link(null, { kind: one, by: null })}
+              aria-current={one === kind ? 'true' : undefined}
+            >
+              {KINDS[one][0]}
+            </a>
+          ))}
+        </nav>
+      )}
+    </WorkCharts>
+  )
+}
+
+function Coverage({
+  answer: { answered, asked, since, until },
+}: {
+  readonly answer: WorkOverTime
+}) {
+  return (
+    <>
+      <span class="faint">{`${clock(since, now.value)} to ${clock(until, now.value)}`}</span>
+      {answered < asked && (
+        <span class="warn">{`Only ${whole(answered)} of ${counted(asked, 'node')} answered`}</span>
+      )}
+    </>
+  )
+}
+
+interface OperationProps {
+  readonly answer: WorkOverTime
+  readonly series: OperationSeries
+  readonly kind: WorkKind
+  readonly by: WorkSplit | undefined
+  readonly changes: readonly ListedChange[]
+  readonly marked: readonly Problem[]
+}
+
+function Operation({ answer, by, changes, kind, marked, series }: OperationProps) {
+  const { all, operation, parts, usual } = series
+  const colourOf = (index: number): string => `--series-${index % COLOURS}`
+  const measures = MEASURES.filter(({ measure }) => all.numbers[measure] !== null)
+  const rows = parts.map(({ label, numbers }, index) => ({
+    key: label ?? '',
+    numbers,
+    title: (
+      <>
+        <Swatch colour={colourOf(index)} />
+        <PartName label={label} by={by} kind={kind} />
+      </>
+    ),
+  }))
+  return (
+    <div class="operation">
+      {operation !== '' && <h3>{OPERATIONS[operation] ?? named(operation)}</h3>}
+      <div class={`charts large of-${measures.length}`}>
+        {measures.map(({ isSum = false, measure, ...shown }, place) => (
+          <Chart
+            key={measure}
+            {...{ changes, isSum, marked, shown }}
+            isFirst={place === 0}
+            times={answer.times}
+            step={answer.step_seconds}
+            values={all.values[measure]}
+            usual={usual?.ranges[measure]}
+            parts={parts.map(({ label, values }, index) => ({
+              label: label ?? 'none',
+              values: values[measure],
+              colour: colourOf(index),
+            }))}
+          />
+        ))}
+      </div>
+      <NumbersTable
+        head={capitalized(by ?? '')}
+        rows={rows.length > 0 ? rows : [{ key: '', title: 'All', numbers: all.numbers }]}
+      />
+    </div>
+  )
+}
+
+function PartName({
+  by,
+  kind,
+  label,
+}: Pick<OperationProps, 'by' | 'kind'> & { readonly label: string | null }) {
+  if (label === null) return <span class="faint">none</span>
+  if (by === 'name') return <WorkName kind={kind} name={label} />
+  if (by !== 'caller' && by !== 'program') return <bdi>{named(label)}</bdi>
+  const end = endOf(label)
+  return isWorkKind(end.kind) ? <WorkName {...end} /> : <WorkName kind="program" name={label} />
+}

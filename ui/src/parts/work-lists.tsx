@@ -1,0 +1,62 @@
+/** Lists of measured work and resources, for the pages that lead to their charts. */
+import { useAnswer } from '../data/answer.ts'
+import { WORK_EVERY_MS } from '../data/work-changes.ts'
+import { rangeTitle, wholeRangeQuery } from '../range.ts'
+import { named, whole } from '../words.ts'
+import { isFound } from './filter.tsx'
+import { Listing } from './listing.tsx'
+import { NumbersTable, WorkName } from './work-table.tsx'
+
+const ROWS_MAX = 100
+
+/** Lists what was published, including topics that nobody subscribes to. */
+export function PublishedTopics() {
+  const query = { kind: 'publication', ...wholeRangeQuery() }
+  const { answer } = useAnswer('/work', { query }, WORK_EVERY_MS).value
+  const rows = (answer?.work ?? [])
+    .filter(({ name, operation }) => operation === 'publish' && isFound(name))
+    .slice(0, ROWS_MAX)
+    .map((one) => ({ key: one.name, title: <WorkName {...one} />, numbers: one }))
+  if (rows.length === 0) return null
+  return (
+    <section>
+      <h2>{`Published: ${rangeTitle().toLowerCase()}`}</h2>
+      <NumbersTable head="Topic" rows={rows} />
+    </section>
+  )
+}
+
+/** @param node The name of the node. */
+export function Resources({ node }: { readonly node: string }) {
+  const { answer } = useAnswer('/work/resources', {}, WORK_EVERY_MS).value
+  const readings = (answer?.resources ?? []).filter((one) => one.node === node)
+  if (readings.length === 0) return null
+  return (
+    <Listing
+      title="Limits"
+      none=""
+      heads={[
+        ['Resource'],
+        ['Full', 'w-short'],
+        ['Used', 'num w-short p2'],
+        ['Limit', 'num w-short p2'],
+        ['Raised by', 'why p2'],
+      ]}
+    >
+      {readings.map(({ evicts, limit, name = '', resource, setting = '', used }) => (
+        <tr key={`${resource} ${name}`}>
+          <td class="wrap">{named(`${resource.replaceAll('_', ' ')} ${name}`)}</td>
+          <td class={used >= 0.8 * limit && evicts !== true ? 'warn strong' : undefined}>
+            <span class="fill">
+              <i style={{ width: `${Math.min(100, (100 * used) / limit)}%` }} />
+            </span>
+            {`${whole((100 * used) / limit)} %`}
+          </td>
+          <td class="num p2">{whole(used)}</td>
+          <td class="num p2">{whole(limit)}</td>
+          <td class="why quiet p2">{named(setting)}</td>
+        </tr>
+      ))}
+    </Listing>
+  )
+}

@@ -1,0 +1,111 @@
+/**
+ * Tables of measured work, and the links to the pages of functions, queues, topics and programs.
+ */
+import type { ComponentChildren } from 'preact'
+import type { ListedChange, WorkNumbers } from '../../../src/wire/monitoring/management-work.ts'
+import { link } from '../address.ts'
+import { now } from '../data/fabric.ts'
+import { amount, clock, named, percent, visible, whole } from '../words.ts'
+import { alike } from './alike.ts'
+import { Heads, Listing } from './listing.tsx'
+
+const CHANGES_MAX = 8
+/** The queue's own page needs its cluster, which measurements do not name. */
+const PATHS: Readonly<Record<string, string>> = {
+  call: '/functions',
+  message: '/work/message',
+  publication: '/topics',
+  program: '/programs',
+  connection: '/programs',
+}
+
+export function workPage(kind: string, name: string): string {
+  const path = Object.hasOwn(PATHS, kind) ? PATHS[kind] : `/work/${encodeURIComponent(kind)}`
+  return link(`${path}/${encodeURIComponent(name)}`)
+}
+
+/** Splits an end of an edge, `KIND:NAME`, into its kind and name. */
+export function endOf(id: string): { readonly kind: string; readonly name: string } {
+  const colon = id.indexOf(':')
+  return { kind: id.slice(0, colon), name: id.slice(colon + 1) }
+}
+
+/** Names in parentheses, such as `(other)`, stand for several things and have no page. */
+export function WorkName({ kind, name }: { readonly kind: string; readonly name: string }) {
+  const text = <bdi>{named(name)}</bdi>
+  return name.startsWith('(') ? text : <a href={workPage(kind, name)}>{text}</a>
+}
+
+export interface NumbersRow {
+  readonly key: string
+  readonly title: ComponentChildren
+  readonly numbers: WorkNumbers
+}
+
+export function NumbersTable({
+  head,
+  rows,
+}: {
+  readonly head: string
+  readonly rows: readonly NumbersRow[]
+}) {
+  return (
+    <table>
+      <Heads>
+        {[
+          [head],
+          ['Per second', 'num w-number'],
+          ['Failed %', 'num w-number'],
+          ['p50 ms', 'num w-number p2'],
+          ['p95 ms', 'num w-number'],
+          ['Lost', 'num w-number p2', 'Work that expired, or was dropped, refused or abandoned'],
+        ]}
+      </Heads>
+      <tbody>
+        {rows.map(({ key, numbers, title }) => {
+          const losses = Object.entries(numbers.losses)
+          return (
+            <tr key={key}>
+              <td class="wrap">{title}</td>
+              <td class="num">{amount(numbers.per_second)}</td>
+              <td class={`num ${(numbers.failed_percent ?? 0) >= 1 ? 'warn strong' : ''}`}>
+                {percent(numbers.failed_percent)}
+              </td>
+              <td class="num p2">{amount(numbers.p50_ms)}</td>
+              <td class="num">{amount(numbers.p95_ms)}</td>
+              <td
+                class={`num p2 ${losses.length > 0 ? 'warn strong' : ''}`}
+                title={losses.map(([reason, count]) => `${whole(count)} ${reason}`).join(', ')}
+              >
+                {whole(losses.reduce((sum, [, count]) => sum + count, 0))}
+              </td>
+            </tr>
+          )
+        })}
+      </tbody>
+    </table>
+  )
+}
+
+/** Lists the latest changes. A deploy to several nodes is one row. */
+export function ChangeList({ changes }: { readonly changes: readonly ListedChange[] }) {
+  const rows = alike(changes, ({ at, labels, summary }) =>
+    JSON.stringify([
+      Math.floor(at / 600),
+      labels.node ? summary.replace(labels.node, '') : summary,
+    ]),
+  )
+  return (
+    <Listing title="Changes" none="None in this time." heads={[['At', 'w-number'], ['What']]}>
+      {rows.slice(0, CHANGES_MAX).map(({ all, latest: { at, summary } }) => (
+        <tr key={`${at} ${summary}`}>
+          <td>{clock(at, now.value, true)}</td>
+          <td class="wrap">
+            {visible(summary)}
+            {all.length > 1 && <span class="faint">{` and ${whole(all.length - 1)} alike`}</span>}
+          </td>
+        </tr>
+      ))}
+    </Listing>
+  )
+}
