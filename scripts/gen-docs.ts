@@ -1,6 +1,6 @@
 /**
  * Writes the generated parts of the documentation: all of docs/reference/settings.md and
- * docs/reference/metrics.md, the log tables in docs/operate/monitoring.md, the actions in
+ * docs/reference/metrics.md, the log tables in docs/reference/log-scopes.md, the actions in
  * docs/reference/cli.md, the module table in docs/architecture.md, and the tools in
  * docs/reference/debug-tools.md.
  *
@@ -30,7 +30,7 @@ const pages = [
     render: () => renderMetricsGuide(definitions.flatMap(({ metrics = [] }) => metrics)),
   },
   {
-    file: join(docs, 'operate/monitoring.md'),
+    file: join(docs, 'reference/log-scopes.md'),
     render: (old: string) =>
       fill(fill(old, 'components', componentTable()), 'channels', channelList()),
   },
@@ -78,7 +78,7 @@ function channelList(): string {
 
 function actionTable(): string {
   const holders = {
-    acknowledge: 'operators, and programs of the machine',
+    acknowledge: 'operators and local processes',
     operate: 'operators',
     administer: 'admins',
   }

@@ -18,6 +18,10 @@ const commands = [
     [
       'operate/operations.md',
       'operate/monitoring.md',
+      'operate/alerts.md',
+      'operate/logs.md',
+      'operate/tracing.md',
+      'operate/actions.md',
       'deploy/production.md',
       'deploy/fabric.md',
       'reference/cli.md',
@@ -72,7 +76,12 @@ describe('the operator guides', () => {
 
   it('show settings that a node accepts', async () => {
     const directory = mkdtempSync(path.join(tmpdir(), 'mpreg-pages-'))
-    const blocks = ['operate/monitoring.md', 'deploy/production.md'].flatMap((name) =>
+    const blocks = [
+      'operate/monitoring.md',
+      'operate/alerts.md',
+      'operate/logs.md',
+      'deploy/production.md',
+    ].flatMap((name) =>
       [...page(name).matchAll(/```toml\n(.*?)```/gs)].map(([, text = '']) => text),
     )
     expect(blocks).not.toEqual([])
