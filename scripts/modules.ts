@@ -33,37 +33,36 @@ export const layers: readonly Layer[] = [
   {
     modules: ['base'],
     holds:
-      'Algorithms that know neither MPREG nor the outside world: clocks and timers as interfaces, randomness, ids, vector clocks, tries, version ranges, histograms, rate limiters',
+      'General building blocks: interfaces for clocks and timers, randomness, ids, vector clocks, tries, version ranges, histograms, rate limiters',
     isPure: true,
     isHotPath: true,
   },
   {
     modules: ['files'],
     holds:
-      'Text files, JSON and paths as people write them: the one reader for settings, tokens, certificates, rules and scenarios',
+      'Reads the text and JSON files that users write: settings, tokens, certificates, rules and scenarios',
     isReserved: true,
   },
   {
     modules: ['wire'],
     holds:
-      'What crosses a socket: message types, their validation and encoding, topic names, error codes. No behaviour',
+      'The wire protocol: message types, their validation and encoding, topic names and error codes',
     isHotPath: true,
   },
   {
     modules: ['transport'],
-    holds:
-      'Connections: WebSocket and TCP, with listening, dialling, keep-alive and access control',
+    holds: 'WebSocket and TCP connections: listening, dialling, keep-alive and access control',
     alsoSees: ['files'],
   },
   {
     modules: ['telemetry'],
-    holds: 'Logs, metrics, traces, events, health and explanations. No sockets',
+    holds: 'Logs, metrics, traces, events, health and explanations. This module opens no sockets',
     isPure: true,
   },
   {
     modules: ['settings'],
     holds:
-      'The table of settings, and what follows from it: types, checks, files, command-line options, the guide',
+      'The settings schema, and the types, validation, file loading, command-line options and reference page that derive from it',
     alsoSees: ['files'],
     isReserved: true,
   },
@@ -89,20 +88,20 @@ export const layers: readonly Layer[] = [
   {
     modules: ['authorization'],
     holds:
-      'Who may see what: namespace rules, tenants, and the gate that every answer of discovery passes',
+      'Access control: token rights, namespace rules, tenants, and the filter for discovery results',
     alsoSees: ['settings'],
     isPure: true,
   },
   {
     modules: ['systems/contract'],
-    holds:
-      'The contract between a node and its systems, as types: what a system declares, what it gets, what it gives',
+    holds: 'The interfaces between a node and its systems',
     alsoSees: ['settings'],
     isPure: true,
   },
   {
     modules: ['systems/coordination'],
-    holds: 'Consensus as a state machine, with its storage and driver apart',
+    holds:
+      'Raft as a state machine with separate storage and driver, and the locks and shared settings built on it',
     alsoSees: ['settings'],
     isPure: true,
   },
@@ -116,14 +115,13 @@ export const layers: readonly Layer[] = [
       'systems/proposals',
       'systems/commands',
     ],
-    holds: 'Systems on the same level that do not know one another',
+    holds: 'Independent systems that do not import one another',
     alsoSees: ['settings'],
     isPure: true,
   },
   {
     modules: ['systems/dns'],
-    holds:
-      'Services by name, and the DNS gateway. It listens by itself: a client of the DNS is no client of the fabric',
+    holds: 'Named services and the DNS gateway, which opens its own sockets',
     sees: [
       'base',
       'wire',
@@ -140,19 +138,20 @@ export const layers: readonly Layer[] = [
   {
     modules: ['systems/autodiscovery'],
     holds:
-      'Nodes and clusters found in the registries of others: files, HTTP, the DNS, Consul, etcd, Kubernetes',
+      'Finds nodes and clusters in external registries: files, HTTP, DNS, Consul, etcd, Kubernetes',
     sees: ['base', 'files', 'wire', 'telemetry', 'settings', 'fabric', 'systems/contract'],
     isReserved: true,
   },
   {
     modules: ['http-api'],
-    holds: 'The HTTP surface. It reads telemetry, and views that the node provides',
+    holds:
+      'The monitoring service and management API. It reads telemetry and the views that the node provides',
     sees: ['base', 'wire', 'transport', 'telemetry'],
     isReserved: true,
   },
   {
     modules: ['client'],
-    holds: 'What applications use. It runs in browsers too',
+    holds: 'The client library, for Node.js and browsers',
     sees: ['base', 'wire'],
     isReserved: true,
     isHotPath: true,
@@ -185,14 +184,14 @@ export const layers: readonly Layer[] = [
   },
   {
     modules: ['debug'],
-    holds:
-      'The tools that prove faults: they read logs, run tests under evidence, and watch fabrics that they start',
+    holds: 'Debugging tools that analyse logs, repeat tests and observe fabrics that they start',
     sees: ['base', 'files', 'telemetry', 'transport', 'client', 'node', 'testing'],
     isReserved: true,
   },
   {
     modules: ['cli'],
-    holds: 'The `mpreg` command: reads arguments and formats output. No logic',
+    holds:
+      'The `mpreg` command: argument parsing, output, the interactive console, the demonstrations, and the logic that only commands need',
     sees: [
       'base',
       'files',
