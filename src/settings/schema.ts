@@ -84,16 +84,20 @@ const node = {
   host: setting(
     host(),
     '127.0.0.1',
-    'Address to listen on. Address and port form the node id `ws://<host>:<port>`.',
+    'Address to listen on. The host and the port form the node id, `ws://<host>:<port>`.',
     { flag: '--host <address>' },
   ),
-  port: optional(port(), 'Port to listen on; 0 or null: the first free port from 10000 to 16000.', {
-    flag: '--port <number>',
-  }),
+  port: optional(
+    port(),
+    'Port to listen on. With 0 or null, the node takes the first free port from 10000 to 16000.',
+    {
+      flag: '--port <number>',
+    },
+  ),
   name: setting(
     string(),
     'NO NAME PROVIDED',
-    'Display name, and publisher of the messages that the node itself publishes.',
+    'Display name of the node. It is also the publisher name on messages that the node itself publishes.',
     { flag: '--name <name>', flagDefault: 'MPREG Server' },
   ),
   release: optional(
@@ -106,17 +110,17 @@ const node = {
   resources: optional(names, 'Resources that the node announces.', { flag: '--resource <name>' }),
   advertisedUrls: optional(
     nodeUrls,
-    'URLs announced to other nodes instead of the node id: behind address translation, or with a wildcard host.',
+    'URLs that other nodes should connect to instead of the node id. Set this behind NAT, or if `host` is a wildcard address.',
     { flag: '--advertised-url <url>' },
   ),
   drainSeconds: setting(
     seconds({ min: 0 }),
     0,
-    'How long a node that is to stop may stay, out of service: other nodes of its cluster take over, and what it has begun ends. 0: it stops at once.',
+    'Maximum time that a stopping node spends draining. It finishes its running work while other nodes take the new work. With 0, it stops immediately.',
   ),
   supervised: optional(
     nullable(boolean()),
-    'Whether something starts the process again when it ends, so that operators can restart the node. Null: the node finds out whether systemd, a container engine or pm2 does.',
+    'Whether a supervisor restarts the process when it exits, which the restart action requires. With null, the node detects systemd, container engines and pm2.',
   ),
   onPortAssigned: optional(nullable(callback<PortCallback>()), 'Called with the allocated port.'),
 } satisfies Fields
@@ -131,14 +135,14 @@ const logging = {
   logFormat: setting(
     oneOf(['text', 'json'], { anyCase: true }),
     'text',
-    'Format of a line: text for people and existing tools, or one JSON object.',
+    'Format of log lines: plain text, or one JSON object per line.',
   ),
 } satisfies Fields
 
 const transport = {
   listen: optional(
     nodeUrls,
-    'More addresses to listen on, such as `wss://0.0.0.0:9443` or `tcp://127.0.0.1:9001`; port 0: any free one.',
+    'Additional addresses to listen on, such as `wss://0.0.0.0:9443` or `tcp://127.0.0.1:9001`. Port 0 selects any free port.',
   ),
   tlsOnly: optional(
     boolean(),
@@ -146,25 +150,29 @@ const transport = {
   ),
   tlsCertFile: optional(
     nullable(path()),
-    'PEM file with the certificate of the node, for its `wss` and `tcps` listeners and towards peers.',
+    'PEM file with the certificate that the node presents on its `wss` and `tcps` listeners and to its peers.',
   ),
   tlsKeyFile: optional(nullable(path()), 'PEM file with the private key of that certificate.'),
   tlsCaFile: optional(
     nullable(path()),
-    'File with certificate authorities (PEM, DER). For dialled nodes they are trusted in addition to those of the system; for client certificates only they are trusted.',
+    'File with certificate authorities (PEM or DER). Outgoing connections trust them in addition to the system authorities. Client certificates are verified against this file only.',
   ),
-  tlsVerifyPeers: setting(boolean(), true, 'Check certificate and host name of dialled nodes.'),
+  tlsVerifyPeers: setting(
+    boolean(),
+    true,
+    'Verify the certificate and host name of nodes that this node connects to.',
+  ),
   tlsRequireClientCert: optional(
     boolean(),
     'Admit only connections with a valid client certificate to `wss` and `tcps` listeners.',
   ),
   allowedOrigins: optional(
     names,
-    'Web pages whose scripts may connect, in addition to those of this machine: `https://example.org`, `https://*.example.org`.',
+    'Browser origins that may connect, in addition to local ones, such as `https://example.org` or `https://*.example.org`.',
   ),
   authTokens: optional(
     record(urlToken()),
-    'Accepted bearer tokens, each under a name for logs. If any token or key is set, connections without one are rejected.',
+    'Accepted bearer tokens, as a map from a name for logs to the token. If any token or API key is set, connections without one are rejected.',
   ),
   apiKeys: optional(
     record(secret()),
@@ -176,19 +184,19 @@ const transport = {
   ),
   tokenKeyFiles: optional(
     list(path()),
-    'Files with the keys of signed tokens, the same on all nodes: a secret of 32 characters or more, or an Ed25519 key as PEM. The first signs, all of them check.',
+    'Files with the keys for signed tokens (JWTs), the same on all nodes. Each holds a secret of at least 32 characters, or an Ed25519 key in PEM format. The first key signs, and all keys verify.',
   ),
   tokenAudience: optional(
     nullable(text()),
-    'The `aud` claim that signed tokens get and must have, the same on all nodes. Without it, a token that names any audience is refused.',
+    'The `aud` claim that new signed tokens get and that presented tokens must have. Use the same value on all nodes. If it is not set, tokens with an audience are rejected.',
   ),
   trustedProxies: optional(
     list(addressOrRange()),
-    'Addresses or CIDR ranges of reverse proxies whose `X-Forwarded-For`, `X-Forwarded-Proto` and `Forwarded` headers are believed. Requests from them never count as local.',
+    'Addresses or CIDR ranges of reverse proxies whose `X-Forwarded-For`, `X-Forwarded-Proto` and `Forwarded` headers are trusted. Requests from them never count as local.',
   ),
   tokenRights: optional(
     record(tokenRight),
-    'What the holders of tokens and keys may do, by name; `emea/pages` is the client `pages` of the cluster `emea`. Tokens that are not listed may do all in the fabric, and those with lists only what these say.',
+    'Permissions of tokens and API keys, by name. `emea/pages` means the client `pages` of the cluster `emea`. A token that is not listed may do everything in the fabric. A token with lists may do only what they allow.',
   ),
   peerAuthTokens: optional(
     record(bearerToken()),
@@ -200,31 +208,35 @@ const transport = {
   ),
   peerAuthToken: optional(
     nullable(bearerToken()),
-    'Bearer token that the node shows to dialled nodes: one of their `peer_auth_tokens`.',
+    'Bearer token that this node sends when it connects to another node. It must be in the `peer_auth_tokens` of that node.',
   ),
   peerApiKey: optional(
     nullable(secret()),
-    'API key that the node shows to dialled nodes: one of their `peer_api_keys`.',
+    'API key that this node sends when it connects to another node. It must be in the `peer_api_keys` of that node.',
   ),
   connectionsMax: setting(
     integer({ min: 1 }),
     20_000,
-    'Open connections of one listener; further ones are rejected.',
+    'Maximum number of open connections per listener. Further connections are rejected.',
   ),
-  clientMessageBytesMax: setting(bytes(), 20 * MIB, 'Largest message of a client.'),
-  peerMessageBytesMax: setting(bytes(), 20 * MIB, 'Largest message of another node.'),
-  streamBytesMax: setting(bytes(), 100 * MIB, 'Largest message in pieces (TCP).'),
+  clientMessageBytesMax: setting(bytes(), 20 * MIB, 'Maximum size of a message from a client.'),
+  peerMessageBytesMax: setting(bytes(), 20 * MIB, 'Maximum size of a message from another node.'),
+  streamBytesMax: setting(
+    bytes(),
+    100 * MIB,
+    'Maximum size of a message that is sent in chunks over TCP.',
+  ),
   sendBufferBytesMax: setting(
     bytes(),
     32 * MIB,
-    'Largest amount of unsent notifications of one connection; beyond it the connection is closed as too slow. Answers and frames between nodes may take four times as much, and then only the large ones fail.',
+    'Maximum size of the unsent notifications of one connection. Above it, the connection is closed as too slow. Replies and frames between nodes may use four times as much; above that, only large ones fail.',
   ),
 } satisfies Fields
 
 const peers = {
   peers: optional(
     list(peerUrl),
-    'Nodes to connect to at start, and to stay connected to. `dns+srv://` and `dns+ws://` stand for all nodes that the DNS lists (see docs/deploy/discovery.md).',
+    'Nodes to connect to at start and to stay connected to. A `dns+srv://` or `dns+ws://` URL expands to all nodes that DNS lists (see docs/deploy/discovery.md).',
     { flag: '--peer <url>' },
   ),
   connect: optional(
@@ -235,7 +247,7 @@ const peers = {
   goodbyeReconnectGraceSeconds: setting(
     seconds(),
     5,
-    'Time for which a node that said goodbye is rejected; 0 or less: none.',
+    'How long a node that said goodbye is prevented from reconnecting. A value of 0 or less turns this off.',
   ),
 } satisfies Fields
 
@@ -243,14 +255,18 @@ const gossip = {
   gossipInterval: setting(
     seconds({ above: 0 }),
     5,
-    'Time between comparisons of the catalog with a neighbour; most periods of the control plane follow from it.',
+    'Time between catalog comparisons with a neighbour. Most other intervals of the control plane are derived from it.',
   ),
   fabricCatalogTtlSeconds: setting(
     seconds({ above: 0 }),
     120,
-    'Lifetime of what the node announces, unless it is refreshed.',
+    'How long the catalog entries of this node stay valid without being refreshed.',
   ),
-  fabricRoutingMaxHops: setting(integer({ min: 1 }), 5, 'Largest number of hops of a message.'),
+  fabricRoutingMaxHops: setting(
+    integer({ min: 1 }),
+    5,
+    'Maximum number of hops that a message may take.',
+  ),
   cacheRegion: setting(string(), 'local', 'Region of the node, for the cache and for discovery.', {
     flag: '--cache-region <name>',
   }),
@@ -269,11 +285,11 @@ const gossip = {
   ),
   rpcSpecGossipNamespaces: optional(
     namespaces(),
-    'Namespaces whose whole specifications are announced; empty: all.',
+    'Namespaces whose whole specifications are announced. Empty means all.',
   ),
   rpcSpecGossipMaxBytes: optional(
     nullable(bytes()),
-    'Largest announced specification; null: any size.',
+    'Maximum size of an announced function specification. Null means no limit.',
   ),
 } satisfies Fields
 
@@ -289,7 +305,7 @@ const routing = {
   fabricRoutingEnabled: setting(
     boolean(),
     true,
-    'Pass on what is for other nodes: calls, publications, Raft messages. Without it, calls reach only nodes that this one is linked to.',
+    'Forward calls, publications and Raft messages for other nodes. If this is off, calls reach only directly connected nodes.',
   ),
   fabricRouteTtlSeconds: setting(
     seconds({ above: 0 }),
@@ -307,7 +323,7 @@ const routing = {
   ),
   fabricRouteExportPolicy: optional(
     nullable(routePolicy),
-    'Which routes are announced; null: all.',
+    'Which routes are announced. Null means all.',
   ),
   fabricRouteNeighborPolicies: optional(
     nullable(routePolicyDirectory),
@@ -319,12 +335,12 @@ const routing = {
   ),
   fabricRouteStability: optional(
     nullable(routeStability),
-    'Damping of unstable routes; null: off.',
+    'Damping of unstable routes. Null means off.',
   ),
   fabricRouteTags: optional(names, 'Tags on the routes the node announces.'),
   fabricHubs: optional(
     nodeUrls,
-    'URLs of the hubs, the same list on all nodes. Nodes of clusters without a hub link to two of them, and reach all other clusters that way.',
+    'URLs of the hubs. Use the same list on all nodes. A node in a cluster without a hub connects to two hubs, and reaches all other clusters through them.',
   ),
   fabricRouteFallbackNeighbor: setting(
     boolean(),
@@ -337,11 +353,11 @@ const routing = {
   ),
   fabricRouteSecurityConfig: optional(
     nullable(routeSecurity),
-    'Requirements for signatures; null: existing ones must be valid.',
+    'Requirements for route signatures. With null, signatures are optional, but must be valid if present.',
   ),
   fabricRouteSigner: optional(
     nullable(routeSigner),
-    'Key that signs the announcements of the node; null: they are not signed.',
+    'Key that signs the announcements of the node. With null, they are not signed.',
   ),
   fabricRouteKeyRegistry: optional(nullable(routeKeyRegistry), 'Public keys known from the start.'),
   fabricRouteKeyFile: optional(
@@ -350,7 +366,7 @@ const routing = {
   ),
   fabricRouteKeyProvider: optional(
     nullable(routeKeyProvider()),
-    'Refreshes the registry from elsewhere, in place of a file.',
+    'Provider that refreshes the key registry from an external source, instead of a key file.',
   ),
   fabricRouteKeysPinned: setting(
     boolean(),
@@ -371,7 +387,7 @@ const routing = {
   fabricLinkStateMode: setting(
     oneOfElse(['disabled', 'prefer', 'only'], 'disabled'),
     'disabled',
-    'Link-state routes: not computed, used first, or the only ones.',
+    'Whether link-state routes are disabled, preferred over other routes, or used exclusively.',
   ),
   fabricLinkStateTtlSeconds: setting(seconds({ above: 0 }), 30, 'Lifetime of a link-state update.'),
   fabricLinkStateAnnounceIntervalSeconds: setting(
@@ -398,7 +414,7 @@ const rpc = {
   rpcRequestTimeoutSeconds: setting(
     seconds({ above: 0 }),
     30,
-    'Longest duration of a request, including everything it waits for.',
+    'Maximum duration of a request, including everything that it waits for.',
   ),
   rpcBalancing: setting(
     oneOf(['adaptive', 'least_connections']),
@@ -408,7 +424,7 @@ const rpc = {
   rpcRequestsPerConnectionMax: setting(
     integer({ min: 1 }),
     1000,
-    'Running requests of one connection; further ones are rejected.',
+    'Maximum number of concurrent requests per connection. Further requests are rejected.',
   ),
   rpcErrorDetailsStack: optional(
     boolean(),
@@ -416,7 +432,7 @@ const rpc = {
   ),
   rpcWorkerThreadsMax: optional(
     nullable(integer({ min: 0 })),
-    'Threads for functions that run in a worker; null: one fewer than the machine has cores, 0: none.',
+    'Maximum number of worker threads for functions. Null means the number of cores minus one, and 0 means no threads.',
   ),
 } satisfies Fields
 
@@ -424,22 +440,22 @@ const pubsub = {
   pubsubSubscriptionsPerConnectionMax: setting(
     integer({ min: 1 }),
     1000,
-    'Subscriptions of one connection; further ones are rejected.',
+    'Maximum number of subscriptions per connection. Further subscriptions are rejected.',
   ),
   pubsubBacklogBytesMax: setting(
     bytes({ min: 0 }),
     64 * MIB,
-    'Publications kept for later subscribers; the oldest go first.',
+    'Maximum size of the backlog, which keeps publications for later subscribers. The oldest are dropped first.',
   ),
   pubsubBacklogRetentionSeconds: setting(
     seconds({ min: 0 }),
     3600,
-    'How long these publications are kept.',
+    'How long publications stay in the backlog.',
   ),
   pubsubBacklogMessagesPerTopicMax: setting(
     integer({ min: 0 }),
     1000,
-    'How many of them are kept for each topic.',
+    'Maximum number of publications in the backlog for each topic.',
   ),
   pubsubReservedTopicsProtected: optional(
     boolean(),
@@ -463,16 +479,20 @@ const cache = {
   }),
   cacheMembers: optional(
     nodeUrls,
-    'Nodes that decide about entries for operations with consistency `strong`, the same list on all of them. Without it these operations fail.',
+    'Nodes that serve cache operations with consistency `strong`. Use the same list on all of them. Without this setting, such operations fail.',
   ),
 } satisfies Fields
 
 const queue = {
-  enableDefaultQueue: optional(boolean(), 'Run queues on this node.', { flag: '--enable-queue' }),
+  enableDefaultQueue: optional(
+    boolean(),
+    'Enable queues on this node. Despite its name, this setting creates no queue.',
+    { flag: '--enable-queue' },
+  ),
   queuePreset: setting(
     oneOf(['reliable', 'standard', 'high-throughput']),
     'reliable',
-    'Defaults of new queues. `reliable`: long timeouts, and you must create each queue. `standard`, `high-throughput`: the first message also creates one.',
+    'Defaults for new queues. With `reliable`, timeouts are long and you must create each queue. With `standard` or `high-throughput`, sending to a missing queue creates it.',
   ),
   jobOutcomeSeconds: setting(
     seconds({ min: 1 }),
@@ -482,7 +502,7 @@ const queue = {
   jobOutcomesMax: setting(
     integer({ min: 1 }),
     10_000,
-    'How many of these outcomes each queue keeps. The oldest make room.',
+    'Maximum number of job results and errors that each queue keeps. The oldest are dropped first.',
   ),
 } satisfies Fields
 
@@ -490,22 +510,22 @@ const persistenceSettings = {
   persistenceConfig: setting(
     persistence,
     null,
-    'Where state is stored beyond the life of the process; null: nowhere.',
+    'Where the node stores state that must survive a restart. With null, nothing is stored.',
   ),
 } satisfies Fields
 
 const raft = {
   coordinationMembers: optional(
     nodeUrls,
-    'Nodes that agree on locks, leaders and shared settings, the same list on all of them. Three survive the loss of one, five that of two.',
+    'Nodes that agree on locks, leaders and shared settings. Use the same list on all of them. Three members tolerate one failure, and five tolerate two.',
   ),
   coordinationRights: optional(
     list(coordinationRight),
-    'Who may change or read which shared settings and locks. Without a rule for them, everyone may; whoever shows `discovery_admin_token` always may.',
+    'Who may change or read which shared settings and locks. Keys that match no rule are open to everyone. A caller with `discovery_admin_token` always has access.',
   ),
   raftMembers: optional(
     nodeUrls,
-    'Nodes whose programs share a state by `node.raft`, the same list on all of them. Nodes of the Python implementation can be among them.',
+    'Nodes that replicate application state with `node.raft`. Use the same list on all of them. Python nodes can be members.',
   ),
   fabricRaftRequestTimeoutSeconds: setting(
     seconds({ above: 0 }),
@@ -519,17 +539,20 @@ const discovery = {
     boolean(),
     'Answer queries from a separate copy of the catalog, and cache the answers.',
   ),
-  discoveryResolverNamespaces: optional(namespaces(), 'Namespaces followed; empty: all.'),
+  discoveryResolverNamespaces: optional(
+    namespaces(),
+    'Namespaces that the resolver tracks. An empty list means all.',
+  ),
   discoveryResolverSeedOnStart: setting(boolean(), true, 'Start with the entries of the catalog.'),
   discoveryResolverPruneIntervalSeconds: setting(
     seconds(),
     30,
-    'Time between removals of expired entries; 0 or less: never.',
+    'Time between removals of expired entries. 0 or less means never.',
   ),
   discoveryResolverResyncIntervalSeconds: setting(
     seconds(),
     0,
-    'Time between full comparisons; 0 or less: never.',
+    'Time between full comparisons. 0 or less means never.',
   ),
   discoveryResolverQueryCacheEnabled: setting(boolean(), true, 'Cache answers to queries.'),
   discoveryResolverQueryTtlSeconds: setting(
@@ -550,13 +573,16 @@ const discovery = {
   discoveryResolverQueryCacheMaxEntries: setting(
     integer({ min: 0 }),
     1000,
-    'Largest number of cached answers; 0: none.',
+    'Largest number of cached answers. 0 means none.',
   ),
   discoverySummaryResolverMode: optional(
     boolean(),
     'Follow the service summaries of other clusters.',
   ),
-  discoverySummaryResolverNamespaces: optional(namespaces(), 'Namespaces followed; empty: all.'),
+  discoverySummaryResolverNamespaces: optional(
+    namespaces(),
+    'Namespaces that the resolver tracks. An empty list means all.',
+  ),
   discoverySummaryResolverPruneIntervalSeconds: setting(
     secondsFromOne,
     30,
@@ -564,7 +590,7 @@ const discovery = {
   ),
   discoverySummaryResolverScopes: optional(
     scopeList(),
-    'Scopes followed; empty: all, and summaries without a scope.',
+    'Scopes followed. Empty means all, and summaries without a scope.',
   ),
   discoveryPolicyEnabled: optional(boolean(), 'Apply the namespace rules.'),
   discoveryPolicyDefaultAllow: setting(
@@ -587,24 +613,28 @@ const discovery = {
   discoveryTenantCredentials: optional(list(tenantCredential), 'Tokens of tenants.'),
   discoveryAdminToken: optional(
     nullable(secret()),
-    'Token required to change policies and DNS entries. Null: clients of the own cluster need none, and tenants and other clusters cannot change them.',
+    'Token required to change policies and DNS entries. With null, clients of the local cluster need no token, and tenants and other clusters cannot make changes.',
   ),
-  discoveryAccessAuditMaxEntries: setting(countOrOff, 500, 'Number of recorded denials.'),
+  discoveryAccessAuditMaxEntries: setting(
+    countOrOff,
+    500,
+    'Maximum number of denials in the access audit.',
+  ),
   discoveryAccessAuditGrants: optional(
     boolean(),
-    'Also record who was shown what, in as many entries again.',
+    'Also record granted access. Grants have their own list, with the same size limit as denials.',
   ),
   discoverySummaryExportEnabled: optional(boolean(), "Export summaries of the cluster's services."),
   discoverySummaryExportIntervalSeconds: setting(
     seconds(),
     30,
-    'Time between exports; 0 or less: once, at start.',
+    'Time between exports. 0 or less means once, at start.',
   ),
-  discoverySummaryExportNamespaces: optional(namespaces(), 'Namespaces exported; empty: all.'),
+  discoverySummaryExportNamespaces: optional(namespaces(), 'Namespaces exported. Empty means all.'),
   discoverySummaryExportScope: setting(
     optionalScope(),
     'global',
-    'Scope of the exported summaries; null or blank: none.',
+    'Scope of the exported summaries. Null or blank means none.',
   ),
   discoverySummaryExportIncludeUnscoped: setting(
     boolean(),
@@ -619,7 +649,7 @@ const discovery = {
   discoverySummaryExportStoreForwardSeconds: setting(
     seconds({ min: 0 }),
     0,
-    'How long exports are kept for later subscribers; 0: they are not kept.',
+    'How long exports are kept for later subscribers. 0 means they are not kept.',
   ),
   discoverySummaryExportStoreForwardMaxMessages: setting(
     integer({ min: 0 }),
@@ -629,41 +659,55 @@ const discovery = {
   discoveryRateLimitRequestsPerMinute: setting(
     countOrOff,
     0,
-    'Largest number of queries of one viewer in the window, for each command and namespace; 0: no limit.',
+    'Largest number of queries of one viewer in the window, for each command and namespace. 0 means no limit.',
   ),
-  discoveryRateLimitWindowSeconds: setting(secondsOrOff, 60, 'Length of that window; 0: no limit.'),
+  discoveryRateLimitWindowSeconds: setting(
+    secondsOrOff,
+    60,
+    'Length of the rate limit window. A value of 0 turns the limit off.',
+  ),
   discoveryRateLimitMaxKeys: setting(
     integer({ min: 1 }),
     2000,
-    'Largest number of counters; the least recently used make room.',
+    'Maximum number of rate limit counters. The least recently used are dropped first.',
   ),
 } satisfies Fields
 
 const dns = {
   dnsGatewayEnabled: optional(boolean(), 'Answer DNS queries from the catalog.'),
-  dnsListenHost: optional(nullable(host()), 'Address of the gateway; null: `host`.'),
-  dnsUdpPort: optional(port(), 'UDP port; 0 or null: that of TCP, or any free one.'),
-  dnsTcpPort: optional(port(), 'TCP port; 0 or null: that of UDP, or any free one.'),
+  dnsListenHost: optional(nullable(host()), 'Address of the gateway. Null means `host`.'),
+  dnsUdpPort: optional(
+    port(),
+    'UDP port. With 0 or null, the gateway uses the TCP port number, or any free port.',
+  ),
+  dnsTcpPort: optional(
+    port(),
+    'TCP port. With 0 or null, the gateway uses the UDP port number, or any free port.',
+  ),
   dnsZones: setting(refine(list(string()), dnsNames), ['mpreg'], 'Zones the gateway answers for.'),
-  dnsMinTtlSeconds: setting(secondsFromOne, 1, 'Shortest life of an answer; at least 1.'),
-  dnsMaxTtlSeconds: setting(seconds(), 60, 'Longest life of an answer; at least the shortest.'),
+  dnsMinTtlSeconds: setting(secondsFromOne, 1, 'Minimum TTL of an answer. It is at least 1.'),
+  dnsMaxTtlSeconds: setting(
+    seconds(),
+    60,
+    'Maximum TTL of an answer. It is at least `dns_min_ttl_seconds`.',
+  ),
   dnsAllowExternalNames: optional(boolean(), 'Answer for names outside the zones.'),
   dnsRefuseExternalNames: optional(
     boolean(),
-    'Refuse questions about names outside the zones; false: answer that they do not exist.',
+    'Answer REFUSED to queries for names outside the zones. If this is off, the answer is NXDOMAIN.',
   ),
   dnsNameAddresses: optional(
     boolean(),
-    'Give SRV records names that resolvers can look up, where the target is an address; false: the address itself, as Python nodes do.',
+    'If the target of an SRV record is an IP address, give it a host name that resolvers can look up. If this is off, the record holds the address itself, as on Python nodes.',
   ),
   dnsClientQuestionsPerSecondMax: setting(
     integer({ min: 0 }),
     0,
-    'Questions a second that one client address may ask; 0: no limit.',
+    'Maximum queries per second from one client address. A value of 0 means no limit.',
   ),
   dnsViewerClusterId: optional(
     nullable(text()),
-    'Cluster on whose behalf the gateway queries; null: `cluster_id`.',
+    'Cluster on whose behalf the gateway queries. Null means `cluster_id`.',
   ),
   dnsViewerTenantId: optional(nullable(text()), 'Tenant on whose behalf the gateway queries.'),
 } satisfies Fields
@@ -671,16 +715,14 @@ const dns = {
 const proposals = {
   enableProposals: optional(
     boolean(),
-    'Let programs propose values to the nodes of the cluster, and vote on them.',
+    'Let applications propose values to the nodes of the cluster, and vote on them.',
   ),
 } satisfies Fields
 
 const ledger = {
-  enableLedger: optional(
-    boolean(),
-    'Keep a chain of signed records that nobody can change unnoticed.',
-    { flag: '--enable-ledger' },
-  ),
+  enableLedger: optional(boolean(), 'Keep a tamper-evident chain of signed records.', {
+    flag: '--enable-ledger',
+  }),
 } satisfies Fields
 
 const recovery = {
@@ -710,12 +752,16 @@ const monitoring = {
   ),
   monitoringPort: optional(
     port(),
-    'Port of the monitoring service; 0 or null: the first free port from 50000 to 55000.',
+    'Port of the monitoring service. 0 or null means the first free port from 50000 to 55000.',
     { flag: '--monitoring-port <number>' },
   ),
-  monitoringHost: optional(nullable(host()), 'Address of the monitoring service; null: `host`.', {
-    flag: '--monitoring-host <address>',
-  }),
+  monitoringHost: optional(
+    nullable(host()),
+    'Address of the monitoring service. Null means `host`.',
+    {
+      flag: '--monitoring-host <address>',
+    },
+  ),
   monitoringEnableCors: setting(
     boolean(),
     true,
@@ -724,12 +770,12 @@ const monitoring = {
   ),
   monitoringToken: optional(
     nullable(bearerToken()),
-    'Bearer token for reading and changing; null: none.',
+    'Bearer token with admin access to the monitoring service.',
     { flag: '--monitoring-token <token>' },
   ),
   monitoringReadToken: optional(
     nullable(bearerToken()),
-    'Bearer token for reading only; null: none.',
+    'Bearer token with read-only access to the monitoring service.',
     { flag: '--monitoring-read-token <token>' },
   ),
   monitoringRequireToken: setting(
@@ -740,22 +786,22 @@ const monitoring = {
   ),
   monitoringTls: optional(
     boolean(),
-    'Serve it over HTTPS, with `tls_cert_file`. With `tls_ca_file`, a client certificate counts as a token of its name: see `role` in `token_rights`.',
+    'Serve the monitoring service over HTTPS, using `tls_cert_file`. With `tls_ca_file`, a client certificate gets the `role` that `token_rights` gives to its name.',
   ),
   monitoringLocalAccess: setting(
     boolean(),
     true,
-    'Let programs of this machine read and acknowledge without a token, where the service listens on a loopback address.',
+    'Let local processes read and acknowledge without a token, if the monitoring service listens on a loopback address.',
   ),
   alertPreset: setting(
     oneOf(['default', 'production', 'development']),
     'default',
-    'Limits above which alerts fire.',
+    'The set of thresholds at which alerts fire.',
   ),
   alerting: setting(
     notifierConfig(),
     null,
-    'Who gets alerts: channels, routing rules, escalation policies, templates (see docs/operate/monitoring.md); null: nobody, alerts are only shown and logged.',
+    'Channels, routing rules, escalation policies and templates for sending alerts (see docs/operate/alerts.md). With null, alerts are only shown and logged.',
   ),
   onMonitoringPortAssigned: optional(
     nullable(callback<PortCallback>()),
@@ -766,20 +812,20 @@ const monitoring = {
 const management = {
   mgmtEnabled: optional(
     boolean(),
-    'Serve what changes nodes below `/mgmt/v1`, to operators and admins. Reading there needs no setting.',
+    'Let operators and admins make changes through the management API at `/mgmt/v1`. Reading works without this setting.',
   ),
   mgmtDisabledActions: optional(
     names,
-    'Actions that nobody can do through this node or to it: `queue.purge`, or `queue` for all on queues. `mpreg act` lists them.',
+    'Actions that cannot be run through this node or on it, such as `queue.purge`, or `queue` for all queue actions. `mpreg act` lists the actions.',
   ),
   auditDays: setting(
     integer({ min: 1 }),
     90,
-    'Days for which the node keeps the records of who changed what.',
+    'Number of days for which the node keeps its audit log.',
   ),
   mgmtAllowInsecure: optional(
     boolean(),
-    'Accept such changes, and sign-ins to the dashboard, over plain HTTP from other machines.',
+    'Accept management changes and dashboard sign-ins from other hosts over plain HTTP.',
   ),
 } satisfies Fields
 
@@ -792,7 +838,7 @@ const tracing = {
         'https',
       ),
     ),
-    'Collector of the traces (OTLP over HTTP), such as `http://127.0.0.1:4318`; null: none, but an SDK of the application is used.',
+    'URL of the trace collector (OTLP over HTTP), such as `http://127.0.0.1:4318`. With null, the node uses the OpenTelemetry SDK of the application, if there is one.',
     { flag: '--otlp <url>' },
   ),
   tracingSampleRatio: setting(

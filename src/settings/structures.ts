@@ -47,11 +47,15 @@ const exactClusterId = refine(clusterId(), (id, place) => exactName().check(id, 
 // The federation settings define which other clusters this node connects to.
 
 const bridge = object({
-  localClusterId: setting(optionalClusterId(), '', 'Cluster on this side; empty: `cluster_id`.'),
+  localClusterId: setting(
+    optionalClusterId(),
+    '',
+    'Cluster on this side. Empty means `cluster_id`.',
+  ),
   remoteClusterId: required(exactClusterId, 'Cluster on the other side.'),
   allowedRemoteNodes: optional(
     list(exactName()),
-    'Accepted node URLs; empty: every node of the cluster.',
+    'Accepted node URLs. Empty means every node of the cluster.',
   ),
   connectionTimeoutSeconds: setting(
     seconds({ above: 0 }),
@@ -64,7 +68,7 @@ const bridge = object({
     60,
     'Time between health checks of the bridge.',
   ),
-  bridgeName: setting(string(), '', 'Name in logs; empty: `bridge_<local>_to_<remote>`.'),
+  bridgeName: setting(string(), '', 'Name in logs. Empty means `bridge_<local>_to_<remote>`.'),
 })
 
 const federationSecurity = object({
@@ -82,12 +86,12 @@ const federationSecurity = object({
   ),
   maxCrossFederationRequestsPerMinute: optional(
     nullable(integer({ min: 0 })),
-    'Requests per minute served for each other cluster; null: any number.',
+    'Maximum requests per minute from each other cluster. Null means no limit.',
   ),
   requireEncryptedConnections: optional(boolean(), 'Accept and dial foreign nodes only over TLS.'),
   connectionRateLimitPerCluster: optional(
     nullable(integer({ min: 0 })),
-    'Connections per minute accepted from each other cluster; null: any number.',
+    'Maximum new connections per minute from each other cluster. Null means no limit.',
   ),
 })
 
@@ -97,7 +101,11 @@ export const federation = object({
     'strict_isolation',
     'Accept no other cluster, only listed ones, or all.',
   ),
-  localClusterId: setting(optionalClusterId(), '', 'Own cluster; empty: `cluster_id`.'),
+  localClusterId: setting(
+    optionalClusterId(),
+    '',
+    'Id of the local cluster. Empty means `cluster_id`.',
+  ),
   allowedForeignClusterIds: optional(
     patterns,
     'Clusters accepted under `explicit_bridging` without a bridge.',
@@ -122,7 +130,7 @@ export const federation = object({
   logCrossFederationAttempts: setting(boolean(), true, 'Log accepted foreign connections at INFO.'),
   logCrossFederationWarnings: optional(
     boolean(),
-    'Under `permissive_bridging`, log them at WARNING instead.',
+    'Under `permissive_bridging`, log accepted foreign connections at WARNING instead of INFO.',
   ),
   logConnectionRejections: setting(boolean(), true, 'Log rejected connections at WARNING.'),
   emitFederationMetrics: setting(
@@ -198,57 +206,60 @@ const discoverySource = refine(
     ),
     discoveryInterval: optional(
       nullable(seconds({ min: 0.1 })),
-      'Time between two questions; null: 30 (`consul`, `etcd`, `kubernetes`), 60 (`static_config`, `http_endpoint`) or 120 (`dns_srv`).',
+      'Time between queries. The default is 30 for `consul`, `etcd` and `kubernetes`, 60 for `static_config` and `http_endpoint`, and 120 for `dns_srv`.',
     ),
     register: optional(
       boolean(),
-      'Also register this node there, as the way into its cluster: `http_endpoint`, `consul`, `etcd`.',
+      'Also register this node as an entry point to its cluster. This works with `http_endpoint`, `consul` and `etcd`.',
     ),
     registrationTtl: optional(
       nullable(seconds({ min: 1 })),
-      'Life of that entry without a renewal; null: 60, or 120 (`http_endpoint`).',
+      'How long the registration lasts without renewal. The default is 60, or 120 for `http_endpoint`.',
     ),
     configPath: optional(nullable(path()), '`static_config`: JSON file with a list `clusters`.'),
     discoveryUrl: optional(
       nullable(openUrl('give the token by the setting token', 'http', 'https')),
-      '`http_endpoint`: URL that answers with such a list.',
+      '`http_endpoint`: URL that returns JSON with a list `clusters`.',
     ),
-    domain: optional(nullable(text()), '`dns_srv`: domain of the records; null: `mpreg.local`.'),
+    domain: optional(
+      nullable(text()),
+      '`dns_srv`: domain of the records. Null means `mpreg.local`.',
+    ),
     service: optional(
       nullable(text()),
-      '`dns_srv`: service before the domain; null: `_mpreg._tcp`.',
+      '`dns_srv`: service before the domain. Null means `_mpreg._tcp`.',
     ),
     resolverHost: optional(
       nullable(text()),
-      '`dns_srv`: name server to ask; null: that of the machine.',
+      '`dns_srv`: name server to ask. Null means the system resolver.',
     ),
-    resolverPort: optional(port(), '`dns_srv`: its port; null: 53.'),
+    resolverPort: optional(port(), '`dns_srv`: port of the name server. Null means 53.'),
     useTcp: optional(boolean(), '`dns_srv`: ask over TCP.'),
     timeoutSeconds: optional(
       nullable(seconds({ above: 0 })),
-      '`dns_srv`: longest wait for an answer; null: 2.',
+      '`dns_srv`: longest wait for an answer. Null means 2.',
     ),
     host: optional(
       nullable(webServer),
-      '`consul`, `etcd`, `kubernetes`: server, or its URL (`https://…`); null: `localhost`, or the API of the Kubernetes that the node runs in.',
+      '`consul`, `etcd`, `kubernetes`: server, or its URL (`https://…`). Null means `localhost`, or the API of the Kubernetes that the node runs in.',
     ),
     port: optional(
       port(),
-      'Its port, unless it stands in the URL; null: 8500 (`consul`), 2379 (`etcd`), 443 (`kubernetes`).',
+      'Port of the server, unless the URL contains one. Null means 8500 (`consul`), 2379 (`etcd`), 443 (`kubernetes`).',
     ),
-    serviceName: optional(nullable(text()), '`consul`: service; null: `mpreg-federation`.'),
-    datacenter: optional(nullable(text()), '`consul`: data centre; null: that of the agent.'),
-    prefix: optional(
+    serviceName: optional(nullable(text()), '`consul`: service. Null means `mpreg-federation`.'),
+    datacenter: optional(
       nullable(text()),
-      '`etcd`: beginning of the keys; null: `/mpreg/fabric/clusters`.',
+      '`consul`: data centre. Null means the data centre of the agent.',
     ),
+    prefix: optional(nullable(text()), '`etcd`: key prefix. Null means `/mpreg/fabric/clusters`.'),
     namespace: optional(
       nullable(text()),
-      '`kubernetes`: namespace of the services; null: `default`.',
+      '`kubernetes`: namespace of the services. Null means `default`.',
     ),
     serviceLabel: optional(
       nullable(text()),
-      '`kubernetes`: label of the services; null: `app=mpreg-federation`.',
+      '`kubernetes`: label of the services. Null means `app=mpreg-federation`.',
     ),
     token: optional(
       nullable(secret()),
@@ -256,16 +267,16 @@ const discoverySource = refine(
     ),
     username: optional(
       nullable(text()),
-      '`etcd`: user, where access is controlled. Prefer it to `token`, which ends after minutes.',
+      '`etcd`: user name. Prefer it to `token`, because etcd tokens expire after minutes.',
     ),
     password: optional(nullable(secret()), '`etcd`: password of that user.'),
     tokenFile: optional(
       nullable(path()),
-      '`kubernetes`: file with that token; null: that of the pod.',
+      '`kubernetes`: file with the access token. The default is the token of the pod.',
     ),
     caFile: optional(
       nullable(path()),
-      'PEM file with the certificate authorities of the server; null: those of the system, or of the pod.',
+      'PEM file with the certificate authorities of the server. With null, the authorities of the system or the pod are used.',
     ),
   }),
   (source, place) => {
@@ -288,9 +299,9 @@ export const autoDiscovery = object({
   enabled: setting(
     boolean(),
     true,
-    'Ask the sources; false: leave them as they are, and ask none.',
+    'Query the registries. Turn this off to stop the queries without removing the back ends.',
   ),
-  backends: optional(list(discoverySource), 'The sources.'),
+  backends: optional(list(discoverySource), 'The registries to query.'),
 })
 
 export const noSources = defaultsOf(autoDiscovery)
@@ -323,7 +334,7 @@ const persistenceFields = object({
   ),
   dataDir: optional(
     nullable(path()),
-    "Directory of the database; null: a directory of the user's own state.",
+    'Directory of the database. With null, the node uses a state directory of the current user.',
     { flag: '--persistence-dir <directory>' },
   ),
   sqliteFilename: setting(fileName, 'mpreg.sqlite', 'Database file within `data_dir`.', {
@@ -333,7 +344,7 @@ const persistenceFields = object({
   sqliteSynchronous: setting(
     oneOf(['OFF', 'NORMAL', 'FULL', 'EXTRA'], { anyCase: true }),
     'FULL',
-    'When SQLite waits for the disk.',
+    'The `synchronous` mode of SQLite, which decides when it waits for data to reach the disk.',
   ),
   postgresUrl: optional(
     nullable(postgresUrl),
@@ -367,20 +378,24 @@ export const routePolicy = object({
   weightLatency: setting(number(), 1, 'Score per millisecond of latency; the lowest score wins.'),
   weightHops: setting(number(), 10, 'Score per hop.'),
   weightCost: setting(number(), 1, 'Score per unit of cost.'),
-  weightReliability: setting(number(), 50, 'Score for a reliability of 0; none at 1.'),
+  weightReliability: setting(
+    number(),
+    50,
+    'Score added for an unreliable route: the full weight at reliability 0, and nothing at reliability 1.',
+  ),
   weightBandwidth: setting(number(), 0.05, 'Score taken off per Mbit/s.'),
-  maxHops: optional(nullable(integer({ min: 1 })), 'Longest accepted route; null: any.'),
+  maxHops: optional(nullable(integer({ min: 1 })), 'Longest accepted route. Null means any.'),
   allowedAdvertisers: optional(
     nullable(patterns),
-    'Clusters whose announcements are accepted; null: all, empty: none.',
+    'Clusters whose announcements are accepted. Null means all, and an empty list means none.',
   ),
   allowedDestinations: optional(
     nullable(patterns),
-    'Clusters routes may lead to; null: all, empty: none.',
+    'Clusters routes may lead to. Null means all, and an empty list means none.',
   ),
   allowedTags: optional(
     nullable(patterns),
-    'A route needs one of these tags; null: no condition, empty: none accepted.',
+    'A route must have one of these tags. Null accepts all routes, and an empty list accepts none.',
   ),
   denyTags: optional(
     nullable(patterns),
@@ -394,7 +409,10 @@ export const routePolicy = object({
 })
 
 export const routePolicyDirectory = object({
-  defaultPolicy: optional(nullable(routePolicy), 'For clusters without an entry; null: no filter.'),
+  defaultPolicy: optional(
+    nullable(routePolicy),
+    'Policy for clusters without an entry. Null means no filter.',
+  ),
   neighborPolicies: optional(byCluster(routePolicy), 'Policy by neighbouring cluster.'),
 })
 
@@ -402,17 +420,17 @@ export const routeStability = object({
   holdDownSeconds: setting(
     seconds({ min: 0 }),
     0,
-    'Time for which a route is rejected after its withdrawal; 0: off.',
+    'Time for which a route is rejected after its withdrawal. 0 means off.',
   ),
   flapThreshold: setting(
     integer({ min: 0 }),
     0,
-    'Number of withdrawals after which a route is suppressed; 0: off.',
+    'Number of withdrawals after which a route is suppressed. 0 means off.',
   ),
   suppressionWindowSeconds: setting(
     seconds({ min: 0 }),
     0,
-    'Window in which withdrawals are counted, and length of the suppression; 0: off.',
+    'Window in which withdrawals are counted, and length of the suppression. 0 means off.',
   ),
 })
 
@@ -421,7 +439,7 @@ export const routeSecurity = object({
   allowUnsigned: setting(
     boolean(),
     true,
-    'Accept unsigned announcements; read only while signatures are not required.',
+    'Accept unsigned announcements. This is ignored if signatures are required.',
   ),
   signatureAlgorithm: setting(oneOf(['ed25519']), 'ed25519', 'Algorithm of signatures.'),
   allowEmbeddedKeys: setting(
@@ -434,7 +452,7 @@ export const routeSecurity = object({
 export const routeSigner = object({
   privateKey: required(
     hex(32, secret()),
-    'Ed25519 seed. Its public key is a key of the own cluster, even if it is not listed.',
+    'Ed25519 private key (seed). Its public key is trusted for the local cluster, even if the registry does not list it.',
   ),
 })
 
@@ -444,13 +462,16 @@ const routeKey = object({
   added_at: setting(unixSeconds({ min: 0 }), 0, 'Time at which the key was added.'),
   expires_at: optional(
     nullable(unixSeconds({ min: 0 })),
-    'Time at which the key expires; null: never.',
+    'Time at which the key expires. Null means never.',
   ),
 })
 
 const clusterKeys = object({
-  primary_key_id: optional(nullable(text()), 'Key tried first; null: the first one.'),
-  keys: optional(list(routeKey), 'Keys of the cluster; none: its signatures are rejected.'),
+  primary_key_id: optional(nullable(text()), 'Key tried first. Null means the first one.'),
+  keys: optional(
+    list(routeKey),
+    'Public keys of the cluster. Without any, its signatures are rejected.',
+  ),
 })
 
 export const routeKeyRegistry = object({
@@ -541,12 +562,15 @@ function inFileForm(value: unknown): unknown {
 const linkCost = object({
   latency_ms: optional(
     nullable(number({ min: 0 }, 'milliseconds')),
-    'One way; null: half of the measured round trip.',
+    'One-way latency. Null means half of the measured round trip.',
   ),
-  bandwidth_mbps: optional(nullable(integer({ min: 1 }, 'Mbit/s')), 'Bandwidth; null: unknown.'),
+  bandwidth_mbps: optional(
+    nullable(integer({ min: 1 }, 'Mbit/s')),
+    'Bandwidth. Null means unknown.',
+  ),
   reliability_score: optional(
     nullable(number({ min: 0, max: 1 })),
-    'From 0 to 1; null: as measured.',
+    'Reliability from 0 to 1. With null, the measured value is used.',
   ),
   cost_score: setting(number({ min: 0 }), 0, 'Cost; larger is worse.'),
 })
@@ -556,15 +580,21 @@ export const linkCosts = byCluster(linkCost)
 const summaryFilter = object({
   sourceArea: required(text(), 'Area the summary comes from.'),
   targetArea: required(text(), 'Area it goes to.'),
-  allowedNeighbors: optional(nullable(patterns), 'Clusters that may be summarised; null: all.'),
-  deniedNeighbors: optional(nullable(patterns), 'Clusters that may not; null: none.'),
+  allowedNeighbors: optional(
+    nullable(patterns),
+    'Clusters that may be summarised. Null means all.',
+  ),
+  deniedNeighbors: optional(
+    nullable(patterns),
+    'Clusters that may not be summarised. Null means none.',
+  ),
 })
 
 export const areaPolicy = object({
   localAreas: optional(names, 'Areas this node is in.'),
   defaultArea: optional(
     nullable(text()),
-    'Area of neighbours without an entry; null: `fabric_link_state_area`.',
+    'Area of neighbours without an entry. Null means `fabric_link_state_area`.',
   ),
   allowUnmappedNeighbors: setting(boolean(), true, 'Include neighbours without an entry.'),
   neighborAreas: optional(byCluster(names), 'Areas by neighbouring cluster.'),
@@ -616,27 +646,30 @@ export function scopeList(): Kind<
 
 const cutoverWindow = object({
   starts_at: required(unixSeconds({ above: 0 }), 'Start of the window.'),
-  ends_at: optional(nullable(unixSeconds({ above: 0 })), 'End of the window; null: open.'),
-  export_scopes: optional(scopeList(), 'Scopes exported in the window; empty: those of the rule.'),
+  ends_at: optional(nullable(unixSeconds({ above: 0 })), 'End of the window. Null means open.'),
+  export_scopes: optional(
+    scopeList(),
+    'Scopes exported in the window. Empty means those of the rule.',
+  ),
   allow_summaries: optional(
     nullable(boolean()),
-    'Overrides `allow_summaries` of the rule; null: no override.',
+    'Overrides `allow_summaries` of the rule. Null means no override.',
   ),
 })
 
 export const namespaceRule = object({
   namespace: required(text(), 'Namespace; the rule covers everything below it too.'),
-  owners: optional(patterns, 'Clusters that may announce entries here; empty: all.'),
+  owners: optional(patterns, 'Clusters that may announce entries here. Empty means all.'),
   visibility: optional(patterns, 'Clusters that may see the namespace.'),
   visibility_tenants: optional(
     patterns,
     'Tenants that may see the namespace. If both lists are empty, everyone may; `*` is every cluster or tenant.',
   ),
-  export_scopes: optional(scopeList(), 'Scopes summaries may be exported to; empty: all.'),
+  export_scopes: optional(scopeList(), 'Scopes summaries may be exported to. Empty means all.'),
   allow_summaries: optional(boolean(), 'Whether summaries are exported.'),
   cutover_windows: optional(
     list(cutoverWindow),
-    'Times outside of which nothing is exported; empty: always.',
+    'Time windows in which summaries are exported. An empty list means always.',
   ),
   policy_version: optional(nullable(string()), "The operator's own label for this version."),
 })
@@ -644,29 +677,35 @@ export const namespaceRule = object({
 export const coordinationRight = object({
   prefix: required(
     string(),
-    'How keys and names of locks begin. Of several rules, the longest decides.',
+    'Prefix of the keys and lock names that the rule covers. The longest matching prefix wins.',
   ),
   writers: required(
     patterns,
-    'Who may set these keys and take these locks: names of tokens, API keys and tenants. An empty list: nobody.',
+    'Names of the tokens, API keys and tenants that may set these keys and take these locks. An empty list allows no one.',
   ),
-  readers: optional(patterns, 'Who may read them, besides the writers; empty: everyone.'),
+  readers: optional(
+    patterns,
+    'Who may read these keys and locks, in addition to the writers. An empty list allows everyone.',
+  ),
 })
 
 const tokenRightFields = object({
   role: setting(
     nullable(oneOf(MANAGEMENT_ROLES)),
     null,
-    'What the holder may do with the dashboard and the monitoring API; null: no more than without a token.',
+    'Role of the token in the dashboard and the monitoring API. With null, the token grants no additional access there.',
   ),
   call: optional(
     patterns,
-    'Functions, such as `shop.*`, built-in ones included: `queue_send`, `kv_get`.',
+    'Functions that the token may call, such as `shop.*`. Built-in functions such as `queue_send` and `kv_get` must be allowed here too.',
   ),
-  publish: optional(topicPatterns(), 'Topics, such as `orders.*.created`.'),
+  publish: optional(
+    topicPatterns(),
+    'Topics that the token may publish to, such as `orders.*.created`.',
+  ),
   subscribe: optional(
     topicPatterns(),
-    'Topics. A subscription is accepted if these patterns cover all of it.',
+    'Topics that the token may subscribe to. These patterns must cover every topic that a subscription matches.',
   ),
 })
 

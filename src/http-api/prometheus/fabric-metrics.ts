@@ -109,7 +109,7 @@ export const fabricMetrics: readonly MetricSection<MetricSources>[] = [
       }),
       ...metricTable(gauge, dialing, {
         dial_targets: ['Nodes that this node should be linked to.', 'targets'],
-        dial_targets_connected: ['Those of them that it is linked to.', 'connected'],
+        dial_targets_connected: ['Dial targets that this node is linked to.', 'connected'],
       }),
       ...metricTable(counter, dialing, {
         dial_rounds: ['Decisions about which nodes to dial.', 'rounds_total'],
@@ -264,7 +264,7 @@ export const fabricMetrics: readonly MetricSection<MetricSources>[] = [
       counterBy(
         'reason',
         'route_plans_by_reason',
-        'Those decisions, by reason.',
+        'Next-hop decisions, by reason.',
         fabric((of) => of.routing.planner.by_reason),
       ),
     ],

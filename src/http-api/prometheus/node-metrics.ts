@@ -107,7 +107,7 @@ export const nodeMetrics: readonly MetricSection<MetricSources>[] = [
         transport_dials: ['Outbound connections that were made.', 'dialed'],
         transport_dial_failures: ['Outbound connections that failed.', 'dialFailures'],
         transport_refused: [
-          'Rejected connections: credentials, origin, certificate, or no room.',
+          'Connections rejected because of credentials, origin, certificate or the connection limit.',
           'refused',
         ],
         transport_malformed: ['Messages that were not text.', 'malformed'],
@@ -171,7 +171,7 @@ export const nodeMetrics: readonly MetricSection<MetricSources>[] = [
       gaugeBy(
         'store',
         'telemetry_store_entries_max',
-        'Room for entries in each store; the oldest make room.',
+        'Capacity of each telemetry store. The oldest entries are dropped first.',
         ({ figures }) =>
           Object.entries(figures.stores ?? {}).map(([store, { max }]) => [store, max]),
       ),

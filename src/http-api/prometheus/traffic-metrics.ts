@@ -43,7 +43,7 @@ export const trafficMetrics: readonly MetricSection<MetricSources>[] = [
       gaugeBy(
         'system',
         'system_error_ratio',
-        'Share of operations that failed lately, 0 to 1.',
+        'Share of recent operations that failed, 0 to 1.',
         perSystem((of) => of.error_rate_percent / 100),
       ),
       gaugeBy(
@@ -134,7 +134,7 @@ export const trafficMetrics: readonly MetricSection<MetricSources>[] = [
       ...metricTable(counter, remoteRpc, {
         rpc_remote_requests: ['Calls of other nodes run here.', 'requests_executed'],
         rpc_remote_requests_refused: ['Calls of other nodes rejected here.', 'requests_refused'],
-        rpc_relayed: ['Calls and answers passed on between other nodes.', 'relayed'],
+        rpc_relayed: ['Calls and replies forwarded between other nodes.', 'relayed'],
         rpc_loops: ['Calls dropped because they had passed this node before.', 'loops'],
         rpc_hop_budget_exhausted: [
           'Calls dropped because they had no hops left.',
@@ -145,7 +145,7 @@ export const trafficMetrics: readonly MetricSection<MetricSources>[] = [
       counterBy(
         'outcome',
         'fabric_system_messages',
-        'Messages of systems to other nodes: sent, passed on, or the reason why they ended here.',
+        'Messages from systems to other nodes, by outcome: sent, forwarded, or the reason why they were dropped here.',
         ({ figures }) => figures.node.reach?.messages,
       ),
       counter(
@@ -193,7 +193,7 @@ export const trafficMetrics: readonly MetricSection<MetricSources>[] = [
         pubsub_copies_waiting: ['Copies waiting for a slow link.', 'copies_waiting'],
       }),
       ...metricTable(counter, remotePubsub, {
-        pubsub_relayed: ['Messages passed on between other nodes.', 'relayed'],
+        pubsub_relayed: ['Messages forwarded between other nodes.', 'relayed'],
       }),
     ],
   },

@@ -35,7 +35,7 @@ export const hubsSystem: SystemDefinition<object, HubsSystemSnapshot> = {
         counterBy(
           'event',
           'hub_events',
-          'Changes of these links, by event.',
+          'Changes to the links between hubs and leaves, by event.',
           'hubs are used',
           (hubs) =>
             hubs && [

@@ -32,7 +32,7 @@ export const machineSystem: SystemDefinition<object, MachineSnapshot | undefined
         counterBy(
           'event',
           'machine_calls',
-          'Calls of clients that were handed to other processes, taken from them, rescued from one that ended, or interrupted with it.',
+          'Client calls that were handed to another process, taken over from one, rescued from a process that exited, or interrupted by its exit.',
           MOVED_BY,
           (machine) => machine?.calls && Object.entries(machine.calls),
         ),

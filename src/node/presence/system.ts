@@ -20,7 +20,10 @@ export const presenceSystem: SystemDefinition<NodePresence, PresenceSnapshot> = 
           presence_members: ['Members that subscribe at this node.', 'members'],
           presence_watches: ['Watches of clients at this node.', 'watches'],
           presence_watched_topics: ['Topics that are watched at this node.', 'watched_topics'],
-          presence_watched_members: ['Members of these topics, on all nodes.', 'watched_members'],
+          presence_watched_members: [
+            'Members of the watched topics, on all nodes.',
+            'watched_members',
+          ],
         }),
         ...metricTable(counter, presence, {
           presence_refused: ['Joins and watches that this node refused.', 'refused'],

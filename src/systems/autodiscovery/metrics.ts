@@ -20,13 +20,16 @@ export const autodiscoveryMetrics: readonly MetricSection<AutodiscoverySnapshot 
         'Nodes that a source lists, or listed last.',
         (snapshot) => snapshot?.sources.map(({ clusters, name }) => [name, clusters.length]),
       ),
-      counterBy('source', 'discovery_source_answers', 'Good answers of a source.', (snapshot) =>
-        snapshot?.sources.map(({ counts, name }) => [name, counts.answers]),
+      counterBy(
+        'source',
+        'discovery_source_answers',
+        'Successful queries to a discovery source.',
+        (snapshot) => snapshot?.sources.map(({ counts, name }) => [name, counts.answers]),
       ),
       counterBy(
         'source',
         'discovery_source_errors',
-        'Questions without a good answer.',
+        'Failed queries to a discovery source.',
         (snapshot) => snapshot?.sources.map(({ counts, name }) => [name, counts.errors]),
       ),
     ],

@@ -12,7 +12,7 @@ export const commandsMetrics: readonly MetricSection<CommandsSnapshot>[] = [
     metrics: [
       ...metricTable(gauge, commands, {
         commands_followed: [
-          'Requests that wait for something, or report before they end.',
+          'Running requests that wait for an event or send partial results.',
           'followed',
         ],
         commands_waits: ['Messages, values and results that commands wait for.', 'waits'],

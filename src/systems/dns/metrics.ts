@@ -21,7 +21,7 @@ export const dnsMetrics: readonly MetricSection<DnsSnapshot>[] = [
       counterBy(
         'transport',
         'dns_questions',
-        'Questions that the DNS gateway got, by transport.',
+        'Queries that the DNS gateway received, by transport.',
         ({ gateway }) => ({ udp: gateway?.udp, tcp: gateway?.tcp }),
       ),
       counterBy(

@@ -29,7 +29,7 @@ export const proposalMetrics: readonly MetricSection<ProposalsSnapshot | undefin
       counterBy(
         'reason',
         'proposal_frames_ignored',
-        'Proposals and votes of other nodes that were not taken up.',
+        'Proposals and votes from other nodes that were ignored.',
         (snapshot) => snapshot?.ignored,
       ),
     ],

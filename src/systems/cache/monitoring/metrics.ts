@@ -91,11 +91,11 @@ export const cacheMetrics: readonly MetricSection<Source>[] = [
       ),
       ...metricTable(gauge, copies, {
         cache_entries: ['Entries in memory.', 'entries'],
-        cache_used_bytes: ['What the entries take in memory.', 'bytes'],
-        cache_limit_bytes: ['What the entries may take in memory.', 'bytesMax'],
+        cache_used_bytes: ['Memory used by cache entries.', 'bytes'],
+        cache_limit_bytes: ['Memory limit for cache entries.', 'bytesMax'],
       }),
       ...metricTable(counter, copies, {
-        cache_evictions: ['Entries that left because others needed their room.', 'evictions'],
+        cache_evictions: ['Entries evicted to make room for others.', 'evictions'],
       }),
       {
         ...gaugeBy(
@@ -127,9 +127,9 @@ export const cacheMetrics: readonly MetricSection<Source>[] = [
           'Values that another node had loaded when this one needed them.',
           'loaded_elsewhere',
         ],
-        cache_old_values: ['Old values returned while new ones were loaded.', 'served_old'],
+        cache_old_values: ['Stale values returned while fresh ones were loading.', 'served_old'],
         cache_load_timeouts: [
-          'Callers whose time was over before the value was loaded.',
+          'Callers that timed out while waiting for a value to load.',
           'timed_out',
         ],
       }),
@@ -145,7 +145,7 @@ export const cacheMetrics: readonly MetricSection<Source>[] = [
       counterBy(
         'event',
         'cache_exchanged_changes',
-        'Changes of entries that were sent to other nodes or received from them, and what became of those received.',
+        'Entry changes sent to or received from other nodes, with the outcome of received changes.',
         exchanged,
       ),
     ],
@@ -156,7 +156,7 @@ export const cacheMetrics: readonly MetricSection<Source>[] = [
       counterBy(
         'outcome',
         'cache_notifications',
-        'Messages about entries: published or failed; and events that were left out because too many waited.',
+        'Cache events that were published, failed, or were dropped because too many were waiting.',
         (of) => countedAmong(of?.notifications),
       ),
       counterBy(

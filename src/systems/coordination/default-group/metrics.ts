@@ -14,10 +14,13 @@ export const defaultGroupMetrics: readonly MetricSection<RaftStatus | undefined>
         status === undefined ? undefined : Number(status.current_state === 'leader'),
       ),
       ...metricTable(gauge, member, {
-        raft_group_current_term: ['It rises with every election.', 'current_term'],
+        raft_group_current_term: [
+          'Current term of the group. It rises with every election.',
+          'current_term',
+        ],
         raft_group_commit_index: ['Last entry that a majority has stored.', 'commit_index'],
         raft_group_last_applied: ['Last entry that this member has applied.', 'last_applied'],
-        raft_group_log_size: ['Entries of the log. It keeps all of them.', 'log_size'],
+        raft_group_log_size: ['Entries in the log, which is never compacted.', 'log_size'],
       }),
       ...countMetrics('raft_group_', member),
     ],

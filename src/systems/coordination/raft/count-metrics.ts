@@ -9,22 +9,22 @@ const COUNTERS = {
   elections_started: 'Elections that this member began.',
   elections_won: 'Elections that this member won.',
   elections_lost: 'Elections that this member began and did not win.',
-  votes_requested: 'Times that others asked for its vote.',
-  votes_granted: 'Times that it gave its vote.',
+  votes_requested: 'Vote requests that this member received.',
+  votes_granted: 'Votes that this member granted.',
   append_entries_sent: 'Messages with entries, or heartbeats, that followers answered.',
   append_entries_received: 'Messages with entries, or heartbeats, from leaders.',
-  append_entries_success: 'Those of them that fitted the log.',
-  append_entries_failure: 'Those of them that were refused.',
-  log_entries_replicated: 'Entries taken from leaders.',
+  append_entries_success: 'Received AppendEntries messages that matched the log.',
+  append_entries_failure: 'Received AppendEntries messages that were rejected.',
+  log_entries_replicated: 'Log entries received from leaders.',
   commands_applied: 'Entries with commands that this member has applied.',
   snapshots_created: 'Snapshots that this member has written.',
-  snapshots_installed: 'Snapshots taken from leaders.',
+  snapshots_installed: 'Snapshots received from leaders.',
 } as const satisfies Partial<Record<keyof RaftCounts, string>>
 
 const AVERAGES = {
-  average_election_duration_ms: 'From the begin of an election that this member won to its end.',
-  average_log_replication_latency_ms: 'Until a follower had stored entries.',
-  average_command_commit_latency_ms: 'Until a majority had stored a command.',
+  average_election_duration_ms: 'Mean duration of the elections that this member won.',
+  average_log_replication_latency_ms: 'Mean time until a follower had stored entries.',
+  average_command_commit_latency_ms: 'Mean time until a majority had stored a command.',
 } as const satisfies Partial<Record<keyof RaftCounts, string>>
 
 /** @param prefix The prefix of the metric names. */

@@ -21,8 +21,8 @@ export const ledgerMetrics: readonly MetricSection<LedgerSnapshot | undefined>[]
         ledger_height: ['Height of the latest block in the ledger of this node.', 'height'],
       }),
       ...metricTable(counter, ledger, {
-        ledger_transactions: ['Transactions in it.', 'transactions'],
-        ledger_refusals: ['Transactions that it did not take.', 'refused'],
+        ledger_transactions: ['Transactions in the ledger.', 'transactions'],
+        ledger_refusals: ['Transactions that the ledger rejected.', 'refused'],
       }),
     ],
   },

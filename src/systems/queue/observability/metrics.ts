@@ -60,7 +60,7 @@ export const queueMetrics: readonly MetricSection<QueueSystemSnapshot>[] = [
           'current_queue_size',
         ],
         queue_messages_held: [
-          'Waiting messages that a limit of their fair_key holds.',
+          'Waiting messages that are held back by a limit on their fair_key.',
           'heldByKey',
         ],
         queue_messages_in_flight: [
@@ -70,7 +70,7 @@ export const queueMetrics: readonly MetricSection<QueueSystemSnapshot>[] = [
         queue_subscriptions: ['Subscribers that get messages pushed.', 'subscriptions'],
         queue_receivers_waiting: ['Consumers that wait for a message.', 'waiting_receivers'],
         queue_paused: ['1 while the queue is paused and delivers nothing.', 'isPaused'],
-        queue_dead_letters: ['Dead letters kept: messages that were given up.', 'dead_letters'],
+        queue_dead_letters: ['Dead letters currently kept.', 'dead_letters'],
         queue_jobs_blocked: ['Jobs that wait for other jobs.', 'jobs_blocked'],
         queue_job_outcomes: ['Results and errors of jobs that are kept.', 'job_outcomes_kept'],
       }),
@@ -81,7 +81,7 @@ export const queueMetrics: readonly MetricSection<QueueSystemSnapshot>[] = [
           'messages_received',
         ],
         queue_messages_acknowledged: ['Messages acknowledged.', 'messages_acknowledged'],
-        queue_messages_failed: ['Messages that were given up.', 'messages_failed'],
+        queue_messages_failed: ['Messages that failed permanently.', 'messages_failed'],
         queue_messages_requeued: [
           'Times a message returned to the queue to be delivered again.',
           'messages_requeued',
@@ -95,7 +95,10 @@ export const queueMetrics: readonly MetricSection<QueueSystemSnapshot>[] = [
           'messages_refused',
         ],
         queue_messages_duplicate: ['Messages rejected as duplicates.', 'messages_duplicate'],
-        queue_messages_redriven: ['Dead letters put back into the queue.', 'messages_redriven'],
+        queue_messages_redriven: [
+          'Dead letters that were redriven into the queue.',
+          'messages_redriven',
+        ],
         queue_messages_replaced: [
           'Messages removed for a newer one with their replace_key.',
           'messages_replaced',
@@ -105,7 +108,7 @@ export const queueMetrics: readonly MetricSection<QueueSystemSnapshot>[] = [
           'dead_letters_dropped',
         ],
         queue_job_outcomes_dropped: [
-          'Outcomes of jobs dropped for newer ones before their time.',
+          'Job results and errors dropped early to make room for newer ones.',
           'job_outcomes_dropped',
         ],
         queue_in_flight_pauses: [
@@ -196,7 +199,7 @@ export const queueMetrics: readonly MetricSection<QueueSystemSnapshot>[] = [
       ),
       counter(
         'queue_fabric_messages_passed_on',
-        'Messages about queues passed on between other nodes.',
+        'Queue protocol messages forwarded between other nodes.',
         fabric((of) => of.passed_on),
       ),
     ],
@@ -223,7 +226,7 @@ export const queueMetrics: readonly MetricSection<QueueSystemSnapshot>[] = [
       counterBy(
         'vote',
         'queue_cluster_votes',
-        'Answers of this node to other clusters that ask whether a message may come.',
+        'Votes that this node cast when another cluster asked to deliver a message.',
         ofClusters((of) => [
           ['yes', of.votes_yes],
           ['no', of.votes_no],
@@ -231,7 +234,7 @@ export const queueMetrics: readonly MetricSection<QueueSystemSnapshot>[] = [
       ),
       counter(
         'queue_cluster_votes_ignored',
-        'Votes that came too late, or from a cluster that has none.',
+        'Votes that came too late, or from a cluster that may not vote.',
         ofClusters((of) => of.votes_ignored),
       ),
       gauge(
