@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { createTracer, type SpanRecorder } from '../../src/telemetry/index.ts'
 import { measuredFabric } from '../support/measured-fabric.ts'
 
 const withQueues = (index: number) => ({ enableDefaultQueue: index === 0 })
@@ -163,4 +164,41 @@ describe('the call graph', () => {
       { caller: 'call:rare', count: 501 },
     ])
   })
+})
+
+it("runs a handler in its sender's trace, without defeating deduplication", async () => {
+  using world = await measuredFabric(1, withQueues)
+  const { fabric } = world
+  const spans: string[] = []
+  let traces = 0
+  const recorder: SpanRecorder = {
+    samples: () => true,
+    within: (_context, work) => work(),
+    start(parent, name) {
+      const trace = parent?.traceparent.slice(3, 35) ?? String(++traces).padStart(32, '0')
+      spans.push(`${name} in trace ${Number(trace)}`)
+      const traceparent = `00-${trace}-${'1'.repeat(16)}-01`
+      return {
+        traceparent,
+        tracestate: undefined,
+        isRecording: true,
+        within: (work) => work(),
+        set() {},
+        end() {},
+      }
+    },
+  }
+  const tracer = createTracer({
+    clock: fabric.env(0).clock,
+    node: () => 'client',
+    recorder: () => recorder,
+  })
+  fabric.node(0).queues?.create('mails', { enableDeduplication: true })
+  const shop = await world.program('shop', 0, { tracer })
+  await fabric.settle(shop.send('mails', 'hello'))
+  await expect(fabric.settle(shop.send('mails', 'hello'))).rejects.toThrow('Duplicate')
+  spans.length = 0
+  shop.consume('mails', () => {})
+  await fabric.advance(30_000)
+  expect(spans).toEqual(['process mails in trace 1'])
 })

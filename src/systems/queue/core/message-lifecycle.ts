@@ -170,9 +170,9 @@ export class MessageLifecycle {
     if (stored.early === undefined) journal?.recordDelivery(stored)
   }
 
-  #measureWait({ attempt, deliveries, message }: StoredMessage): void {
+  #measureWait({ attempt, deliveredMs, deliveries, message }: StoredMessage): void {
     const { name, observer } = this.#state
-    observer?.meters?.delivered(name, message, attempt, deliveries[0]?.subscriber)
+    observer?.meters?.delivered(name, message, attempt, deliveries[0]?.subscriber, deliveredMs)
   }
 
   #callSubscriber(stored: StoredMessage, delivery: Delivery, received: ReceivedQueueMessage): void {

@@ -48,6 +48,8 @@ export class MessageMeters {
   readonly #consumers = new Map<string, ConsumerLabels>()
   /** By message id, until the message is acknowledged or rejected. */
   readonly #notes = new Map<string, HandlerNote>()
+  #wall = 0
+  #wallReadMs = Number.NEGATIVE_INFINITY
 
   constructor(clock: Clock, work: WorkTable) {
     this.#clock = clock
@@ -93,10 +95,11 @@ export class MessageMeters {
     message: QueueMessage,
     attempt: number,
     consumer: string | undefined,
+    nowMs: number,
   ): void {
     if (attempt !== 1) return
     const { delay_seconds: delay, fair_key: key } = message.options
-    const waitedMs = 1000 * (this.#clock.wall() - message.created_at - delay)
+    const waitedMs = 1000 * (this.#wallAt(nowMs) - message.created_at - delay)
     this.#meterOf(queue, consumer, key).waited(Math.max(0, waitedMs))
   }
 
@@ -129,6 +132,15 @@ export class MessageMeters {
   /** Records messages that left their queue without being handled or kept as dead letters. */
   lost(queue: string, reason: 'expired' | 'dropped', count: number): void {
     if (count > 0) this.#handle.meter(queue, NO_LABELS).lost(reason, count)
+  }
+
+  /** Converts a monotonic time to Unix seconds, and reads the wall clock only once a second. */
+  #wallAt(nowMs: number): number {
+    if (nowMs - this.#wallReadMs >= 1_000) {
+      this.#wallReadMs = nowMs
+      this.#wall = this.#clock.wall()
+    }
+    return this.#wall + (nowMs - this.#wallReadMs) / 1000
   }
 
   #addSpan(
