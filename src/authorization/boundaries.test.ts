@@ -29,7 +29,9 @@ describe('the access gate', () => {
     const { access } = gate(false)
     access.admit('list', moss, '', caller)
     expect(() => access.admit('list', moss, '', caller)).toThrow(
-      expect.objectContaining({ details: expect.stringMatching(/^list by viewer cluster:moss: 1 /) }),
+      expect.objectContaining({
+        details: expect.stringMatching(/^list by viewer cluster:moss: 1 /),
+      }),
     )
     expect(access.denials()[0]).not.toHaveProperty('namespace')
   })

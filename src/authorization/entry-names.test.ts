@@ -43,7 +43,13 @@ describe('the names that the policy checks', () => {
 
   it("are the literal start of each topic pattern, except for discovery's own topics", () => {
     const patterns = ['a.b', 'a.*.c', 'ab.#', 'ab*', '#', 'mpreg.discovery.delta']
-    expect(governedNames('topics', topicSample('s', patterns))).toEqual(['a.b', 'a', 'ab', 'ab', ''])
+    expect(governedNames('topics', topicSample('s', patterns))).toEqual([
+      'a.b',
+      'a',
+      'ab',
+      'ab',
+      '',
+    ])
   })
 
   it('are the name of a queue, the namespace of a service, and none for a node', () => {

@@ -45,7 +45,11 @@ describe('the visibility on a node', () => {
   it('shows a name only to the viewers that its rule lists', () => {
     const { visibility } = start()
     const callers = [client, { ...client, viewerTenant: 't' }, ownCaller('fern')]
-    expect(callers.map((caller) => visibility.shows('bank.pay', caller))).toEqual([false, true, true])
+    expect(callers.map((caller) => visibility.shows('bank.pay', caller))).toEqual([
+      false,
+      true,
+      true,
+    ])
   })
 
   it('explains with the whole rule why an entry of a cluster is refused', () => {
@@ -97,7 +101,9 @@ describe('the visibility on a node', () => {
 
   it('lets its own clients make changes if there is no admin token', () => {
     const { visibility } = start()
-    expect(() => visibility.access.admitChange('apply', visibility.viewerOf(), client)).not.toThrow()
+    expect(() =>
+      visibility.access.admitChange('apply', visibility.viewerOf(), client),
+    ).not.toThrow()
   })
 
   it('recognizes the admin token and no other, of any length', () => {

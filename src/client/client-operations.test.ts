@@ -23,14 +23,16 @@ describe('the debug log', () => {
     await call
     link.close(1008, 'revoked')
     await env.advance(0)
-    expect(logged).toEqual(expect.arrayContaining([
-      'debug: connected url=ws://script connection=link reconnects=0',
-      `debug: request value u=${u} fun=f sent url=ws://script`,
-      expect.stringMatching(/^debug: answer u=\w+ characters=\d+ failed=false$/),
-      'debug: connection lost url=ws://script waiting=0: 1008 revoked',
-      'warn: ws://script closed the connection: revoked',
-      expect.stringMatching(/^debug: not connected url=ws:\/\/script: /),
-    ]))
+    expect(logged).toEqual(
+      expect.arrayContaining([
+        'debug: connected url=ws://script connection=link reconnects=0',
+        `debug: request value u=${u} fun=f sent url=ws://script`,
+        expect.stringMatching(/^debug: answer u=\w+ characters=\d+ failed=false$/),
+        'debug: connection lost url=ws://script waiting=0: 1008 revoked',
+        'warn: ws://script closed the connection: revoked',
+        expect.stringMatching(/^debug: not connected url=ws:\/\/script: /),
+      ]),
+    )
     expect(logged.join()).not.toContain('secret')
   })
 })
@@ -42,14 +44,20 @@ describe('a frame that is too large for the node', () => {
     link.close(1009, 'message over 500 bytes')
     await env.advance(0)
     const lost = { error: { code: 'connection_lost' } }
-    expect(calls).toMatchObject([lost, { error: { message: expect.stringContaining('client_message_bytes_max') } }, lost])
+    expect(calls).toMatchObject([
+      lost,
+      { error: { message: expect.stringContaining('client_message_bytes_max') } },
+      lost,
+    ])
   })
 })
 
 describe('an error in an answer', () => {
   it.each([
-    [{ code: 1003, message: CALL_INTERRUPTED }, 'connection_lost'], [{ code: 1003, message: REPEAT_UNKNOWN }, 'connection_lost'],
-    [{ code: 1003 }, 'invalid_answer'], [{ message: 'no code' }, 'invalid_answer'],
+    [{ code: 1003, message: CALL_INTERRUPTED }, 'connection_lost'],
+    [{ code: 1003, message: REPEAT_UNKNOWN }, 'connection_lost'],
+    [{ code: 1003 }, 'invalid_answer'],
+    [{ message: 'no code' }, 'invalid_answer'],
   ])('%j becomes %s', async (error, code) => {
     const { client, link } = await setUp()
     const call = client.call('f')
@@ -69,7 +77,10 @@ describe('an answer of the cache', () => {
     expect(await values).toEqual([1, 2])
   })
 
-  it.each([[{ error_message: 'full' }, 'full'], [{ error: { code: 1004, message: 'role' } }, 'this node has no cache']])('%j is an error', async (answer, message) => {
+  it.each([
+    [{ error_message: 'full' }, 'full'],
+    [{ error: { code: 1004, message: 'role' } }, 'this node has no cache'],
+  ])('%j is an error', async (answer, message) => {
     const { client, link } = await setUp()
     const deleted = client.cache.delete('a:1')
     link.deliver({ role: 'cache-response', u: link.last.u, ...answer })
@@ -84,11 +95,18 @@ describe('tracing', () => {
     const traced = client.callTraced({}, 'f')
     await env.advance(12)
     link.answer(7, { trace: [{ node: 'n' }] })
-    expect(await traced).toMatchObject({ result: { text: '7' }, traceId: expect.stringMatching(/^[\da-f]{32}$/), trace: { subject: 'f', took_ms: 12, error: null, hops: [{ node: 'n' }] } })
+    expect(await traced).toMatchObject({
+      result: { text: '7' },
+      traceId: expect.stringMatching(/^[\da-f]{32}$/),
+      trace: { subject: 'f', took_ms: 12, error: null, hops: [{ node: 'n' }] },
+    })
     expect(JSON.stringify(link.last)).toMatch(/"00-[\da-f]{32}-[\da-f]{16}-01"/)
     const failed = client.callTraced({}, 'f')
     link.answer(null, { error: { code: 1003, message: 'bad' } })
-    expect(await failed).toMatchObject({ error: { rpcCode: 1003 }, trace: { error: expect.stringContaining('bad'), hops: [] } })
+    expect(await failed).toMatchObject({
+      error: { rpcCode: 1003 },
+      trace: { error: expect.stringContaining('bad'), hops: [] },
+    })
   })
 
   it('gives each sampled call and publication a span that ends with it', async () => {
@@ -118,7 +136,11 @@ describe('a client with a contract', () => {
   it('sends nothing that does not fit', async () => {
     const contract = defineContract({ topics: { t: z.number() }, queues: { q: z.number() } })
     const { client, link } = await setUp({ contract })
-    for (const start of [() => client.publish('t', 'x'), () => client.send('q', 'x'), () => client.submit('q', 'x')])
+    for (const start of [
+      () => client.publish('t', 'x'),
+      () => client.send('q', 'x'),
+      () => client.submit('q', 'x'),
+    ])
       await expect(start()).rejects.toMatchObject({ name: 'SchemaError' })
     expect(link.frames).toEqual([])
     const published = client.publish('t', 1)
@@ -130,13 +152,23 @@ describe('a client with a contract', () => {
 describe('a client', () => {
   it('sends waiting queue messages before a call, a publication and closing', async () => {
     const { client, link } = await setUp()
-    const others: (() => Promise<unknown>)[] = [() => client.call('f'), () => client.publish('t', 1), () => client.close()]
+    const others: (() => Promise<unknown>)[] = [
+      () => client.call('f'),
+      () => client.publish('t', 1),
+      () => client.close(),
+    ]
     for (const next of others) {
       watch(client.send('q', 1))
       watch(next())
     }
     const sent = { cmds: [{ fun: 'queue_send' }] }
-    expect(link.frames).toMatchObject([sent, { cmds: [{ fun: 'f' }] }, sent, { role: 'pubsub-publish' }, sent])
+    expect(link.frames).toMatchObject([
+      sent,
+      { cmds: [{ fun: 'f' }] },
+      sent,
+      { role: 'pubsub-publish' },
+      sent,
+    ])
   })
 
   it('withdraws its consumers before it closes, for at most 2 s', async () => {
@@ -164,13 +196,28 @@ describe('a client', () => {
     const wrong = { nonsense: 1 } as never
     const noop = () => {}
     const starts = [
-      () => client.stream(wrong), () => client.streamWith(wrong, 'f'), () => client.publish(wrong, 1), () => client.publishWithReply('t', 1, wrong),
-      () => client.watchPresence('t', wrong), () => client.watchPresence('t', noop, wrong),
-      () => client.subscribe(wrong, noop), () => client.subscribe('t', wrong), () => client.subscribe('t', noop, wrong), () => client.subscribe('t.*', noop, { presence: 1 }),
-      () => client.consume(wrong, noop), () => client.consume('q', wrong), () => client.consume('q', noop, wrong),
-      () => client.consumeBatch('q', wrong), () => client.consumeBatch('q', noop, wrong),
-      () => client.send(wrong, 1), () => client.send('q', 1, wrong), () => client.submit(wrong, 1), () => client.submit('q', 1, wrong),
-      () => client.request(wrong), () => client.request([{ name: 'a', fun: 'f' }], wrong), () => client.cache.get('no namespace'),
+      () => client.stream(wrong),
+      () => client.streamWith(wrong, 'f'),
+      () => client.publish(wrong, 1),
+      () => client.publishWithReply('t', 1, wrong),
+      () => client.watchPresence('t', wrong),
+      () => client.watchPresence('t', noop, wrong),
+      () => client.subscribe(wrong, noop),
+      () => client.subscribe('t', wrong),
+      () => client.subscribe('t', noop, wrong),
+      () => client.subscribe('t.*', noop, { presence: 1 }),
+      () => client.consume(wrong, noop),
+      () => client.consume('q', wrong),
+      () => client.consume('q', noop, wrong),
+      () => client.consumeBatch('q', wrong),
+      () => client.consumeBatch('q', noop, wrong),
+      () => client.send(wrong, 1),
+      () => client.send('q', 1, wrong),
+      () => client.submit(wrong, 1),
+      () => client.submit('q', 1, wrong),
+      () => client.request(wrong),
+      () => client.request([{ name: 'a', fun: 'f' }], wrong),
+      () => client.cache.get('no namespace'),
     ]
     const outcomes = starts.map((start) => watch(Promise.resolve().then<unknown>(start)))
     await env.advance(0)

@@ -14,12 +14,17 @@ async function setUp(reconnect = true) {
   const client = await openNodeClient(node.dial, { url: 'ws://script', env: steadyEnv, reconnect })
   const { link } = node
   return {
-    client, env, link, logged, node,
+    client,
+    env,
+    link,
+    logged,
+    node,
     async fail(frame: object) {
       link.answer(null, frame)
       await env.advance(0)
     },
-    report: (parts: unknown, more: object = {}) => link.deliver({ role: 'rpc-parts', request_id: link.frames[0]?.u, parts, ...more }),
+    report: (parts: unknown, more: object = {}) =>
+      link.deliver({ role: 'rpc-parts', request_id: link.frames[0]?.u, parts, ...more }),
     taken: () => link.frames.filter(({ role }) => role === 'rpc-taken').map(({ taken }) => taken),
   }
 }
@@ -83,7 +88,10 @@ describe('a stream of partial results', () => {
 describe('a call or request with an id', () => {
   it('is sent plainly to a node that cannot follow it, with one warning', async () => {
     const { client, fail, link, logged } = await setUp()
-    for (const start of [() => client.callWith({ id: 'i' }, 'f'), () => client.request([{ name: 'a', fun: 'f' }], { id: 'i' })]) {
+    for (const start of [
+      () => client.callWith({ id: 'i' }, 'f'),
+      () => client.request([{ name: 'a', fun: 'f' }], { id: 'i' }),
+    ]) {
       const answered = start()
       await fail(NO_FOLLOWING)
       link.answer(7)
@@ -141,7 +149,13 @@ describe('a call that waits for an event', () => {
   })
 
   it.each([
-    ['the node is merely busy', { error: { ...STOPPING.error, details: 'retry after 2.5 s' } }, true, 0, 2_500],
+    [
+      'the node is merely busy',
+      { error: { ...STOPPING.error, details: 'retry after 2.5 s' } },
+      true,
+      0,
+      2_500,
+    ],
     ['the client does not reconnect', STOPPING, false, 0, 1_000],
     ['its time is over', STOPPING, true, 500, 1_000],
   ])('fails if %s', async (_, answer, reconnect, afterMs, retryAfterMs) => {
@@ -155,7 +169,16 @@ describe('a call that waits for an event', () => {
   it('learns which event was missing', async () => {
     const { client, fail } = await setUp()
     const call = watch(client.callWith({ waitFor }, 'f'))
-    await fail({ error: { code: 1004, message: 'late', explanation: { waits: [{ name: 'paid', waited_for: 'a message' }] } } })
-    expect(call.error).toMatchObject({ name: 'WaitForTimeoutError', waits: [{ name: 'paid', waitedFor: 'a message' }] })
+    await fail({
+      error: {
+        code: 1004,
+        message: 'late',
+        explanation: { waits: [{ name: 'paid', waited_for: 'a message' }] },
+      },
+    })
+    expect(call.error).toMatchObject({
+      name: 'WaitForTimeoutError',
+      waits: [{ name: 'paid', waitedFor: 'a message' }],
+    })
   })
 })

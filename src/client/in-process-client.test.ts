@@ -98,7 +98,7 @@ describe("a node's own client", () => {
     client.drain()
     client.consume('q', () => {})
     await env.advance(2_000)
-    expect([abandoned, client.consumers]).toEqual([['queue_receive'], []])
+    expect([abandoned, client.consumers]).toEqual([['queue_receive', 'queue_cancel_receive'], []])
   })
 
   it('stops all consumers, also later ones, without asking a node that has not started', async () => {

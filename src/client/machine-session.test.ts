@@ -29,7 +29,12 @@ describe('a client of a machine with several processes', () => {
     node.link.answer(1, { machine: true })
     watch(client.publish('t', 1))
     watch(client.call('f'))
-    expect(node.link.frames.slice(1).map(({ role, seq }) => seq ?? role)).toEqual(['machine-hello', 1, 'pubsub-publish', 2])
+    expect(node.link.frames.slice(1).map(({ role, seq }) => seq ?? role)).toEqual([
+      'machine-hello',
+      1,
+      'pubsub-publish',
+      2,
+    ])
     node.link.deliver({ role: 'other' })
     expect(client.stats().framesIgnored).toBe(1)
   })
@@ -42,7 +47,10 @@ describe('a client of a machine with several processes', () => {
     watch(client.callWith({ timeoutMs: 10 }, 'expired'))
     await lose()
     expect(published).toMatchObject(MAY_HAVE_RUN)
-    expect(node.link.frames).toMatchObject([{ role: 'machine-hello' }, { role: 'machine-repeat', u, ticket: 'T', seq: 1 }])
+    expect(node.link.frames).toMatchObject([
+      { role: 'machine-hello' },
+      { role: 'machine-repeat', u, ticket: 'T', seq: 1 },
+    ])
     node.link.answer(7)
     expect(await call).toBe(7)
   })
@@ -63,12 +71,18 @@ describe('a client of a machine with several processes', () => {
     watch(client.call('held'))
     expect(node.link.last).toEqual({ role: 'machine-holding' })
     await lose(1001, SHUTDOWN_REASON)
-    expect(node.link.frames).toMatchObject([{ role: 'machine-hello' }, { seq: 1, cmds: [{ fun: 'unbegun' }] }, { seq: 2, cmds: [{ fun: 'held' }] }])
+    expect(node.link.frames).toMatchObject([
+      { role: 'machine-hello' },
+      { seq: 1, cmds: [{ fun: 'unbegun' }] },
+      { seq: 2, cmds: [{ fun: 'held' }] },
+    ])
   })
 
   it.each([
-    ['it was refused', 1008, WELCOME], ['a frame was too large', 1009, WELCOME],
-    ['it has no ticket', 1006, { ...WELCOME, ticket: 1 }], ['it knows no other processes', 1006, { ...WELCOME, urls: 1 }],
+    ['it was refused', 1008, WELCOME],
+    ['a frame was too large', 1009, WELCOME],
+    ['it has no ticket', 1006, { ...WELCOME, ticket: 1 }],
+    ['it knows no other processes', 1006, { ...WELCOME, urls: 1 }],
   ])('repeats nothing if %s', async (_, code, welcome) => {
     const { client, lose } = await setUp({ welcome })
     const call = watch(client.call('f'))
@@ -92,6 +106,10 @@ describe('a client of a machine with several processes', () => {
     const call = watch(client.call('f'))
     await lose()
     expect(call).toMatchObject(MAY_HAVE_RUN)
-    expect(repetitions.get(call.error as object)).toMatchObject({ u: node.link.last.u, kind: 'value', urls: ['ws://other'] })
+    expect(repetitions.get(call.error as object)).toMatchObject({
+      u: node.link.last.u,
+      kind: 'value',
+      urls: ['ws://other'],
+    })
   })
 })

@@ -8,7 +8,15 @@ const DOWN = new Error('down')
 
 function setUp(seeds: string[], nodes: object[]) {
   const { env } = loggingEnv()
-  const endpoints = new ClusterEndpoints(env.clock, { seeds, failureCooldownMs: 2_000, latencyWeight: 0.01, errorWeight: 50, healthStaleMs: 30_000, preferredRegion: undefined, preferredUrls: [] })
+  const endpoints = new ClusterEndpoints(env.clock, {
+    seeds,
+    failureCooldownMs: 2_000,
+    latencyWeight: 0.01,
+    errorWeight: 50,
+    healthStaleMs: 30_000,
+    preferredRegion: undefined,
+    preferredUrls: [],
+  })
   endpoints.learn(endpointsIn({ nodes }))
   return { env, endpoints, urls: () => endpoints.candidates().map(({ url }) => url) }
 }
@@ -16,21 +24,50 @@ function setUp(seeds: string[], nodes: object[]) {
 describe('a cluster map', () => {
   it('yields each URL once, and skips whatever is malformed', () => {
     const nodes = [
-      null, { node_id: '' }, { node_id: 1 },
-      { node_id: 'a', cluster_id: 'c', region: 'r', advertised_urls: [A, '', 1], load: { load_score: 7, active_clients: 2, status: 'draining' } },
-      { node_id: B, load: { active_clients: 2 } }, { node_id: C, load: { load_score: 3 } }, { node_id: A },
+      null,
+      { node_id: '' },
+      { node_id: 1 },
+      {
+        node_id: 'a',
+        cluster_id: 'c',
+        region: 'r',
+        advertised_urls: [A, '', 1],
+        load: { load_score: 7, active_clients: 2, status: 'draining' },
+      },
+      { node_id: B, load: { active_clients: 2 } },
+      { node_id: C, load: { load_score: 3 } },
+      { node_id: A },
     ]
     const plain = { clusterId: '', region: '', penalty: 0, isDrained: false }
     expect(endpointsIn({ nodes })).toMatchObject([
-      { url: A, nodeId: 'a', clusterId: 'c', region: 'r', loadScore: 7, penalty: 5, isDrained: true },
-      { ...plain, url: B, loadScore: 0 }, { ...plain, url: C, loadScore: 3 },
+      {
+        url: A,
+        nodeId: 'a',
+        clusterId: 'c',
+        region: 'r',
+        loadScore: 7,
+        penalty: 5,
+        isDrained: true,
+      },
+      { ...plain, url: B, loadScore: 0 },
+      { ...plain, url: C, loadScore: 3 },
     ])
-    expect([endpointsIn(null), isSeedsOnly({ seeds_only: true }), isSeedsOnly({})]).toEqual([[], true, false])
+    expect([endpointsIn(null), isSeedsOnly({ seeds_only: true }), isSeedsOnly({})]).toEqual([
+      [],
+      true,
+      false,
+    ])
   })
 
   it('names the clusters that have exactly the wanted function', () => {
-    const items = [{ service_id: 'f', source_cluster: 'x' }, { service_id: 'g', source_cluster: 'y' }, { service_id: 'f' }]
-    expect(clustersIn({ items, ingress: { x: [A] } }, 'f')).toEqual([{ cluster: 'x', ingress: [A] }])
+    const items = [
+      { service_id: 'f', source_cluster: 'x' },
+      { service_id: 'g', source_cluster: 'y' },
+      { service_id: 'f' },
+    ]
+    expect(clustersIn({ items, ingress: { x: [A] } }, 'f')).toEqual([
+      { cluster: 'x', ingress: [A] },
+    ])
     expect(clustersIn({}, 'f')).toEqual([])
   })
 })
@@ -48,7 +85,10 @@ describe('the endpoints of a cluster', () => {
   })
 
   it('explain why one is skipped, and for how long', async () => {
-    const { endpoints, env, urls } = setUp([], [C, B, A].map((node_id) => ({ node_id })))
+    const { endpoints, env, urls } = setUp(
+      [],
+      [C, B, A].map((node_id) => ({ node_id })),
+    )
     await env.advance(100)
     endpoints.failed(B, DOWN)
     endpoints.undialable(A, DOWN)
@@ -56,8 +96,23 @@ describe('the endpoints of a cluster', () => {
     endpoints.undialable('ws://stranger', DOWN)
     await env.advance(1_900)
     expect(endpoints.explain((url) => url === C, C)).toMatchObject([
-      { url: C, rank: 1, connected: true, carriesTopics: true, skipped: null, retryInMs: null, lastError: null },
-      { url: A, rank: null, carriesTopics: false, skipped: 'undialable', retryInMs: null, lastError: 'down' },
+      {
+        url: C,
+        rank: 1,
+        connected: true,
+        carriesTopics: true,
+        skipped: null,
+        retryInMs: null,
+        lastError: null,
+      },
+      {
+        url: A,
+        rank: null,
+        carriesTopics: false,
+        skipped: 'undialable',
+        retryInMs: null,
+        lastError: 'down',
+      },
       { url: B, rank: null, skipped: 'cooling_down', retryInMs: 100, lastError: 'down' },
     ])
     expect(urls()).toEqual([C])
@@ -66,7 +121,10 @@ describe('the endpoints of a cluster', () => {
   })
 
   it('use a draining one only if it is the last', () => {
-    const { endpoints, urls } = setUp([], [{ node_id: A, load: { status: 'draining' } }, { node_id: B }])
+    const { endpoints, urls } = setUp(
+      [],
+      [{ node_id: A, load: { status: 'draining' } }, { node_id: B }],
+    )
     expect([urls(), endpoints.isLeft(A)]).toEqual([[B, A], true])
     expect(endpoints.candidatesFor('f').map(({ url }) => url)).toEqual([B, A])
     endpoints.failed(B, DOWN)
@@ -76,6 +134,9 @@ describe('the endpoints of a cluster', () => {
   it('keep one that timed out, in last place', () => {
     const { endpoints, urls } = setUp([], [{ node_id: A }, { node_id: B }])
     endpoints.timedOut(A)
-    expect([urls(), urls()]).toEqual([[B, A], [B, A]])
+    expect([urls(), urls()]).toEqual([
+      [B, A],
+      [B, A],
+    ])
   })
 })

@@ -8,7 +8,13 @@ function setUp() {
   const { env } = loggingEnv()
   const node = scriptedNode()
   const onFailed = vi.fn()
-  const links = createClusterLinks({ clock: env.clock, dial: node.dial, options: { env }, onFailed, onUndialable() {} })
+  const links = createClusterLinks({
+    clock: env.clock,
+    dial: node.dial,
+    options: { env },
+    onFailed,
+    onUndialable() {},
+  })
   return { env, links, node, onFailed }
 }
 
@@ -18,9 +24,15 @@ describe('a connection of a cluster client', () => {
     await links.open(A)
     await env.advance(1_000)
     links.ready(A)
-    for (const [ms, isOpen] of [[59_999, true], [1, false]] as const) {
+    for (const [ms, isOpen] of [
+      [59_999, true],
+      [1, false],
+    ] as const) {
       await env.advance(ms)
-      links.tidy(() => true, () => false)
+      links.tidy(
+        () => true,
+        () => false,
+      )
       expect([links.isOpen(A), node.link.isOpen]).toEqual([isOpen, isOpen])
     }
     expect(onFailed).not.toHaveBeenCalled()
@@ -30,7 +42,10 @@ describe('a connection of a cluster client', () => {
     const { links, node } = setUp()
     const client = await links.open(A)
     const sizeAfterTidying = (isKept: boolean) => {
-      links.tidy(() => false, () => isKept)
+      links.tidy(
+        () => false,
+        () => isKept,
+      )
       return links.size
     }
     expect(sizeAfterTidying(true)).toBe(1)

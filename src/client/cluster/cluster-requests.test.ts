@@ -1,5 +1,10 @@
 import { describe, expect, it } from 'vitest'
-import { loggingEnv, type ScriptedConnection, scriptedNode, watch } from '../../../test/support/scripted-client.ts'
+import {
+  loggingEnv,
+  type ScriptedConnection,
+  scriptedNode,
+  watch,
+} from '../../../test/support/scripted-client.ts'
 import { connectClusterWith } from './cluster.ts'
 
 const [A, B] = ['ws://a:1', 'ws://b:1'] as const
@@ -22,21 +27,27 @@ describe('a cluster client', () => {
   it.each([
     ['its result', {}, { value: 7 }],
     ['its error', { error: { code: 1003, message: 'bad' } }, { error: { rpcCode: 1003 } }],
-  ])('has another process of a machine finish an interrupted call with %s', async (_, more, outcome) => {
-    const { a, b, client, env, lose } = await setUp()
-    watch(client.callWith({ ingress: [A] }, 'f'))
-    a.link.answer(1, { machine: true })
-    a.link.deliver({ role: 'machine-welcome', ticket: 'T', urls: [A, B] })
-    const call = watch(client.callWith({ ingress: [A] }, 'f'))
-    await lose(a.link)
-    expect(b.link.last).toMatchObject({ role: 'machine-repeat', ticket: 'T', seq: 1 })
-    await env.advance(100)
-    b.link.answer(7, more)
-    await env.advance(0)
-    expect(call).toMatchObject(outcome)
-  })
+  ])(
+    'has another process of a machine finish an interrupted call with %s',
+    async (_, more, outcome) => {
+      const { a, b, client, env, lose } = await setUp()
+      watch(client.callWith({ ingress: [A] }, 'f'))
+      a.link.answer(1, { machine: true })
+      a.link.deliver({ role: 'machine-welcome', ticket: 'T', urls: [A, B] })
+      const call = watch(client.callWith({ ingress: [A] }, 'f'))
+      await lose(a.link)
+      expect(b.link.last).toMatchObject({ role: 'machine-repeat', ticket: 'T', seq: 1 })
+      await env.advance(100)
+      b.link.answer(7, more)
+      await env.advance(0)
+      expect(call).toMatchObject(outcome)
+    },
+  )
 
-  it.each([[[], 1], [['part'], 0]])('repeats an idempotent stream only before its first part (%j)', async (parts, repeated) => {
+  it.each([
+    [[], 1],
+    [['part'], 0],
+  ])('repeats an idempotent stream only before its first part (%j)', async (parts, repeated) => {
     const { a, client, lose } = await setUp()
     client.streamWith({ ingress: [A], idempotent: true }, 'f')
     a.link.deliver({ role: 'rpc-parts', request_id: a.link.last.u, parts })
@@ -73,13 +84,22 @@ describe('a cluster client', () => {
     await env.advance(1)
     expect(refreshed.error).toMatchObject({ code: 'request_timeout' })
     await lose(a.link)
-    expect(logged).toEqual(expect.arrayContaining(['debug: cluster map read nodes=2', expect.stringContaining(`node set aside for a while url=${A}`)]))
+    expect(logged).toEqual(
+      expect.arrayContaining([
+        'debug: cluster map read nodes=2',
+        expect.stringContaining(`node set aside for a while url=${A}`),
+      ]),
+    )
   })
 
   it('refuses invalid arguments before it looks for a node', async () => {
     const { client } = await setUp()
     const wrong = { nonsense: 1 } as never
-    for (const start of [() => client.callWith(wrong, 'f'), () => client.request(wrong), () => client.publish(wrong, 1)])
+    for (const start of [
+      () => client.callWith(wrong, 'f'),
+      () => client.request(wrong),
+      () => client.publish(wrong, 1),
+    ])
       await expect(start()).rejects.toMatchObject({ code: 'invalid_option' })
   })
 })

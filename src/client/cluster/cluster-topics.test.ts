@@ -16,7 +16,10 @@ async function setUp(onLost: () => void = () => {}) {
     active.add(id)
     return { id, unsubscribe: async () => void active.delete(id) }
   })
-  const home = (state: string) => ({ url: state, client: { state, addSubscription } as unknown as NodeClient })
+  const home = (state: string) => ({
+    url: state,
+    client: { state, addSubscription } as unknown as NodeClient,
+  })
   const connect = vi.fn(async () => home('connected'))
   const topics = new ClusterTopics(steadyEnv, connect)
   const subscription = await topics.subscribe('t', () => {}, { onLost })
@@ -45,11 +48,18 @@ describe('a subscription that moves to another node', () => {
   })
 
   it('ends at the old node when the client closes, and logs an onLost that rejects', async () => {
-    const { active, env, logged, move, topics } = await setUp(() => Promise.reject(new Error('own')))
+    const { active, env, logged, move, topics } = await setUp(() =>
+      Promise.reject(new Error('own')),
+    )
     await move()
     topics.close(CLOSED)
     await env.advance(0)
-    expect([active.has('s1'), topics.size, topics.homeUrl, env.pendingTimers]).toEqual([false, 0, undefined, 0])
+    expect([active.has('s1'), topics.size, topics.homeUrl, env.pendingTimers]).toEqual([
+      false,
+      0,
+      undefined,
+      0,
+    ])
     expect(logged).toEqual(['error: onLost failed'])
     await expect(topics.home()).rejects.toBe(CLOSED)
   })

@@ -10,7 +10,10 @@ import { strip, stripPart } from './strip.ts'
 
 const item = z.object({ id: z.number(), size: z.number().default(1) })
 const slow = (schema: StandardSchema): StandardSchema => ({
-  '~standard': { ...schema['~standard'], validate: async (value) => schema['~standard'].validate(value) },
+  '~standard': {
+    ...schema['~standard'],
+    validate: async (value) => schema['~standard'].validate(value),
+  },
 })
 const slowItem = slow(item)
 const event = (topic: string, payload: unknown) => ({ topic, payload, publisher: 'p' }) as Message
@@ -21,7 +24,11 @@ const EXTRA = { id: 1, secret: 2 }
 function setUp() {
   const { env, logged } = loggingEnv()
   const checks = defineContract({
-    functions: { one: { params: [], returns: item }, slow: { params: [], returns: slowItem }, open: { params: [item] } },
+    functions: {
+      one: { params: [], returns: item },
+      slow: { params: [], returns: slowItem },
+      open: { params: [item] },
+    },
     topics: { 'a.*': item, 'a.text': z.string(), slow: slowItem },
     queues: { plain: item, jobs: { payload: item, result: item } },
   }).createChecks(env)
@@ -43,7 +50,12 @@ describe('a contract', () => {
 
   it('strips outgoing messages without applying defaults, and refuses invalid ones', () => {
     const { checks } = setUp()
-    expect([checks.sending('plain', EXTRA, same), checks.sending('jobs', EXTRA, same), checks.publishing('a.b', EXTRA, same), checks.stripMessage('plain', EXTRA)]).toEqual(Array(4).fill({ id: 1 }))
+    expect([
+      checks.sending('plain', EXTRA, same),
+      checks.sending('jobs', EXTRA, same),
+      checks.publishing('a.b', EXTRA, same),
+      checks.stripMessage('plain', EXTRA),
+    ]).toEqual(Array(4).fill({ id: 1 }))
     expect(checks.publishing('a.text', 'exact', same)).toBe('exact')
     expect(checks.sending('other', EXTRA, same)).toBe(EXTRA)
     expect(checks.stripMessage('other', EXTRA)).toBe(EXTRA)
@@ -73,7 +85,11 @@ describe('a contract', () => {
 
   it('gives handlers validated payloads, and retries all but invalid messages', async () => {
     const { checks } = setUp()
-    const [handle, { backoff }] = checks.consuming('jobs', async ({ payload }) => ({ ...(payload as object), secret: 2 }), { backoff: () => 5 })
+    const [handle, { backoff }] = checks.consuming(
+      'jobs',
+      async ({ payload }) => ({ ...(payload as object), secret: 2 }),
+      { backoff: () => 5 },
+    )
     const [valid, invalid] = [queued({ id: 1 }), queued({})]
     expect(await handle(valid)).toEqual({ id: 1, size: 1 })
     await expect(handle(invalid)).rejects.toThrow('invalid message of jobs')
@@ -89,9 +105,13 @@ describe('a contract', () => {
     await env.advance(9_999)
     await receive(event('slow', {}))
     await env.advance(1)
-    for (const message of [event('a.b', {}), event('a.b', EXTRA), event('other', 3)]) receive(message)
+    for (const message of [event('a.b', {}), event('a.b', EXTRA), event('other', 3)])
+      receive(message)
     expect(payloads).toEqual([{ id: 1, size: 1 }, 3])
-    expect(logged).toEqual([expect.stringContaining('of p is skipped (1 so far)'), expect.stringContaining('(3 so far)')])
+    expect(logged).toEqual([
+      expect.stringContaining('of p is skipped (1 so far)'),
+      expect.stringContaining('(3 so far)'),
+    ])
   })
 
   it("passes on a subscriber's own errors", async () => {
@@ -115,13 +135,40 @@ describe('stripping', () => {
   const renamed = z.object({ a: z.number() }).transform(({ a }) => ({ b: a }))
 
   it.each<[string, z.ZodType, unknown, unknown]>([
-    ['fields in lists', z.object({ all: z.array(item) }), { all: [EXTRA, { id: 2 }] }, { all: [{ id: 1 }, { id: 2 }] }],
-    ['a field beside a date, which stays a date', z.object({ at: z.coerce.date() }), { at, secret: 2 }, { at }],
+    [
+      'fields in lists',
+      z.object({ all: z.array(item) }),
+      { all: [EXTRA, { id: 2 }] },
+      { all: [{ id: 1 }, { id: 2 }] },
+    ],
+    [
+      'a field beside a date, which stays a date',
+      z.object({ at: z.coerce.date() }),
+      { at, secret: 2 },
+      { at },
+    ],
     ['only unread fields if the schema renames', renamed, { a: 1, secret: 2 }, { a: 1 }],
     ['only unread fields of an invalid value', item, { id: 'x', secret: 2 }, { id: 'x' }],
-    ['no field that changes the output', z.object({ a: z.number().default(0) }).transform(({ a }) => ({ b: new Date(a) })), { a: 1, secret: 2 }, { a: 1 }],
-    ['no field that adds to the output', z.object({ a: z.number().optional() }).transform(({ a }) => (a ? { b: a } : {})), { a: 1 }, { a: 1 }],
-    ['a field that was read without effect', z.object({ a: z.number().optional(), at: z.coerce.date() }).transform((value) => ({ at: value.at })), { a: 1, at }, { at }],
+    [
+      'no field that changes the output',
+      z.object({ a: z.number().default(0) }).transform(({ a }) => ({ b: new Date(a) })),
+      { a: 1, secret: 2 },
+      { a: 1 },
+    ],
+    [
+      'no field that adds to the output',
+      z.object({ a: z.number().optional() }).transform(({ a }) => (a ? { b: a } : {})),
+      { a: 1 },
+      { a: 1 },
+    ],
+    [
+      'a field that was read without effect',
+      z
+        .object({ a: z.number().optional(), at: z.coerce.date() })
+        .transform((value) => ({ at: value.at })),
+      { a: 1, at },
+      { at },
+    ],
     ['fields of what toJSON returns', item, { toJSON: () => EXTRA }, { id: 1 }],
     ['nothing from null', item, null, null],
   ])('removes %s', async (_, schema, value, expected) => {
@@ -129,7 +176,8 @@ describe('stripping', () => {
   })
 
   it('treats a partial result as a whole result or as an item of one', async () => {
-    for (const schema of [item, z.array(item), slow(z.array(item))]) expect(await stripPart(schema, EXTRA)).toEqual({ value: { id: 1 } })
+    for (const schema of [item, z.array(item), slow(z.array(item))])
+      expect(await stripPart(schema, EXTRA)).toEqual({ value: { id: 1 } })
     expect(await stripPart(item, { percent: 5 })).toEqual({ value: { percent: 5 } })
     expect(await stripPart(item, 'text')).toEqual({ value: 'text' })
   })

@@ -8,10 +8,13 @@ function setUp(handle: BatchHandler<unknown>, options: ConsumeBatchOptions = {})
   const { env, logged } = loggingEnv()
   const stop = vi.fn(async () => {})
   const single = { queue: 'q', running: 3, stop, [Symbol.asyncDispose]: stop }
-  const consume = vi.fn((_handle: (message: QueuedMessage) => unknown, _options: ConsumeOptions) => single)
+  const consume = vi.fn(
+    (_handle: (message: QueuedMessage) => unknown, _options: ConsumeOptions) => single,
+  )
   const consumer = new BatchConsumer(env, consume, handle, options)
   const [collect, ofSingle] = consume.mock.calls[0] ?? []
-  const deliver = (messageId: string) => watch(Promise.resolve(collect?.({ messageId } as QueuedMessage)))
+  const deliver = (messageId: string) =>
+    watch(Promise.resolve(collect?.({ messageId } as QueuedMessage)))
   return { consumer, deliver, env, logged, ofSingle, stop }
 }
 
@@ -27,10 +30,13 @@ describe('a consumer of batches', () => {
   })
 
   it('keeps the own error of a message when its batch fails too', async () => {
-    const { deliver, env } = setUp((messages, batch) => {
-      batch.fail(messages[0] as QueuedMessage, 'own')
-      batch.fail({} as QueuedMessage, 'stranger')
-    }, { size: 2 })
+    const { deliver, env } = setUp(
+      (messages, batch) => {
+        batch.fail(messages[0] as QueuedMessage, 'own')
+        batch.fail({} as QueuedMessage, 'stranger')
+      },
+      { size: 2 },
+    )
     const outcomes = [deliver('a'), deliver('b')]
     await env.advance(0)
     expect(outcomes).toMatchObject([{ error: 'own' }, { error: { code: 'invalid_option' } }])
@@ -41,7 +47,10 @@ describe('a consumer of batches', () => {
     const error = new Error('bad')
     for (const messageId of ['a', 'b']) ofSingle?.onError?.(error, { messageId } as QueuedMessage)
     ofSingle?.onError?.(new Error('unreachable'))
-    expect(logged).toEqual(['error: consumer of queue q failed on the batch with a', 'error: consumer of queue q failed'])
+    expect(logged).toEqual([
+      'error: consumer of queue q failed on the batch with a',
+      'error: consumer of queue q failed',
+    ])
   })
 
   it('stops when its signal aborts, or has aborted already', () => {

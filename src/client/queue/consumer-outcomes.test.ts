@@ -9,7 +9,9 @@ import type { QueuedMessage } from './queued-message.ts'
 const UNKNOWN = new CommandNotFoundError({ code: 1001, message: 'Command not found' })
 const LOST = new ConnectionLostError('lost')
 const JOB = { headers: { [JOB_HEADER]: '[4]', a: 'b' } }
-const taken = (options: object = {}) => [{ message_id: 'm', topic: 't', payload: 1, attempt: 2, created_at: 5, options }]
+const taken = (options: object = {}) => [
+  { message_id: 'm', topic: 't', payload: 1, attempt: 2, created_at: 5, options },
+]
 
 function setUp(options: ConsumeOptions = {}) {
   const { env, logged, steadyEnv } = loggingEnv()
@@ -22,7 +24,11 @@ function setUp(options: ConsumeOptions = {}) {
   }
   const consumer = new QueueConsumer({ env: steadyEnv, call: node.call }, 'q', handle, options)
   return {
-    env, logged, node, consumer, messages,
+    env,
+    logged,
+    node,
+    consumer,
+    messages,
     /** Delivers a message, and returns it as the handler got it. */
     async deliver(ofMessage: object = {}) {
       await node.answer('queue_receive', taken(ofMessage))
@@ -40,7 +46,14 @@ function setUp(options: ConsumeOptions = {}) {
 describe('a consumer that asks for messages', () => {
   it('waits 20 s while idle, and 1 s for its free slots while a handler runs', async () => {
     const { consumer, deliver, finish, node } = setUp({ concurrency: 3 })
-    expect(await deliver()).toMatchObject({ messageId: 'm', topic: 't', payload: 1, attempt: 2, createdAt: 5, headers: {} })
+    expect(await deliver()).toMatchObject({
+      messageId: 'm',
+      topic: 't',
+      payload: 1,
+      attempt: 2,
+      createdAt: 5,
+      headers: {},
+    })
     expect(node.calls.map(({ options }) => options)).toMatchObject([
       { timeoutMs: 35_000, kwargs: { queue_name: 'q', max_messages: 3, wait_seconds: 20 } },
       { kwargs: { max_messages: 2, wait_seconds: 1 } },
@@ -60,7 +73,8 @@ describe('a consumer that asks for messages', () => {
       await env.advance(1)
       expect(node.calls).toHaveLength(before + 1)
     }
-    for (const ms of [125, 250, 500, 1_000, 2_000, 4_000, 8_000, 15_000, 15_000]) await pausesFor(ms)
+    for (const ms of [125, 250, 500, 1_000, 2_000, 4_000, 8_000, 15_000, 15_000])
+      await pausesFor(ms)
     await node.answer('queue_receive', [])
     await pausesFor(125)
     expect(logged).toEqual([])
@@ -73,7 +87,11 @@ describe('a consumer that asks for messages', () => {
     await node.answer('queue_receive', LOST)
     stop.abort()
     await env.advance(0)
-    expect([stopped, node.calls.length, env.pendingTimers]).toStrictEqual([{ value: undefined }, 1, 0])
+    expect([stopped, node.calls.length, env.pendingTimers]).toStrictEqual([
+      { value: undefined },
+      1,
+      0,
+    ])
     expect(setUp({ signal: stop.signal }).node.calls).toEqual([])
   })
 
@@ -97,7 +115,12 @@ describe('a consumer that asks for messages', () => {
     const { consumer, deliver, node } = setUp()
     const stopped = watch(consumer.stop())
     expect(await deliver()).toBeUndefined()
-    expect(node.last('queue_nack').kwargs).toMatchObject({ message_id: 'm', attempt: 2, delay_seconds: 0, detail: CONSUMER_STOPPED })
+    expect(node.last('queue_nack').kwargs).toMatchObject({
+      message_id: 'm',
+      attempt: 2,
+      delay_seconds: 0,
+      detail: CONSUMER_STOPPED,
+    })
     expect(stopped).toStrictEqual({})
     await node.answer('queue_nack', {})
     expect(stopped).toStrictEqual({ value: undefined })
@@ -107,18 +130,42 @@ describe('a consumer that asks for messages', () => {
 describe('a message whose handler throws', () => {
   it.each<[string, ConsumeOptions, object, number]>([
     ["with the queue's delay", {}, { delay_seconds: null }, 1],
-    ['with the fixed delay', { retryDelaySeconds: 3, backoff: () => undefined }, { delay_seconds: 3 }, 1],
-    ['with the delay of the backoff', { backoff: (attempt) => attempt - 2 }, { delay_seconds: 0 }, 1],
+    [
+      'with the fixed delay',
+      { retryDelaySeconds: 3, backoff: () => undefined },
+      { delay_seconds: 3 },
+      1,
+    ],
+    [
+      'with the delay of the backoff',
+      { backoff: (attempt) => attempt - 2 },
+      { delay_seconds: 0 },
+      1,
+    ],
     ['as a dead letter', { backoff: () => false }, { requeue: false }, 1],
     ['despite a negative backoff', { backoff: () => -1 }, { delay_seconds: null }, 2],
-    ['despite a backoff that throws', { backoff: () => JSON.parse('') }, { delay_seconds: null }, 2],
+    [
+      'despite a backoff that throws',
+      { backoff: () => JSON.parse('') },
+      { delay_seconds: null },
+      2,
+    ],
     ['despite an onError that rejects', { onError: () => Promise.reject(LOST) }, {}, 1],
   ])('is returned %s before the next is fetched', async (_, options, kwargs, errors) => {
     const { consumer, deliver, finish, logged, node } = setUp(options)
     await deliver()
     await finish(new Error('bad'))
-    expect(node.last('queue_nack').kwargs).toMatchObject({ message_id: 'm', attempt: 2, detail: 'bad', ...kwargs })
-    expect(logged).toEqual(Array(errors).fill(options.onError ? 'error: onError failed' : 'error: consumer of queue q failed on m'))
+    expect(node.last('queue_nack').kwargs).toMatchObject({
+      message_id: 'm',
+      attempt: 2,
+      detail: 'bad',
+      ...kwargs,
+    })
+    expect(logged).toEqual(
+      Array(errors).fill(
+        options.onError ? 'error: onError failed' : 'error: consumer of queue q failed on m',
+      ),
+    )
     expect(node.of('queue_receive')).toHaveLength(1)
     await node.answer('queue_nack', {})
     expect([consumer.running, node.of('queue_receive').length]).toEqual([0, 2])
@@ -135,16 +182,19 @@ describe('a message whose handler throws', () => {
     expect(node.of('queue_nack')).toHaveLength(6)
   })
 
-  it.each(['the handler ends', 'the visibility timeout passes', 'the consumer stops'])('keeps its key after a timeout until %s', async (event) => {
-    const { consumer, deliver, env, finish, node } = setUp({ timeoutMs: 100 })
-    const message = await deliver({ order_key: 'k', visibility_timeout_seconds: 3 })
-    await env.advance(3_099)
-    expect([message.signal.aborted, node.of('queue_nack').length]).toEqual([true, 0])
-    if (event === 'the handler ends') await finish()
-    if (event === 'the consumer stops') void consumer.stop()
-    await env.advance(event === 'the visibility timeout passes' ? 1 : 0)
-    expect(node.of('queue_nack')).toHaveLength(1)
-  })
+  it.each(['the handler ends', 'the visibility timeout passes', 'the consumer stops'])(
+    'keeps its key after a timeout until %s',
+    async (event) => {
+      const { consumer, deliver, env, finish, node } = setUp({ timeoutMs: 100 })
+      const message = await deliver({ order_key: 'k', visibility_timeout_seconds: 3 })
+      await env.advance(3_099)
+      expect([message.signal.aborted, node.of('queue_nack').length]).toEqual([true, 0])
+      if (event === 'the handler ends') await finish()
+      if (event === 'the consumer stops') void consumer.stop()
+      await env.advance(event === 'the visibility timeout passes' ? 1 : 0)
+      expect(node.of('queue_nack')).toHaveLength(1)
+    },
+  )
 })
 
 describe('the visibility timeout', () => {
@@ -158,7 +208,9 @@ describe('the visibility timeout', () => {
     await finish()
     await node.answer('queue_ack_many', { not_acknowledged: ['m'] })
     await env.advance(60_000)
-    expect(node.of('queue_extend').map(({ kwargs }) => kwargs)).toMatchObject([{ message_id: 'm', attempt: 2 }])
+    expect(node.of('queue_extend').map(({ kwargs }) => kwargs)).toMatchObject([
+      { message_id: 'm', attempt: 2 },
+    ])
     expect(node.of('queue_ack')).toEqual([])
     expect(logged).toEqual([expect.stringContaining('handled after its visibility timeout')])
   })
@@ -169,19 +221,25 @@ describe('the visibility timeout', () => {
     ['an older node', UNKNOWN, 1, false, ['does not extend messages']],
     ['a message that was taken back', { extended: false }, 1, true, []],
     ['a closed client', new ClientClosedError('closed'), 1, true, []],
-  ])('is extended again only if that can help, after %s', async (_, answer, calls, isAborted, lines) => {
-    const { deliver, env, logged, node } = setUp()
-    const message = await deliver()
-    await env.advance(10_000)
-    await node.answer('queue_extend', answer)
-    await env.advance(10_000)
-    expect([node.of('queue_extend').length, message.signal.aborted]).toEqual([calls, isAborted])
-    expect(logged).toEqual(lines.map((line) => expect.stringContaining(line)))
-  })
+  ])(
+    'is extended again only if that can help, after %s',
+    async (_, answer, calls, isAborted, lines) => {
+      const { deliver, env, logged, node } = setUp()
+      const message = await deliver()
+      await env.advance(10_000)
+      await node.answer('queue_extend', answer)
+      await env.advance(10_000)
+      expect([node.of('queue_extend').length, message.signal.aborted]).toEqual([calls, isAborted])
+      expect(logged).toEqual(lines.map((line) => expect.stringContaining(line)))
+    },
+  )
 })
 
 describe('an acknowledgement that the queue does not count', () => {
-  it.each([[LOST, 'not known whether'], [UNKNOWN, 'handled after its visibility timeout']])('is explained after %s', async (error, line) => {
+  it.each([
+    [LOST, 'not known whether'],
+    [UNKNOWN, 'handled after its visibility timeout'],
+  ])('is explained after %s', async (error, line) => {
     const { deliver, finish, logged, node } = setUp()
     await deliver()
     await finish()
@@ -192,7 +250,10 @@ describe('an acknowledgement that the queue does not count', () => {
 })
 
 describe('a job at its consumer', () => {
-  it.each([['queue_job_complete', 7], ['queue_nack', new Error('bad')]])('sends its last 20 waiting reports in order before %s', async (fun, outcome) => {
+  it.each([
+    ['queue_job_complete', 7],
+    ['queue_nack', new Error('bad')],
+  ])('sends its last 20 waiting reports in order before %s', async (fun, outcome) => {
     const { deliver, finish, node } = setUp()
     const job = await deliver(JOB)
     expect([job.results, job.headers]).toEqual([[4], { a: 'b' }])
@@ -202,7 +263,10 @@ describe('a job at its consumer', () => {
     for (let i = 0; i < 20; i++) await node.answer('queue_progress', {})
     expect(node.of(fun)).toEqual([])
     await node.answer('queue_progress', {})
-    expect(node.of('queue_progress').map(({ kwargs }) => kwargs.progress)).toEqual(['0', ...texts.slice(2)])
+    expect(node.of('queue_progress').map(({ kwargs }) => kwargs.progress)).toEqual([
+      '0',
+      ...texts.slice(2),
+    ])
     expect(node.of(fun)).toHaveLength(1)
   })
 
@@ -223,25 +287,41 @@ describe('a job at its consumer', () => {
   it('becomes a dead letter if its result has more than 250,000 characters or is not JSON', async () => {
     const circular: unknown[] = []
     circular.push(circular)
-    for (const [result, isKept] of [['x'.repeat(249_998), true], ['x'.repeat(249_999), false], [circular, false]]) {
+    for (const [result, isKept] of [
+      ['x'.repeat(249_998), true],
+      ['x'.repeat(249_999), false],
+      [circular, false],
+    ]) {
       const { deliver, finish, node } = setUp()
       await deliver(JOB)
       await finish(result)
       expect(node.of('queue_job_complete')).toHaveLength(isKept ? 1 : 0)
-      expect(node.of('queue_nack').map(({ kwargs }) => kwargs.requeue)).toEqual(isKept ? [] : [false])
+      expect(node.of('queue_nack').map(({ kwargs }) => kwargs.requeue)).toEqual(
+        isKept ? [] : [false],
+      )
     }
   })
 
   it.each<[string, object, unknown, number]>([
-    ['cancelled', {}, 7, 0], ['removed', { fair_key: 'k' }, 7, 1], ['cancelled', { order_key: 'k' }, new Error('aborted'), 1], ['removed', {}, new Error('aborted'), 0],
-  ])('is aborted when it is %s, and then only frees its key (%j, %s)', async (state, key, outcome, nacks) => {
-    const { deliver, finish, logged, node } = setUp()
-    const { signal } = await deliver({ ...JOB, ...key })
-    await node.answer('queue_job_status', [{ job_id: 'm', state }])
-    expect(signal.reason).toMatchObject({ code: `job_${state}` })
-    await finish(outcome)
-    expect([node.of('queue_nack').length, node.of('queue_job_complete'), logged]).toEqual([nacks, [], []])
-  })
+    ['cancelled', {}, 7, 0],
+    ['removed', { fair_key: 'k' }, 7, 1],
+    ['cancelled', { order_key: 'k' }, new Error('aborted'), 1],
+    ['removed', {}, new Error('aborted'), 0],
+  ])(
+    'is aborted when it is %s, and then only frees its key (%j, %s)',
+    async (state, key, outcome, nacks) => {
+      const { deliver, finish, logged, node } = setUp()
+      const { signal } = await deliver({ ...JOB, ...key })
+      await node.answer('queue_job_status', [{ job_id: 'm', state }])
+      expect(signal.reason).toMatchObject({ code: `job_${state}` })
+      await finish(outcome)
+      expect([node.of('queue_nack').length, node.of('queue_job_complete'), logged]).toEqual([
+        nacks,
+        [],
+        [],
+      ])
+    },
+  )
 
   it('is no longer watched once its handler has returned, and logs a dropped result', async () => {
     const { consumer, deliver, finish, logged, node } = setUp()
@@ -251,7 +331,9 @@ describe('a job at its consumer', () => {
     await node.answer('queue_job_status', [{ job_id: 'm', state: 'cancelled' }])
     expect([signal.aborted, stopped]).toStrictEqual([false, {}])
     await node.answer('queue_job_complete', { acknowledged: false })
-    expect(logged).toEqual([expect.stringMatching(/^info: the result of job m of queue q is dropped/)])
+    expect(logged).toEqual([
+      expect.stringMatching(/^info: the result of job m of queue q is dropped/),
+    ])
     expect(stopped).toStrictEqual({ value: undefined })
   })
 

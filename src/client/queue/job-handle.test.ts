@@ -8,7 +8,16 @@ const STATUS = 'queue_job_status'
 const UNKNOWN = new CommandNotFoundError({ code: 1001, message: 'Command not found' })
 const failure = (message: string) => new RpcError({ code: 1003, message })
 const report = (state: string, more: object = {}) => ({
-  job_id: 'j', state, version: 'v1', attempts: 1, error: null, result: null, progress: [], progress_count: 0, waits_for: [], ...more,
+  job_id: 'j',
+  state,
+  version: 'v1',
+  attempts: 1,
+  error: null,
+  result: null,
+  progress: [],
+  progress_count: 0,
+  waits_for: [],
+  ...more,
 })
 
 function setUp() {
@@ -30,7 +39,17 @@ describe('submitting a job', () => {
     await node.answer('queue_job_submit', { error_message: 'full' })
     expect(refused.error).toMatchObject({ code: 'operation_refused', message: 'full' })
     expect(node.calls.map(({ options }) => options)).toMatchObject([
-      { idempotent: true, kwargs: { queue_name: 'q', payload: 1, topic: 't', job_id: 'j', options: { delay_seconds: 2 }, after: [{ queue_name: 'p', job_id: 'a' }] } },
+      {
+        idempotent: true,
+        kwargs: {
+          queue_name: 'q',
+          payload: 1,
+          topic: 't',
+          job_id: 'j',
+          options: { delay_seconds: 2 },
+          after: [{ queue_name: 'p', job_id: 'a' }],
+        },
+      },
       { idempotent: false, kwargs: { payload: null, job_id: null, after: [] } },
     ])
   })
@@ -39,15 +58,28 @@ describe('submitting a job', () => {
     const { jobs, send } = setUp()
     const transaction = { query: async () => [] }
     expect(await jobs.submit('q', 1, { transaction, headers: { a: 'b' } })).toBe('sent')
-    expect(send).toHaveBeenCalledWith('q', 1, { transaction, headers: { a: 'b', [JOB_HEADER]: '[]' } })
-    await expect(jobs.submit('q', 1, { transaction, after: [{ queue: 'p', id: 'a' }] })).rejects.toThrow('either after or transaction')
+    expect(send).toHaveBeenCalledWith('q', 1, {
+      transaction,
+      headers: { a: 'b', [JOB_HEADER]: '[]' },
+    })
+    await expect(
+      jobs.submit('q', 1, { transaction, after: [{ queue: 'p', id: 'a' }] }),
+    ).rejects.toThrow('either after or transaction')
   })
 
   it('refuses invalid job ids, and points out a missing await', async () => {
     const { jobs } = setUp()
-    for (const [queue, id] of [['', 'j'], [1, 'j'], ['q', 1], ['q', 'a b'], ['q', 'x'.repeat(129)]])
+    for (const [queue, id] of [
+      ['', 'j'],
+      [1, 'j'],
+      ['q', 1],
+      ['q', 'a b'],
+      ['q', 'x'.repeat(129)],
+    ])
       expect(() => jobs.handle(queue as string, id as string)).toThrow('needs the name of a queue')
-    await expect(jobs.submit('q', 1, { after: [Promise.resolve() as never] })).rejects.toThrow('await what submit returns')
+    await expect(jobs.submit('q', 1, { after: [Promise.resolve() as never] })).rejects.toThrow(
+      'await what submit returns',
+    )
   })
 })
 
@@ -58,14 +90,22 @@ describe('the result of a job', () => {
     await node.answer(STATUS, [])
     await node.answer(STATUS, [report('running')])
     expect(result).toStrictEqual({})
-    expect(node.last(STATUS).options).toMatchObject({ timeoutMs: 35_000, idempotent: true, kwargs: { queue_name: 'q', job_ids: ['j'], wait_seconds: 20 } })
+    expect(node.last(STATUS).options).toMatchObject({
+      timeoutMs: 35_000,
+      idempotent: true,
+      kwargs: { queue_name: 'q', job_ids: ['j'], wait_seconds: 20 },
+    })
     expect(node.last(STATUS).kwargs.versions).toEqual({})
     await node.answer(STATUS, [report('completed', { result: 7 })])
     expect([result.value, node.calls.length, env.pendingTimers]).toEqual([7, 3, 0])
   })
 
   it.each([
-    ['failed', 'job_failed'], ['cancelled', 'job_cancelled'], ['expired', 'job_expired'], ['removed', 'job_removed'], ['unknown', 'job_not_found'],
+    ['failed', 'job_failed'],
+    ['cancelled', 'job_cancelled'],
+    ['expired', 'job_expired'],
+    ['removed', 'job_removed'],
+    ['unknown', 'job_not_found'],
   ])('is an error with the reason if the job ends as %s', async (state, code) => {
     const { job, node } = setUp()
     const result = watch(job.result())
@@ -85,7 +125,8 @@ describe('the result of a job', () => {
   })
 
   it.each([
-    ['an unknown function', UNKNOWN], ['a node without jobs', failure('it offers no queue_job_status')],
+    ['an unknown function', UNKNOWN],
+    ['a node without jobs', failure('it offers no queue_job_status')],
   ])('fails on %s only if the job was never seen', async (_, error) => {
     const { job, jobs, node } = setUp()
     const [seen, unseen] = [watch(job.result()), watch(jobs.handle('q', 'k').result())]
@@ -97,13 +138,22 @@ describe('the result of a job', () => {
   it('is still awaited after passing failures, with one warning for each run of them', async () => {
     const { env, jobs, logged, node } = setUp()
     const result = watch(jobs.handle('q', 'j').result())
-    const answers = [new TooManyPendingError('many'), failure('one'), failure('two'), [report('running')], UNKNOWN]
+    const answers = [
+      new TooManyPendingError('many'),
+      failure('one'),
+      failure('two'),
+      [report('running')],
+      UNKNOWN,
+    ]
     for (const answer of answers) {
       await node.answer(STATUS, answer)
       await env.advance(30_000)
     }
     expect(result).toStrictEqual({})
-    expect(logged).toEqual([expect.stringMatching(/^warn: jobs of queue q .*: one$/), expect.stringMatching(/: Command not found$/)])
+    expect(logged).toEqual([
+      expect.stringMatching(/^warn: jobs of queue q .*: one$/),
+      expect.stringMatching(/: Command not found$/),
+    ])
   })
 })
 
@@ -111,9 +161,22 @@ describe('a job handle', () => {
   it('reports the status with the latest progress, and a result only once there is one', async () => {
     const { job, node } = setUp()
     const open = job.status()
-    await node.answer(STATUS, [report('running', { progress: ['a', 'b', 'c'], waits_for: [{ job_id: 'a', queue_name: 'p' }] })])
-    expect(await open).toEqual({ state: 'running', attempts: 1, progress: 'c', waitsFor: [{ queue: 'p', id: 'a' }] })
-    expect(node.last(STATUS).options).toEqual({ idempotent: true, kwargs: { queue_name: 'q', job_ids: ['j'] } })
+    await node.answer(STATUS, [
+      report('running', {
+        progress: ['a', 'b', 'c'],
+        waits_for: [{ job_id: 'a', queue_name: 'p' }],
+      }),
+    ])
+    expect(await open).toEqual({
+      state: 'running',
+      attempts: 1,
+      progress: 'c',
+      waitsFor: [{ queue: 'p', id: 'a' }],
+    })
+    expect(node.last(STATUS).options).toEqual({
+      idempotent: true,
+      kwargs: { queue_name: 'q', job_ids: ['j'] },
+    })
     const done = job.status()
     await node.answer(STATUS, [report('completed', { result: 7 })])
     expect(await done).toMatchObject({ result: 7 })
@@ -154,13 +217,21 @@ describe('a job handle', () => {
     const cancelled = job.cancel('late')
     await node.answer('queue_job_cancel', { cancelled: true })
     expect(await cancelled).toBe(true)
-    expect(node.last('queue_job_cancel').kwargs).toEqual({ queue_name: 'q', job_id: 'j', reason: 'late' })
+    expect(node.last('queue_job_cancel').kwargs).toEqual({
+      queue_name: 'q',
+      job_id: 'j',
+      reason: 'late',
+    })
   })
 
   it('refuses invalid arguments', async () => {
     const { job } = setUp()
     const wrong = { timeout: 1 } as never
-    for (const start of [() => job.cancel(1 as never), () => job.result(wrong), () => job.progress(wrong).next()])
+    for (const start of [
+      () => job.cancel(1 as never),
+      () => job.result(wrong),
+      () => job.progress(wrong).next(),
+    ])
       await expect(start()).rejects.toMatchObject({ code: 'invalid_option' })
   })
 })

@@ -16,8 +16,18 @@ function setUp() {
   const send = (count: number, characters: number) =>
     Array.from({ length: count }, () => watch(sender.send('q', 'x'.repeat(characters - 3))))
   const accept = (more: object = {}) =>
-    node.answer(MANY, Array.from({ length: 1_000 }, () => ({ message_id: 'm', error_message: null, ...more })))
-  return { env, node, sender, send, accept, sizes: () => node.calls.map(({ args }) => args.length - 1) }
+    node.answer(
+      MANY,
+      Array.from({ length: 1_000 }, () => ({ message_id: 'm', error_message: null, ...more })),
+    )
+  return {
+    env,
+    node,
+    sender,
+    send,
+    accept,
+    sizes: () => node.calls.map(({ args }) => args.length - 1),
+  }
 }
 
 describe('the batches of a sender', () => {
@@ -39,7 +49,10 @@ describe('the batches of a sender', () => {
     expect(sizes()).toEqual([10, 5, 5, 2])
   })
 
-  it.each([[1_000, 4], [50, 1_000]])('leave at once when they hold %i messages of %i characters', async (count, characters) => {
+  it.each([
+    [1_000, 4],
+    [50, 1_000],
+  ])('leave at once when they hold %i messages of %i characters', async (count, characters) => {
     const { accept, env, send, sizes } = setUp()
     send(2, 4)
     await accept()
@@ -49,7 +62,10 @@ describe('the batches of a sender', () => {
     expect(sizes()).toEqual([2, count, 2])
   })
 
-  it.each([[25, [10, 10, 5]], [1_020, [10, 500, 500, 10]]])('do not hold %i messages back when another request follows', async (count, expected) => {
+  it.each([
+    [25, [10, 10, 5]],
+    [1_020, [10, 500, 500, 10]],
+  ])('do not hold %i messages back when another request follows', async (count, expected) => {
     const { env, send, sender, sizes } = setUp()
     send(count, 100)
     await env.advance(0)
@@ -67,8 +83,22 @@ describe('the batches of a sender', () => {
 
   it('leave out a message with options, which is sent at once with all of them', async () => {
     const { node, sender } = setUp()
-    const sent = watch(sender.send('q', 1, { topic: 't', messageId: 'm', priority: 1, delaySeconds: 2, orderKey: 'o', replaceKey: 'r', fairKey: 'f' }))
-    expect(node.last('queue_send').kwargs).toStrictEqual({ topic: 't', message_id: 'm', options: { priority: 1, delay_seconds: 2, order_key: 'o', replace_key: 'r', fair_key: 'f' } })
+    const sent = watch(
+      sender.send('q', 1, {
+        topic: 't',
+        messageId: 'm',
+        priority: 1,
+        delaySeconds: 2,
+        orderKey: 'o',
+        replaceKey: 'r',
+        fairKey: 'f',
+      }),
+    )
+    expect(node.last('queue_send').kwargs).toStrictEqual({
+      topic: 't',
+      message_id: 'm',
+      options: { priority: 1, delay_seconds: 2, order_key: 'o', replace_key: 'r', fair_key: 'f' },
+    })
     await node.answer('queue_send', new Error('lost'))
     expect(sent.error).toEqual(new Error('lost'))
   })

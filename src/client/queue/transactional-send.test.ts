@@ -5,8 +5,12 @@ const PREPARED = { queue_id: 'id', row: '{}', error_message: null }
 const inserted = (outcome: string) => JSON.stringify({ id: 'm', outcome })
 
 function send(prepared: object, answers: (string | null)[]) {
-  const query = vi.fn(async (_text: string, _values: string[]) => ({ rows: answers.splice(0, 1).map((answer) => ({ answer })) }))
-  const sender = new QueueSender(async (_, fun) => fun === 'queue_prepare_send' && { ...PREPARED, ...prepared })
+  const query = vi.fn(async (_text: string, _values: string[]) => ({
+    rows: answers.splice(0, 1).map((answer) => ({ answer })),
+  }))
+  const sender = new QueueSender(
+    async (_, fun) => fun === 'queue_prepare_send' && { ...PREPARED, ...prepared },
+  )
   return { query, sent: sender.send('q', 1, { transaction: { query } }) }
 }
 

@@ -7,7 +7,8 @@ async function setUp({ batches = true, pendingMax = 1_000 } = {}) {
   const { env } = loggingEnv()
   const node = scriptedNode()
   const client = await openNodeClient(node.dial, { url: 'ws://script', env, pendingMax })
-  const publish = (count: number, payload: unknown = 1) => Array.from({ length: count }, () => watch(client.publish('t', payload)))
+  const publish = (count: number, payload: unknown = 1) =>
+    Array.from({ length: count }, () => watch(client.publish('t', payload)))
   publish(3)
   await env.advance(0)
   const first = node.link.frames.splice(0)
@@ -35,7 +36,11 @@ describe('publications of one turn', () => {
     expect(client.stats()).toMatchObject({ pending: 3, requestsSent: 6 })
     node.link.acknowledge({ refused: [[1, 'forbidden']] })
     await env.advance(0)
-    expect(outcomes).toMatchObject([{ value: undefined }, { error: { message: 'forbidden' } }, { value: undefined }])
+    expect(outcomes).toMatchObject([
+      { value: undefined },
+      { error: { message: 'forbidden' } },
+      { value: undefined },
+    ])
     expect(client.stats().pending).toBe(0)
   })
 
@@ -67,7 +72,12 @@ describe('publications of one turn', () => {
     const { env, publish } = await setUp({ pendingMax: 3 })
     const outcomes = publish(4)
     await env.advance(0)
-    expect(outcomes).toEqual([{}, {}, {}, { error: expect.objectContaining({ code: 'too_many_pending' }) }])
+    expect(outcomes).toEqual([
+      {},
+      {},
+      {},
+      { error: expect.objectContaining({ code: 'too_many_pending' }) },
+    ])
   })
 
   it('travel alone again on a new connection, without their empty headers', async () => {

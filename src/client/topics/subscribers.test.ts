@@ -8,7 +8,13 @@ import { collectTopicMetrics, forwardTopics, subscribeToLogs } from './topic-hel
 
 function setUp() {
   const unsubscribe = vi.fn(async () => {})
-  const subscribe = vi.fn(async (patterns: string | readonly string[], _receive: (message: Message) => unknown, _request?: SubscriptionRequest) => ({ id: 's', patterns: [patterns].flat(), unsubscribe }))
+  const subscribe = vi.fn(
+    async (
+      patterns: string | readonly string[],
+      _receive: (message: Message) => unknown,
+      _request?: SubscriptionRequest,
+    ) => ({ id: 's', patterns: [patterns].flat(), unsubscribe }),
+  )
   const publish = vi.fn(async () => {})
   const deliver = (message: Partial<Message>) => subscribe.mock.lastCall?.[1](message as Message)
   const lose = (error: Error) => subscribe.mock.lastCall?.[2]?.onLost?.(error)
@@ -28,7 +34,10 @@ describe('presence', () => {
     deliver({ publisher: 'new', payload: { joined: [b], left: [] } })
     await room.unsubscribe()
     deliver({ publisher: 'new', payload: { joined: [], left: ['b'] } })
-    expect([types, room.members]).toEqual([['present', 'join'], [a, b]])
+    expect([types, room.members]).toEqual([
+      ['present', 'join'],
+      [a, b],
+    ])
     expect(unsubscribe).toHaveBeenCalledOnce()
   })
 
@@ -45,13 +54,22 @@ describe('presence', () => {
 
   it('refuses topics with wildcards', async () => {
     const { env, subscribe } = setUp()
-    expect(() => subscribeAsMember(env, subscribe, ['room', 'a.*'], () => {}, { presence: 1 })).toThrow('a.*')
-    await expect(watchPresence(env, subscribe, 'a.*', () => {}, {})).rejects.toMatchObject({ code: 'invalid_option' })
+    expect(() =>
+      subscribeAsMember(env, subscribe, ['room', 'a.*'], () => {}, { presence: 1 }),
+    ).toThrow('a.*')
+    await expect(watchPresence(env, subscribe, 'a.*', () => {}, {})).rejects.toMatchObject({
+      code: 'invalid_option',
+    })
   })
 
-  it.each([['Invalid RPC request role: presence-join', 'the node has no presence'], ['forbidden', 'forbidden']])('explains the refusal "%s"', async (refusal, message) => {
+  it.each([
+    ['Invalid RPC request role: presence-join', 'the node has no presence'],
+    ['forbidden', 'forbidden'],
+  ])('explains the refusal "%s"', async (refusal, message) => {
     const refuse = () => Promise.reject(new OperationRefusedError(refusal))
-    await expect(subscribeAsMember(setUp().env, refuse, 'room', () => {}, { presence: 1 })).rejects.toThrow(message)
+    await expect(
+      subscribeAsMember(setUp().env, refuse, 'room', () => {}, { presence: 1 }),
+    ).rejects.toThrow(message)
   })
 })
 
@@ -65,15 +83,22 @@ describe('the ready-made subscribers', () => {
   it('count all messages, and remember 10,000 topics and publishers', async () => {
     const client = setUp()
     const collector = await collectTopicMetrics(client, '#')
-    for (let i = 0; i <= 10_000; i++) client.deliver({ topic: `t${i}`, publisher: `p${i}`, timestamp: i })
+    for (let i = 0; i <= 10_000; i++)
+      client.deliver({ topic: `t${i}`, publisher: `p${i}`, timestamp: i })
     const { lastMessageTime, messageCount, publishersSeen, topicsSeen } = collector.snapshot()
-    expect([messageCount, lastMessageTime, topicsSeen.at(-1), publishersSeen.at(-1)]).toEqual([10_001, 10_000, 't9999', 'p9999'])
+    expect([messageCount, lastMessageTime, topicsSeen.at(-1), publishersSeen.at(-1)]).toEqual([
+      10_001,
+      10_000,
+      't9999',
+      'p9999',
+    ])
   })
 
   it('forward each message once, and report a failed publication', async () => {
     const client = setUp()
     await forwardTopics(client, '#')
-    for (const topic of ['a', 'forwarded.a']) await client.deliver({ topic, payload: 1, headers: { h: 2 } })
+    for (const topic of ['a', 'forwarded.a'])
+      await client.deliver({ topic, payload: 1, headers: { h: 2 } })
     expect(client.publish.mock.calls).toEqual([['forwarded.a', 1, { h: 2 }]])
     client.publish.mockRejectedValue(new Error('refused'))
     await expect(client.deliver({ topic: 'a' })).rejects.toThrow('refused')
@@ -92,7 +117,8 @@ describe('a loop over messages', () => {
   })
 
   it.each([
-    [new ClientClosedError('closed'), { value: { done: true } }], [new Error('refused'), { error: { message: 'refused' } }],
+    [new ClientClosedError('closed'), { value: { done: true } }],
+    [new Error('refused'), { error: { message: 'refused' } }],
   ])('gets the waiting messages before it learns of %s', async (cause, ending) => {
     const { deliver, env, lose, subscribe } = setUp()
     const messages = streamOf(subscribe, 'a', {})
@@ -115,7 +141,9 @@ describe('a reply', () => {
     const client = setUp()
     const reply = watch(replyTo(client.env, client, 'a', 1, { headers: { h: 2 } }))
     await client.env.advance(29_999)
-    expect(client.publish.mock.calls).toEqual([['a', 1, { h: 2, reply_to: client.subscribe.mock.lastCall?.[0] }]])
+    expect(client.publish.mock.calls).toEqual([
+      ['a', 1, { h: 2, reply_to: client.subscribe.mock.lastCall?.[0] }],
+    ])
     expect(reply).toStrictEqual({})
     await client.env.advance(1)
     expect(reply.error).toMatchObject({ message: 'Reply timeout after 30 seconds' })
@@ -133,7 +161,12 @@ describe('a reply', () => {
 describe('a message in a batch', () => {
   it('inherits all but the headers from the message before it', () => {
     const shared = { timestamp: 5, topic: 't', publisher: 'p' }
-    expect(messagesIn([['a', 1, 5, 't', 'p', { h: 1 }], ['b', 2]])).toEqual([
+    expect(
+      messagesIn([
+        ['a', 1, 5, 't', 'p', { h: 1 }],
+        ['b', 2],
+      ]),
+    ).toEqual([
       { ...shared, messageId: 'a', payload: 1, headers: { h: 1 } },
       { ...shared, messageId: 'b', payload: 2, headers: {} },
     ])

@@ -11,7 +11,7 @@ export interface RoundCriteria {
 }
 
 /** How many rounds each option has left out. */
-interface LeftOut {
+export interface LeftOut {
   readonly by_name_prefix: number
   readonly by_min_targets: number
 }

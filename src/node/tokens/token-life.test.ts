@@ -21,7 +21,13 @@ const NOW = 1_700_000_000
 const DAY = 86_400
 const ID = '01K5ZP2M8D3V6T0Q4YB7C9XENA'
 const wanted = { name: 'anna', role: 'reader', days: 1, by: 'eve' } as const
-const signed = { id: ID, name: 'anna', role: 'reader', issuedAt: NOW, expiresAt: NOW + DAY } as const
+const signed = {
+  id: ID,
+  name: 'anna',
+  role: 'reader',
+  issuedAt: NOW,
+  expiresAt: NOW + DAY,
+} as const
 
 /** A store whose writes the test can count, delay or fail through `put`. */
 function store() {
@@ -64,7 +70,9 @@ async function start(more: object = {}, keys = store(), startWall = NOW) {
   return { env, keys, learn, lines, send, tokens }
 }
 
-/** Replaces the check of signatures, which takes real time, and reads the text as the token's id. */
+/**
+ * Replaces the check of signatures, which takes real time, and reads the text as the token's id.
+ */
 function acceptAnyText(): void {
   vi.spyOn(TokenKeys.prototype, 'read').mockImplementation(async (id) => ({ ...signed, id }))
 }
@@ -298,7 +306,9 @@ describe('the actions on tokens', () => {
   it('revoke a token once, naming its holder if that is known', async () => {
     const { tokens } = await start()
     const { id } = (await tokens.create(wanted)).token
-    expect(await revoke?.preview(tokens, order(id))).toBe(`all nodes refuse the token ${id} of anna`)
+    expect(await revoke?.preview(tokens, order(id))).toBe(
+      `all nodes refuse the token ${id} of anna`,
+    )
     expect(await revoke?.run(tokens, order(ID))).toEqual({ summary: `the token ${ID} was revoked` })
     expect(await revoke?.run(tokens, order(ID))).toEqual({
       status: 'unchanged',

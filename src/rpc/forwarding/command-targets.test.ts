@@ -43,12 +43,15 @@ describe('the function for a command', () => {
     }
   })
 
-  it.each(['find', 'findHere'] as const)('is withheld by %s from a caller without the right', (how) => {
-    const refuse = () => {
-      throw new Error('forbidden')
-    }
-    const rights = { demandCall: refuse, demandPublish: refuse }
-    const targets = createCommandTargets(registry as never, undefined, rights)
-    expect(() => targets[how](command('here'), caller)).toThrow('forbidden')
-  })
+  it.each(['find', 'findHere'] as const)(
+    'is withheld by %s from a caller without the right',
+    (how) => {
+      const refuse = () => {
+        throw new Error('forbidden')
+      }
+      const rights = { demandCall: refuse, demandPublish: refuse }
+      const targets = createCommandTargets(registry as never, undefined, rights)
+      expect(() => targets[how](command('here'), caller)).toThrow('forbidden')
+    },
+  )
 })

@@ -168,7 +168,7 @@ describe('the answer to a request', () => {
       (world) => Object.assign(world, { frameBytesMax: 10_000 }),
       more,
     )
-    const error = `the answer has about ${count + 2} bytes, more than the link to a carries (10000); ask for less`
+    const error = `the answer has about ${count * Buffer.byteLength(one) + 2} bytes, more than the link to a carries (10000); ask for less`
     expect(sent.map(({ body }) => body.error)).toEqual([
       fits ? null : { error, command: 'f', error_type: 'MessageTooLargeError' },
     ])

@@ -527,7 +527,7 @@ function tooLarge(
   hop: string,
   bytesMax: number,
 ): RangeError | undefined {
-  if (characters * 3 <= bytesMax) return undefined
+  if (characters * 3 + ENVELOPE_BYTES <= bytesMax) return undefined
   const bytes = Buffer.byteLength(args.text) + Buffer.byteLength(kwargs.text) + ENVELOPE_BYTES
   if (bytes <= bytesMax) return undefined
   return new RangeError(

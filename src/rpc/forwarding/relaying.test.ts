@@ -177,7 +177,9 @@ describe('a bundle', () => {
       responder: 'b',
       reply_to,
       routing_path: ['a', 'me', 'b'],
-      calls: json(['0', '1'].map((id) => ({ request_id: id, success: true, result: 7, error: null }))),
+      calls: json(
+        ['0', '1'].map((id) => ({ request_id: id, success: true, result: 7, error: null })),
+      ),
     }) satisfies CallBundle
   const callerTrust = {
     asksForCredentials: true,

@@ -73,7 +73,7 @@ export class Replies {
     if (!fits) {
       // Report the oversized answer immediately. Otherwise the caller would wait until its
       // deadline.
-      const error = `the answer has about ${text.length} bytes, more than the link to ${predecessor} carries (${bytesMax}); ask for less`
+      const error = `the answer has about ${Buffer.byteLength(text)} bytes, more than the link to ${predecessor} carries (${bytesMax}); ask for less`
       given = failure(errorValue({ error, command, error_type: 'MessageTooLargeError' }))
     }
     let answer = this.#answerTo(headers, request, given, hops)

@@ -36,8 +36,10 @@ export interface ProcessProbe {
   /** What happened since the last call: a probe has one reader. */
   read(): ProcessReading
   /** Returns the use of memory without affecting `read`. Needed only if `read` has effects. */
-  memory?(): Pick<
-    ProcessReading,
-    'heap_kept_bytes' | 'heap_limit_bytes' | 'memory_limit_bytes' | 'rss_bytes'
-  >
+  readonly memory?:
+    | (() => Pick<
+        ProcessReading,
+        'heap_kept_bytes' | 'heap_limit_bytes' | 'memory_limit_bytes' | 'rss_bytes'
+      >)
+    | undefined
 }

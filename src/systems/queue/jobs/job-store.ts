@@ -25,7 +25,7 @@ export interface JobStore {
   /** One for each id, in their order. */
   reports(ids: readonly string[]): Promise<JobReport[]>
   /** True if the store can tell at once that no job has this id. Otherwise `reports` decides. */
-  isNew?(id: string): boolean
+  readonly isNew?: ((id: string) => boolean) | undefined
   /**
    * Calls the listener when one of these jobs may have changed, and when the queue closes.
    * @throws TooManyJobWaitersError
