@@ -67,9 +67,11 @@ async function startClients(
 export async function startQueueNode(
   persistenceConfig: QueueNodeInput['persistenceConfig'],
   checkout: string = root,
+  { monitored = false } = {},
 ): Promise<QueueNodeSystem> {
   const node = await startRole<QueueNode>(role('queue-node'), {
     checkout,
+    monitored,
     persistenceConfig,
     inFlight: IN_FLIGHT,
   } satisfies QueueNodeInput)
@@ -85,11 +87,13 @@ export async function startQueueNode(
 export async function startSqliteNode(
   sqliteSynchronous: 'NORMAL' | 'FULL',
   checkout?: string,
+  options?: { readonly monitored: boolean },
 ): Promise<QueueNodeSystem> {
   const { folder, remove } = makeFolder()
   const system = await startQueueNode(
     { mode: 'sqlite', dataDir: folder, sqliteSynchronous },
     checkout,
+    options,
   )
   return {
     ...system,

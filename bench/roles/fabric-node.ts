@@ -3,12 +3,15 @@
  * of discovery and of an idle fabric.
  */
 
-import { createRealEnv, silentLog } from '../../src/base/index.ts'
-import { createNode, type Node } from '../../src/node/index.ts'
-import { createSocketNetwork, type Network } from '../../src/transport/index.ts'
+import { root } from '../../scripts/bootstrap.mjs'
+import type { Node } from '../../src/node/index.ts'
+import type { Network } from '../../src/transport/index.ts'
 import { roleInput, serveRole } from '../role.ts'
 
 export interface FabricNodeInput {
+  /** The folder of the checkout whose sources are run. By default, it is this one. */
+  readonly checkout?: string
+  readonly monitored?: boolean
   readonly gossipInterval: number
   readonly peers: readonly string[]
   /**
@@ -20,7 +23,19 @@ export interface FabricNodeInput {
   readonly functions: readonly string[]
 }
 
-const { functions, gossipInterval, mayDial, peers } = roleInput<FabricNodeInput>()
+const {
+  checkout = root,
+  functions,
+  gossipInterval,
+  mayDial,
+  monitored = false,
+  peers,
+} = roleInput<FabricNodeInput>()
+const load = (module: string) => import(`${checkout}/src/${module}/index.ts`)
+const { createRealEnv, silentLog }: typeof import('../../src/base/index.ts') = await load('base')
+const { createNode }: typeof import('../../src/node/index.ts') = await load('node')
+const { createSocketNetwork }: typeof import('../../src/transport/index.ts') =
+  await load('transport')
 const env = createRealEnv({ log: silentLog })
 const sockets = createSocketNetwork({ env })
 const network: Network = {
@@ -35,7 +50,7 @@ const nodes: Node[] = []
 
 async function startNode(seeds: readonly string[]): Promise<Node> {
   const node = await createNode(
-    { gossipInterval, peers: [...seeds], monitoringEnabled: false, logLevel: 'CRITICAL' },
+    { gossipInterval, peers: [...seeds], monitoringEnabled: monitored, logLevel: 'CRITICAL' },
     { env, network },
   )
   nodes.push(node)

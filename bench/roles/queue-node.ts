@@ -13,15 +13,17 @@ export interface QueueNodeInput {
   /** The storage settings, or null to keep the queues in memory. */
   readonly persistenceConfig: Readonly<Record<string, unknown>> | null
   readonly inFlight: readonly number[]
+  readonly monitored?: boolean
 }
 
-const { checkout, inFlight, persistenceConfig } = roleInput<QueueNodeInput>()
+const { checkout, inFlight, monitored = false, persistenceConfig } = roleInput<QueueNodeInput>()
 const { createNode } = (await import(
   `${checkout}/src/node/index.ts`
 )) as typeof import('../../src/node/index.ts')
 const beganMs = performance.now()
 const node = await createNode({
   ...NODE_SETTINGS,
+  monitoringEnabled: monitored,
   ...(persistenceConfig && { persistenceConfig }),
 })
 node.register('bench.echo', (text: string) => text)
