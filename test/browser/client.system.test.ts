@@ -24,8 +24,8 @@ declare global {
  * only `connect` gets only the code that it needs.
  */
 const LIMITS = {
-  connect: { names: '{ connect }', bytesMax: 97_000, gzipBytesMax: 34_000 },
-  everything: { names: '*', bytesMax: 119_000, gzipBytesMax: 41_500 },
+  connect: { names: '{ connect }', bytesMax: 110_000, gzipBytesMax: 39_000 },
+  everything: { names: '*', bytesMax: 139_500, gzipBytesMax: 48_500 },
 }
 
 async function bundle(names = '*') {

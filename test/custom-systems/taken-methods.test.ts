@@ -3,10 +3,10 @@ import { createNode, type SystemDefinition } from '../../src/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 
 /**
- * The paths that are not checked. Log scopes have always been classes, and the rest is not exposed
- * by the types that a system sees.
+ * The paths that are not checked. Log scopes and the table of measurements have always been
+ * classes, and the rest is not exposed by the types that a system sees.
  */
-const LEFT_OUT = new Set(['host.env', 'host.settings', 'fabric.peers.directory'])
+const LEFT_OUT = new Set(['host.env', 'host.settings', 'host.work', 'fabric.peers.directory'])
 
 /** Finds the methods that lose their `this` when they are detached from their object. */
 function unboundIn(value: unknown, path: string, seen = new Set<unknown>()): string[] {
