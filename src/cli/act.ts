@@ -36,18 +36,18 @@ export type Offered = unknown
 
 export function declareActCommand(act: Command): void {
   monitoringOptions(act)
-    .argument('[subject]', 'kind of thing: node, queue, …; default: list all actions')
+    .argument('[subject]', 'kind of subject: node, queue, …; default: list all actions')
     .argument('[action]', 'what to do; default: list the actions on this kind')
-    .argument('[name]', 'of the thing; CLUSTER/NAME for one of another cluster')
+    .argument('[name]', 'name of the subject; CLUSTER/NAME if it is in another cluster')
     .option(
       '--input <name=value>',
-      'what the action takes; repeatable, also with the same name for a list',
+      'input of the action; repeatable, and repeating a name builds a list',
       collect,
     )
     .option('--dry-run', 'change nothing, and say what would be done')
-    .option('--reason <text>', 'why; it is kept in the record')
-    .option('--force', 'also if others need the node; admins only')
-    .option('--key <key>', 'repeated with the same key within a day, the action is done once')
+    .option('--reason <text>', 'reason, which is stored in the audit log')
+    .option('--force', 'proceed even if others depend on the node; admins only')
+    .option('--key <key>', 'run the action only once if it is repeated with this key within a day')
     .option('--yes', 'do not ask for confirmation')
     .action(
       async (

@@ -56,7 +56,7 @@ export function declareAuditCommands(audit: Command): void {
     .option('--last <seconds>', 'how far to look back', positiveSeconds, WEEK_SECONDS)
     .option(
       '--text <text>',
-      'only records with this in their text, or in the name or address of who did it',
+      'only records that contain this in their text, or in the name or address of the actor',
     )
     .option('--limit <n>', 'number of records', positiveInteger, LIMIT)
     .addOption(formatOption('table'))
@@ -82,8 +82,13 @@ export function declareAuditCommands(audit: Command): void {
     })
 
   monitoringOptions(audit.command('tail'))
-    .description('Print each change when somebody makes it, until Ctrl-C.')
-    .option('--last <seconds>', 'begin with those of the last seconds', positiveSeconds, 0)
+    .description('Print each change as it is made, until Ctrl-C.')
+    .option(
+      '--last <seconds>',
+      'first print the changes from this many seconds back',
+      positiveSeconds,
+      0,
+    )
     .option('--count <n>', 'end after so many', positiveInteger)
     .action(async ({ count = Number.POSITIVE_INFINITY, last, ...flags }: TailFlags) => {
       const client = monitorClient(flags)
@@ -91,11 +96,11 @@ export function declareAuditCommands(audit: Command): void {
     })
 
   monitoringOptions(audit.command('revert'))
-    .description('Take back a change, on whatever node it was made, unless it was changed since.')
+    .description('Undo a change made on any node, unless its subject has changed again since.')
     .argument('<record>', 'id of the record: mpreg audit list shows it')
     .option('--dry-run', 'change nothing, and say what would be done')
-    .option('--reason <text>', 'why; it is kept in the record')
-    .option('--force', 'also if others need the node; admins only')
+    .option('--reason <text>', 'reason, which is stored in the audit log')
+    .option('--force', 'proceed even if others depend on the node; admins only')
     .action(async (id: string, { dryRun = false, force, reason, ...flags }: RevertFlags) => {
       const path = `/mgmt/v1/audit/${encodeURIComponent(id)}/revert${dryRun ? '?dry_run=true' : ''}`
       const { body, ...answer } = await monitorClient(flags).postJson(path, { force, reason })
@@ -192,7 +197,7 @@ function declareProofCommands(audit: Command): void {
   audit
     .command('prove')
     .description(
-      'Print a proof for one record, for people who may not see the others. The ledger has to be on, and the hour of the record over.',
+      'Print a proof for one record, for people who may not see the others. The ledger must be enabled, and the hour of the record must have ended.',
     )
     .argument('<record>', 'number or id of the record')
     .argument(

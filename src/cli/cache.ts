@@ -55,11 +55,7 @@ export function declareCacheCommands(cache: Command): void {
     .description('Store a value. It is JSON, or else plain text.')
     .argument('<key>', KEY)
     .argument('<value>', 'what to store')
-    .option(
-      '--ttl <seconds>',
-      'how long to keep it; default: until it has to make room',
-      positiveSeconds,
-    )
+    .option('--ttl <seconds>', 'how long to keep it; default: until it is evicted', positiveSeconds)
     .option('--tag <tag>', 'tag of the entry; repeatable', collect)
     .action((key: string, word: string, { tag, ttl, ...flags }: PutFlags) =>
       withCache(flags, async (client) => {
@@ -108,7 +104,7 @@ function declareStatistics(cache: Command): void {
     )
 
   connecting(cache.command('stats'))
-    .description('Show how full the cache of the node is, and how often it has what is asked for.')
+    .description('Show how full the cache of the node is, and its hit rate.')
     .option('--all', 'show every number')
     .addOption(formatOption('table'))
     .action(({ all = false, format = 'table', ...flags }: CacheFlags & { all?: boolean }) =>

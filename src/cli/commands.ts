@@ -72,7 +72,7 @@ export const topCommands: readonly TopCommand[] = [
   },
   {
     name: 'run',
-    summary: 'Run your own program on every core, behind one port.',
+    summary: 'Run your application on every core, behind one port.',
     declare: async (command) => (await import('./processes.ts')).declareRunCommand(command),
     examples: { '': 'mpreg run shop.mts --processes max' },
   },
@@ -157,7 +157,8 @@ export const topCommands: readonly TopCommand[] = [
   },
   {
     name: 'lead',
-    summary: 'Run a command on one of all machines that ask, and on another one if that fails.',
+    summary:
+      'Run a command on one elected machine, and fail over to another if that machine fails.',
     declare: async (command) => (await import('./coordination.ts')).declareLeadCommand(command),
     examples: { '': 'mpreg lead reports -- echo "this machine leads"' },
   },
@@ -175,7 +176,7 @@ export const topCommands: readonly TopCommand[] = [
   },
   {
     name: 'raft',
-    summary: 'Show and mend the group of nodes that keeps locks and shared settings.',
+    summary: 'Show and repair the Raft group that stores locks and shared settings.',
     declare: async (command) => (await import('./coordination.ts')).declareRaftCommands(command),
     examples: {
       status: 'mpreg raft status',
@@ -188,7 +189,7 @@ export const topCommands: readonly TopCommand[] = [
   },
   {
     name: 'node',
-    summary: 'Take a node out of service before an upgrade, and back; show its settings.',
+    summary: 'Drain a node before an upgrade, return it to service, or show its settings.',
     declare: async (command) => (await import('./monitoring/node.ts')).declareNodeCommands(command),
     examples: {
       drain: 'mpreg node drain eu-web-1 --grace 60',
@@ -203,7 +204,7 @@ export const topCommands: readonly TopCommand[] = [
   {
     name: 'act',
     summary:
-      'Do something to a node, a queue or what else the fabric has; without arguments, list what.',
+      'Run an operator action on a node, a queue or another subject; without arguments, list the actions.',
     declare: async (command) => (await import('./act.ts')).declareActCommand(command),
     examples: {
       '': 'mpreg act queue redrive mails --dry-run',
@@ -223,20 +224,20 @@ export const topCommands: readonly TopCommand[] = [
   },
   {
     name: 'what',
-    summary: 'Ask what happened at a time: problems, changes and what moved.',
+    summary: 'Show what happened at a given time: problems, changes and metrics that moved.',
     declare: async (command) => (await import('./work/commands.ts')).declareWhatCommand(command),
     examples: { happened: 'mpreg what happened at 03:12' },
   },
   {
     name: 'console',
     summary:
-      'Look at a fabric and change it at one prompt, with help by ? and Tab; or run a script.',
+      'Inspect and change a fabric in an interactive console (? and Tab give help), or run a script.',
     declare: async (command) => (await import('./console/command.ts')).declareConsole(command),
     examples: { '': 'mpreg console -c "show health unhealthy; show routes"' },
   },
   {
     name: 'audit',
-    summary: 'Show who changed what, and prove that no record of it was changed.',
+    summary: 'Show who changed what, and verify that the audit log is unaltered.',
     declare: async (command) => (await import('./audit.ts')).declareAuditCommands(command),
     examples: {
       list: 'mpreg audit list --last 86400',
@@ -249,7 +250,7 @@ export const topCommands: readonly TopCommand[] = [
   },
   {
     name: 'token',
-    summary: 'Create, list and revoke signed tokens of persons and programs.',
+    summary: 'Create, list and revoke signed tokens for people and applications.',
     declare: async (command) => (await import('./token.ts')).declareTokenCommands(command),
     examples: {
       key: 'mpreg token key',
@@ -260,7 +261,7 @@ export const topCommands: readonly TopCommand[] = [
   },
   {
     name: 'ledger',
-    summary: 'Read the ledger of a node or of a file, and prove that nobody has changed it.',
+    summary: 'Read the ledger of a node or from a file, and verify that it is unaltered.',
     declare: async (command) => (await import('./ledger.ts')).declareLedgerCommands(command),
     examples: { show: 'mpreg ledger show --last 5', verify: 'mpreg ledger verify' },
   },

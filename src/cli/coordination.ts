@@ -100,7 +100,7 @@ export function declareLockCommand(lock: Command): void {
 The command gets the token of the lock as MPREG_LOCK_TOKEN. It is stopped when the lock is lost; the exit code is then ${EXIT_LOST}.`,
     )
     .option('--holders <n>', 'how many may hold the lock at once', positiveInteger)
-    .option('--wait <seconds>', 'give up after so long; default: never', positiveSeconds)
+    .option('--wait <seconds>', 'give up after this long; default: never', positiveSeconds)
     .action((name: string, words: string[], flags: LockFlags) =>
       withGroup(
         flags,
@@ -180,7 +180,7 @@ export function declareKvCommands(kv: Command): void {
   revised(kv.command('set'))
     .description('Set a value. It is JSON, or else plain text.')
     .argument('<key>', key)
-    .argument('<value>', 'what it is from now on')
+    .argument('<value>', 'the new value')
     .action((name: string, word: string, flags: WriteFlags) =>
       withGroup(flags, async ({ coordination }) =>
         written(name, await coordination.set(name, value(word), flags.revision, person()), 'Set'),
@@ -249,7 +249,9 @@ interface WatchFlags extends ConnectionFlags {
 export function declareRaftCommands(raft: Command): void {
   declareMending(raft)
   connecting(raft.command('status'))
-    .description('Show who belongs to the coordination group, who leads, and who is away.')
+    .description(
+      'Show the members of the coordination group, its leader, and which members are unreachable.',
+    )
     .addOption(formatOption('table'))
     .action(({ format = 'table', ...flags }: ConnectionFlags & FormatFlags) =>
       withGroup(flags, async (client) => {
@@ -282,7 +284,9 @@ export function declareRaftCommands(raft: Command): void {
     )
 
   connecting(raft.command('hand-over'))
-    .description('Let another member lead, before the leader is stopped for long.')
+    .description(
+      'Transfer leadership to another member, before stopping the leader for a long time.',
+    )
     .argument('[node]', 'URL of the next leader; default: the member that is most up to date')
     .action((node: string | undefined, flags: ConnectionFlags) =>
       withGroup(flags, async (client) => {
@@ -295,8 +299,8 @@ export function declareRaftCommands(raft: Command): void {
     )
 
   connecting(raft.command('replace'))
-    .description('Take a member into the group again that has lost its storage.')
-    .argument('<node>', 'its URL; the node runs, with an empty storage')
+    .description('Readmit a member that has lost its storage to the group.')
+    .argument('<node>', 'URL of the member, which must be running with empty storage')
     .action((node: string, flags: ConnectionFlags) =>
       withGroup(flags, async (client) => {
         while (!(await client.call('raft_replace', node))) await sleep(REPLACED_AGAIN_MS)
@@ -318,12 +322,9 @@ function declareMending(raft: Command): void {
     )
 
   connecting(raft.command('restore'))
-    .description('Bring the shared settings of a backup into a group, which may be a new one.')
+    .description('Restore shared settings from a backup into an existing or new group.')
     .argument('<file>', 'the backup')
-    .option(
-      '--replace',
-      'change settings that are there, and delete those that the backup does not have',
-    )
+    .option('--replace', 'overwrite existing settings, and delete those that are not in the backup')
     .action(
       (file: string, { replace, ...flags }: ConnectionFlags & { readonly replace?: boolean }) =>
         withGroup(flags, async (client) => {
@@ -335,7 +336,7 @@ function declareMending(raft: Command): void {
 
   connecting(raft.command('recover'))
     .description(
-      'Go on with one member alone, after most others are lost for good. Name the one that is left by --url.',
+      'Continue with a single member after most others are permanently lost. Name the surviving member with --url.',
     )
     .argument(
       '<lost...>',
@@ -361,7 +362,7 @@ function holding(command: Command): Command {
     .argument('<command...>', 'what to run, after --')
     .option(
       '--lease <seconds>',
-      'others get it when this machine was silent for so long',
+      'release it to others if this machine is unresponsive for this long',
       positiveSeconds,
       10,
     )

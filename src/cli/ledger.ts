@@ -80,12 +80,12 @@ export function declareLedgerCommands(ledger: Command): void {
     .description('Check every block and signature of a ledger. Exit code 1: something was changed.')
     .option(
       '--expect <hash>',
-      'hash of a block that has to be there, or its first 16 digits: blocks that are cut off at the end leave no other trace',
+      'hash (or its first 16 digits) of a block that must be present; this is the only way to detect a truncated ledger',
       (word) => hexDigits(word, 16),
     )
     .option(
       '--key <sender=hex>',
-      'public key of a sender; repeatable. Others may have any',
+      'expected public key of a sender; repeatable. Other senders may use any key',
       collectKey,
     )
     .action((file: string | undefined, { expect: expected, key = [], ...flags }: VerifyFlags) =>

@@ -14,14 +14,14 @@ const PROCESSES_MAX = 256
 export function processesOption(): Option {
   return new Option(
     '--processes <number>',
-    'Run so many processes behind one port, each a node; max: one for each core. SIGHUP replaces them one by one.',
+    'Run this many processes behind one port, each a node; max: one for each core. SIGHUP replaces them one by one.',
   ).argParser(processCount)
 }
 
 export function declareRunCommand(run: Command): void {
   run
     .argument('<program>', 'file that creates and starts a node')
-    .argument('[arguments...]', 'for the program; put -- before options')
+    .argument('[arguments...]', 'arguments for the application; put -- before options')
     .addOption(processesOption().default(processCount('max'), 'max'))
     .action((file: string, args: string[], { processes }: { readonly processes: number }) => {
       if (statSync(file, { throwIfNoEntry: false })?.isFile() !== true)

@@ -42,14 +42,14 @@ export function declareJobs(queue: Command): void {
 
   onQueue('job', 'Show the state, progress and outcome of a job, and which jobs it waits for.')
     .argument('<id>', 'id of the job')
-    .option('--wait', 'wait until it has ended, and fail unless it has completed')
+    .option('--wait', 'wait for the job to end, and fail unless it completed')
     .action((name: string, id: string, flags: ConnectionFlags & { readonly wait?: true }) =>
       withClient(flags, (client) => showJob(client, name, id, flags.wait), flags.wait && LASTING),
     )
 
   onQueue('cancel', 'Cancel a job. The signal of its handler aborts, and it is not retried.')
     .argument('<id>', 'id of the job')
-    .option('--reason <text>', 'why, for whoever waits for the job')
+    .option('--reason <text>', 'reason, reported to callers that wait for the job')
     .action((name: string, id: string, flags: ConnectionFlags & { readonly reason?: string }) =>
       withClient(flags, async (client) => {
         const kwargs = { queue_name: name, job_id: id, reason: flags.reason ?? null }

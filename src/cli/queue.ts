@@ -96,10 +96,10 @@ export function declareQueueCommands(queue: Command): void {
   declareChanges(queue)
   declareSchedules(queue)
   declareMessageList(queue, 'dead-letters', 'dead_letters', 100).description(
-    'List messages that were given up, oldest first, with the reason.',
+    'List dead letters, oldest first, with the reason for each.',
   )
   onQueue(queue, 'redrive', 'Put dead letters back into their queue.')
-    .option('--message <id>', 'put back only this message')
+    .option('--message <id>', 'redrive only this message')
     .addOption(clusterOption())
     .action((name: string, flags: ClusterFlags & { readonly message?: string }) => {
       const { message } = flags
@@ -286,7 +286,7 @@ function declareChanges(queue: Command): void {
     .action((name: string, flags: ClusterFlags) => change(name, 'queue_resume', flags))
 
   connecting(queue.command('merge'))
-    .description('Make one queue of all that nodes of the cluster have under a name.')
+    .description('Merge all queues of this name on the nodes of the cluster into one.')
     .argument('<queue>', 'name of the queues')
     .addOption(clusterOption())
     .action((name: string, flags: ClusterFlags) => change(name, 'queue_merge', flags))

@@ -53,7 +53,7 @@ export function declareStorageCommands(storage: Command): void {
     })
 
   placed(storage.command('restore'))
-    .description('Put a backup in the place of a storage. Stop the node first.')
+    .description('Replace a storage with a backup. Stop the node first.')
     .argument('<file>', 'the backup')
     .option('--force', 'replace a storage, and keep it beside the new one')
     .action(async (file: string, { force, from }: PlaceFlags & { force?: boolean }) => {

@@ -39,9 +39,9 @@ const KEY_BYTES = 32
 export function declareTokenCommands(token: Command): void {
   monitoringOptions(token.command('create'))
     .description(
-      'Create a token for a person or program, and print it. Nodes that have the key of the one that signs it check it without asking anybody.',
+      'Create a token for a person or application, and print it. Nodes that have the key of its signer verify it locally.',
     )
-    .argument('<name>', 'whose it is: the name stands in the record of changes')
+    .argument('<name>', 'owner of the token; this name appears in the audit log')
     .addOption(new Option('--role <role>', 'what it allows').choices(ROLES).default('reader'))
     .option('--days <n>', 'how long it lasts, 366 at most', positiveInteger, DAYS)
     .option('--key-file <file>', 'sign it here with this key, without a node')
@@ -77,7 +77,7 @@ export function declareTokenCommands(token: Command): void {
     })
 
   monitoringOptions(token.command('revoke'))
-    .description('Make a token useless at all nodes, and end what it has opened.')
+    .description('Revoke a token on all nodes, and close everything opened with it.')
     .argument('<id>', 'id of the token, as mpreg token list shows it')
     .action(async (id: string, flags: MonitoringFlags) => {
       const body = await ordered(monitorClient(flags), id, 'revoke')

@@ -27,7 +27,7 @@ interface ConsoleFlags extends MonitoringFlags, FormatFlags {
 export function declareConsole(command: Command): void {
   serviceOptions(command)
     .addOption(formatOption('table'))
-    .option('-c, --command <commands>', 'run these commands, with ; between them, and end')
+    .option('-c, --command <commands>', 'run these commands, separated by ;, and exit')
     .addOption(
       new Option('--mode <mode>', 'exec to look, config to change, diag to explain')
         .choices([...MODES])

@@ -31,7 +31,7 @@ export function declareDemoCommands(demo: Command, systems: SystemDemos): void {
     .action(showTier2)
   demo
     .command('tier3')
-    .description('Show three clusters, and the loss of the one between the others.')
+    .description('Show three clusters, and what happens when the middle one is lost.')
     .action(showTier3)
   demo
     .command('all')

@@ -64,7 +64,7 @@ const FILTERS: readonly Field[] = [
 export function addDnsCommands(client: Command): void {
   keyed(client.command('dns-register'))
     .description(
-      'Register a service: a server with a name. It stays until it is removed, and over restarts if the node has a storage.',
+      'Register a named server as a service. It stays until it is removed, and survives restarts if the node has storage.',
     )
     .requiredOption(
       '--target <host>',
@@ -77,7 +77,7 @@ export function addDnsCommands(client: Command): void {
     .option('--priority <n>', 'lower ones are used first', whole, 0)
     .option('--weight <n>', 'share among those of the same priority', whole, 0)
     .option('--scope <scope>', 'how far it is announced: local, zone, region or global')
-    .option('--ttl <seconds>', 'how long answers about it may be kept', positiveSeconds)
+    .option('--ttl <seconds>', 'how long DNS answers for it may be cached', positiveSeconds)
     .action((flags: RegisterFlags) =>
       ask(flags, 'dns_register', {
         ...keyOf(flags),
@@ -119,13 +119,13 @@ export function addDnsCommands(client: Command): void {
 
   client
     .command('dns-node-encode')
-    .description('Print the label under which the DNS knows a node.')
+    .description('Print the DNS label of a node.')
     .argument('<node-id>', 'URL of the node')
     .action((nodeId: string) => printLine(known(nodeLabel(nodeId), 'Failed to encode node_id')))
 
   client
     .command('dns-node-decode')
-    .description('Print the node behind a label of the DNS.')
+    .description('Print the node that a DNS label refers to.')
     .argument('<label>', 'first label of a name such as b32-….node.mpreg')
     .action((label: string) => printLine(known(nodeIdOf(label), 'Invalid DNS node label')))
 

@@ -18,9 +18,12 @@ const LIMIT = 1_000
 
 export function addClientsCommand(monitor: Command): void {
   monitoringOptions(monitor.command('clients'))
-    .description('List clients with their calls and the messages that they have.')
+    .description('List clients with their calls and the messages that they hold.')
     .option('--node <name>', 'only clients of this node, by its name or URL')
-    .option('--text <text>', 'only those with this in their program, address or credential')
+    .option(
+      '--text <text>',
+      'only clients whose application name, address or credential contains this text',
+    )
     .addOption(formatOption('table'))
     .action(async ({ format = 'table', node, text, ...flags }: ClientsFlags) => {
       const query = queryOf({ node, text, limit: LIMIT })

@@ -65,7 +65,7 @@ export function addLogCommands(monitor: Command): void {
     .option('--no-scope', 'stop writing DEBUG lines of components')
     .option(
       '--for <time>',
-      'change it for 90s, 10m or 2h, at most a day; then it is as before',
+      'how long the change lasts, such as 90s, 10m or 2h; at most a day',
       timeSpan,
     )
     .option('--all', 'also list the scopes that exist')

@@ -32,15 +32,20 @@ export function addRestartCommand(node: Command): void {
     .description(
       'Drain a node, have its supervisor start it again, and wait for it. Exit code 0: it is back.',
     )
-    .argument('[node]', 'name or URL of the node; default: the one that is asked')
-    .option('--force', 'also if others need the node; admins only')
+    .argument('[node]', 'name or URL of the node; default: the node that this command connects to')
+    .option('--force', 'proceed even if others depend on the node; admins only')
     .option(
       '--seconds <seconds>',
-      'how long it may take to end what it has begun',
+      'how long the node may take to finish the work in progress',
       positiveSeconds,
       RESTART_SECONDS,
     )
-    .option('--wait <seconds>', 'how long it may be away', positiveSeconds, WAIT_SECONDS)
+    .option(
+      '--wait <seconds>',
+      'how long the node may be unreachable',
+      positiveSeconds,
+      WAIT_SECONDS,
+    )
     .action(async (name: string | undefined, { force, seconds, wait, ...flags }: RestartFlags) => {
       const client = monitorClient(flags)
       const who = await requireChanges(client)

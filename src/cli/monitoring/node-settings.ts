@@ -20,7 +20,7 @@ interface SettingsFlags extends MonitoringFlags, FormatFlags {
 export function addSettingsCommands(node: Command): void {
   monitoringOptions(node.command('settings'))
     .description('Print the settings of a running node, and where each comes from.')
-    .argument('[node]', 'name or URL of the node; default: the one that is asked')
+    .argument('[node]', 'name or URL of the node; default: the node that this command connects to')
     .option('--all', 'also settings that have their default')
     .addOption(formatOption('table'))
     .action(async (name: string | undefined, given: SettingsFlags) => {
@@ -46,7 +46,10 @@ export function addSettingsCommands(node: Command): void {
 
   monitoringOptions(node.command('differences'))
     .description('List settings that differ between the nodes of a cluster.')
-    .option('--all', 'also those that differ by nature: names, addresses and places of files')
+    .option(
+      '--all',
+      'include settings that are expected to differ: names, addresses and file paths',
+    )
     .addOption(formatOption('table'))
     .action(async ({ all = false, format = 'table', ...flags }: SettingsFlags) => {
       const client = monitorClient(flags)

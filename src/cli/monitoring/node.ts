@@ -28,7 +28,7 @@ interface DrainFlags extends MonitoringFlags {
 
 const GRACE_SECONDS = 30
 const LOOK_MS = 500
-const NODE = 'name or URL of the node; default: the one that is asked'
+const NODE = 'name or URL of the node; default: the node that this command connects to'
 
 export function declareNodeCommands(node: Command): void {
   addRestartCommand(node)
@@ -37,13 +37,13 @@ export function declareNodeCommands(node: Command): void {
 
   monitoringOptions(node.command('drain'))
     .description(
-      'Take a node out of service: it gets no new work, and ends what it has begun. Exit code 0: it can be stopped.',
+      'Take a node out of service: it gets no new work, and finishes the work in progress. Exit code 0: it can be stopped.',
     )
     .argument('[node]', NODE)
-    .option('--force', 'also if others need the node; admins only')
+    .option('--force', 'proceed even if others depend on the node; admins only')
     .option(
       '--grace <seconds>',
-      'how long to wait for what still runs',
+      'how long to wait for work in progress',
       positiveSeconds,
       GRACE_SECONDS,
     )
@@ -67,7 +67,7 @@ export function declareNodeCommands(node: Command): void {
     })
 
   monitoringOptions(node.command('undrain'))
-    .description('Let a drained node take work again. One that is restarted does so by itself.')
+    .description('Return a drained node to service. Restarting the node has the same effect.')
     .argument('[node]', NODE)
     .action(async (name: string | undefined, flags: MonitoringFlags) => {
       const { title } = await order(monitorClient(flags), name, { enabled: false })

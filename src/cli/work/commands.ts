@@ -27,7 +27,7 @@ export function declareWorkCommands(work: Command): void {
   asking(work, 'list', 'List functions, queues, topics and other work with their numbers.', '5m')
     .addOption(kindOption())
     .option('--node <name>', 'only work that ran on this node')
-    .option('--program <name>', 'only work that this program did or asked for')
+    .option('--program <name>', 'only work that this application ran or requested')
     .action(({ kind, last, node, program, ...flags }: WorkFlags) =>
       print(flags, (ask) => ask.text('/work', { kind, last, node, program }, summariesText)),
     )
