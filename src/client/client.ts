@@ -455,7 +455,7 @@ export class NodeClient extends ClientBase {
       const max = this.#options.pendingMax ?? PENDING_MAX
       if (this.#waitingCount >= max && kind !== 'upkeep')
         throw new TooManyPendingError(
-          `${max} requests wait for answers already; await some of them first`,
+          `${max} requests are already pending; await some of them first`,
         )
       const pending: Pending = {
         u,

@@ -194,7 +194,7 @@ export function rpcErrorOf(error: {
 }): MpregError {
   if (typeof error?.code !== 'number' || typeof error.message !== 'string') {
     return new InvalidAnswerError(
-      `the node answered with an error of no known form: ${JSON.stringify(error)}`,
+      `the node answered with an error in an unknown format: ${JSON.stringify(error)}`,
     )
   }
   const object = { ...error, details: error.details }

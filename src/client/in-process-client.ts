@@ -126,12 +126,12 @@ export class InProcessClient extends QueueClient {
     const { signal, timeoutMs } = options
     if (this.#state === 'closed') throw stopped()
     if (fun === CANCEL_RECEIVE && !this.#hasStarted)
-      throw new NotConnectedError('the node has not started, so no consumer waits at it')
+      throw new NotConnectedError('the node has not started, so it has no waiting consumers')
     signal?.throwIfAborted()
     this.flushSends()
     if (this.#open.size >= OPEN_CALLS_MAX)
       throw new TooManyPendingError(
-        `${OPEN_CALLS_MAX} requests wait for answers already; await some of them first`,
+        `${OPEN_CALLS_MAX} requests are already pending; await some of them first`,
       )
     const { clock, random } = this.#env
     const text = encodeCall(random.ulid(), fun, args, options)

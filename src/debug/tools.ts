@@ -24,7 +24,7 @@ export const debugTools: readonly ToolEntry[] = [
   {
     name: 'pytest-stall-watchdog',
     aliases: ['vitest-stall-watchdog'],
-    summary: 'Run tests, and name the function that blocks when they stop.',
+    summary: 'Run tests, and report the blocking function if they stall.',
     example: '--manifest all-tests.json',
     load: async () => (await import('./suite/stall-watchdog.ts')).stallWatchdog,
   },
@@ -57,7 +57,8 @@ export const debugTools: readonly ToolEntry[] = [
   },
   {
     name: 'analyze-auto-discovery-diag-log',
-    summary: 'Show from a log why dials failed, how long they took, and which nodes know least.',
+    summary:
+      'Show from a log why dials failed, how long they took, and which nodes have discovered the least.',
     example: '--log node.log',
     load: async () => (await import('./logs/dial-outcomes.ts')).dialOutcomes,
   },
@@ -69,7 +70,8 @@ export const debugTools: readonly ToolEntry[] = [
   },
   {
     name: 'peer-dial-saturation-report',
-    summary: 'Find nodes in a log that dial nobody while peers wait to be dialled.',
+    summary:
+      'Find nodes in a log that make no dial attempts while peers are waiting to be dialled.',
     example: '--log node.log',
     load: async () => (await import('./logs/dial-saturation.ts')).dialSaturation,
   },
@@ -81,14 +83,15 @@ export const debugTools: readonly ToolEntry[] = [
   },
   {
     name: 'auto-discovery-multi-hub-debug',
-    summary: 'Start nodes around three hubs, and measure how long they take to know one another.',
+    summary:
+      'Start nodes around three hubs, and measure how long they take to discover each other.',
     example: '--nodes 12 --output-json hubs.json',
     load: async () => (await import('./fabric/multi-hub.ts')).multiHub,
   },
   {
     name: 'auto-discovery-topology-probe',
     summary:
-      'Start a star, chain, ring or hubs, and check that all nodes know one another in time.',
+      'Start a star, chain, ring or hub topology, and check that all nodes discover each other in time.',
     example: '--nodes 10 --topology RING --duration-seconds 5',
     load: async () => (await import('./fabric/topology-probe.ts')).topologyProbe,
   },
@@ -100,7 +103,7 @@ export const debugTools: readonly ToolEntry[] = [
   },
   {
     name: 'auto-discovery-trace-summary',
-    summary: 'Summarise a report of the three hubs.',
+    summary: 'Summarise a report of the three-hub probe.',
     example: '--report hubs.json',
     load: async () => (await import('./fabric/discovery-summaries.ts')).traceSummary,
   },
@@ -112,51 +115,52 @@ export const debugTools: readonly ToolEntry[] = [
   },
   {
     name: 'goodbye-reentry-debug',
-    summary: 'Check that a node that said goodbye stays away, and that a new process is welcome.',
+    summary:
+      'Check that a node that said goodbye is not readmitted, and that a new process can join.',
     example: '--new-instance --observe-seconds 3',
     load: async () => (await import('./fabric/goodbye-reentry.ts')).goodbyeReentry,
   },
   {
     name: 'scalability-boundary-probe',
-    summary: 'Measure how long a new function takes to be known everywhere, by number of nodes.',
+    summary: 'Measure how long a new function takes to propagate to all nodes, by number of nodes.',
     example: '--sizes 5,8',
     load: async () => (await import('./fabric/spread-probe.ts')).spreadProbe,
   },
   {
     name: 'hierarchical-federation-probe',
     summary:
-      'Check that news reaches a fabric of three tiers, also after coordinators have failed.',
+      'Check that updates propagate through a three-tier fabric, even after coordinators have failed.',
     example: '--failure-mode shutdown',
     load: async () => (await import('./fabric/hierarchy-probe.ts')).hierarchyProbe,
   },
   {
     name: 'hierarchical-federation-sweep',
-    summary: 'Repeat the probe of three tiers with several times to settle.',
+    summary: 'Repeat the three-tier probe with different convergence times.',
     example: '--convergence-seconds 1 --runs-per-convergence 2',
     load: async () => (await import('./fabric/hierarchy-probe.ts')).hierarchySweep,
   },
   {
     name: 'discovery-load-harness',
-    summary: 'Measure how fast questions about services are answered under load.',
+    summary: 'Measure how fast discovery queries are answered under load.',
     example: '--duration 5',
     load: async () => (await import('./fabric/discovery-load.ts')).discoveryLoad,
   },
   {
     name: 'discovery-chaos-harness',
-    summary: 'Check that questions about services are answered while nodes restart.',
+    summary: 'Check that discovery queries are answered while nodes restart.',
     example: '--duration 10 --restart-resolver',
     load: async () => (await import('./fabric/discovery-chaos.ts')).discoveryChaos,
   },
   {
     name: 'live-raft-cluster-size-probe',
     summary:
-      'Start a Raft group of a given size, and check that it elects one leader and gives commands to all members.',
+      'Start a Raft group of a given size, and check that it elects one leader and replicates commands to all members.',
     example: '--cluster-size 5',
     load: async () => (await import('./raft/size-probe.ts')).raftSizeProbe,
   },
   {
     name: 'live-raft-high-load-probe',
-    summary: 'Start Raft groups, and check that they take commands from many programs at once.',
+    summary: 'Start Raft groups, and check that they accept commands from many clients at once.',
     example: '--cluster-sizes 3,5',
     load: async () => (await import('./raft/load-probe.ts')).raftLoadProbe,
   },

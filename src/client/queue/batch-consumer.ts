@@ -200,7 +200,7 @@ export class BatchConsumer<T> implements Consumer {
       fail(message, error) {
         if (!members.has(message))
           throw new InvalidOptionError(
-            'fail takes one of the messages of its batch, then the error',
+            'fail takes a message from its batch as the first argument, and the error as the second',
           )
         failures.set(message, error)
       },

@@ -122,7 +122,7 @@ function encodedResult(result: unknown): RawJson {
     text = encodeJson(result)
   } catch (cause) {
     const why = describeThrown(cause).message
-    throw new JobResultError(`the result of the job is no JSON: ${why}`, { cause })
+    throw new JobResultError(`the result of the job is not valid JSON: ${why}`, { cause })
   }
   if (text.length <= JOB_RESULT_CHARACTERS_MAX) return new RawJson(text)
   throw new JobResultError(

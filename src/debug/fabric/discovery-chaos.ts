@@ -31,7 +31,7 @@ const options = {
   duration: secondsOption('how long nodes are restarted', 20, 1),
   restartInterval: secondsOption('time between two restarts', 5, 0.1),
   queryInterval: secondsOption('time between two questions', 1, 0.05),
-  restartResolver: { kind: 'switch', help: 'the node that is asked is restarted too' },
+  restartResolver: { kind: 'switch', help: 'also restart the node that is queried' },
   summaryScope,
   seed: countOption('decides which nodes are restarted', 11, 0),
   maxOutageSeconds: secondsOption('longest time without an answer', 10, 0),

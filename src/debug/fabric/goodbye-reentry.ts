@@ -35,7 +35,7 @@ const options = {
     kind: 'choice',
     choices: reasons,
     default: 'cluster_rebalance',
-    help: 'reason that it gives',
+    help: 'reason given in the goodbye',
   },
   newInstance: { kind: 'switch', help: 'the node is restarted after its goodbye' },
 } as const satisfies OptionTable

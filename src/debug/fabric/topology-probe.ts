@@ -23,7 +23,7 @@ export const topologyProbe = defineTool({
     sampleIntervalSeconds: secondsOption('time between two looks', 5, 0.2),
     gossipInterval: secondsOption('gossip interval of the nodes', 1, 0.1),
     logLevel: { kind: 'text', value: 'level', help: 'log level of the nodes', default: 'ERROR' },
-    untilConverged: { kind: 'switch', help: 'end as soon as they do' },
+    untilConverged: { kind: 'switch', help: 'stop as soon as the nodes converge' },
     concurrencyFactor: numberOption(
       'factor',
       'more time, for a machine that does other things too',

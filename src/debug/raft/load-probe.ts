@@ -31,7 +31,7 @@ const options = {
   successThreshold: numberOption('share', 'commands that must succeed, 0 to 1', 0.7, 0),
   simulateXdist: {
     kind: 'switch',
-    help: 'wait four times as long for a leader, as beside parallel tests',
+    help: 'wait four times as long for a leader, as when tests run in parallel',
   },
 } as const satisfies OptionTable
 

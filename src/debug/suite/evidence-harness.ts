@@ -37,7 +37,7 @@ const options = {
   manifest: {
     kind: 'text',
     value: 'file',
-    help: 'what to run; no other option of a run goes with it',
+    help: 'what to run; can not be combined with other run options',
   },
   test: {
     kind: 'list',
@@ -60,11 +60,11 @@ const options = {
     help: 'argument for Vitest; repeatable',
     alias: 'pytest-arg',
   },
-  env: { kind: 'list', value: 'key=value', help: 'variable of the environment; repeatable' },
+  env: { kind: 'list', value: 'key=value', help: 'environment variable; repeatable' },
   stopOnFailure: { kind: 'switch', help: 'end after the first run that fails' },
   findLeaks: {
     kind: 'switch',
-    help: 'a run fails too if its tests leave ports, timers or processes open',
+    help: 'also fail a run if its tests leave ports, timers or processes open',
   },
 } as const satisfies OptionTable
 

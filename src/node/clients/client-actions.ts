@@ -20,7 +20,7 @@ export const clientActions = [
     name: 'disconnect',
     title: 'Disconnect',
     description:
-      'Close the connection of a client, and give its messages back to their queues. It may connect again',
+      'Close the connection of a client, and return its messages to their queues. The client may reconnect',
     done: 'disconnected',
     permission: 'operate',
     endsWithProcess: true,

@@ -15,7 +15,7 @@ export const hubsSystem: SystemDefinition<object, HubsSystemSnapshot> = {
   logScopes: {
     'fabric.hubs': { component: 'hubs: which are linked, lost and used', aliases: [] },
     'fabric.hub_registry': { component: 'nodes that use this hub', aliases: [] },
-    'fabric.hub_hierarchy': { component: 'calls and questions handed to hubs', aliases: [] },
+    'fabric.hub_hierarchy': { component: 'calls and queries forwarded to hubs', aliases: [] },
   },
   metrics: [
     {

@@ -116,7 +116,7 @@ export async function createNode(input: SettingsInput = {}, deps: NodeDeps = {})
   // `connect` takes its contract as an option, so users are likely to try the same here.
   if (contractRule.holds(memberAt(input, 'contract')))
     throw new InvalidOptionError(
-      'a contract is no setting: write createNode(settings, { contract })',
+      'a contract is not a setting: write createNode(settings, { contract })',
     )
   const declarations = declarationsOf(deps.systems)
   const originOf: SettingOrigin = (path) =>

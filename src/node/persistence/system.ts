@@ -8,7 +8,7 @@ export const persistenceSystem: SystemDefinition<Persistence, PersistenceSnapsho
   settings: 'persistence',
   logScopes: {
     'core.persistence': {
-      component: 'the storage: opened',
+      component: 'opening of the storage',
       aliases: ['core.persistence.kv_store', 'core.persistence.registry'],
     },
     'fabric.persistence': { component: 'snapshots of catalog and route keys', aliases: [] },

@@ -21,7 +21,7 @@ export const tokenActions = [
     name: 'create',
     title: 'Create a token',
     description:
-      'Create a signed token for a person or program. The answer is the only place where it can be read',
+      'Create a signed token for a person or application. The token is shown only once, in the response',
     done: 'given a token',
     permission: 'administer',
     command: 'mpreg token create',
@@ -60,7 +60,7 @@ export const tokenActions = [
     name: 'revoke',
     title: 'Revoke',
     description:
-      'Make a signed token useless at all nodes, and end what it has opened. It can not be taken back: create another one',
+      'Revoke a signed token on all nodes, and close everything opened with it. This can not be undone: create a new token instead',
     done: 'revoked',
     permission: 'administer',
     command: 'mpreg token revoke',
@@ -80,5 +80,5 @@ function titleOf({ known, revoked }: NodeTokens, id: string): string {
   const name = [...known, ...revoked].find((one) => one.id === id)?.name
   if (name) return `the token ${id} of ${name}`
   if (isTokenId(id)) return `the token ${id}`
-  throw new Error(`${id} is no id of a token: mpreg token list shows them`)
+  throw new Error(`${id} is not a token id: mpreg token list shows the ids`)
 }

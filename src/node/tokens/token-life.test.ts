@@ -314,6 +314,6 @@ describe('the actions on tokens', () => {
       status: 'unchanged',
       summary: `the token ${ID} was revoked before, or has expired`,
     })
-    await expect(revoke?.run(tokens, order('anna'))).rejects.toThrow('anna is no id of a token')
+    await expect(revoke?.run(tokens, order('anna'))).rejects.toThrow('anna is not a token id')
   })
 })

@@ -14,12 +14,11 @@ export const cacheSystem: SystemDefinition<NodeCache, CacheSnapshot | undefined>
       aliases: ['core.global_cache', 'core.cache_models'],
     },
     'fabric.cache': {
-      component: 'entries of other nodes: changes, questions, comparisons',
+      component: 'cache entries of other nodes: updates, queries, comparisons',
       aliases: ['fabric.cache_federation', 'core.location_consistency'],
     },
     'cache.store': {
-      component:
-        'the cache in memory and in the storage: how many entries there are, and how many made room',
+      component: 'the in-memory and persistent cache: entry counts and evictions',
       aliases: ['core.caching'],
     },
     'core.cache_ops': {

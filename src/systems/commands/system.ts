@@ -7,7 +7,7 @@ export const commandsSystem: SystemDefinition<NodeCommands, CommandsSnapshot> = 
   name: 'commands',
   logScopes: {
     'core.topic_dependency': {
-      component: 'what commands wait for, and what came',
+      component: 'the dependencies that commands wait for, and their arrival',
       aliases: ['core.topic_dependency_resolver'],
     },
   },

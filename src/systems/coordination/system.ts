@@ -16,7 +16,7 @@ export const raftSystem: SystemDefinition<Coordination, RaftSnapshot> = {
   settings: 'raft',
   logScopes: {
     'raft.impl': {
-      component: 'Raft groups: leaders, terms, leases that ended',
+      component: 'Raft groups: leaders, terms, ended leases',
       aliases: ['datastructures.production_raft_implementation', 'datastructures.leader_election'],
     },
     'raft.rpc': {
@@ -24,11 +24,11 @@ export const raftSystem: SystemDefinition<Coordination, RaftSnapshot> = {
       aliases: ['datastructures.production_raft_rpcs', 'fabric.raft_transport'],
     },
     'raft.storage': {
-      component: 'the stored logs of Raft groups: read, and covered by snapshots',
+      component: 'stored Raft logs: loading, and compaction by snapshots',
       aliases: ['datastructures.raft_storage_adapters'],
     },
     'raft.tasks': {
-      component: 'leases of locks: begun and ended',
+      component: 'start and end of lock leases',
       aliases: ['datastructures.raft_task_manager'],
     },
   },

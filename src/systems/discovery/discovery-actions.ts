@@ -20,7 +20,7 @@ export const discoveryActions = [
   action({
     name: 'resync-resolver',
     title: 'Copy the catalog again',
-    description: 'Have the resolver of a node begin anew with what its catalog holds',
+    description: 'Rebuild the resolver cache of a node from its catalog',
     done: 'given a new copy of the catalog',
     permission: 'operate',
     endsWithProcess: true,
@@ -45,7 +45,7 @@ export const discoveryActions = [
     name: 'namespace-policy',
     title: 'Replace namespace rules',
     description:
-      'Replace the rules by which a node shows functions, queues and services to others. What is left out stays as it is',
+      'Replace the rules that control who can see the functions, queues and services of a node. Omitted inputs keep their current values',
     done: 'given other namespace rules',
     permission: 'administer',
     isRare: true,
@@ -56,9 +56,9 @@ export const discoveryActions = [
         }),
       ),
       no_rules: Type.Optional(Type.Boolean({ default: false, description: 'Remove all rules' })),
-      enabled: Type.Optional(Type.Boolean({ description: 'Whether the rules hold' })),
+      enabled: Type.Optional(Type.Boolean({ description: 'Whether the rules are enforced' })),
       default_allow: Type.Optional(
-        Type.Boolean({ description: 'Whether all may see what has no rule' }),
+        Type.Boolean({ description: 'Whether names without a rule are visible to everyone' }),
       ),
     },
     preview({ checkRules, policy }, { input, name }) {

@@ -10,7 +10,7 @@ export const ledgerSystem: SystemDefinition<NodeLedger, LedgerSnapshot | undefin
   settings: 'ledger',
   logScopes: {
     'fabric.blockchain': {
-      component: 'the ledger: blocks, votes, queues that are on record',
+      component: 'the ledger: blocks, votes, and the queues it records',
       aliases: ['fabric.blockchain_message_federation'],
     },
   },

@@ -14,7 +14,7 @@ export const recoverySystem: SystemDefinition<NodeRecovery, RecoverySnapshot | u
   logScopes: {
     'fabric.resilience': {
       component:
-        'other clusters that are slow, refuse or can not be reached: what is done about it',
+        'recovery actions for other clusters that are slow, refuse requests or are unreachable',
       aliases: ['fabric.federation_resilience'],
     },
   },

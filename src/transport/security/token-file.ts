@@ -26,7 +26,7 @@ export function parseTokenFile(text: string, file: string): [string, string][] {
       throw new AccessSettingsError(`${file} line ${index + 1}: expected name:token`)
     if (/\s/.test(token))
       throw new AccessSettingsError(
-        `${file} line ${index + 1}: the token has blanks in it, but is one word`,
+        `${file} line ${index + 1}: the token must not contain whitespace`,
       )
     if (/^(["'`]).*\1$/.test(token))
       throw new AccessSettingsError(`${file} line ${index + 1}: write the token without quotes`)

@@ -149,7 +149,7 @@ class LockedPorts implements PortAllocator {
     }
     if (category === 'testing') return this.allocate('research')
     throw new PortAllocationError(
-      `No free port in ${start}-${end} (${category}): end a program that uses one, or configure a port`,
+      `No free port in ${start}-${end} (${category}): stop a process that uses one, or configure a port`,
     )
   }
 

@@ -18,7 +18,7 @@ export const linkActions = [
     name: 'detach',
     title: 'Detach',
     description:
-      'Take a node out of the fabric while it runs: it says goodbye, closes its links and makes none until it is attached or restarted',
+      'Remove a running node from the fabric. It announces its departure, closes its links, and opens no new ones until it is attached or restarted',
     done: 'detached',
     permission: 'administer',
     undoneBy: 'attach',
@@ -48,7 +48,7 @@ export const linkActions = [
   action({
     name: 'attach',
     title: 'Attach',
-    description: 'Let a detached node make links again. One that is restarted does so by itself',
+    description: 'Let a detached node open links again. Restarting the node has the same effect',
     done: 'attached',
     permission: 'operate',
     endsWithProcess: true,
@@ -64,7 +64,7 @@ export const linkActions = [
   action({
     name: 'dial',
     title: 'Link to a node',
-    description: 'Have a node make a link to another one now',
+    description: 'Make a node connect to another node now',
     done: 'linked',
     permission: 'administer',
     endsWithProcess: true,
@@ -104,7 +104,7 @@ export const linkActions = [
     name: 'disconnect',
     title: 'Close a link',
     description:
-      'Close the link of a node to another one, such as one that hangs. It is made again if the fabric needs it',
+      'Close the link between two nodes, for example if it hangs. The link is reopened if the fabric needs it',
     done: 'disconnected',
     permission: 'administer',
     endsWithProcess: true,
@@ -132,7 +132,7 @@ export const linkActions = [
     name: 'refresh-catalog',
     title: 'Compare catalogs',
     description:
-      'Have a node announce all that it offers again, and fetch what it has missed of others',
+      'Make a node re-announce everything it offers, and fetch the announcements it missed from other nodes',
     done: 'brought up to date',
     permission: 'operate',
     endsWithProcess: true,

@@ -22,7 +22,7 @@ export const logActions = [
     name: 'log',
     title: 'Change the log',
     description:
-      'Let a node log more, or less, for a time. After that its log is as before, without a restart',
+      'Change the log level of a node temporarily. The previous level returns afterwards, without a restart',
     done: 'given another log',
     permission: 'operate',
     undoneBy: 'restore-log',
@@ -64,7 +64,7 @@ export const logActions = [
   action({
     name: 'restore-log',
     title: 'Restore the log',
-    description: 'End a change of the log before its time: the log is as before',
+    description: 'End a temporary log change early, and restore the previous log settings',
     done: 'given its former log',
     permission: 'operate',
     endsWithProcess: true,

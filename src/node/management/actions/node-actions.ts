@@ -22,7 +22,7 @@ export const nodeActions = [
     name: 'drain',
     title: 'Drain',
     description:
-      'Take a node out of service while it runs. It gets no new work, and ends what it has begun',
+      'Take a running node out of service. It gets no new work, and finishes the work in progress',
     done: 'drained',
     permission: 'operate',
     command: 'mpreg node drain',
@@ -41,7 +41,7 @@ export const nodeActions = [
   action({
     name: 'undrain',
     title: 'Undrain',
-    description: 'Let a drained node take work again. One that is restarted does so by itself',
+    description: 'Return a drained node to service. Restarting the node has the same effect',
     done: 'undrained',
     permission: 'operate',
     command: 'mpreg node undrain',
@@ -70,7 +70,7 @@ export const nodeActions = [
           minimum: 0,
           maximum: RESTART_SECONDS_MAX,
           default: RESTART_SECONDS,
-          description: 'How long it may take to end what it has begun',
+          description: 'How long the node may take to finish the work in progress',
         }),
       ),
     },

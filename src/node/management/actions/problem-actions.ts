@@ -18,7 +18,7 @@ export const problemActions = [
     name: 'acknowledge',
     title: 'Acknowledge',
     description:
-      'Show others that somebody knows of a problem. Its alerts notify nobody until it is over or gets worse',
+      'Mark a problem as known. Its alerts send no notifications until it is resolved or gets worse',
     done: 'acknowledged',
     permission: 'acknowledge',
     isShared: true,
@@ -29,7 +29,8 @@ export const problemActions = [
         Type.Integer({
           minimum: 1,
           maximum: SILENCE_MINUTES_MAX,
-          description: 'After which it counts as new again. Default: never, while it lasts',
+          description:
+            'Time after which the problem counts as new again. Default: acknowledged for as long as it lasts',
         }),
       ),
     },
@@ -59,8 +60,7 @@ export const problemActions = [
   action({
     name: 'unacknowledge',
     title: 'Take back',
-    description:
-      'Take an acknowledgement back: the problem counts as new again, and so do its alerts',
+    description: 'Remove an acknowledgement, so that the problem and its alerts count as new again',
     done: 'counted as new again',
     permission: 'acknowledge',
     isShared: true,

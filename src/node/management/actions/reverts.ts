@@ -40,7 +40,7 @@ export function revertCommand(deps: RevertsDeps): ManagementCommand {
     method: 'POST',
     path: '/audit/{id}/revert',
     description:
-      'Take back a change by the id of its record, unless it was changed again since. It needs the permission of the action that does it',
+      'Undo a change by the id of its audit record, unless its subject has changed again since. Requires permission for the action that undoes it',
     // The action that does it may need more.
     permission: 'acknowledge',
     query: { dry_run: 'true: change nothing, and answer what would be done' },

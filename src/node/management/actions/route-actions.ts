@@ -39,7 +39,7 @@ export const routeActions = [
     name: 'recompute-routes',
     title: 'Compute routes again',
     description:
-      'Drop expired routes of a node, rank the others again, and announce them again, also those that were withdrawn',
+      'Drop the expired routes of a node, then re-rank and re-announce the rest, including withdrawn routes',
     done: 'given its routes again',
     permission: 'operate',
     endsWithProcess: true,
@@ -47,7 +47,7 @@ export const routeActions = [
     input: {
       destination_cluster: Type.Optional(
         Type.String({
-          description: 'Only announce again the withdrawn routes to this cluster',
+          description: 'Only re-announce the withdrawn routes to this cluster',
           minLength: 1,
         }),
       ),
@@ -84,7 +84,7 @@ export const routeActions = [
     name: 'withdraw-routes',
     title: 'Withdraw routes',
     description:
-      'Have a node take back its routes to a cluster, and announce none, until its routes are computed again',
+      'Make a node withdraw its routes to a cluster, and stop announcing them until its routes are recomputed',
     done: 'relieved of routes',
     permission: 'administer',
     endsWithProcess: true,
@@ -114,7 +114,7 @@ export const routeActions = [
     name: 'link-state',
     title: 'Use the map of links',
     description:
-      'Switch link-state routes of a node: off, before other routes, or as the only ones. After a restart its settings hold again',
+      'Set whether a node ignores link-state routes, prefers them, or uses only them. A restart restores the configured mode',
     done: 'given another kind of routes',
     permission: 'administer',
     endsWithProcess: true,
@@ -149,7 +149,7 @@ export const routeActions = [
     name: 'route-policy',
     title: 'Change the route policy',
     description:
-      'Replace the conditions for routes that a node accepts or announces. After a restart its settings hold again',
+      'Replace the policy for routes that a node accepts or announces. A restart restores the configured policy',
     done: 'given another route policy',
     permission: 'administer',
     endsWithProcess: true,

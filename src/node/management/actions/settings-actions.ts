@@ -20,7 +20,7 @@ export const settingsActions = [
     name: 'reload-settings',
     title: 'Read the settings again',
     description:
-      'Read the settings file of a node again. It takes up routing and log settings at once, and says which others need a restart',
+      'Reload the settings file of a node. The node applies routing and log settings immediately, and reports which others need a restart',
     done: 'given its changed settings',
     permission: 'operate',
     endsWithProcess: true,

@@ -42,7 +42,7 @@ function silencing(subject: Silence['subject'], whose: string) {
       name: 'silence',
       // Several of them stand beside one problem.
       title: `Silence this ${subject}`,
-      description: `For planned work: problems of ${whose} notify nobody for a time. They are still shown, and marked`,
+      description: `Suppress notifications for problems of ${whose} during planned work. The problems are still shown, marked as silenced`,
       done: 'silenced',
       needsReason: true,
       offeredWhen: { member: 'silenced', values: [false] },
@@ -80,7 +80,7 @@ function silencing(subject: Silence['subject'], whose: string) {
       ...shared,
       name: 'unsilence',
       title: 'End the silence',
-      description: `End a silence before its time: problems of ${whose} that last notify people again`,
+      description: `End a silence early, so that ongoing problems of ${whose} send notifications again`,
       done: 'no longer silenced',
       offeredWhen: { member: 'silenced', values: [true] },
       preview: ({ silences }, order) =>

@@ -28,7 +28,7 @@ const letters = {
   message_ids: Type.Optional(ids('dead letters; default: all')),
   error: Type.Optional(
     Type.String({
-      description: 'Only those with this error, whatever ids and addresses are in it',
+      description: 'Only those with this error, ignoring any ids and addresses in its text',
     }),
   ),
 }
@@ -57,7 +57,8 @@ export const queueActions = [
   action({
     name: 'redrive',
     title: 'Send back',
-    description: 'Send dead letters back to their queue: all, some, or all with one error',
+    description:
+      'Send dead letters back to their queue: all, selected ones, or those with a given error',
     done: 'given its dead letters again',
     permission: 'operate',
     input: letters,
@@ -81,7 +82,7 @@ export const queueActions = [
   action({
     name: 'delete-dead-letters',
     title: 'Delete dead letters',
-    description: 'Delete dead letters for good: all, some, or all with one error',
+    description: 'Permanently delete dead letters: all, selected ones, or those with a given error',
     done: 'relieved of dead letters',
     permission: 'operate',
     confirm: true,
@@ -104,7 +105,7 @@ export const queueActions = [
   action({
     name: 'pause',
     title: 'Pause',
-    description: 'Stop the deliveries of a queue. It goes on taking messages',
+    description: 'Pause delivery from a queue. The queue still accepts messages',
     done: 'paused',
     permission: 'operate',
     offeredWhen: { member: 'paused', values: [false] },
@@ -133,7 +134,7 @@ export const queueActions = [
     name: 'move',
     title: 'Move messages',
     description:
-      'Move messages that wait, or dead letters, to another queue, on whatever node that is',
+      'Move waiting messages or dead letters to another queue, which may be on another node',
     done: 'relieved of messages',
     permission: 'operate',
     input: {
@@ -145,20 +146,21 @@ export const queueActions = [
       dead_letters: Type.Optional(
         Type.Boolean({
           default: false,
-          description: 'Dead letters, in place of messages that wait',
+          description: 'Dead letters instead of waiting messages',
         }),
       ),
       message_ids: Type.Optional(ids('the messages; default: all')),
       error: Type.Optional(Type.String({ description: 'Only dead letters with this error' })),
       moved: Type.Optional(
         Type.String({
-          description: 'Only messages whose ids end like this: those that came together',
+          description: 'Only messages whose ids have this suffix, which were moved here together',
         }),
       ),
       as_dead_letters: Type.Optional(
         Type.Boolean({
           default: false,
-          description: 'Those that were dead letters before they came become dead letters again',
+          description:
+            'Messages that were dead letters before they were moved here become dead letters again',
         }),
       ),
     },
@@ -210,7 +212,7 @@ export const queueActions = [
   action({
     name: 'delete-messages',
     title: 'Delete messages',
-    description: 'Delete messages that wait, for good',
+    description: 'Permanently delete waiting messages',
     done: 'relieved of messages',
     permission: 'operate',
     confirm: true,
@@ -228,7 +230,8 @@ export const queueActions = [
   action({
     name: 'purge',
     title: 'Purge',
-    description: 'Delete all messages that wait in a queue. Those in flight and dead letters stay',
+    description:
+      'Delete all waiting messages of a queue. In-flight messages and dead letters are kept',
     done: 'emptied',
     permission: 'operate',
     confirm: true,
