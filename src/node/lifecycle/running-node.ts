@@ -582,8 +582,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     executor.refuseMore()
     // Pending receives end empty, so that they do not delay the rest.
     systems.drain()
-    await drained(this.#env, executor)
     if (wasRunning) await this.#monitoring?.handOver()
+    await drained(this.#env, executor)
     // While there are links to answer over.
     executor.close()
     supervised?.close()

@@ -96,6 +96,19 @@ export class WorkTable implements WorkFeed {
     }
   }
 
+  /**
+   * Takes the rows of the running interval, which no observer will see. A stopping node uses it.
+   */
+  takeUnfinished(): WorkInterval {
+    const node = this.#nodeName()
+    return {
+      start: Math.floor(this.#env.clock.wall() / WORK_INTERVAL_SECONDS) * WORK_INTERVAL_SECONDS,
+      seconds: WORK_INTERVAL_SECONDS,
+      rows: [...this.#rows.values()].flatMap((kind) => kind.take(node)),
+      resources: [],
+    }
+  }
+
   close(): void {
     this.#cancelTimer?.()
     this.#cancelTimer = undefined

@@ -16,6 +16,11 @@ export interface WorkScope {
 /** The table of measurements has new numbers this often. */
 export const WORK_EVERY_MS = 10_000
 
+/** A long range costs every node much more to read, and its steps are minutes long anyway. */
+export function everyMsOf({ from = 0, last, to = Date.now() / 1000 }: RangeQuery): number {
+  return (last ?? to - from) > 4 * 3_600 ? 12 * WORK_EVERY_MS : WORK_EVERY_MS
+}
+
 /** Returns the changes that may have touched the work, the latest first. */
 export function useChanges(range: RangeQuery, scope: WorkScope = {}): readonly ListedChange[] {
   const { answer } = useAnswer('/work/changes', { query: range }, WORK_EVERY_MS).value

@@ -73,12 +73,20 @@ function Drawing({ edges }: { readonly edges: readonly WorkEdge[] }) {
   const x = ({ column }: Box): number => column * (BOX.width + gap)
   const y = ({ row }: Box): number => row * (BOX.height + BOX.rowGap)
   const width = Math.floor(Math.max(...boxes.map(x)) + BOX.width)
-  const height = Math.max(...boxes.map(y)) + BOX.height
+  const height = Math.max(...boxes.map(y)) + BOX.height + BOX.rowGap
   const busiest = Math.max(1, ...edges.map(({ count }) => count))
   const pathOf = ({ from, to }: Arrow): string => {
     const [x1, y1] = [x(from) + BOX.width, y(from) + BOX.height / 2]
     const [x2, y2] = [x(to) - 2, y(to) + BOX.height / 2]
-    return `M${x1} ${y1}C${x1 + gap / 2} ${y1} ${x2 - gap / 2} ${y2} ${x2} ${y2}m-6 -4l6 4l-6 4`
+    const bend = (fromX: number, fromY: number, toX: number, toY: number): string =>
+      `C${fromX + gap / 2} ${fromY} ${toX - gap / 2} ${toY} ${toX} ${toY}`
+    // An arrow that skips columns runs between two rows, where it crosses no box.
+    const lane = y2 + ((to.row > from.row ? -1 : 1) * (BOX.height + BOX.rowGap)) / 2
+    const way =
+      to.column === from.column + 1
+        ? bend(x1, y1, x2, y2)
+        : `${bend(x1, y1, x1 + gap, lane)}H${x2 - gap}${bend(x2 - gap, lane, x2, y2)}`
+    return `M${x1} ${y1}${way}m-6 -4l6 4l-6 4`
   }
   return (
     <div ref={frame} class="call-map">

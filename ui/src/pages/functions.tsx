@@ -1,13 +1,14 @@
 /** The functions page shows which functions can be called, and which calls were refused. */
 import type { FunctionRow } from '../../../src/wire/monitoring/management.ts'
 import { useAnswer } from '../data/answer.ts'
-import { BADNESS, isWell, statusWith } from '../data/fabric.ts'
+import { BADNESS, faults, isWell, statusWith } from '../data/fabric.ts'
 import { Asked } from '../parts/asked.tsx'
 import { Filter, isFound, NothingFound } from '../parts/filter.tsx'
 import { StatusGlyph, TONE_OF } from '../parts/glyph.tsx'
 import { Name } from '../parts/links.tsx'
 import { Heads } from '../parts/listing.tsx'
 import { useOrder } from '../parts/still.ts'
+import { WorkCharts } from '../parts/work-charts.tsx'
 import { amount, counted, named, percent, visible, whole } from '../words.ts'
 
 const EVERY_MS = 5_000
@@ -51,6 +52,7 @@ export function Functions() {
           )
         }}
       </Asked>
+      <WorkCharts scope={{ kind: 'call' }} marked={faults.value} />
     </>
   )
 }

@@ -48,7 +48,7 @@ function Spans({ spans }: { readonly spans: readonly CallSpan[] }) {
   return (
     <section>
       <ul class="lanes">
-        {spans.map((span) => {
+        {spans.map((span, index) => {
           const left = ((span.started_at - start) / length) * 100
           const width = Math.max(0.3, (span.duration_ms / 1000 / length) * 100)
           return (
@@ -59,6 +59,9 @@ function Spans({ spans }: { readonly spans: readonly CallSpan[] }) {
               <span style={{ paddingLeft: `${span.depth * 12}px` }}>
                 <bdi>{named(span.name)}</bdi>
                 <span class="faint">{` on ${named(span.node_name)}`}</span>
+                {span.error !== '' && span.error !== spans[index + 1]?.error && (
+                  <div class="crit">{visible(span.error)}</div>
+                )}
               </span>
               <div class="bar" title={visible(span.error)}>
                 <i

@@ -4,7 +4,7 @@ import { link } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { Refusal } from '../data/api.ts'
 import { nameOf, problems } from '../data/fabric.ts'
-import { WORK_EVERY_MS } from '../data/work-changes.ts'
+import { useChanges, WORK_EVERY_MS } from '../data/work-changes.ts'
 import { Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'
 import { WorkCharts } from '../parts/work-charts.tsx'
@@ -28,27 +28,34 @@ export function OneProblem({ id }: { readonly id: string }) {
       <p class="lead">Asking the node…</p>
     )
   }
+  return (
+    <>
+      <h1>{problem.until === null ? 'Problem' : 'Problem that is over'}</h1>
+      <ProblemList problems={[problem]} detail="full" isOpen />
+      <ProblemCharts problem={problem} />
+      <Moves problem={problem} />
+      <section>
+        <a href={link('/problems')}>All problems</a>
+      </section>
+    </>
+  )
+}
+
+function ProblemCharts({ problem }: { readonly problem: Problem }) {
   const { since, until } = problem
   const ownTime = {
     from: Math.floor(since - MARGIN_SECONDS),
     to: until === null ? undefined : Math.ceil(until + MARGIN_SECONDS),
   }
   const scope = scopeOf(problem)
+  const isDeployed = useChanges(ownTime, scope).some(({ kind }) => kind === 'version')
   return (
-    <>
-      <h1>{until === null ? 'Problem' : 'Problem that is over'}</h1>
-      <ProblemList problems={[problem]} detail="full" isOpen />
-      <WorkCharts
-        scope={scope}
-        marked={[problem]}
-        range={isRangeChosen() ? wholeRangeQuery() : ownTime}
-        split={/\bversion\b/.test(problem.summary) ? 'version' : undefined}
-      />
-      <Moves problem={problem} />
-      <section>
-        <a href={link('/problems')}>All problems</a>
-      </section>
-    </>
+    <WorkCharts
+      scope={scope}
+      marked={[problem]}
+      range={isRangeChosen() ? wholeRangeQuery() : ownTime}
+      split={isDeployed && scope.name !== undefined ? 'version' : undefined}
+    />
   )
 }
 

@@ -15,7 +15,7 @@ import type { WorkKind } from '../../../src/wire/monitoring/work-kinds.ts'
 import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now } from '../data/fabric.ts'
-import { useChanges, WORK_EVERY_MS, type WorkScope } from '../data/work-changes.ts'
+import { everyMsOf, useChanges, WORK_EVERY_MS, type WorkScope } from '../data/work-changes.ts'
 import { type RangeQuery, wholeRangeQuery } from '../range.ts'
 import { amount, capitalized, clock, counted, named, percent, visible, whole } from '../words.ts'
 import { Chart, Swatch } from './chart.tsx'
@@ -48,6 +48,9 @@ const OPERATIONS: Readonly<Record<string, string>> = {
   load: 'Loaded',
 }
 
+/** In these operations a program receives the work, so it is not a caller. */
+const RECEIVING: ReadonlySet<string> = new Set(['handle', 'deliver'])
+
 const MEASURES: readonly (Shown & { measure: WorkMeasure; isSum?: true })[] = [
   { measure: 'per_second', title: 'Per second', write: amount, isSum: true },
   { measure: 'p95_ms', title: 'Latency p95, ms', write: amount },
@@ -79,7 +82,7 @@ export function WorkCharts(props: WorkChartsProps) {
   )
   const by = splits.find((one) => one === (parameter('by') ?? split)) ?? splits[0]
   const query = { ...scope, by, ...range }
-  const { answer, problem } = useAnswer('/work/series', { query }, WORK_EVERY_MS).value
+  const { answer, problem } = useAnswer('/work/series', { query }, everyMsOf(range)).value
   const changes = useChanges(range, scope)
   const operations = answer?.operations ?? []
   const errors = operations.flatMap(({ all }) => all.numbers.errors)
@@ -231,7 +234,7 @@ function Operation({ answer, by, changes, kind, marked, series }: OperationProps
         ))}
       </div>
       <NumbersTable
-        head={capitalized(by ?? '')}
+        head={by === 'caller' && RECEIVING.has(operation) ? 'Program' : capitalized(by ?? '')}
         rows={rows.length > 0 ? rows : [{ key: '', title: 'All', numbers: all.numbers }]}
       />
     </div>

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../base/index.ts'
 import type { StateStorage } from '../../../storage/index.ts'
 import { WorkTable } from '../../../telemetry/index.ts'
-import type { NodeRow } from '../../../wire/index.ts'
+import type { NodeRow, Problem } from '../../../wire/index.ts'
 import type { Asking } from '../node-queries.ts'
 import { FabricWork } from './fabric-work.ts'
 import { OwnWork, type WorkAnswers } from './own-work.ts'
@@ -12,6 +12,7 @@ const QUOTE = { kind: 'call', name: 'quote' } as const
 /** Nodes with real tables and histories in virtual time. Their questions travel as JSON. */
 function fabric() {
   const env = createVirtualEnv({ seed: 1 })
+  const problems: Problem[] = []
   const nodes = new Map<string, { cluster: string; history: OwnWork }>()
 
   async function start(
@@ -24,7 +25,7 @@ function fabric() {
     nodes.set(name, { cluster, history })
     const viaJson = (value: unknown) => JSON.parse(JSON.stringify(value ?? null))
     const ask = async (id: string, what: keyof WorkAnswers, question: unknown) =>
-      viaJson(nodes.get(id)?.history.answers[what](viaJson(question) as never, cluster))
+      viaJson(await nodes.get(id)?.history.answers[what](viaJson(question) as never, cluster))
     const askAll = (ids: string[], what: keyof WorkAnswers, question: unknown) =>
       Promise.all(ids.map(async (id) => ({ nodeId: id, answer: await ask(id, what, question) })))
     const work = new FabricWork({
@@ -32,7 +33,7 @@ function fabric() {
       details: { name, clusterId: cluster },
       history,
       asking: { ask, askAll } as unknown as Asking<WorkAnswers>,
-      problems: { present: () => [], past: () => [] },
+      problems: { present: () => problems, past: () => [] },
       others: () =>
         [...nodes]
           .filter(([id]) => id !== name)
@@ -57,7 +58,7 @@ function fabric() {
     }
   }
   const last = (seconds: number) => ({ since: env.clock.wall() - seconds, until: env.clock.wall() })
-  return { env, start, last }
+  return { env, start, last, problems }
 }
 
 type Disk = Map<string, { key: string; value: string }[]>
@@ -121,6 +122,34 @@ describe('the work of a fabric', () => {
     const range = last(3 * 86_400)
     expect((await web.work.summaries(QUOTE, range)).work).toMatchObject([{ count: 1_500 }])
     expect((await web.work.changes(range, true)).changes).toHaveLength(1)
+  })
+
+  it('keeps the calls of the interval in which a node stops', async () => {
+    const { env, last, start } = fabric()
+    const [web, api] = [await start('web'), await start('api')]
+    await api.serve(10, '1.0.0', 8)
+    api.table.meter('call', 'quote').done(8)
+    await api.stop()
+    await env.advance(12_000)
+    expect((await web.work.summaries(QUOTE, last(60))).work).toMatchObject([{ count: 101 }])
+  })
+
+  it('does not take the time of a problem for usual, however long it lasts', async () => {
+    const { env, last, problems, start } = fabric()
+    const api = await start('api')
+    await api.serve(60, '1.0.0', 8)
+    const subjects = [{ kind: 'function', id: 'quote', text: 'quote' }]
+    const slow = {
+      severity: 'warning',
+      since: env.clock.wall(),
+      until: null,
+      subjects,
+      consequences: [],
+    }
+    problems.push(slow as unknown as Problem)
+    await api.serve(600, '1.1.0', 450)
+    const [series] = (await api.work.series(QUOTE, last(3_600))).operations
+    expect(series?.usual?.ranges.p95_ms?.high).toBeLessThan(11)
   })
 
   it('says that work has stopped, and that steady work has not moved', async () => {

@@ -5,7 +5,14 @@
 import type { Clock } from '../../../base/index.ts'
 import type { TimeRange, WorkFilter, WorkViews } from '../../../http-api/index.ts'
 import { groupRows, mergeCells, WORK_INTERVAL_SECONDS } from '../../../telemetry/index.ts'
-import type { NodeRow, Problem, WorkRow, WorkSplit, WorkSummary } from '../../../wire/index.ts'
+import type {
+  NodeRow,
+  Problem,
+  Subject,
+  WorkRow,
+  WorkSplit,
+  WorkSummary,
+} from '../../../wire/index.ts'
 import { idsOf } from '../fabric-sources.ts'
 import type { Asking } from '../node-queries.ts'
 import { isPrivateChange, type OwnWork, type WorkAnswers } from './own-work.ts'
@@ -144,6 +151,7 @@ export class FabricWork implements WorkViews {
   /** Gives the history that would be lost to the node of the cluster that started last. */
   async handOver(): Promise<void> {
     const { asking, details, history, others } = this.#deps
+    history.finish()
     const [heir] = others()
       .filter(({ cluster_id, status }) => cluster_id === details.clusterId && status !== 'drained')
       .sort((a, b) => (b.started_at ?? 0) - (a.started_at ?? 0))
@@ -187,10 +195,24 @@ export class FabricWork implements WorkViews {
     const { answers, ...coverage } = await this.#askAll('workSteps', { ...filter, ...grid, by })
     const work: SteppedWork = {
       ...grid,
+      troubled: this.#troubledTimes(filter),
       knownSince: Math.min(...answers.map(({ answer }) => answer.knownSince)),
       steps: mergeSteps(answers.flatMap(({ answer }) => answer.steps)),
     }
     return { ...work, ...coverage }
+  }
+
+  /** Returns when a problem, or one of its consequences, named the function, queue or topic. */
+  #troubledTimes({ name }: WorkFilter): TimeRange[] {
+    const { problems } = this.#deps
+    const isMeant = ({ id, kind }: Subject): boolean =>
+      kind !== 'node' &&
+      kind !== 'cluster' &&
+      (name === undefined || id === name || id.endsWith(`/${name}`))
+    return [...problems.present(), ...problems.past()]
+      .filter(({ severity }) => severity !== 'info')
+      .filter((one) => [one, ...one.consequences].some(({ subjects }) => subjects.some(isMeant)))
+      .map(({ since, until }) => ({ since, until: until ?? Number.POSITIVE_INFINITY }))
   }
 
   /** Only a limited number of nodes is asked at once, so the busiest come first. */
@@ -198,7 +220,7 @@ export class FabricWork implements WorkViews {
     name: K,
     question: Parameters<WorkAnswers[K]>[0],
   ) {
-    type Answer = ReturnType<WorkAnswers[K]>
+    type Answer = Awaited<ReturnType<WorkAnswers[K]>>
     const { asking, details, history, others } = this.#deps
     const { node } = (question ?? {}) as WorkFilter
     const rows = others().toSorted(
@@ -207,12 +229,12 @@ export class FabricWork implements WorkViews {
         (b.calls_per_second ?? 0) - (a.calls_per_second ?? 0),
     )
     const names = new Map(rows.map((row) => [row.node_id, row.name]))
-    const given = await asking.askAll(idsOf(rows), name, ...([question] as never))
+    const [own, given] = await Promise.all([
+      history.answers[name](question as never, details.clusterId),
+      asking.askAll(idsOf(rows), name, ...([question] as never)),
+    ])
     const answers = [
-      {
-        node: details.name,
-        answer: history.answers[name](question as never, details.clusterId) as Answer,
-      },
+      { node: details.name, answer: own as Answer },
       ...given.map(({ answer, nodeId }) => ({
         node: names.get(nodeId) ?? nodeId,
         answer: answer as Answer,

@@ -49,13 +49,13 @@ export class OwnWork {
 
   /** The questions that nodes ask each other, by name. */
   readonly answers = {
-    workTotals: (query: WorkQuery) => ({
+    workTotals: async (query: WorkQuery) => ({
       knownSince: this.#knownSince(),
-      rows: totalsOf(this.#cover(query.since, query.until), query),
+      rows: await totalsOf(this.#cover(query.since, query.until), query),
     }),
-    workSteps: (query: SeriesQuery) => ({
+    workSteps: async (query: SeriesQuery) => ({
       knownSince: this.#knownSince(),
-      steps: stepsOf(this.#cover(query.since, query.until, query.step), query),
+      steps: await stepsOf(this.#cover(query.since, query.until, query.step), query),
     }),
     workChanges: (range: { since: number; until: number }, askingCluster?: string) =>
       [...this.#changes]
@@ -105,6 +105,14 @@ export class OwnWork {
 
   stop(): void {
     for (const stop of this.#stops) stop()
+  }
+
+  /**
+   * Adds the running interval, so that a deploy leaves no dip in the charts. A node that has no
+   * history yet keeps nothing, and so stops without delay.
+   */
+  finish(): void {
+    if (this.#history.oldest !== undefined) this.#history.add(this.#table.takeUnfinished())
   }
 
   /** Returns what would be lost when this node stops, or undefined if nothing would. */

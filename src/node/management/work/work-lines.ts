@@ -1,4 +1,5 @@
 /** Turns the steps that nodes report into the lines of a chart, with their usual range. */
+import type { TimeRange } from '../../../http-api/index.ts'
 import { mergeCells } from '../../../telemetry/index.ts'
 import {
   type OperationSeries,
@@ -19,6 +20,8 @@ export interface SteppedWork {
   /** Before this time, a step without rows is unknown instead of idle. */
   readonly knownSince: number
   readonly steps: readonly Step[]
+  /** When the work had a problem. What it did then is not usual. */
+  readonly troubled: readonly TimeRange[]
 }
 
 /** A range from fewer steps with work would say little. */
@@ -91,16 +94,20 @@ export function knownSeconds(since: number, until: number, knownSince: number): 
 /** @param share How much of the line to use, counted from its first step with work. */
 function usualOf(work: SteppedWork, { values }: WorkLine, share: number): UsualWork | null {
   const times = timesOf(work)
-  const isBusy = values.per_second.map((rate) => (rate ?? 0) > 0)
+  const isBusy = (index: number): boolean => (values.per_second[index] ?? 0) > 0
   // The first step with work is left out, because it is incomplete and may be a cold start.
-  const first = isBusy.indexOf(true) + 1
-  const end = first + Math.ceil((times.length - first) * share)
-  if (isBusy.slice(first, end).filter(Boolean).length < USUAL_STEPS_MIN) return null
+  const first = times.findIndex((_, index) => isBusy(index)) + 1
+  const length = Math.max(USUAL_STEPS_MIN, Math.ceil((times.length - first) * share))
+  const usable = [...times.keys()].slice(first, first + length).filter((index) => {
+    const end = times[index] as number
+    return !work.troubled.some(({ since, until }) => since < end && until > end - work.step)
+  })
+  if (usable.filter(isBusy).length < USUAL_STEPS_MIN) return null
   return {
-    since: times[first - 1] as number,
-    until: times[end - 1] as number,
+    since: (times[usable[0] as number] as number) - work.step,
+    until: times[usable.at(-1) as number] as number,
     ranges: perMeasure((measure) => {
-      const known = values[measure].slice(first, end).filter((value) => value !== null)
+      const known = usable.flatMap((index) => values[measure][index] ?? [])
       known.sort((a, b) => a - b)
       const outliers = Math.floor(known.length / 10)
       const [low, high] = [known[outliers], known.at(-1 - outliers)]

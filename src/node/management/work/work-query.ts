@@ -1,4 +1,5 @@
 /** The one question that nodes ask each other about their history, and how a node answers it. */
+import { setImmediate } from 'node:timers/promises'
 import type { WorkFilter } from '../../../http-api/index.ts'
 import { groupRows } from '../../../telemetry/index.ts'
 import { OTHER_WORK, type WorkRow, type WorkSplit } from '../../../wire/index.ts'
@@ -23,24 +24,48 @@ export interface SeriesQuery extends WorkFilter {
 /** The work of one step. The `name` of each row is the value of the label that was asked for. */
 export type Step = readonly [start: number, rows: readonly WorkRow[]]
 
+const PERIODS_PER_BATCH = 20
 const TOTAL_ROWS_MAX = 1_000
 /** A chart with more lines cannot be read. */
 const PARTS_MAX = 7
 
 /** Adds up the periods into one row for each subject, operation and combination of labels. */
-export function totalsOf(periods: readonly Period[], query: WorkQuery): readonly WorkRow[] {
-  const rows = periods.flatMap((period) => rowsOf(period, query))
+export async function totalsOf(
+  periods: readonly Period[],
+  query: WorkQuery,
+): Promise<readonly WorkRow[]> {
+  const rows = await inBatches(periods, (batch) =>
+    groupRows(
+      batch.flatMap((period) => rowsOf(period, query)),
+      query.labels,
+    ),
+  )
   return topRows(groupRows(rows, query.labels), TOTAL_ROWS_MAX)
 }
 
 /** Adds up the periods step by step, into one row for each operation and value of a label. */
-export function stepsOf(periods: readonly Period[], query: SeriesQuery): Step[] {
-  return mergeSteps(
-    periods.map((period) => [
-      floorTo(period.start, query.step),
-      rowsOf(period, query).map((row) => ({ ...row, name: labelOf(row, query.by) ?? '' })),
-    ]),
+export async function stepsOf(periods: readonly Period[], query: SeriesQuery): Promise<Step[]> {
+  const labelled = (period: Period): WorkRow[] =>
+    rowsOf(period, query).map((row) => ({ ...row, name: labelOf(row, query.by) ?? '' }))
+  const steps = await inBatches(periods, (batch) =>
+    [...Map.groupBy(batch, ({ start }) => floorTo(start, query.step))].map(
+      ([start, same]): Step => [start, groupRows(same.flatMap(labelled), [])],
+    ),
   )
+  return mergeSteps(steps)
+}
+
+/** A day has 1,440 periods to decompress. The node's own work goes on between the batches. */
+async function inBatches<T>(
+  periods: readonly Period[],
+  read: (batch: readonly Period[]) => T[],
+): Promise<T[]> {
+  const results: T[][] = []
+  for (let first = 0; first < periods.length; first += PERIODS_PER_BATCH) {
+    if (first > 0) await setImmediate()
+    results.push(read(periods.slice(first, first + PERIODS_PER_BATCH)))
+  }
+  return results.flat()
 }
 
 /** Merges steps with the same start, and folds all but the top parts of each operation. */
