@@ -5,6 +5,7 @@
  */
 import { tourChapters } from './commands.ts'
 import { EXIT_FAILURE, report } from './output/outcome.ts'
+import { showBadDeploy } from './tour/bad-deploy.ts'
 import { TourFabric } from './tour/fabric.ts'
 import { Tour } from './tour/tour.ts'
 
@@ -21,7 +22,8 @@ const stopped = new Promise<void>((resolve) => {
 })
 
 try {
-  await new Tour(fabric, await tourChapters(), stopping.signal).run()
+  const { monitoringUrl, url } = await new Tour(fabric, await tourChapters(), stopping.signal).run()
+  if (monitoringUrl !== null) await showBadDeploy({ url, monitoringUrl }, stopping.signal)
   await stopped
 } catch (error) {
   // Ctrl-C during the tour is not a failure.

@@ -72,6 +72,8 @@ describe('npm start', () => {
       timeout: 60_000,
       interval: 200,
     })
+    const found = /Found after \d+ s: .*price\.quote.* 1\.1\.0/
+    await vi.waitFor(() => expect(tour.stdout).toMatch(found), { timeout: 240_000, interval: 500 })
     tour.process.kill('SIGTERM')
     expect(await tour.finished).toMatchObject({ code: 0, stderr: '' })
     expect(states()).toEqual([])

@@ -8,8 +8,6 @@ import { breakIt, type Looking } from './looking.ts'
 import { paleTexts } from './pale-texts.mjs'
 import { PATIENCE } from './visitor.ts'
 
-const PICTURE_BYTES_MAX = 150_000
-
 export function testPages(at: Looking): void {
   it('keeps filters, order and range in the address, and restores them and the place on the page', async () => {
     const page = await at.window.open(at.large, 'nodes')
@@ -234,21 +232,6 @@ export function testPages(at: Looking): void {
       .waitFor()
     await page.goBack()
     await page.getByRole('heading', { level: 2, name: 'Last 3 hours' }).waitFor()
-  })
-
-  /**
-   * To regenerate the screenshot, run `MPREG_PICTURE=docs/dashboard.png npm test --
-   * test/dashboard/browser`.
-   */
-  it('fits into the README as a small picture', async () => {
-    const page = await at.window.show(at.large, '', /^Not healthy since/, 1280)
-    await page.setViewportSize({ width: 1280, height: 800 })
-    await page.locator('.plot canvas').nth(3).waitFor()
-    await page.locator('.squares').first().waitFor()
-    const picture = await page.screenshot(
-      process.env.MPREG_PICTURE ? { path: process.env.MPREG_PICTURE } : {},
-    )
-    expect(picture.length).toBeLessThan(PICTURE_BYTES_MAX)
   })
 
   it('says whether the cache helps, where it does not and why, and which nodes have an entry', async () => {

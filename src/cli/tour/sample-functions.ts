@@ -11,10 +11,15 @@ import type { TourNode } from './clusters.ts'
 const PRICES: Readonly<Record<string, number>> = { apple: 40, pear: 55, fig: 120 }
 const STOCK: Readonly<Record<string, number>> = { apple: 300, pear: 12, fig: 48 }
 const VAT_PERCENT = 8
+/** How long each version of `price.quote` takes. */
+const QUOTE_MS: ReadonlyMap<string, number> = new Map([
+  ['1.0.0', 8],
+  ['1.1.0', 450],
+])
 
 const samples: Readonly<Record<TourNode, readonly ((node: Node) => void)[]>> = {
-  front: [registerRoute],
-  shop: [registerPrices, registerStock],
+  front: [registerRoute, registerCheckout],
+  shop: [registerPrices, registerQuotes, registerStock],
   till: [registerSums, registerStock],
   'gpu-0': [registerWork],
   depot: [registerStock],
@@ -70,6 +75,37 @@ function registerStock(node: Node): void {
       doc: 'How many are in stock, and the node that answered.',
     },
   )
+}
+
+function registerCheckout(node: Node): void {
+  node.register('checkout', (item: string) => node.call('price.quote', item), {
+    params: { item: 'str' },
+    returns: 'float',
+    doc: 'Sells an item. It calls price.quote.',
+  })
+}
+
+/** Registers a function whose next version is much slower, and one that deploys either version. */
+function registerQuotes(node: Node): void {
+  function deploy(version: string): string {
+    const ms = QUOTE_MS.get(version)
+    if (ms === undefined)
+      throw new RangeError(`there are only ${[...QUOTE_MS.keys()].join(' and ')}`)
+    node.unregister('price.quote')
+    node.register('price.quote', (item: string) => setTimeout(ms, netPrice(item) / 100), {
+      version,
+      params: { item: 'str' },
+      returns: 'float',
+      doc: 'Quotes the price of an item.',
+    })
+    return `price.quote ${version} runs`
+  }
+  deploy('1.0.0')
+  node.register('shop.deploy', deploy, {
+    params: { version: 'str' },
+    returns: 'str',
+    doc: 'Replaces price.quote by version 1.0.0, or by 1.1.0, which is slow.',
+  })
 }
 
 function registerSums(node: Node): void {

@@ -50,7 +50,8 @@ export class Tour {
     this.#signal = signal
   }
 
-  async run(): Promise<void> {
+  /** Resolves with the addresses of the first node, which stays up. */
+  async run(): Promise<{ readonly url: string; readonly monitoringUrl: string | null }> {
     const url = await this.#startNodes()
     await using client = await connect({ url, reconnect: false })
     await this.#meet(client)
@@ -88,6 +89,7 @@ ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg
   bin/mpreg top --once
   bin/mpreg explain function train
   bin/mpreg monitor status`)
+    return { url, monitoringUrl: this.#frontMonitoring }
   }
 
   async #startNodes(): Promise<string> {
