@@ -17,6 +17,7 @@ const commands = [
   ...new Set(
     [
       'operate/operations.md',
+      'operate/investigate.md',
       'operate/monitoring.md',
       'operate/alerts.md',
       'operate/logs.md',
