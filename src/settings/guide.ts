@@ -59,7 +59,7 @@ mpreg node differences                   # settings that differ between the node
 mpreg act node reload-settings elm       # reads its settings file again
 \`\`\`
 
-\`reload-settings\` applies the log level, the debug scopes and the [routing settings](../deploy/federation.md#routes).
+\`reload-settings\` applies the log level, the debug scopes and the [routing settings](routing.md#reload-routing-settings).
 It lists any other changed settings, which need a restart. If the file contains a mistake, nothing changes. SIGHUP
 applies only the routing settings.
 

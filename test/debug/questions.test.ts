@@ -29,7 +29,9 @@ const answers: Readonly<Record<string, () => readonly (string | RegExp)[]>> = {
   'How has the request rate changed in recent hours?': () => ['"metric":"requests_per_second"'],
   // On a busy machine some alerts do fire.
   'Which alerts fire?': () => [/^no alerts$|\$ mpreg monitor acknowledge /m],
-  'Are alert notifications being delivered?': () => ['mpreg_alert_notifications_total{outcome="failed"} 0'],
+  'Are alert notifications being delivered?': () => [
+    'mpreg_alert_notifications_total{outcome="failed"} 0',
+  ],
   'Which nodes does this node see?': () => [`"url": "${urlOf(2)}"`],
   'Which addresses and loads do nodes announce?': () => [/"active_clients": \d/],
   'Is discovery working as a whole?': () => [/"exports_total": \d/],
