@@ -153,12 +153,17 @@ describe.skipIf(skipBrowser)('the dashboard after a bad deploy', () => {
   })
 })
 
-it('counts a call at the node that ran it, in its vitals and for Prometheus', async () => {
+it('counts a call at the node that ran it, in its vitals, in top and for Prometheus', async () => {
   const calling = setInterval(() => void shop.call('price.quote', 1).catch(() => {}), 100)
   try {
     const rate = async (name: string) => (await ask(`/nodes/${name}`)).node.calls_per_second
     await expect.poll(() => rate('api-2'), PATIENCE).toBeGreaterThan(0)
     expect(await rate('web')).toBe(0)
+    const top = (await run('top', '--once')).split('\n')
+    const rateInTop = ({ node }: MonitoredNode) =>
+      Number(top.find((line) => line.startsWith(`${node.url} `))?.split(/ +/)[3])
+    expect(rateInTop(api)).toBeGreaterThan(0)
+    expect(rateInTop(web)).toBe(0)
     const scraped = await (await api.get('/metrics/prometheus')).text()
     expect(scraped).toMatch(
       /^mpreg_function_duration_seconds_count\{function="price.quote"\} [1-9]/m,

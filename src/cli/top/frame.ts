@@ -9,6 +9,8 @@ export interface TopNode {
   readonly unified: unknown
   /** The response body of `/health/summary`, if the node returned one. */
   readonly health: unknown
+  /** The response body of `/mgmt/v1/nodes/{id}` about the node itself, if it returned one. */
+  readonly detail?: unknown
 }
 
 export interface TopView {
@@ -52,9 +54,9 @@ interface Column {
 const columns: readonly Column[] = [
   { head: 'CLUSTER', width: 12, value: ({ facts }) => facts.cluster_id ?? ABSENT },
   { head: 'HEALTH', width: 11, value: ({ health }) => healthOf(health) ?? ABSENT },
-  measured('RPC/s', 8, 'rpc', 'requests_per_second'),
-  measured('p95 ms', 8, 'rpc', 'p95_latency_ms'),
-  measured('ERR %', 7, 'rpc', 'error_rate_percent'),
+  { head: 'RPC/s', width: 8, value: (node) => fixed(callsOf(node).perSecond, 1) },
+  { head: 'p95 ms', width: 8, value: (node) => fixed(callsOf(node).p95Ms, 1) },
+  { head: 'ERR %', width: 7, value: (node) => fixed(callsOf(node).failedPercent, 1) },
   measured('PUB/s', 8, 'pubsub', 'requests_per_second'),
   { head: 'PEERS', width: 7, value: peersText },
   {
@@ -82,6 +84,21 @@ function markColumn(marks: ReadonlyMap<string, string>): Column {
 /** Defines a column that shows a metric of one of the node's systems. */
 function measured(head: string, width: number, system: string, field: string): Column {
   return { head, width, value: ({ unified }) => fixed(metric(unified, system, field), 1) }
+}
+
+/**
+ * Returns the numbers of the calls that ran on a node. A node without the management API reports
+ * only the calls that entered there.
+ */
+function callsOf({ detail, unified }: TopNode) {
+  const isKnown = numberAt(detail, 'node', 'calls_per_second') !== undefined
+  const read = (vital: string, field: string) =>
+    isKnown ? numberAt(detail, 'node', vital) : metric(unified, 'rpc', field)
+  return {
+    perSecond: read('calls_per_second', 'requests_per_second'),
+    p95Ms: read('p95_ms', 'p95_latency_ms'),
+    failedPercent: read('failed_percent', 'error_rate_percent'),
+  }
 }
 
 function ofProcess({ process }: NodeFacts, field: string): number | undefined {
@@ -177,6 +194,8 @@ function totals({ nodes }: TopView): string {
     nodes
       .map(({ unified }) => metric(unified, system, field))
       .filter((value) => value !== undefined)
+  const calls = (what: keyof ReturnType<typeof callsOf>) =>
+    nodes.flatMap((node) => callsOf(node)[what] ?? [])
   const sum = (values: readonly number[]) =>
     values.length === 0 ? undefined : values.reduce((total, value) => total + value, 0)
   const worst = (values: readonly number[]) =>
@@ -185,10 +204,10 @@ function totals({ nodes }: TopView): string {
     .map(({ facts }) => ofProcess(facts, 'loop_delay_p99_ms'))
     .filter((value) => value !== undefined)
   return [
-    `rpc ${fixed(sum(of('rpc', 'requests_per_second')), 1)}/s`,
+    `rpc ${fixed(sum(calls('perSecond')), 1)}/s`,
     `pub/sub ${fixed(sum(of('pubsub', 'requests_per_second')), 1)}/s`,
-    `worst p95 ${fixed(worst(of('rpc', 'p95_latency_ms')), 1)} ms`,
-    `worst errors ${fixed(worst(of('rpc', 'error_rate_percent')), 1)} %`,
+    `worst p95 ${fixed(worst(calls('p95Ms')), 1)} ms`,
+    `worst errors ${fixed(worst(calls('failedPercent')), 1)} %`,
     `worst loop delay ${fixed(worst(delays), 1)} ms`,
   ].join('   ')
 }

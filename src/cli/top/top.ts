@@ -83,13 +83,18 @@ async function look(
   signal?: AbortSignal,
 ): Promise<TopView> {
   const walk = await walkFabric(urls, { ...walkOptionsOf(flags), signal })
-  const nodes = await mapConcurrently(walk.nodes, QUESTIONS_MAX / 2, async ({ client, facts }) => {
-    const [unified, health] = await Promise.all([
-      bodyIfAny(client, '/metrics/unified', signal),
-      bodyIfAny(client, '/health/summary', signal),
-    ])
-    return { facts, unified, health }
-  })
+  const nodes = await mapConcurrently(
+    walk.nodes,
+    Math.floor(QUESTIONS_MAX / 3),
+    async ({ client, facts }) => {
+      const [unified, health, detail] = await Promise.all([
+        bodyIfAny(client, '/metrics/unified', signal),
+        bodyIfAny(client, '/health/summary', signal),
+        bodyIfAny(client, `/mgmt/v1/nodes/${encodeURIComponent(facts.node_id)}`, signal),
+      ])
+      return { facts, unified, health, detail }
+    },
+  )
   const nameOf = ({ monitoring_url, node_id }: UnreachableNode): string =>
     printable(node_id ?? monitoring_url)
   const unreachable = walk.unreachable.filter(({ reason }) => reason !== 'bad_answer').map(nameOf)
