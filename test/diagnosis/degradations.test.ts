@@ -60,6 +60,32 @@ describe('the list of problems', () => {
     ])
   })
 
+  it('names the bottom of a chain of calls, lists its callers below it, and ends with it', async () => {
+    using world = await shop()
+    const { client, fabric, listed, run, sleep } = world
+    let taxMs = 5
+    fabric.register(0, 'checkout', () => fabric.node(0).call('order.total'))
+    fabric.register(1, 'order.total', () => fabric.node(1).call('tax.rate'))
+    fabric.register(2, 'tax.rate', () => sleep(2, taxMs))
+    const checkout = () => client.call('checkout')
+    await run(70, checkout)
+    taxMs = 2_500
+    await run(70, checkout)
+    expect(listed()).toEqual([
+      expect.stringMatching(
+        /^Calls of 'tax.rate' on api-2 take 2\.\d s, .* The cause is unknown\.$/,
+      ),
+    ])
+    const below = fabric.problems(3)[0]?.consequences.filter(({ code }) => code === 'work_slower')
+    expect(below?.map(({ subjects }) => subjects[0]?.id).sort()).toEqual([
+      'checkout',
+      'order.total',
+    ])
+    taxMs = 5
+    await run(45, checkout)
+    expect(listed()).toEqual([])
+  })
+
   it('has one problem for a node on which everything is slow', async () => {
     using world = await shop()
     const { client, fabric, listed, run, sleep } = world

@@ -24,7 +24,9 @@ export function falseProblems(seed: number, hours: number): string[] {
   for (let interval = 0; interval < hours * 360; interval++) {
     const { changes, rows, start } = traffic.next()
     for (const change of changes) judge.changed(change)
-    const suspicions = [...suspicionsAbout(judge.judge({ start, rows }), NAMES).keys()]
+    const found = [...suspicionsAbout(judge.judge({ start, rows }), NAMES).keys()]
+    // A minor suspicion is listed only as the cause of another one, which is counted.
+    const suspicions = found.filter(({ minor }) => !minor)
     for (const one of suspicions) {
       if (open.has(faultId(one))) continue
       lines.push(`seed ${seed}, hour ${(interval / 360).toFixed(2)}: ${one.summary}`)

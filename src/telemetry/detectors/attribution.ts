@@ -40,6 +40,7 @@ const CLEARER_FACTOR = 1.1
 /** The numbers in a sentence come from this many intervals. */
 const SHOWN_INTERVALS = 6
 const SEEN_INTERVALS = 4
+const SENDERS_FIRST = [...new Set(['program', 'caller', ...SCOPE_LABELS] as const)]
 
 export function explainAlarm(sliced: SlicedSeries, lead: Lead): Degradation {
   const { alarm, measure } = lead
@@ -118,7 +119,8 @@ function scopeOf(
   const usualShare = shareOf(usual)
   let best: Scope | undefined
   let clearest = CONTRAST_MIN
-  for (const label of SCOPE_LABELS) {
+  // A size is chosen by the sender, whichever node it is connected to.
+  for (const label of measure.name === 'bytes' ? SENDERS_FIRST : SCOPE_LABELS) {
     for (const [value, own] of Map.groupBy(rows, ({ labels }) => labels[label])) {
       if (value === undefined) continue
       const inside = proportionIn(own, measure, fromBucket)

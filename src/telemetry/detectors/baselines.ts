@@ -16,7 +16,8 @@ import {
 import { shareOf } from './significance.ts'
 
 export interface Baseline {
-  learn(rows: readonly JudgedRow[]): void
+  /** @param wasSuspected Whether the interval may meet one of the criteria. */
+  learn(rows: readonly JudgedRow[], wasSuspected?: boolean): void
   /** Returns no criteria until enough is known. */
   criteria(): readonly Criterion[]
   /** The usual share, or the median of a distribution. */
@@ -36,6 +37,9 @@ const FADE_FACTOR = 2 ** (-1 / 12)
 const WEIGHT_KEPT = 500
 /** Criteria are recomputed after each of the first intervals, and later only when weights fade. */
 const YOUNG_INTERVALS = 60
+/** The share of noisy intervals is averaged over four hours of work. */
+const NOISE_INTERVALS = 1_440
+const NO_CRITERIA: readonly Criterion[] = []
 /** Failures of this share are an outage, which is never learned. */
 const OUTAGE_SHARE = 0.5
 /** Stands for the past of a measure that should always be zero. */
@@ -112,11 +116,15 @@ class SizeBaseline implements Baseline {
   #weights: number[]
   #firstBucket: number
   #total: number
+  /** For each criterion, the moving share of intervals that met it although nothing was wrong. */
+  readonly #noise: number[]
   #criteria: readonly Criterion[] | undefined
   #median: number | undefined
 
   constructor(measure: SizeMeasure, saved: readonly number[]) {
-    const [intervals = 0, sum = 0, firstBucket = 0, ...weights] = saved
+    const [intervals = 0, sum = 0, firstBucket = 0, ...rest] = saved
+    const weights = rest.slice(measure.shifts.length)
+    this.#noise = measure.shifts.map((_, index) => rest[index] ?? 0)
     this.#measure = measure
     this.#intervals = intervals
     this.#sum = sum
@@ -134,7 +142,8 @@ class SizeBaseline implements Baseline {
     return this.#total === 0 ? 0 : this.#sum / this.#total
   }
 
-  learn(rows: readonly JudgedRow[]): void {
+  learn(rows: readonly JudgedRow[], wasSuspected = false): void {
+    this.#learnNoise(rows, wasSuspected ? this.criteria() : NO_CRITERIA)
     for (const { cell } of rows) {
       const histogram = this.#measure.histogram(cell)
       if (histogram === undefined) continue
@@ -146,7 +155,7 @@ class SizeBaseline implements Baseline {
       this.#total *= FADE_FACTOR
       this.#sum *= FADE_FACTOR
     }
-    if (this.#intervals < YOUNG_INTERVALS || this.#intervals % FADE_INTERVALS === 0) {
+    if (wasSuspected || this.#intervals < YOUNG_INTERVALS || this.#intervals % FADE_INTERVALS === 0) {
       this.#criteria = undefined
       this.#median = undefined
     }
@@ -154,21 +163,33 @@ class SizeBaseline implements Baseline {
 
   criteria(): readonly Criterion[] {
     if (this.#total < OPERATIONS_MIN || this.#intervals < INTERVALS_MIN) return []
-    this.#criteria ??= this.#measure.shifts.map((shift) => {
+    this.#criteria ??= this.#measure.shifts.map((shift, index) => {
       const fromBucket = shiftedBucket(this.#quantile(shift.quantile), shift)
       const beyond = this.#weights.slice(Math.max(0, fromBucket - this.#firstBucket))
       const bad = beyond.reduce((sum, weight) => sum + weight, 0)
       const usual = { bad, total: this.#total }
       // A distribution with two peaks may have nearly half of its weight beyond the threshold.
       const shareMin = Math.max(1 - shift.quantile, Math.min(2 * shareOf(usual), 0.8))
-      return { fromBucket, usual, shareMin }
+      return { fromBucket, usual, shareMin, noisyShare: this.#noise[index] ?? 0 }
     })
     return this.#criteria
   }
 
   save(): number[] {
     const weights = this.#weights.map((weight) => Math.round(weight * 100) / 100)
-    return [this.#intervals, this.#sum, this.#firstBucket, ...weights]
+    return [this.#intervals, this.#sum, this.#firstBucket, ...this.#noise, ...weights]
+  }
+
+  #learnNoise(rows: readonly JudgedRow[], criteria: readonly Criterion[]): void {
+    const weight = 1 / Math.min(this.#intervals + 1, NOISE_INTERVALS)
+    for (let index = 0; index < this.#noise.length; index++) {
+      const criterion = criteria[index]
+      const isMet =
+        criterion !== undefined &&
+        shareOf(proportionIn(rows, this.#measure, criterion.fromBucket)) >= criterion.shareMin
+      const share = this.#noise[index] as number
+      this.#noise[index] = share + (Number(isMet) - share) * weight
+    }
   }
 
   #add(bucket: number, count: number): void {

@@ -122,6 +122,7 @@ function suspicionAbout(
       ...(series.operation === undefined ? [] : [series.operation]),
       ...(code === 'work_lost' ? [symptom] : []),
     ].join(' '),
+    ...(degradation.isMinor && { minor: true }),
     since,
     seenAt,
     summary,

@@ -43,6 +43,8 @@ export interface Degradation {
   readonly isNested?: boolean | undefined
   /** Whether the series first appeared after the fabric had been running for a while. */
   readonly isNew?: boolean
+  /** Whether it is harmless by itself, so that it is listed only if it explains another problem. */
+  readonly isMinor?: boolean
   readonly change?: WorkChange | undefined
 }
 

@@ -64,6 +64,8 @@ export interface Criterion {
   readonly fromBucket: number
   readonly usual: Proportion
   readonly shareMin: number
+  /** The share of healthy intervals that reach `shareMin`, if that is measured. */
+  readonly noisyShare?: number
 }
 
 const COUNTED = { intervalsMin: 3, intervalsMinWhenCold: 3, excessMin: 8, riseMin: 0.01 }
@@ -166,6 +168,13 @@ export function proportionIn(
     }
   }
   return { bad, total: Math.max(bad, total) }
+}
+
+/** Returns the mean bucket, which is the logarithm of the geometric mean and so ignores outliers. */
+export function meanBucketIn(rows: readonly JudgedRow[], measure: SizeMeasure): number {
+  const buckets = rows.flatMap(({ cell }) => measure.histogram(cell)?.buckets ?? [])
+  const sum = buckets.reduce((total, [bucket, count]) => total + bucket * count, 0)
+  return sum / buckets.reduce((total, [, count]) => total + count, 0)
 }
 
 /** Returns the mean duration or size in some rows, or 0 if they have none. */

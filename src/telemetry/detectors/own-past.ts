@@ -9,8 +9,8 @@
  */
 import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
 import { type Baseline, createBaseline } from './baselines.ts'
-import { type Criterion, type JudgedRow, type Measure, proportionIn } from './measures.ts'
-import { added, evidenceOfRise, type Proportion, shareOf } from './significance.ts'
+import { type Criterion, isSized, type JudgedRow, type Measure, meanBucketIn, proportionIn } from './measures.ts'
+import { added, evidenceAbove, evidenceOfRise, type Proportion, shareOf } from './significance.ts'
 
 /** The rows of one series in one interval. */
 export interface Sample {
@@ -44,6 +44,10 @@ const CALM_INTERVALS = 2
 const MISSING_BAD_MIN = 5
 /** An alarm ends if its work has paused for this many of its usual pauses. */
 const PAUSES_MAX = 5
+/** A run that spans more time than this belongs to rare work. */
+const RARE_SECONDS = 600
+const RARE_EXCESS_MIN = 15
+const BUCKETS_PER_DOUBLING = 4
 const NOTHING: Proportion = { bad: 0, total: 0 }
 
 export class OwnPastDetector {
@@ -88,10 +92,10 @@ export class OwnPastDetector {
         this.#end()
       return
     }
-    if (oldest !== undefined && mayLearn) this.#baseline.learn(oldest.rows)
+    if (oldest !== undefined && mayLearn) this.#baseline.learn(oldest.rows, true)
     if (isRaised) this.#alarm = this.#strongestAlarm(criteria, conditions)
     else if (criteria.every((criterion) => this.#wasNoise(criterion))) {
-      if (mayLearn) for (const { rows } of this.#run) this.#baseline.learn(rows)
+      if (mayLearn) for (const { rows } of this.#run) this.#baseline.learn(rows, true)
       this.#end()
     }
   }
@@ -140,12 +144,13 @@ export class OwnPastDetector {
   }
 
   #strongestAlarm(criteria: readonly Criterion[], conditions: Conditions): Alarm | undefined {
-    const { excessMin, intervalsMin, intervalsMinWhenCold } = this.measure
+    const { intervalsMin, intervalsMinWhenCold } = this.measure
+    const excessMin = this.#excessNeeded()
     const needed = conditions.isCold ? intervalsMinWhenCold : intervalsMin
-    if (this.#run.length < needed) return undefined
+    if (this.#run.length < needed || (conditions.isCold && this.#isWarmingUp())) return undefined
     let strongest: Alarm | undefined
     for (const criterion of criteria) {
-      const { shareMin, usual } = criterion
+      const { noisyShare = 0, shareMin, usual } = criterion
       let seen = NOTHING
       let raised = 0
       for (const [age, counts] of this.#counted(criterion).entries()) {
@@ -154,12 +159,28 @@ export class OwnPastDetector {
         const share = shareOf(seen)
         const excess = seen.bad - seen.total * shareOf(usual)
         if (++raised < needed || share < shareMin || excess < excessMin) continue
-        const evidence = evidenceOfRise(seen, usual)
+        // Slow operations come in clumps, so the intervals must be as unusual as the operations.
+        const clumps = evidenceAbove({ bad: raised, total: age + 1 }, noisyShare)
+        const evidence = clumps < conditions.evidenceNeeded ? 0 : evidenceOfRise(seen, usual)
         if (evidence < (strongest?.evidence ?? conditions.evidenceNeeded)) continue
         strongest = { criterion, evidence, share, since: (this.#run.at(-1 - age) as Sample).at }
       }
     }
     return strongest
+  }
+
+  /** Rare work is often slow because it starts cold, so a few slow operations prove nothing. */
+  #excessNeeded(): number {
+    const seconds = (this.#run.at(-1)?.at ?? 0) - (this.#run[0]?.at ?? 0)
+    return isSized(this.measure) && seconds > RARE_SECONDS ? RARE_EXCESS_MIN : this.measure.excessMin
+  }
+
+  /** Whether times have already halved again, as they do while a cold process warms up. */
+  #isWarmingUp(): boolean {
+    const { measure } = this
+    if (!isSized(measure)) return false
+    const levels = this.#run.map(({ rows }) => meanBucketIn(rows, measure))
+    return Math.max(...levels) - Math.min(...levels.slice(-2)) >= BUCKETS_PER_DOUBLING
   }
 
   #wasNoise(criterion: Criterion): boolean {

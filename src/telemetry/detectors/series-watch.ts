@@ -11,6 +11,7 @@ import { precedingChange } from './preceding-change.ts'
 import { type Outlier, outliersIn } from './siblings.ts'
 import { type SavedSlices, type SeriesConditions, SlicedSeries } from './sliced-series.ts'
 import { isRequester, type Series, type Slice } from './slices.ts'
+import { BURST_INTERVALS_MAX } from './traffic.ts'
 
 /** The time during which a symptom lasts. All times are Unix seconds. */
 export interface Episode {
@@ -92,6 +93,10 @@ export class SeriesWatch {
     return this.#sliced.whole.lastAt
   }
 
+  get hasBursts(): boolean {
+    return this.#sliced.whole.traffic.hasBursts
+  }
+
   get slices(): number {
     return this.#sliced.slices.length
   }
@@ -120,7 +125,7 @@ export class SeriesWatch {
     } else if (sample.at - this.lastAt > COMPARISON_INTERVALS * WORK_INTERVAL_SECONDS) {
       this.#outliers = NONE
     }
-    const found = this.#explained(sample.at)
+    const found = this.#explained(sample.at, conditions)
     if (found.length === 0 && this.#open.size === 0) return NONE
 
     const now = sample.at + WORK_INTERVAL_SECONDS
@@ -179,7 +184,7 @@ export class SeriesWatch {
   }
 
   /** Returns one degradation for each symptom, from the clearest of its alarms. */
-  #explained(at: number): readonly Degradation[] {
+  #explained(at: number, conditions: SeriesConditions): readonly Degradation[] {
     const sliced = this.#sliced
     const leads = this.#leads(at)
     const traffic = sliced.slices.filter((slice) => slice.traffic.alarm !== undefined)
@@ -192,7 +197,7 @@ export class SeriesWatch {
     const found = new Map<Symptom, Degradation>()
     for (const lead of leads)
       if (!found.has(lead.measure.name)) found.set(lead.measure.name, explainAlarm(sliced, lead))
-    for (const one of this.#explainedTraffic(traffic, at)) found.set(one.symptom, one)
+    for (const one of this.#explainedTraffic(traffic, at, conditions)) found.set(one.symptom, one)
     if (found.has('time')) found.delete('own_time')
     if (found.has('no_subscriber') || this.#accepted.includes('unheard')) found.delete('unheard')
     return [...found.values()]
@@ -216,7 +221,7 @@ export class SeriesWatch {
   }
 
   /** Names the program whose traffic changed, unless that of several programs did. */
-  #explainedTraffic(slices: readonly Slice[], at: number): Degradation[] {
+  #explainedTraffic(slices: readonly Slice[], at: number, { hasBursts }: SeriesConditions): Degradation[] {
     const { whole } = this.#sliced
     return [...Map.groupBy(slices, ({ traffic }) => traffic.alarm?.direction).values()].flatMap(
       (alike) => {
@@ -227,7 +232,12 @@ export class SeriesWatch {
         // Consumers share a queue's messages, so one of them takes more when another one leaves.
         const isShared = slice.scope !== undefined && !isRequester(slice.scope.label, this.series)
         if (isShared && this.series.kind === 'message' && !alike.includes(whole)) return []
-        return explainTraffic(this.#sliced, slice, alarm, at + WORK_INTERVAL_SECONDS)
+        const now = at + WORK_INTERVAL_SECONDS
+        // If no program sends more than it used to, another one has joined, such as a batch job.
+        const hasJoined = parts.length === 0 && this.#sliced.varies('program')
+        const mayBeBurst = hasBursts && now - alarm.since <= BURST_INTERVALS_MAX * WORK_INTERVAL_SECONDS
+        const isMinor = alarm.direction === 'surged' && (hasJoined || mayBeBurst)
+        return { ...explainTraffic(this.#sliced, slice, alarm, now), isMinor }
       },
     )
   }

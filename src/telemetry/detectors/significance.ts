@@ -32,6 +32,13 @@ export function evidenceOfRise(seen: Proportion, usual: Proportion): number {
   return logLikelihood(seen) + logLikelihood(usual) - logLikelihood(added(seen, usual))
 }
 
+/** Returns the log-likelihood ratio of a higher share against a share that is known exactly. */
+export function evidenceAbove(seen: Proportion, share: number): number {
+  if (shareOf(seen) <= share) return 0
+  const good = seen.total - seen.bad
+  return logLikelihood(seen) - seen.bad * Math.log(share) - good * Math.log(1 - share)
+}
+
 /**
  * Returns the evidence that a finding needs. By the Chernoff bound, chance alone reaches a ratio of
  * h with a probability of at most e^-h. Bonferroni's correction divides the budget among all tests

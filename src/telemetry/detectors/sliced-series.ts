@@ -29,6 +29,8 @@ export interface SeriesConditions extends Conditions {
   /** False if rows may be missing, so that nothing can be said about the amount of traffic. */
   readonly isComplete: boolean
   readonly watchedIntervals: number
+  /** Whether bursts are known to occur in the traffic of any subject. */
+  readonly hasBursts: boolean
   /** False if the limit on slices is reached. */
   readonly hasRoom: boolean
 }

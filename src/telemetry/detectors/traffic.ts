@@ -2,8 +2,8 @@
  * Detects that steady traffic has stopped or multiplied.
  *
  * Arrivals are modelled as a Poisson process whose rate is a moving average. Real traffic also has
- * pauses and bursts, so the detector remembers the longest of each that raised no alarm, and a new
- * one must last several times as long.
+ * pauses and bursts. The detector remembers the longest pause that raised no alarm, and a new one
+ * must last several times as long. It also remembers the longest burst that passed by itself.
  */
 import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
 
@@ -38,9 +38,8 @@ const SURGE_USUAL_MIN = 3
 /** This many operations must be missing or in excess. Chance loses as many once in e^20 times. */
 const DIFFERENCE_MIN = 20
 const PAUSE_MARGIN = 3
-const BURST_MARGIN = 10
-/** A surge is reported after an hour at the latest. */
-const BURST_INTERVALS_MAX = 360
+/** A surge that ends within this many intervals was a burst. */
+export const BURST_INTERVALS_MAX = 60
 /** The longest pause and burst fade by this factor per interval, which halves them in a week. */
 const FADE_FACTOR = 2 ** (-WORK_INTERVAL_SECONDS / (7 * 86_400))
 /**
@@ -75,11 +74,16 @@ export class TrafficDetector {
     return { direction, since, rate: latest / WORK_INTERVAL_SECONDS, usualRate }
   }
 
+  /** Whether a burst of more than one interval has passed by itself in the last weeks. */
+  get hasBursts(): boolean {
+    return this.#longestBurst > 1
+  }
+
   /** Whether the traffic is known to arrive evenly, rather than in batches. */
   get isEven(): boolean {
     return (
       this.#isEstablished &&
-      this.#longestBurst < 2 &&
+      !this.hasBursts &&
       (this.#longestPause < 2 || this.#longestPause * this.#usual < DIFFERENCE_MIN)
     )
   }
@@ -150,17 +154,14 @@ export class TrafficDetector {
     const expected = this.#usual * intervals
     if (intervals < INTERVALS_MIN || Math.abs(operations - expected) < DIFFERENCE_MIN) return false
     if (direction === 'stopped') return intervals > PAUSE_MARGIN * this.#longestPause
-    const needed = Math.min(BURST_INTERVALS_MAX, BURST_MARGIN * this.#longestBurst)
-    return intervals > needed && operations >= expected * SURGE_FACTOR
+    return operations >= expected * SURGE_FACTOR
   }
 
   #endRun({ direction, intervals, isAlarm, operations }: Run): void {
     this.#run = undefined
-    if (isAlarm) return
-    if (direction === 'surged') {
+    if (direction === 'surged' && intervals <= BURST_INTERVALS_MAX)
       this.#longestBurst = Math.max(this.#longestBurst, intervals)
-      return
-    }
+    if (isAlarm || direction === 'surged') return
     this.#longestPause = Math.max(this.#longestPause, intervals)
     // The pauses of rare work are part of its rate. Those between batches are not.
     if (this.#usual * intervals < DIFFERENCE_MIN) this.#learn(operations / intervals, intervals)

@@ -53,12 +53,17 @@ export class WorkJudge {
   #watchedSince: number
   #intervals = 0
   #slices = 0
-  /** The number of times that a series went unjudged because the limit was reached. */
-  overflows = 0
+  #hasBursts = false
+  #overflows = 0
 
   /** @param now Unix seconds. */
   constructor(now: number) {
     this.#watchedSince = now
+  }
+
+  /** The number of rows that went unjudged because the limit on series was reached. */
+  get overflows(): number {
+    return this.#overflows
   }
 
   get isIdle(): boolean {
@@ -92,12 +97,15 @@ export class WorkJudge {
     const cold = this.#coldNodes(start)
     const hasRoom = this.#slices < SLICES_MAX
     const found: Degradation[] = []
+    const hasBursts = this.#hasBursts
     this.#slices = 0
+    this.#hasBursts = false
     for (const watch of this.#watches.values()) {
       const conditions = {
         evidenceNeeded: needed,
         watchedIntervals,
         hasRoom,
+        hasBursts,
         isCold: watch.involves(cold),
         isComplete:
           !folded.has(watch.series.kind) &&
@@ -107,6 +115,7 @@ export class WorkJudge {
       const sample = { at: start, rows: rowsOf.get(watch) ?? [] }
       found.push(...watch.observe(sample, conditions, this.#changes))
       this.#slices += watch.slices
+      this.#hasBursts ||= watch.hasBursts
     }
     return found
   }
@@ -172,7 +181,7 @@ export class WorkJudge {
     const known = this.#watches.get(key)
     if (known !== undefined) return known
     if (this.#watches.size >= SERIES_MAX) {
-      this.overflows++
+      this.#overflows++
       return undefined
     }
     const watch = new SeriesWatch(series, at)
