@@ -8,6 +8,7 @@ import { bucketStartMs, mergeDurations, quantileMs } from '../work/durations.ts'
 import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
 import type { Contribution, Degradation, Levels } from './degradation.ts'
 import {
+  attemptsIn,
   type Criterion,
   isSized,
   type JudgedRow,
@@ -19,7 +20,7 @@ import {
 } from './measures.ts'
 import type { Alarm } from './own-past.ts'
 import { evidenceOfRise, shareOf } from './significance.ts'
-import { attemptsIn, type SlicedSeries } from './sliced-series.ts'
+import type { SlicedSeries } from './sliced-series.ts'
 import { rowsIn, SCOPE_LABELS, type Scope, type Slice } from './slices.ts'
 import type { TrafficAlarm } from './traffic.ts'
 
@@ -76,6 +77,7 @@ export function explainAlarm(sliced: SlicedSeries, lead: Lead): Degradation {
     affected: bad,
     operations: total,
     error: isSized(measure) ? undefined : commonestError(shown, measure),
+    isStanding: lead.past === undefined,
     isNested: measure === TIME && past !== undefined ? isNested(shown, past) : undefined,
   }
 }
@@ -166,7 +168,7 @@ function levelsOf(
   }
   const shares = {
     now: shareIn(rows) ?? 0,
-    usual: past && shareOf(criterion.usual),
+    usual: past === undefined || criterion.isAssumed ? undefined : shareOf(criterion.usual),
     others: shareIn(others),
   }
   if (!isSized(measure)) return shares

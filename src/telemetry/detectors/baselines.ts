@@ -40,10 +40,10 @@ const YOUNG_INTERVALS = 60
 /** The share of noisy intervals is averaged over four hours of work. */
 const NOISE_INTERVALS = 1_440
 const NO_CRITERIA: readonly Criterion[] = []
-/** Failures of this share are an outage, which is never learned. */
+/** Failures of this share are an outage, which needs no baseline and is never learned. */
 const OUTAGE_SHARE = 0.5
 /** Stands for the past of a measure that should always be zero. */
-const SPOTLESS = { bad: 0, total: 10_000 }
+const SPOTLESS = { fromBucket: 0, usual: { bad: 0, total: 10_000 }, isAssumed: true }
 
 export function createBaseline(measure: Measure, saved: readonly number[] = []): Baseline {
   return isSized(measure) ? new SizeBaseline(measure, saved) : new ShareBaseline(measure, saved)
@@ -95,8 +95,9 @@ class ShareBaseline implements Baseline {
 
   criteria(): readonly Criterion[] {
     const { isNeverUsual, riseMin } = this.#measure
-    if (isNeverUsual) return [{ fromBucket: 0, usual: SPOTLESS, shareMin: riseMin }]
-    if (this.#total < OPERATIONS_MIN || this.#intervals < INTERVALS_MIN) return []
+    if (isNeverUsual) return [{ ...SPOTLESS, shareMin: riseMin }]
+    if (this.#total < OPERATIONS_MIN || this.#intervals < INTERVALS_MIN)
+      return this.#measure.name === 'failures' ? [{ ...SPOTLESS, shareMin: OUTAGE_SHARE }] : []
     const share = this.typical
     // A share above a third cannot usefully double. Then the good share must halve instead.
     const shareMin = Math.max(share + riseMin, Math.min(2 * share, (1 + share) / 2))

@@ -172,7 +172,7 @@ function toRules({ scope, series, symptom }: Degradation, { clusterId }: LinkCon
 }
 
 function toNodes(degradation: Degradation, { entries, nodes }: LinkContext): Links {
-  const { change, isNested, scope, series, symptom } = degradation
+  const { isNested, scope, series, symptom } = degradation
   const { kind, operation } = series
   const state = STATES[symptom]
   const involved = [...new Set([...nodes, ...entries])]
@@ -183,8 +183,7 @@ function toNodes(degradation: Degradation, { entries, nodes }: LinkContext): Lin
   const isHarm = state !== 'surged' && state !== 'larger' && state !== 'loading'
   const usesStorage = kind === 'storage' || kind === 'message' || kind === 'lock'
   const isOwnSlowness = state === 'slow' && !isNested && operation !== 'hold'
-  const isOfNodes = scope === undefined || scope.label === 'node'
-  const isNewCode = change?.kind === 'version'
+  const isOfNodes = scope === undefined || ['node', 'release', 'version'].includes(scope.label)
   return {
     causes: when(kind === 'storage' && isHarm, ...at(nodes, 'slow-storage')),
     effects: [
@@ -193,7 +192,7 @@ function toNodes(degradation: Degradation, { entries, nodes }: LinkContext): Lin
       ...when(isHarm, ...at(involved, 'stalled'), ...at(sole, 'limit')),
       ...when(isHarm, ...at(state === 'stopped' ? involved : sole, 'peer')),
       ...when(state === 'losing' || state === 'stopped', ...at(sole, 'waiting')),
-      ...when(isOwnSlowness && isOfNodes && !isNewCode, SLOW_NODES + nodes.toSorted().join(' ')),
+      ...when(isOwnSlowness && isOfNodes, SLOW_NODES + nodes.toSorted().join(' ')),
     ],
   }
 }

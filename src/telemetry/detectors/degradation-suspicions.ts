@@ -7,7 +7,7 @@ import { subjects } from '../doctor/subjects.ts'
 import { causalLinks } from './causal-links.ts'
 import { affectedValues, type Degradation, type Symptom } from './degradation.ts'
 import { similarTopic } from './similar-topic.ts'
-import { evidenceOf, resultOf, summaryOf } from './wording.ts'
+import { changeText, evidenceOf, resultOf, summaryOf } from './wording.ts'
 
 export interface FabricNames {
   readonly clusterId: string
@@ -126,6 +126,7 @@ function suspicionAbout(
     since,
     seenAt,
     summary,
+    ...(change && { afterChange: changeText(change) }),
     ...(!isExplained && { unexplained: 'The cause is unknown.' }),
     subjects: subjectsOf(degradation, names, summary, similar),
     evidence: evidenceOf(degradation),

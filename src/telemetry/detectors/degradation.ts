@@ -45,6 +45,8 @@ export interface Degradation {
   readonly isNew?: boolean
   /** Whether it is harmless by itself, so that it is listed only if it explains another problem. */
   readonly isMinor?: boolean
+  /** Whether it differs only from its siblings, and not from its own past. */
+  readonly isStanding?: boolean
   readonly change?: WorkChange | undefined
 }
 

@@ -66,6 +66,8 @@ export interface Criterion {
   readonly shareMin: number
   /** The share of healthy intervals that reach `shareMin`, if that is measured. */
   readonly noisyShare?: number
+  /** Set if `usual` was not measured, so that it must not be shown. */
+  readonly isAssumed?: boolean
 }
 
 const COUNTED = { intervalsMin: 3, intervalsMinWhenCold: 3, excessMin: 8, riseMin: 0.01 }
@@ -78,9 +80,21 @@ const TIME_SHIFTS: readonly Shift[] = [
 /** A cell has only the mean size, which counts as this many observations at most. */
 const SIZES_PER_CELL_MAX = 5
 
+/** A call that is given up has still run, and a message that its reader drops was still delivered. */
+function isCounted(reason: string): boolean {
+  return reason === 'abandoned' || reason === 'dropped'
+}
+
+/** Counts the operations that were asked for, whether or not they were done. */
+export function attemptsIn({ count, losses }: JudgedCell): number {
+  if (losses === undefined) return count
+  return Object.entries(losses).reduce((sum, [why, lost]) => sum + (isCounted(why) ? 0 : lost), count)
+}
+
 function loss(reason: LossReason): ShareMeasure {
   const bad = (cell: JudgedCell): number => cell.losses?.[reason] ?? 0
-  return { ...COUNTED, name: reason, bad, total: (cell) => cell.count + bad(cell) }
+  const total = (cell: JudgedCell): number => cell.count + (isCounted(reason) ? 0 : bad(cell))
+  return { ...COUNTED, name: reason, bad, total }
 }
 
 export const FAILURES: ShareMeasure = {

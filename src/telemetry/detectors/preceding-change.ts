@@ -20,11 +20,11 @@ export function precedingChange(
   changes: readonly WorkChange[],
   healthyAt: number,
 ): WorkChange | undefined {
-  const { contributions, levels, series, since } = degradation
+  const { contributions, isStanding, series, since } = degradation
   // A sibling that has always been worse may owe that to a difference of any age, but not to a
   // start.
   const isRecent = ({ at, kind }: WorkChange): boolean =>
-    levels.usual === undefined ? LASTING.has(kind) : at >= healthyAt - BEFORE_SECONDS
+    isStanding ? LASTING.has(kind) : at >= healthyAt - BEFORE_SECONDS
   const candidates = changes
     .filter(isRecent)
     .filter(

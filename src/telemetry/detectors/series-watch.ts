@@ -290,9 +290,10 @@ export class SeriesWatch {
 }
 
 /** A program that has always failed more than others may simply send more invalid requests. */
-function isOutage({ levels, scope, series, symptom }: Degradation): boolean {
-  const isHabit = levels.usual === undefined && scope && isRequester(scope.label, series)
-  return OUTAGES.has(symptom) && !isHabit
+function isOutage({ isStanding, scope, series, symptom }: Degradation): boolean {
+  const isHabit = isStanding && scope && isRequester(scope.label, series)
+  // Connections that break are normal for browsers and phones, and lose no work by themselves.
+  return OUTAGES.has(symptom) && !isHabit && series.kind !== 'connection'
 }
 
 function differenceOf({ scope, symptom }: Pick<Degradation, 'scope' | 'symptom'>): string {

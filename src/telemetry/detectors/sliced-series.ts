@@ -1,5 +1,6 @@
 /** Divides the rows of one series among its slices, and keeps the recent rows for explanations. */
 import {
+  attemptsIn,
   isSized,
   type JudgedCell,
   type JudgedRow,
@@ -216,12 +217,6 @@ export class SlicedSeries {
     }
     return comparable
   }
-}
-
-/** Counts the operations that were asked for, whether or not they were done. */
-export function attemptsIn({ count, losses }: JudgedCell): number {
-  if (losses === undefined) return count
-  return Object.values(losses).reduce((sum, lost) => sum + lost, count)
 }
 
 function occursIn(cell: JudgedCell, measure: Measure): boolean {

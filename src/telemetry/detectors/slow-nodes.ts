@@ -29,6 +29,7 @@ export function slowNodes(suspicions: readonly Suspicion[]): Suspicion[] {
     const nodes = effect.slice(SLOW_NODES.length).split(' ')
     const named = together.flatMap((one) => one.subjects).find(({ id }) => id === nodes[0])
     const where = nodes.length === 1 && named ? named.text : `the same ${nodes.length} nodes`
+    const change = together.every((one) => one.afterChange) ? first.afterChange : undefined
     return {
       code: 'node_slower',
       severity: 'warning',
@@ -38,8 +39,8 @@ export function slowNodes(suspicions: readonly Suspicion[]): Suspicion[] {
       subject: nodes.join(' '),
       since: Math.min(...together.map(({ since = middle }) => since)),
       seenAt: first.seenAt ?? [],
-      summary: `Unrelated work became slower at the same time on ${where}: ${listed(names)}.`,
-      unexplained: 'The cause is unknown, but it is something that this work shares.',
+      summary: `Unrelated work became slower at the same time on ${where}: ${listed(names)}.${change === undefined ? '' : ` ${change}`}`,
+      ...(change === undefined && { unexplained: 'The cause is unknown.' }),
       subjects: nodes.length === 1 && named ? [named] : nodes.map((id) => subjects.node(id)),
       evidence: [],
       remedy:

@@ -1,5 +1,5 @@
 /** Describes a degradation in the words of an operator. */
-import type { WorkKind } from '../../wire/index.ts'
+import type { WorkChange, WorkKind } from '../../wire/index.ts'
 import { asSentence } from '../doctor/examination.ts'
 import { affectedValues, type Degradation, type Levels, type Symptom } from './degradation.ts'
 import { isRequester, type Scope, type ScopeLabel, type Series } from './slices.ts'
@@ -51,11 +51,13 @@ export function summaryOf(degradation: Degradation, similarTopic: string | undef
   return [
     statement,
     ...(similarTopic === undefined ? [] : [`Did you mean '${similarTopic}'?`]),
-    ...(change === undefined
-      ? []
-      : [asSentence(`This began after a change at ${clockTime(change.at)}: ${change.summary}`)]),
+    ...(change === undefined ? [] : [changeText(change)]),
     ...(error === undefined || symptom === 'loads' ? [] : [asSentence(`The error is: ${error}`)]),
   ].join(' ')
+}
+
+export function changeText({ at, summary }: WorkChange): string {
+  return asSentence(`This began after a change at ${clockTime(at)}: ${summary}`)
 }
 
 /** Says in a short sentence what else the same subject suffers. */
