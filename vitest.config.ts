@@ -22,6 +22,7 @@ const simulated = [
   'cache/{deciding,events,histories,lifetimes,shared-cache,writes-after-clock-set}',
   'client/presence',
   'diagnosis/degradations',
+  'diagnosis/detectors',
   'diagnosis/diagnosis',
   'fabric/{discovery,doctor,explanations,fabric,federation,forwarding,hubs,losses}',
   'fabric/{namespace-policy,own-changes,topologies}',

@@ -81,6 +81,7 @@ const LOST_NODE = {
   cluster_slow: 'clusters',
   // The programs that were connected to the node stop too.
   work_stopped: 'anything',
+  topic_unheard: 'anything',
 } as const
 
 export const TRUTH = {

@@ -50,8 +50,7 @@ export function explainAlarm(sliced: SlicedSeries, lead: Lead): Degradation {
   // The first interval is usually affected only in part, which would blur levels and contrasts.
   const samples = affected.length > 2 && affected[0]?.at === since ? affected.slice(1) : affected
   const rows = samples.flatMap((sample) => sample.rows)
-  const isWholeAffected = sliced.whole.detectorOf(measure)?.alarm !== undefined
-  const scope = scopeOf(rows, measure, criterion) ?? (isWholeAffected ? undefined : lead.scope)
+  const scope = scopeOf(rows, measure, criterion) ?? scopeOfLead(rows, lead)
   const count = (some: readonly JudgedRow[]) => proportionIn(some, measure, criterion.fromBucket)
 
   const scoped = samples
@@ -139,6 +138,15 @@ function scopeOf(
     }
   }
   return best
+}
+
+/** The slice that raised the alarm is the scope, unless the rest is nearly as bad. */
+function scopeOfLead(rows: readonly JudgedRow[], { alarm, measure, scope }: Lead): Scope | undefined {
+  if (scope === undefined) return undefined
+  const others = rows.filter(({ labels }) => labels[scope.label] !== scope.value)
+  const outside = proportionIn(others, measure, alarm.criterion.fromBucket)
+  const usualShare = shareOf(alarm.criterion.usual)
+  return shareOf(outside) - usualShare > (alarm.share - usualShare) / 3 ? undefined : scope
 }
 
 function contributionsOf(

@@ -21,8 +21,8 @@ export interface Sample {
 
 export interface Conditions {
   readonly evidenceNeeded: number
-  /** Whether a node or program that does this work has just started. */
-  readonly isCold: boolean
+  /** When a node that does this work last started or got new code, in Unix seconds. */
+  readonly startedAt: number
 }
 
 export interface Alarm {
@@ -47,6 +47,8 @@ const PAUSES_MAX = 5
 /** A run that spans more time than this belongs to rare work. */
 const RARE_SECONDS = 600
 const RARE_EXCESS_MIN = 15
+/** A run that begins within this time of a start may be a warm-up. */
+const COLD_SECONDS = 40
 const BUCKETS_PER_DOUBLING = 4
 const NOTHING: Proportion = { bad: 0, total: 0 }
 
@@ -146,8 +148,9 @@ export class OwnPastDetector {
   #strongestAlarm(criteria: readonly Criterion[], conditions: Conditions): Alarm | undefined {
     const { intervalsMin, intervalsMinWhenCold } = this.measure
     const excessMin = this.#excessNeeded()
-    const needed = conditions.isCold ? intervalsMinWhenCold : intervalsMin
-    if (this.#run.length < needed || (conditions.isCold && this.#isWarmingUp())) return undefined
+    const isCold = (this.#run[0]?.at ?? 0) <= conditions.startedAt + COLD_SECONDS
+    const needed = isCold ? intervalsMinWhenCold : intervalsMin
+    if (this.#run.length < needed || (isCold && this.#isWarmingUp())) return undefined
     let strongest: Alarm | undefined
     for (const criterion of criteria) {
       const { noisyShare = 0, shareMin, usual } = criterion

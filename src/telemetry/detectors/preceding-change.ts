@@ -5,14 +5,23 @@
 import type { WorkChange, WorkLabels } from '../../wire/index.ts'
 import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
 import type { Degradation } from './degradation.ts'
+import type { ScopeLabel } from './slices.ts'
 
 /** How long before the last healthy operation a change may have happened. */
 const BEFORE_SECONDS = 45
+/** A start that brings nothing new is weak evidence, so it must have been closer. */
+const START_BEFORE_SECONDS = 15
 /** Changes of one kind must together have touched this share of the excess. */
 const TOUCHED_MIN = 0.75
 /** The most specific kind comes first. */
 const KINDS: readonly WorkChange['kind'][] = ['version', 'release', 'setting', 'action', 'start']
-const LASTING: ReadonlySet<WorkChange['kind']> = new Set(['version', 'release', 'setting'])
+/** The kind of change that can make a sibling differ for good. */
+const LASTING: Partial<Record<ScopeLabel, WorkChange['kind']>> = {
+  node: 'setting',
+  entry: 'setting',
+  version: 'version',
+  release: 'release',
+}
 
 /** @param healthyAt The start of the last interval with work before the onset, in Unix seconds. */
 export function precedingChange(
@@ -20,11 +29,10 @@ export function precedingChange(
   changes: readonly WorkChange[],
   healthyAt: number,
 ): WorkChange | undefined {
-  const { contributions, isStanding, series, since } = degradation
-  // A sibling that has always been worse may owe that to a difference of any age, but not to a
-  // start.
+  const { contributions, isStanding, scope, series, since } = degradation
+  // A sibling that has always been worse may owe that to a difference of any age.
   const isRecent = ({ at, kind }: WorkChange): boolean =>
-    isStanding ? LASTING.has(kind) : at >= healthyAt - BEFORE_SECONDS
+    isStanding && scope ? kind === LASTING[scope.label] : at >= healthyAt - (kind === 'start' ? START_BEFORE_SECONDS : BEFORE_SECONDS)
   const candidates = changes
     .filter(isRecent)
     .filter(

@@ -40,9 +40,8 @@ const KEPT_WHEN_FULL_SECONDS = 3_600
 const PRUNE_INTERVALS = 60
 const CHANGES_MAX = 500
 const CHANGES_KEPT_SECONDS = 3_600
-/** Work counts as cold for this long after its node has started, or has got new code. */
-const COLD_SECONDS = 200
-const COLD_KINDS: ReadonlySet<WorkChange['kind']> = new Set(['start', 'version', 'release'])
+/** A start is irrelevant to warm-ups after this time. */
+const WARM_SECONDS = 300
 /** A slice has about this many measures. */
 const TESTS_PER_SLICE = 3
 const NO_NODES: ReadonlySet<string> = new Set()
@@ -94,7 +93,7 @@ export class WorkJudge {
     const { folded, rowsOf } = this.#divide(interval)
     const watchedIntervals = Math.max(1, (start - this.#watchedSince) / WORK_INTERVAL_SECONDS)
     const needed = evidenceNeeded(this.#slices * TESTS_PER_SLICE * judges, watchedIntervals)
-    const cold = this.#coldNodes(start)
+    const starts = this.#changes.filter((change) => isStart(change) && start - change.at < WARM_SECONDS)
     const hasRoom = this.#slices < SLICES_MAX
     const found: Degradation[] = []
     const hasBursts = this.#hasBursts
@@ -106,7 +105,7 @@ export class WorkJudge {
         watchedIntervals,
         hasRoom,
         hasBursts,
-        isCold: watch.involves(cold),
+        startedAt: startedAt(watch, starts),
         isComplete:
           !folded.has(watch.series.kind) &&
           !watch.involves(missingNodes) &&
@@ -189,15 +188,6 @@ export class WorkJudge {
     return watch
   }
 
-  #coldNodes(now: number): ReadonlySet<string> {
-    const recent = this.#changes.filter(
-      ({ at, kind }) => now - at < COLD_SECONDS && COLD_KINDS.has(kind),
-    )
-    return recent.length === 0
-      ? NO_NODES
-      : new Set(recent.flatMap(({ labels }) => labels.node ?? []))
-  }
-
   #prune(now: number): void {
     const isFull = this.#watches.size >= SERIES_MAX
     for (const [key, watch] of this.#watches) {
@@ -208,6 +198,22 @@ export class WorkJudge {
     }
     this.#changes = this.#changes.filter(({ at }) => now - at < CHANGES_KEPT_SECONDS)
   }
+}
+
+function isStart({ kind }: WorkChange): boolean {
+  return kind === 'start' || kind === 'release' || kind === 'version'
+}
+
+/** A new version warms up only its functions, and a new program does not empty a node's cache. */
+function startedAt(watch: SeriesWatch, starts: readonly WorkChange[]): number {
+  const { kind, name } = watch.series
+  const latest = starts.findLast(
+    ({ labels: { node = '', program }, subjects }) =>
+      (subjects?.some((subject) => subject.name === name) ?? true) &&
+      (program === undefined || kind !== 'cache') &&
+      watch.involves(new Set([node])),
+  )
+  return latest?.at ?? Number.NEGATIVE_INFINITY
 }
 
 export function seriesKey({ kind, name, operation = '' }: Series): string {

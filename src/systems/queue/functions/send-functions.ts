@@ -85,8 +85,9 @@ class Sender {
     init: RemoteSendInit,
   ): Promise<QueueSendResult> {
     const startedMs = this.#host.env.clock.monotonic()
-    return this.#queues.sendAnywhere(queueName, payload, init).then(
-      (result) => this.#report(call, queueName, this.#since(startedMs), result, payload),
+    const json = rawOf(payload)
+    return this.#queues.sendAnywhere(queueName, json, init).then(
+      (result) => this.#report(call, queueName, this.#since(startedMs), result, json),
       (error: unknown) => {
         this.#meters?.sendFailed(queueName, originOf(call), error)
         throw error

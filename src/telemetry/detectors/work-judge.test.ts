@@ -1,0 +1,209 @@
+import { describe, expect, it } from 'vitest'
+import type { WorkCell, WorkChange, WorkLabels, WorkRow } from '../../wire/index.ts'
+import { conclusions } from '../doctor/conclusions.ts'
+import { bucketOf } from '../work/durations.ts'
+import type { Degradation } from './degradation.ts'
+import { suspicionsAbout } from './degradation-suspicions.ts'
+import { type JudgedInterval, WorkJudge } from './work-judge.ts'
+
+const DAY_INTERVALS = 8_640
+const NAMES = {
+  clusterId: 'shop',
+  nodeId: 'ws://api-1',
+  nodeIdOf: (name: string) => `ws://${name}`,
+  subscribedPatterns: () => ['orders.created'],
+}
+
+function timed(count: number, ms: number): WorkCell {
+  return { count, total: { sum_ms: count * ms, buckets: [[bucketOf(ms), count]] } }
+}
+
+function quote(cell: WorkCell, labels: WorkLabels = {}): WorkRow {
+  return { kind: 'call', name: 'quote', labels: { node: 'api-1', program: 'web', ...labels }, cell }
+}
+
+const healthy = quote(timed(80, 9))
+const slow = quote(timed(80, 450))
+
+class Bench {
+  now = 0
+  judge = new WorkJudge(0)
+  found: readonly Degradation[] = []
+
+  /** Feeds the same rows several times, and returns the sentences of the problems at the end. */
+  run(intervals: number, rows: WorkRow[], more: Partial<JudgedInterval> = {}): string[] {
+    for (let done = 0; done < intervals; done++, this.now += 10)
+      this.found = this.judge.judge({ start: this.now, rows, ...more })
+    const suspicions = [...suspicionsAbout(this.found, NAMES).keys()]
+    return conclusions(suspicions).map(({ fault }) => fault.summary)
+  }
+
+  changed(change: Omit<WorkChange, 'at'>): void {
+    this.judge.changed({ ...change, at: this.now })
+  }
+
+  acknowledge(): void {
+    for (const one of this.found) this.judge.accept(one)
+  }
+}
+
+function afterHealthyMinute(rows = [healthy]): Bench {
+  const bench = new Bench()
+  bench.run(6, rows)
+  return bench
+}
+
+describe('work that is worse than its own past', () => {
+  it('is reported once it has lasted, and no longer after it has recovered', () => {
+    const bench = afterHealthyMinute()
+    expect(bench.run(3, [slow])).toEqual([])
+    expect(bench.run(1, [slow])).toEqual([
+      "Calls of 'quote' on api-1 take 480 ms, against 9 ms before. The cause is unknown.",
+    ])
+    expect(bench.run(2, [healthy])).toEqual([])
+  })
+
+  it('stays a problem for a day, and is then the usual level', () => {
+    const bench = afterHealthyMinute()
+    expect(bench.run(DAY_INTERVALS - 10, [slow])[0]).toContain('against 9 ms before')
+    expect(bench.run(20, [slow])).toEqual([])
+  })
+
+  it('is accepted after an acknowledgement, and is then judged from its new level', () => {
+    const bench = afterHealthyMinute()
+    bench.run(6, [slow])
+    bench.acknowledge()
+    expect(bench.run(10, [slow])).toEqual([])
+    expect(bench.run(5, [quote(timed(80, 5_000))])[0]).toContain('against 480 ms before')
+  })
+
+  it('is never accepted if it fails', () => {
+    const bench = afterHealthyMinute()
+    const failing = quote({ ...timed(80, 9), failures: 16 })
+    bench.run(4, [failing])
+    bench.acknowledge()
+    expect(bench.run(DAY_INTERVALS + 10, [failing])[0]).toMatch(/^20 % of calls .* fail/)
+  })
+
+  it('is found in a function that is called once a minute', () => {
+    const bench = new Bench()
+    const minutes = (count: number, ms: number): string[] => {
+      for (let minute = 1; minute < count; minute++) {
+        bench.run(1, [quote(timed(1, ms))])
+        bench.run(5, [])
+      }
+      return bench.run(1, [quote(timed(1, ms))])
+    }
+    expect(minutes(40, 9)).toEqual([])
+    expect(minutes(6, 450)).toHaveLength(1)
+  })
+
+  it('is not reported because a program with slower requests has joined', () => {
+    const batch = quote(timed(400, 450), { program: 'nightly' })
+    expect(afterHealthyMinute().run(100, [healthy, batch])).toEqual([])
+  })
+
+  it('is not reported again at the same hour of the next day, unless it lasts longer', () => {
+    const bench = afterHealthyMinute()
+    expect(bench.run(30, [slow])).toHaveLength(1)
+    bench.run(DAY_INTERVALS - 30, [healthy])
+    expect(bench.run(30, [slow])).toEqual([])
+    expect(bench.run(60, [slow])).toHaveLength(1)
+  })
+
+  it('keeps its onset and its change when another judge takes over', () => {
+    const bench = afterHealthyMinute()
+    bench.changed({ kind: 'setting', summary: 'a setting changed', labels: { node: 'api-1' } })
+    const before = bench.run(5, [slow])
+    const [saved] = JSON.parse(JSON.stringify(bench.judge.save(() => true)))
+    bench.judge = new WorkJudge(bench.now)
+    bench.judge.adopt(saved, bench.now)
+    expect(before[0]).toContain('a setting changed')
+    expect(bench.run(1, [slow])).toEqual(before)
+  })
+})
+
+describe('a change', () => {
+  const version = (name: string): Omit<WorkChange, 'at'> => ({
+    kind: 'version',
+    summary: `${name} 2.0.0 started`,
+    subjects: [{ kind: 'call', name }],
+    labels: { node: 'api-1', version: '2.0.0' },
+  })
+  const summaryAfter = (change: Omit<WorkChange, 'at'>, healthyIntervals: number): string => {
+    const bench = afterHealthyMinute()
+    bench.changed(change)
+    bench.run(healthyIntervals, [healthy])
+    return bench.run(6, [quote(timed(80, 450), { version: '2.0.0' })])[0] ?? ''
+  }
+
+  it('is named if it touched the work just before', () => {
+    expect(summaryAfter(version('quote'), 0)).toContain('at 00:01 UTC: quote 2.0.0 started.')
+  })
+
+  it.each([
+    ['another function', version('stock'), 0],
+    ['another node', { kind: 'start', summary: 'api-2 started', labels: { node: 'api-2' } }, 0],
+    ['another program', { kind: 'start', summary: 'x', labels: { node: 'api-1', program: 'x' } }, 0],
+    ['the work long before', version('quote'), 12],
+  ] as const)('is not named if it touched %s', (_, change, healthyIntervals) => {
+    expect(summaryAfter(change, healthyIntervals)).toContain('The cause is unknown.')
+  })
+})
+
+describe('work that is worse than its siblings', () => {
+  it('is found on a node that was slow from the start, and gets few calls', () => {
+    const rows = [healthy, quote(timed(2, 900), { node: 'api-2' })]
+    expect(new Bench().run(6, rows)).toEqual([
+      "Calls of 'quote' on api-2 take 960 ms, against 9 ms for other nodes. The cause is unknown.",
+    ])
+  })
+
+  it('is found at an entry node whose calls time out', () => {
+    const lost = quote({ count: 0, losses: { abandoned: 40 } }, { node: 'api-2', operation: 'request' })
+    const rows = [quote(timed(40, 9), { entry: 'api-1' }), quote(timed(40, 9), { entry: 'api-2' }), lost]
+    expect(new Bench().run(6, rows)[0]).toMatch(/^100 % of calls of 'quote' through api-2 time out/)
+  })
+})
+
+describe('steady traffic', () => {
+  it('has stopped if all nodes report none, but not if a report is missing', () => {
+    expect(afterHealthyMinute().run(4, [])[0]).toContain('have stopped, against 8 a second before')
+    expect(afterHealthyMinute().run(20, [], { missingNodes: new Set(['api-1']) })).toEqual([])
+  })
+
+  it('names the program whose traffic multiplied', () => {
+    const admin = (count: number) => quote(timed(count, 9), { program: 'admin' })
+    expect(afterHealthyMinute([healthy, admin(20)]).run(4, [healthy, admin(400)])[0]).toContain(
+      'from admin have risen to 40 a second',
+    )
+  })
+
+  it('is not what a batch job has, which may end', () => {
+    const bench = new Bench()
+    bench.now = 86_400
+    bench.run(100, [healthy])
+    expect(bench.run(100, [])).toEqual([])
+  })
+})
+
+describe('lost work', () => {
+  it('is a problem without any past, and is named with the slow consumer behind it', () => {
+    const handled = (cell: WorkCell): WorkRow[] => [
+      { kind: 'message', name: 'sms', labels: { operation: 'handle' }, cell },
+    ]
+    const expiring = handled({ ...timed(10, 1_000), losses: { expired: 15 } })
+    expect(new Bench().run(3, expiring)[0]).toMatch(/^60 % of messages of queue 'sms' expire/)
+    expect(afterHealthyMinute(handled(timed(25, 100))).run(5, expiring)).toEqual([
+      expect.stringMatching(/take 960 ms to handle.* As a result, 60 % of messages .* expire/),
+    ])
+  })
+
+  it('is no problem if it is a topic that never had a subscriber and resembles none', () => {
+    const unheard = (name: string): WorkRow[] => [
+      { kind: 'publication', name, labels: {}, cell: { count: 0, losses: { no_subscriber: 20 } } },
+    ]
+    expect(new Bench().run(6, unheard('orders.updated'))).toEqual([])
+    expect(new Bench().run(6, unheard('order.created'))[0]).toContain("mean 'orders.created'?")
+  })
+})
