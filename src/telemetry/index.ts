@@ -86,7 +86,6 @@ export {
   DETECTOR_CODES,
   FINDING_CODES,
   type Finding,
-  isFigure,
   SEVERITIES,
   type Severity,
   type Suspicion,

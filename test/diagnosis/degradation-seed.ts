@@ -13,9 +13,9 @@ import {
   type Measure,
   type Scope,
   type Stage,
+  type Where,
   WORKING_NODES,
   WORKLOADS,
-  type Where,
 } from './degraded-work.ts'
 
 export interface DegradationPlan {
@@ -163,7 +163,10 @@ async function startStage(seed: number, plan: DegradationPlan): Promise<Degradin
         enableDefaultQueue: plan.kind === 'message' && index !== OBSERVER,
         enableDefaultCache: plan.kind === 'cache' && index !== OBSERVER,
         ...(plan.kind === 'lock' &&
-          index === 0 && { coordinationMembers: [simUrl(0)], persistenceConfig: { mode: 'memory' } }),
+          index === 0 && {
+            coordinationMembers: [simUrl(0)],
+            persistenceConfig: { mode: 'memory' },
+          }),
       }),
     },
   )
@@ -176,7 +179,8 @@ async function startStage(seed: number, plan: DegradationPlan): Promise<Degradin
 /** None of these touches the degraded work, although the first two happen on its nodes. */
 function changeUnrelated({ connect, fabric }: Stage, { unrelated }: DegradationPlan): unknown {
   if (unrelated === 'release') return connect(0, 'reports', 'r7')
-  if (unrelated === 'restart') return fabric.stopping(OBSERVER).then(() => fabric.starting(OBSERVER))
+  if (unrelated === 'restart')
+    return fabric.stopping(OBSERVER).then(() => fabric.starting(OBSERVER))
   if (unrelated === 'none') return undefined
   for (const node of WORKING_NODES) {
     fabric.unregister(node, 'stock.of')
@@ -220,7 +224,8 @@ export async function runDegradation(seed: number): Promise<DegradationResult> {
     first = problems[0]
     if (stage.hasEnough) enoughAt ??= now
     firstAt = now >= 0 && first?.subject === workload.name ? (firstAt ?? now) : undefined
-    const endAt = firstAt === undefined ? (enoughAt ?? now) + DEADLINE_SECONDS : firstAt + HELD_SECONDS
+    const endAt =
+      firstAt === undefined ? (enoughAt ?? now) + DEADLINE_SECONDS : firstAt + HELD_SECONDS
     if (now >= endAt) break
   }
   return {
@@ -229,7 +234,9 @@ export async function runDegradation(seed: number): Promise<DegradationResult> {
     firstAfterSeconds: firstAt === undefined ? null : firstAt - (enoughAt ?? firstAt),
     summary: first?.summary ?? null,
     isScopeNamed: SCOPE_NAMES[plan.scope].test(first?.summary ?? ''),
-    blamesUnrelatedChange: [...said].some((one) => /after a change/.test(one) && !TRUE_CHANGES.test(one)),
+    blamesUnrelatedChange: [...said].some(
+      (one) => /after a change/.test(one) && !TRUE_CHANGES.test(one),
+    ),
     early: [...early.values()],
   }
 }

@@ -86,6 +86,26 @@ describe('the list of problems', () => {
     expect(listed()).toEqual([])
   })
 
+  it('keeps the baseline when a node crashes, whichever node owns it', async () => {
+    using world = await shop()
+    const { client, fabric, run } = world
+    const names = ['a', 'b', 'c', 'd', 'e', 'f']
+    let share = 0
+    const random = fabric.random('failures')
+    for (const name of names) {
+      fabric.register(3, name, () => {
+        if (random.next() < share) throw new Error('boom')
+      })
+    }
+    const all = () => Promise.all(names.map((name) => client.call(name)))
+    await run(80, all)
+    fabric.crash(0)
+    share = 0.12
+    await run(70, all)
+    const said = fabric.problems(3).flatMap((problem) => [problem, ...problem.consequences])
+    expect(said.filter(({ summary }) => summary.includes('fail, against 0 % before'))).toHaveLength(6)
+  })
+
   it('has one problem for a node on which everything is slow', async () => {
     using world = await shop()
     const { client, fabric, listed, run, sleep } = world

@@ -1,4 +1,6 @@
-/** Each kind of work as programs do it in a simulated fabric, and the ways in which it can degrade. */
+/**
+ * Each kind of work as programs do it in a simulated fabric, and the ways in which it can degrade.
+ */
 import type { Random } from '../../src/base/index.ts'
 import type { Client } from '../../src/client/index.ts'
 import type { TestFabric } from '../../src/testing.ts'

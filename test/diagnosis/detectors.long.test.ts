@@ -6,13 +6,17 @@ import { falseProblems } from './silence.ts'
 
 const LONG = { timeout: 3_600_000 }
 
-it('lists nine in ten generated degradations first, and rarely blames a bystander', LONG, async () => {
-  const results: DegradationResult[] = []
-  for (let seed = 1; seed <= 300; seed++) results.push(await runDegradation(seed))
-  const { blamedUnrelatedChange, firstInTime, large, withUnrelatedChange } = totalsOf(results)
-  expect(firstInTime / large).toBeGreaterThanOrEqual(0.9)
-  expect(blamedUnrelatedChange / withUnrelatedChange).toBeLessThanOrEqual(0.02)
-})
+it(
+  'lists nine in ten generated degradations first, and rarely blames a bystander',
+  LONG,
+  async () => {
+    const results: DegradationResult[] = []
+    for (let seed = 1; seed <= 300; seed++) results.push(await runDegradation(seed))
+    const { blamedUnrelatedChange, firstInTime, large, withUnrelatedChange } = totalsOf(results)
+    expect(firstInTime / large).toBeGreaterThanOrEqual(0.9)
+    expect(blamedUnrelatedChange / withUnrelatedChange).toBeLessThanOrEqual(0.02)
+  },
+)
 
 it('reports at most one false problem in 100 hours of healthy traffic', LONG, () => {
   const lines = [1, 2, 3, 4, 5].flatMap((seed) => falseProblems(seed, 200))

@@ -4,11 +4,14 @@ import { runDegradation } from './degradation-seed.ts'
 import { isInTime } from './generated.ts'
 import { falseProblems } from './silence.ts'
 
-it.each([19, 1001, 1009, 1010, 1020])('lists a generated degradation first: seed %i', async (seed) => {
-  const result = await runDegradation(seed)
-  expect(isInTime(result)).toBe(true)
-  expect(result).toMatchObject({ isScopeNamed: true, blamesUnrelatedChange: false, early: [] })
-})
+it.each([19, 1001, 1009, 1010, 1020])(
+  'lists a generated degradation first: seed %i',
+  async (seed) => {
+    const result = await runDegradation(seed)
+    expect(isInTime(result)).toBe(true)
+    expect(result).toMatchObject({ isScopeNamed: true, blamesUnrelatedChange: false, early: [] })
+  },
+)
 
 it('reports nothing in five hours of healthy traffic', () => {
   expect(falseProblems(103, 5)).toEqual([])

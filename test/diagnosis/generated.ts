@@ -1,8 +1,8 @@
 /**
- * Measures how often the true subject of a generated degradation stands first in time, and how often
- * an unrelated change is blamed. Only effects of 3x or more are held to the target.
+ * Measures how often the true subject of a generated degradation stands first in time, and how
+ * often an unrelated change is blamed. Only effects of 3x or more are held to the target.
  *
- *     node test/diagnosis/generated.ts --seeds 300            # a line for each miss, then the totals
+ *     node test/diagnosis/generated.ts --seeds 300   # each miss, then the totals
  *     node test/diagnosis/generated.ts --first 7 --seeds 1 --all
  */
 import { parseArgs } from 'node:util'

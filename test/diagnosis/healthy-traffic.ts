@@ -13,7 +13,9 @@ type Pattern = keyof typeof PATTERNS
 /** Durations are drawn from a table of this many, which is much faster than computing each. */
 const TABLE_SIZE = 8_192
 
-/** Draws from the usual distributions. It is fast, because the full measure needs a billion draws. */
+/**
+ * Draws from the usual distributions. It is fast, because the full measure needs a billion draws.
+ */
 class Dice {
   #state: number
 
@@ -117,7 +119,12 @@ class Subject {
     }
     // The batch job asks the same function for larger pieces of work.
     if (pattern === 'shared' && isBatch)
-      this.#addRow(rows, { ...this.#labels[0], program: 'nightly' }, dice.poisson(30 * this.#rate), 5)
+      this.#addRow(
+        rows,
+        { ...this.#labels[0], program: 'nightly' },
+        dice.poisson(30 * this.#rate),
+        5,
+      )
   }
 
   /** Bursts come about once an hour, and last from ten seconds to five minutes. */
@@ -132,7 +139,8 @@ class Subject {
     const name = this.#name
     const failures = this.#failureShare === 0 ? 0 : this.#dice.poisson(count * this.#failureShare)
     const total = this.#durations(count, scale)
-    const cell = failures === 0 ? { count, total } : { count, total, failures: Math.min(count, failures) }
+    const cell =
+      failures === 0 ? { count, total } : { count, total, failures: Math.min(count, failures) }
     if (this.#pattern !== 'queue') {
       rows.push({ kind: 'call', name, labels, cell })
       return
@@ -141,8 +149,18 @@ class Subject {
     const wait = this.#durations(count, scale * this.#dice.between(0.3, 3))
     const { node = '' } = labels
     rows.push(
-      { kind: 'message', name, labels: { operation: 'send', node, program: 'web' }, cell: { count, bytes } },
-      { kind: 'message', name, labels: { operation: 'handle', node, program: 'worker' }, cell: { ...cell, wait } },
+      {
+        kind: 'message',
+        name,
+        labels: { operation: 'send', node, program: 'web' },
+        cell: { count, bytes },
+      },
+      {
+        kind: 'message',
+        name,
+        labels: { operation: 'handle', node, program: 'worker' },
+        cell: { ...cell, wait },
+      },
     )
   }
 
@@ -180,7 +198,10 @@ export class HealthyTraffic {
     this.#dice = dice
     this.now = 20_000 * DAY_SECONDS + 10 * (dice.bits() % 8_640)
     this.#subjects = Object.entries(PATTERNS).flatMap(([pattern, count]) =>
-      Array.from({ length: count }, (_, no) => new Subject(`${pattern}.${no}`, pattern as Pattern, dice)),
+      Array.from(
+        { length: count },
+        (_, no) => new Subject(`${pattern}.${no}`, pattern as Pattern, dice),
+      ),
     )
   }
 

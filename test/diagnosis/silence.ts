@@ -52,5 +52,7 @@ if (import.meta.main) {
     count += lines.length
   }
   const cpuSeconds = Math.round(process.cpuUsage().user / 1e6)
-  console.log(`${count} false problems in ${seeds * hours} hours, ${cpuSeconds} s of processor time`)
+  console.log(
+    `${count} false problems in ${seeds * hours} hours, ${cpuSeconds} s of processor time`,
+  )
 }

@@ -45,6 +45,9 @@ const FAILED_MEMBER = {
   coordination_no_leader: 'anything',
 } as const
 
+/** The storage operations of the node, and the sends that need them. */
+const FAILED_STORAGE = { work_failing: ['nodes', 'queues'] } as const
+
 const FAILED_QUEUE = {
   queue_unattended: 'queues',
   queue_unacknowledged: 'queues',
@@ -177,12 +180,12 @@ export const TRUTH = {
   storage_fails: {
     withinSeconds: SOON,
     causes: { storage_damaged: 'nodes' },
-    consequences: { ...FAILED_CALLS, ...FAILED_QUEUE, ...FAILED_MEMBER },
+    consequences: { ...FAILED_CALLS, ...FAILED_QUEUE, ...FAILED_MEMBER, ...FAILED_STORAGE },
   },
   disk_full: {
     withinSeconds: SOON,
     causes: { storage_full: 'nodes' },
-    consequences: { limit_near: 'nodes', ...FAILED_CALLS, ...FAILED_QUEUE, ...FAILED_MEMBER },
+    consequences: { limit_near: 'nodes', ...FAILED_CALLS, ...FAILED_QUEUE, ...FAILED_MEMBER, ...FAILED_STORAGE },
   },
   clock_off: {
     withinSeconds: SOON,

@@ -141,7 +141,10 @@ function scopeOf(
 }
 
 /** The slice that raised the alarm is the scope, unless the rest is nearly as bad. */
-function scopeOfLead(rows: readonly JudgedRow[], { alarm, measure, scope }: Lead): Scope | undefined {
+function scopeOfLead(
+  rows: readonly JudgedRow[],
+  { alarm, measure, scope }: Lead,
+): Scope | undefined {
   if (scope === undefined) return undefined
   const others = rows.filter(({ labels }) => labels[scope.label] !== scope.value)
   const outside = proportionIn(others, measure, alarm.criterion.fromBucket)

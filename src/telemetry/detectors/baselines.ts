@@ -156,7 +156,11 @@ class SizeBaseline implements Baseline {
       this.#total *= FADE_FACTOR
       this.#sum *= FADE_FACTOR
     }
-    if (wasSuspected || this.#intervals < YOUNG_INTERVALS || this.#intervals % FADE_INTERVALS === 0) {
+    if (
+      wasSuspected ||
+      this.#intervals < YOUNG_INTERVALS ||
+      this.#intervals % FADE_INTERVALS === 0
+    ) {
       this.#criteria = undefined
       this.#median = undefined
     }

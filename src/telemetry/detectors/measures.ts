@@ -80,7 +80,9 @@ const TIME_SHIFTS: readonly Shift[] = [
 /** A cell has only the mean size, which counts as this many observations at most. */
 const SIZES_PER_CELL_MAX = 5
 
-/** A call that is given up has still run, and a message that its reader drops was still delivered. */
+/**
+ * A call that is given up has still run, and a message that its reader drops was still delivered.
+ */
 function isCounted(reason: string): boolean {
   return reason === 'abandoned' || reason === 'dropped'
 }
@@ -88,7 +90,10 @@ function isCounted(reason: string): boolean {
 /** Counts the operations that were asked for, whether or not they were done. */
 export function attemptsIn({ count, losses }: JudgedCell): number {
   if (losses === undefined) return count
-  return Object.entries(losses).reduce((sum, [why, lost]) => sum + (isCounted(why) ? 0 : lost), count)
+  return Object.entries(losses).reduce(
+    (sum, [why, lost]) => sum + (isCounted(why) ? 0 : lost),
+    count,
+  )
 }
 
 function loss(reason: LossReason): ShareMeasure {
@@ -184,7 +189,9 @@ export function proportionIn(
   return { bad, total: Math.max(bad, total) }
 }
 
-/** Returns the mean bucket, which is the logarithm of the geometric mean and so ignores outliers. */
+/**
+ * Returns the mean bucket, which is the logarithm of the geometric mean and so ignores outliers.
+ */
 export function meanBucketIn(rows: readonly JudgedRow[], measure: SizeMeasure): number {
   const buckets = rows.flatMap(({ cell }) => measure.histogram(cell)?.buckets ?? [])
   const sum = buckets.reduce((total, [bucket, count]) => total + bucket * count, 0)

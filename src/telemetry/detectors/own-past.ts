@@ -9,7 +9,14 @@
  */
 import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
 import { type Baseline, createBaseline } from './baselines.ts'
-import { type Criterion, isSized, type JudgedRow, type Measure, meanBucketIn, proportionIn } from './measures.ts'
+import {
+  type Criterion,
+  isSized,
+  type JudgedRow,
+  type Measure,
+  meanBucketIn,
+  proportionIn,
+} from './measures.ts'
 import { added, evidenceAbove, evidenceOfRise, type Proportion, shareOf } from './significance.ts'
 
 /** The rows of one series in one interval. */
@@ -147,35 +154,43 @@ export class OwnPastDetector {
 
   #strongestAlarm(criteria: readonly Criterion[], conditions: Conditions): Alarm | undefined {
     const { intervalsMin, intervalsMinWhenCold } = this.measure
-    const excessMin = this.#excessNeeded()
     const isCold = (this.#run[0]?.at ?? 0) <= conditions.startedAt + COLD_SECONDS
     const needed = isCold ? intervalsMinWhenCold : intervalsMin
     if (this.#run.length < needed || (isCold && this.#isWarmingUp())) return undefined
-    let strongest: Alarm | undefined
-    for (const criterion of criteria) {
-      const { noisyShare = 0, shareMin, usual } = criterion
-      let seen = NOTHING
-      let raised = 0
-      for (const [age, counts] of this.#counted(criterion).entries()) {
-        seen = added(seen, counts)
-        if (shareOf(counts) < shareMin) continue
-        const share = shareOf(seen)
-        const excess = seen.bad - seen.total * shareOf(usual)
-        if (++raised < needed || share < shareMin || excess < excessMin) continue
-        // Slow operations come in clumps, so the intervals must be as unusual as the operations.
-        const clumps = evidenceAbove({ bad: raised, total: age + 1 }, noisyShare)
-        const evidence = clumps < conditions.evidenceNeeded ? 0 : evidenceOfRise(seen, usual)
-        if (evidence < (strongest?.evidence ?? conditions.evidenceNeeded)) continue
-        strongest = { criterion, evidence, share, since: (this.#run.at(-1 - age) as Sample).at }
-      }
+    return criteria
+      .flatMap((criterion) => this.#candidates(criterion, needed, conditions.evidenceNeeded))
+      .sort((a, b) => a.evidence - b.evidence)
+      .at(-1)
+  }
+
+  /** Returns an alarm for each suffix of the run that passes all tests. */
+  #candidates(criterion: Criterion, intervalsMin: number, evidenceNeeded: number): Alarm[] {
+    const { noisyShare = 0, shareMin, usual } = criterion
+    const excessMin = this.#excessNeeded()
+    const alarms: Alarm[] = []
+    let seen = NOTHING
+    let raised = 0
+    for (const [age, counts] of this.#counted(criterion).entries()) {
+      seen = added(seen, counts)
+      if (shareOf(counts) < shareMin) continue
+      const share = shareOf(seen)
+      const excess = seen.bad - seen.total * shareOf(usual)
+      if (++raised < intervalsMin || share < shareMin || excess < excessMin) continue
+      // Slow operations come in clumps, so the intervals must be as unusual as the operations.
+      const clumps = evidenceAbove({ bad: raised, total: age + 1 }, noisyShare)
+      const evidence = evidenceOfRise(seen, usual)
+      if (Math.min(clumps, evidence) < evidenceNeeded) continue
+      alarms.push({ criterion, evidence, share, since: (this.#run.at(-1 - age) as Sample).at })
     }
-    return strongest
+    return alarms
   }
 
   /** Rare work is often slow because it starts cold, so a few slow operations prove nothing. */
   #excessNeeded(): number {
     const seconds = (this.#run.at(-1)?.at ?? 0) - (this.#run[0]?.at ?? 0)
-    return isSized(this.measure) && seconds > RARE_SECONDS ? RARE_EXCESS_MIN : this.measure.excessMin
+    return isSized(this.measure) && seconds > RARE_SECONDS
+      ? RARE_EXCESS_MIN
+      : this.measure.excessMin
   }
 
   /** Whether times have already halved again, as they do while a cold process warms up. */

@@ -32,7 +32,9 @@ export function precedingChange(
   const { contributions, isStanding, scope, series, since } = degradation
   // A sibling that has always been worse may owe that to a difference of any age.
   const isRecent = ({ at, kind }: WorkChange): boolean =>
-    isStanding && scope ? kind === LASTING[scope.label] : at >= healthyAt - (kind === 'start' ? START_BEFORE_SECONDS : BEFORE_SECONDS)
+    isStanding && scope
+      ? kind === LASTING[scope.label]
+      : at >= healthyAt - (kind === 'start' ? START_BEFORE_SECONDS : BEFORE_SECONDS)
   const candidates = changes
     .filter(isRecent)
     .filter(

@@ -59,6 +59,8 @@ export class SeriesWatch {
   readonly #sliced: SlicedSeries
   #intervals: number
   #isNew = false
+  /** The end of the first interval with work, in Unix seconds, if this watch saw it. */
+  #firstAt = Number.NEGATIVE_INFINITY
   #open = new Map<Symptom, Episode>()
   #past: readonly Episode[]
   #frozen = NO_SYMPTOMS
@@ -120,7 +122,10 @@ export class SeriesWatch {
     this.#inherited = NONE
     sliced.observe(sample, conditions, this.#frozen)
     if (sample.rows.length > 0) {
-      if (this.#intervals++ === 0) this.#isNew = conditions.watchedIntervals > SETTLED_INTERVALS
+      if (this.#intervals++ === 0) {
+        this.#isNew = conditions.watchedIntervals > SETTLED_INTERVALS
+        this.#firstAt = sample.at + WORK_INTERVAL_SECONDS
+      }
       if (this.#isComparisonDue()) this.#outliers = outliersIn(sliced, conditions.evidenceNeeded)
     } else if (sample.at - this.lastAt > COMPARISON_INTERVALS * WORK_INTERVAL_SECONDS) {
       this.#outliers = NONE
@@ -221,7 +226,11 @@ export class SeriesWatch {
   }
 
   /** Names the program whose traffic changed, unless that of several programs did. */
-  #explainedTraffic(slices: readonly Slice[], at: number, { hasBursts }: SeriesConditions): Degradation[] {
+  #explainedTraffic(
+    slices: readonly Slice[],
+    at: number,
+    { hasBursts }: SeriesConditions,
+  ): Degradation[] {
     const { whole } = this.#sliced
     return [...Map.groupBy(slices, ({ traffic }) => traffic.alarm?.direction).values()].flatMap(
       (alike) => {
@@ -235,7 +244,8 @@ export class SeriesWatch {
         const now = at + WORK_INTERVAL_SECONDS
         // If no program sends more than it used to, another one has joined, such as a batch job.
         const hasJoined = parts.length === 0 && this.#sliced.varies('program')
-        const mayBeBurst = hasBursts && now - alarm.since <= BURST_INTERVALS_MAX * WORK_INTERVAL_SECONDS
+        const mayBeBurst =
+          hasBursts && now - alarm.since <= BURST_INTERVALS_MAX * WORK_INTERVAL_SECONDS
         const isMinor = alarm.direction === 'surged' && (hasJoined || mayBeBurst)
         return { ...explainTraffic(this.#sliced, slice, alarm, now), isMinor }
       },
@@ -257,7 +267,9 @@ export class SeriesWatch {
       const known = before.get(symptom)
       const since = known?.since ?? one.since
       const healthyAt = this.#sliced.recent.findLast(({ at }) => at < since)?.at ?? since
-      const change = known?.change ?? precedingChange({ ...one, since }, changes, healthyAt)
+      // What happened before the baseline began cannot explain a departure from it.
+      const later = changes.filter(({ at }) => one.isStanding || at > this.#firstAt)
+      const change = known?.change ?? precedingChange({ ...one, since }, later, healthyAt)
       this.#open.set(symptom, { symptom, since, change })
       return { ...one, since, change, isNew: this.#isNew }
     })

@@ -144,7 +144,11 @@ describe('a change', () => {
   it.each([
     ['another function', version('stock'), 0],
     ['another node', { kind: 'start', summary: 'api-2 started', labels: { node: 'api-2' } }, 0],
-    ['another program', { kind: 'start', summary: 'x', labels: { node: 'api-1', program: 'x' } }, 0],
+    [
+      'another program',
+      { kind: 'start', summary: 'x', labels: { node: 'api-1', program: 'x' } },
+      0,
+    ],
     ['the work long before', version('quote'), 12],
   ] as const)('is not named if it touched %s', (_, change, healthyIntervals) => {
     expect(summaryAfter(change, healthyIntervals)).toContain('The cause is unknown.')
@@ -160,8 +164,15 @@ describe('work that is worse than its siblings', () => {
   })
 
   it('is found at an entry node whose calls time out', () => {
-    const lost = quote({ count: 0, losses: { abandoned: 40 } }, { node: 'api-2', operation: 'request' })
-    const rows = [quote(timed(40, 9), { entry: 'api-1' }), quote(timed(40, 9), { entry: 'api-2' }), lost]
+    const lost = quote(
+      { count: 0, losses: { abandoned: 40 } },
+      { node: 'api-2', operation: 'request' },
+    )
+    const rows = [
+      quote(timed(40, 9), { entry: 'api-1' }),
+      quote(timed(40, 9), { entry: 'api-2' }),
+      lost,
+    ]
     expect(new Bench().run(6, rows)[0]).toMatch(/^100 % of calls of 'quote' through api-2 time out/)
   })
 })

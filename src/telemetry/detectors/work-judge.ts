@@ -93,7 +93,9 @@ export class WorkJudge {
     const { folded, rowsOf } = this.#divide(interval)
     const watchedIntervals = Math.max(1, (start - this.#watchedSince) / WORK_INTERVAL_SECONDS)
     const needed = evidenceNeeded(this.#slices * TESTS_PER_SLICE * judges, watchedIntervals)
-    const starts = this.#changes.filter((change) => isStart(change) && start - change.at < WARM_SECONDS)
+    const starts = this.#changes.filter(
+      (change) => isStart(change) && start - change.at < WARM_SECONDS,
+    )
     const hasRoom = this.#slices < SLICES_MAX
     const found: Degradation[] = []
     const hasBursts = this.#hasBursts

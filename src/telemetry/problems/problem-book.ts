@@ -345,6 +345,9 @@ export class ProblemBook {
    */
   #isAftermath(fault: Suspicion): boolean {
     if (vagueness(fault) === 0) return false
+    // A degradation that was a problem before its supposed cause does not end with that cause.
+    const id = faultId(fault)
+    if (isDegradation(fault) && (this.#present.has(id) || this.#explained.has(id))) return false
     const explainedAt = Math.max(
       this.#figures.get(faultId(fault)) ?? 0,
       this.#missed.get(fault.node) ?? 0,
