@@ -103,7 +103,9 @@ describe('the list of problems', () => {
     share = 0.12
     await run(70, all)
     const said = fabric.problems(3).flatMap((problem) => [problem, ...problem.consequences])
-    expect(said.filter(({ summary }) => summary.includes('fail, against 0 % before'))).toHaveLength(6)
+    expect(said.filter(({ summary }) => summary.includes('fail, against 0 % before'))).toHaveLength(
+      6,
+    )
   })
 
   it('has one problem for a node on which everything is slow', async () => {

@@ -185,7 +185,13 @@ export const TRUTH = {
   disk_full: {
     withinSeconds: SOON,
     causes: { storage_full: 'nodes' },
-    consequences: { limit_near: 'nodes', ...FAILED_CALLS, ...FAILED_QUEUE, ...FAILED_MEMBER, ...FAILED_STORAGE },
+    consequences: {
+      limit_near: 'nodes',
+      ...FAILED_CALLS,
+      ...FAILED_QUEUE,
+      ...FAILED_MEMBER,
+      ...FAILED_STORAGE,
+    },
   },
   clock_off: {
     withinSeconds: SOON,

@@ -53,7 +53,8 @@ export function causalLinks(
   degradation: Degradation,
   context: LinkContext,
 ): Pick<Suspicion, 'causes' | 'effects'> {
-  const links = [withinSubject, alongCalls, toRules, toNodes].map((of) => of(degradation, context))
+  // The first effect that matches decides, and a rule knows more than another symptom does.
+  const links = [toRules, withinSubject, alongCalls, toNodes].map((of) => of(degradation, context))
   return {
     causes: links.flatMap(({ causes }) => causes),
     effects: links.flatMap(({ effects }) => effects),
