@@ -1,11 +1,11 @@
 /**
- * base: generic algorithms with no I/O and no knowledge of MPREG.
+ * The `base` module contains generic algorithms that do no I/O and know nothing about MPREG.
  *
- * Every other room builds on this one, so it imports nothing but itself and runs unchanged in a
- * browser. Clock, randomness and log come in through {@link Env}; only `real-env.ts` uses the
- * platform's own (system clock, timers, crypto). Start reading at `env.ts`, then open the structure
- * you need: each file is one concept and begins with its guarantees, its cost and the source of its
- * algorithm.
+ * Every other module builds on this one, so it imports no other module and runs unchanged in a
+ * browser. The clock, randomness and the log are passed in through {@link Env}. Only `real-env.ts`
+ * uses the platform's system clock, timers and crypto. Start reading at `env.ts`, then open the
+ * data structure that you need. Each file covers one concept and begins with its guarantees, its
+ * cost and the source of its algorithm.
  */
 
 export { isAnswered, markAnswered } from './answered-errors.ts'

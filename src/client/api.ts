@@ -1,15 +1,15 @@
 /**
- * A client of one node: calls, dependency graphs, topics.
+ * The types of a client that is connected to one node: calls, dependency graphs and topics.
+ *
+ * The client reconnects automatically and restores its subscriptions. A call that was in flight
+ * when the connection broke is not retried, because the function may already have run. It rejects
+ * with `ConnectionLostError`. Calls made while disconnected wait for the connection until their
+ * timeout.
  *
  * @example
  * interface Functions { add(a: number, b: number): number }
  * const client = await connect<Functions>('ws://127.0.0.1:10000')
  * const sum = await client.call('add', 1, 2)
- *
- * The client reconnects by itself and restores its subscriptions. A call that was under way when
- * the connection broke is not repeated, since the function may have run: it rejects with
- * `ConnectionLostError`. Calls made while disconnected wait for the connection, up to their
- * timeout.
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 
@@ -37,14 +37,19 @@ export type Callable<F, K extends keyof F> = F[K] extends (...args: infer A) => 
   ? { args: A; result: Whole<Awaited<R>> }
   : never
 
-/** A function that yields and returns nothing has the list of all it yields as its result. */
+/**
+ * The result of calling a function. For a generator that returns nothing, this is an array of all
+ * the values it yields.
+ */
 type Whole<R> = R extends AsyncGenerator<infer Part, infer End> | Generator<infer Part, infer End>
   ? undefined extends End
     ? Part[]
     : End
   : R
 
-/** What is read of a function while it runs: the parts it yields, and what it returns. */
+/**
+ * The type of the stream for a function: the parts that it yields, and the value that it returns.
+ */
 export type Streamed<F, K extends keyof F> = F[K] extends (...args: never[]) => infer R
   ? Awaited<R> extends AsyncGenerator<infer Part, infer End> | Generator<infer Part, infer End>
     ? ResultStream<Part, End>
@@ -52,42 +57,48 @@ export type Streamed<F, K extends keyof F> = F[K] extends (...args: never[]) => 
   : never
 
 /**
- * How to open a connection. Each entry of this package has its own: one for Node.js, one for
- * browsers.
+ * A function that opens a connection. The package's Node.js and browser entry points each supply
+ * their own.
  */
 export type Dial = (url: string, options: DialOptions) => Promise<Connection>
 
 export interface ClientOptions {
-  /** Of a node: `ws://127.0.0.1:10000`. */
+  /** The URL of a node, such as `ws://127.0.0.1:10000`. */
   readonly url: string
-  /** Bearer token; in a browser it travels in the URL's query, since pages can not set headers. */
+  /**
+   * The bearer token. In a browser it is sent in the URL's query string, because browsers cannot
+   * set WebSocket headers.
+   */
   readonly authToken?: string | undefined
   /** API key (Node.js only). */
   readonly apiKey?: string | undefined
   /** Certificates (Node.js only). */
   readonly tls?: DialOptions['tls'] | undefined
   /**
-   * Longest wait for an answer. The node's own deadline is 30 s, and its answer should come first.
-   * Default 35 000.
+   * How long to wait for an answer. Defaults to 35,000 ms, so that a node that reaches its own
+   * deadline of 30 s can still report that first.
    */
   readonly timeoutMs?: number | undefined
-  /** Longest time for an attempt to connect. Default 30 000. */
+  /** The timeout of one connection attempt. Defaults to 30,000 ms. */
   readonly connectTimeoutMs?: number | undefined
-  /** Requests that may wait for answers at once. Default 10 000. */
+  /**
+   * The maximum number of requests that may be waiting for an answer at the same time. Defaults to
+   * 10,000.
+   */
   readonly pendingMax?: number | undefined
-  /** Reconnect when the connection is lost. Default true. */
+  /** Whether to reconnect when the connection is lost. Defaults to true. */
   readonly reconnect?: boolean | undefined
   /**
-   * While disconnected, reject requests at once with `NotConnectedError` instead of letting them
-   * wait. Default false.
+   * Whether requests made while disconnected reject immediately with `NotConnectedError` instead of
+   * waiting for the connection. Defaults to false.
    */
   readonly failFast?: boolean | undefined
   /**
-   * False: a function that failed on another node does not reject but resolves with `{ error,
-   * command, … }`. Default true.
+   * Whether a call rejects if its function failed on another node. If false, the call resolves with
+   * `{ error, command, … }` instead. Defaults to true.
    */
   readonly raiseRemoteFailures?: boolean | undefined
-  /** Called at every change of the connection. */
+  /** Called whenever the state of the connection changes. */
   readonly onState?: ((state: ClientState, cause?: Error) => void) | undefined
   /**
    * Writes the DEBUG lines of these scopes to the console: `client` for all, `client.api` for
@@ -96,13 +107,13 @@ export interface ClientOptions {
    */
   readonly logDebugScopes?: readonly string[] | undefined
   /**
-   * Clock, random numbers and log; tests pass virtual ones. By default warnings and errors go to
-   * the console.
+   * The clock, random number source and logger. Tests can pass virtual ones. By default, warnings
+   * and errors go to the console.
    */
   readonly env?: Env | undefined
   /**
-   * What runs the client: nodes name it as the consumer of their queues. Default in Node.js: its
-   * file, process and machine.
+   * Identifies the application that runs this client. Nodes show it as the consumer of their
+   * queues. In Node.js it defaults to the application's file, process and host.
    */
   readonly program?: ProgramName | undefined
   /**
@@ -116,11 +127,14 @@ export interface ClientOptions {
    */
   readonly callGraph?: boolean | undefined
   /**
-   * Records calls and publications as spans. Default in Node.js: the OpenTelemetry SDK, if one was
-   * registered before.
+   * Records calls and publications as spans. In Node.js it defaults to the OpenTelemetry SDK, if
+   * one was registered before connecting.
    */
   readonly tracer?: Tracer | undefined
-  /** Types the client, and checks its events and queue messages: see `defineContract`. */
+  /**
+   * A contract that gives the client its types and validates its events and queue messages. See
+   * `defineContract`.
+   */
   readonly contract?: Contract | undefined
 }
 
@@ -128,27 +142,28 @@ export type ClientState = 'connecting' | 'connected' | 'disconnected' | 'closed'
 
 export interface CallOptions extends CallTarget {
   /**
-   * Longest wait for the answer; default: that of the client. The function may still run to its
-   * end.
+   * How long to wait for the answer. Defaults to the client's `timeoutMs`. The function may still
+   * run to completion after the timeout.
    */
   readonly timeoutMs?: number | undefined
-  /** Stops waiting for the answer. */
+  /** Aborting this signal stops waiting for the answer. */
   readonly signal?: AbortSignal | undefined
   /**
-   * What the function waits for before it runs. Arguments refer to what came by the names given
-   * here, as to results of other commands.
+   * The events that must arrive before the function runs. Arguments can refer to an event by the
+   * name given here, in the same way as they refer to the results of other commands.
    */
   readonly waitFor?: WaitFor | undefined
   /**
-   * Others can wait for the result under this id, and read on topics how far the call is. One word.
+   * An id for the call, which must be a single word. Other callers can use it to wait for the
+   * result and to follow the call's progress on topics.
    */
   readonly id?: string | undefined
 }
 
 export interface StreamOptions extends CallOptions {
-  /** Partial results that the function may be ahead of the loop. Default 100. */
+  /** How many parts the function may produce ahead of the loop that reads them. Defaults to 100. */
   readonly partsMax?: number | undefined
-  /** Called when the function reports how far it is. */
+  /** Called when the function reports its progress. */
   readonly onProgress?:
     | ((progress: { readonly percent: number | null; readonly step: string | null }) => void)
     | undefined
@@ -157,29 +172,32 @@ export interface StreamOptions extends CallOptions {
 export interface RequestOptions extends RequestInit {
   /** See {@link CallOptions.id}. */
   readonly id?: string | undefined
-  /** Longest wait for the answer; default: that of the client. */
+  /** How long to wait for the answer. Defaults to the client's `timeoutMs`. */
   readonly timeoutMs?: number | undefined
-  /** Stops waiting for the answer. */
+  /** Aborting this signal stops waiting for the answer. */
   readonly signal?: AbortSignal | undefined
 }
 
-/** Everything a response holds. */
+/** The full response to a request. */
 export interface Response {
-  /** Results of the last level, by command name. */
+  /** The results of the dependency graph's last level, by command name. */
   readonly results: Readonly<Record<string, unknown>>
   readonly intermediateResults: readonly Readonly<Record<string, unknown>>[]
   readonly executionSummary: Readonly<Record<string, unknown>> | null
 }
 
 export interface ClientStats {
-  /** The name of this client: `publisher` of its messages and `subscriber` of its subscriptions. */
+  /**
+   * The id of this client. It appears as the `publisher` of its messages and the `subscriber` of
+   * its subscriptions.
+   */
   readonly clientId: string
   readonly state: ClientState
   readonly pending: number
   readonly subscriptions: number
   readonly requestsSent: number
   readonly messagesReceived: number
-  /** Inbound frames that were not JSON, or answered no request. */
+  /** The number of received frames that were not JSON or did not match a pending request. */
   readonly framesIgnored: number
   readonly reconnects: number
   /** Messages that a `messages()` loop dropped, because it did not read them in time. */
@@ -190,19 +208,22 @@ export interface ClientStats {
 
 export interface Client<F = Functions> extends Presence {
   readonly state: ClientState
-  /** This client without its function types: any name, any arguments, results of type `unknown`. */
+  /**
+   * The same client without its function types. It accepts any name and any arguments, and its
+   * results have the type `unknown`.
+   */
   readonly untyped: Client
   /**
-   * Calls one function with positional arguments.
-   * @throws RpcError and the errors of errors.ts
+   * Calls a function with positional arguments. Rejects with an `RpcError`, or with one of the
+   * client errors in errors.ts.
    */
   call<K extends keyof F & string>(
     fun: K,
     ...args: Callable<F, K>['args']
   ): Promise<Callable<F, K>['result']>
   /**
-   * The same with keyword arguments, resources, versions, a timeout or an abort signal. Arguments
-   * given by keyword are left out of `args`.
+   * Like {@link call}, with options: keyword arguments, required resources, a version constraint, a
+   * timeout or an abort signal. Leave arguments that you pass by keyword out of `args`.
    */
   callWith<K extends keyof F & string>(
     options: CallOptions,
@@ -210,36 +231,50 @@ export interface Client<F = Functions> extends Presence {
     ...args: Partial<Callable<F, K>['args']>
   ): Promise<Callable<F, K>['result']>
   /**
-   * Calls a function and reads what it yields as it comes. The function pauses when the loop is
-   * slow, and ends with it.
-   * @example for await (const row of client.stream('report', 2026)) console.log(row)
+   * Calls a function and streams the values that it yields. The function pauses if the reading loop
+   * falls behind, and is cancelled if the loop ends early.
+   * @example
+   * for await (const row of client.stream('report', 2026)) console.log(row)
    */
   stream<K extends keyof F & string>(fun: K, ...args: Callable<F, K>['args']): Streamed<F, K>
-  /** The same with the options of {@link callWith} and more. */
+  /** Like {@link stream}, with the options of {@link callWith} plus `partsMax` and `onProgress`. */
   streamWith<K extends keyof F & string>(
     options: StreamOptions,
     fun: K,
     ...args: Partial<Callable<F, K>['args']>
   ): Streamed<F, K>
-  /** The result as the text it arrived in, for callers who distinguish `1.0` from `1`. */
+  /**
+   * Calls a function and returns the result as unparsed JSON text, for callers that must
+   * distinguish `1.0` from `1`.
+   */
   callRaw(options: CallOptions, fun: string, ...args: unknown[]): Promise<RawJson>
-  /** The same, with the reports of every node on the way. Resolves also when the call fails. */
+  /**
+   * Like {@link callRaw}, and also returns a report from every node that the call passed through.
+   * Resolves even if the call fails.
+   */
   callTraced(options: CallOptions, fun: string, ...args: unknown[]): Promise<TracedCall>
-  /** Runs a dependency graph; results of its last level by command name. */
+  /**
+   * Runs a dependency graph of commands. Resolves with the results of its last level, by command
+   * name.
+   */
   request(
     cmds: readonly CommandInit[],
     options?: RequestOptions,
   ): Promise<Readonly<Record<string, unknown>>>
-  /** The same, with the results and times of each level if `options` ask for them. */
+  /**
+   * Like {@link request}, and also returns the results and timings of each level if `options` asks
+   * for them.
+   */
   requestFull(cmds: readonly CommandInit[], options?: RequestOptions): Promise<Response>
   /**
-   * Resolves when the node has accepted the message.
-   * @throws OperationRefusedError
+   * Publishes a message on a topic. Resolves when the node has accepted the message, and rejects
+   * with `OperationRefusedError` if the node refuses it.
    */
   publish(topic: string, payload: unknown, headers?: MessageHeaders): Promise<void>
   /**
-   * Delivers matching messages to `receive` until unsubscribed, across reconnects.
-   * @throws OperationRefusedError
+   * Subscribes to topic patterns and passes each matching message to `receive`. The subscription
+   * survives reconnects and lasts until you unsubscribe. Rejects with `OperationRefusedError` if
+   * the node refuses it.
    */
   subscribe(
     patterns: string | readonly string[],
@@ -252,8 +287,8 @@ export interface Client<F = Functions> extends Presence {
     options?: SubscribeOptions,
   ): Promise<Subscription>
   /**
-   * The same as an async iterable. Up to `queueMax` (1000) messages wait to be read; older ones are
-   * dropped.
+   * Like {@link subscribe}, but returns the messages as an async iterable. Up to `queueMax` unread
+   * messages are buffered (default 1,000). Beyond that, the oldest are dropped.
    */
   messages(
     patterns: string | readonly string[],
@@ -268,8 +303,8 @@ export interface Client<F = Functions> extends Presence {
     options?: SubscribeOptions & { readonly queueMax?: number },
   ): AsyncIterableIterator<MessageOf<T>>
   /**
-   * Publishes with a `reply_to` header and resolves with the first message on that topic.
-   * @throws RequestTimeoutError
+   * Publishes a message with a `reply_to` header, and resolves with the first message on that reply
+   * topic. Rejects with `RequestTimeoutError` if no reply arrives in time.
    */
   publishWithReply(
     topic: string,
@@ -287,18 +322,19 @@ export interface Client<F = Functions> extends Presence {
     options?: { headers?: MessageHeaders; timeoutMs?: number },
   ): Promise<MessageOf<T>>
   /**
-   * Sends a message to a queue, wherever in the fabric that is. Resolves with the id of the message
-   * when the queue has it, and with storage when it is stored. Messages that are sent in one turn
-   * of the event loop travel together.
-   * @throws OperationRefusedError (by way of the promise) when the queue does not take it, and the
-   *   errors of `call`
+   * Sends a message to a queue on any node of the fabric. Resolves with the message id once the
+   * queue has the message or, if the queue has storage, once the message is stored. Messages sent
+   * in the same turn of the event loop are batched.
+   *
+   * Rejects with `OperationRefusedError` if the queue refuses the message, and otherwise with the
+   * same errors as `call`.
    */
   send(queue: string, payload: unknown, options?: SendOptions): Promise<string>
   /**
-   * Passes the messages of a queue to `handle` until stopped, wherever in the fabric the queue is.
-   * A message is acknowledged when `handle` has returned, or its promise has resolved; if it
-   * throws, the message goes back to the queue. The consumer survives reconnects.
-   * @throws InvalidOptionError
+   * Consumes a queue on any node of the fabric, passing each message to `handle` until the consumer
+   * is stopped. A message is acknowledged when `handle` returns or its promise resolves. If
+   * `handle` throws, the message goes back to the queue. The consumer survives reconnects.
+   * @throws {InvalidOptionError} If an argument or option is invalid.
    */
   consume<T = unknown>(
     queue: string,
@@ -306,10 +342,11 @@ export interface Client<F = Functions> extends Presence {
     options?: ConsumeOptions,
   ): Consumer
   /**
-   * As `consume`, with up to `size` messages at a time. All are acknowledged when `handle` has
-   * returned; if it throws, all go back to the queue. `batch.fail` gives single ones back.
-   * `onError` and `backoff` are called for each message that failed.
-   * @throws InvalidOptionError
+   * Like `consume`, but passes up to `size` messages at a time. The whole batch is acknowledged
+   * when `handle` returns, and goes back to the queue if it throws. Use `batch.fail` to return
+   * individual messages to the queue. `onError` and `backoff` are called for each message that
+   * failed.
+   * @throws {InvalidOptionError} If an argument or option is invalid.
    */
   consumeBatch<T = unknown>(
     queue: string,
@@ -317,27 +354,39 @@ export interface Client<F = Functions> extends Presence {
     options?: ConsumeBatchOptions,
   ): Consumer
   /**
-   * Sends a message as a job: the queue keeps what its handler returns, or why it failed. Resolves
-   * as `send` does, with a handle to wait for the result, follow the progress, or cancel the job.
-   * @throws OperationRefusedError (by way of the promise) when the queue does not take it, and the
-   *   errors of `call`
+   * Sends a message as a job, which means that the queue keeps the handler's result or the reason
+   * for its failure. Resolves at the same point as `send`, with a handle that you can use to wait
+   * for the result, follow the progress or cancel the job.
+   *
+   * Rejects with `OperationRefusedError` if the queue refuses the message, and otherwise with the
+   * same errors as `call`.
    */
   submit<R = unknown>(queue: string, payload: unknown, options?: SubmitOptions): Promise<Job<R>>
   /**
-   * The handle of a job that any program has submitted. It asks nothing yet.
-   * @throws InvalidOptionError
+   * Returns a handle for an existing job, which any application may have submitted. This sends no
+   * request, so it does not check that the job exists.
+   * @throws {InvalidOptionError} If the queue name or the id is invalid.
    */
   job<R = unknown>(queue: string, id: string): Job<R>
-  /** Creates, inspects and controls queues: schedules, dead letters, topic routes. */
+  /**
+   * Creates, inspects and controls queues, including their schedules, dead letters and topic
+   * routes.
+   */
   readonly queues: QueueManagement
-  /** Values kept beside the code that uses them, and shared by nodes. */
+  /**
+   * The distributed cache, which keeps values close to the code that uses them and shares them
+   * between nodes.
+   */
   readonly cache: ClientCache
-  /** Locks, leaders and settings that all nodes agree on. */
+  /** Distributed locks, leader election and shared settings, on which all nodes agree. */
   readonly coordination: Coordination
-  /** The active subscriptions. */
+  /** Returns the active subscriptions. */
   subscriptions(): readonly Subscription[]
   stats(): ClientStats
-  /** Closes the client; calls under way reject. Idempotent. */
+  /**
+   * Closes the client and rejects the calls that are in flight. It is safe to call this more than
+   * once.
+   */
   close(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
 }

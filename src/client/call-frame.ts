@@ -1,12 +1,13 @@
 /**
- * The frame of a single call: a graph of one command, whose label the caller neither chose nor
- * sees.
+ * Encodes a single call as a graph of one command. The caller neither chooses nor sees the label of
+ * that command.
  *
- * An argument that equals the label of a command, or begins with it and a dot, is a reference to
- * its result; some nodes refuse a command that refers to itself. So the label must not occur among
- * the arguments. Yet nearly every call uses the same label: results then come under one key, and a
- * JavaScript engine parses objects of a known shape in half the time. Only a call whose text
- * contains something like that label uses its own id as label, which no argument can contain.
+ * An argument that equals a command's label, or starts with the label and a dot, refers to that
+ * command's result, and some nodes refuse a command that refers to itself. So the label must not
+ * occur among the arguments. Still, nearly every call uses the same label, because results then
+ * arrive under the same key, and a JavaScript engine parses objects of a known shape in half the
+ * time. Only if the text of a call contains something like that label does the call use its own id
+ * as the label, which no argument can contain.
  */
 import { currentScope, listedNames, type TraceContext } from '../base/index.ts'
 import { CALL_LABEL, encodeJson, encodePlainCall, encodeRpcRequest } from '../wire/browser.ts'
@@ -26,27 +27,30 @@ export function callerOf(options: CallTarget, fun: string): string | undefined {
   return fun === 'lock_renew' ? undefined : currentScope()?.site?.label
 }
 
-/** Selects one of several functions, and passes arguments by name. */
+/** Options that select among functions with the same name, and pass arguments by name. */
 export interface CallTarget {
-  /** Arguments by name. */
+  /** Keyword arguments, which are passed by parameter name. */
   readonly kwargs?: Readonly<Record<string, unknown>> | undefined
   /** Resources the function must offer. */
   readonly locs?: readonly string[] | undefined
-  /** The id of the function, where names are not enough. */
+  /** The id of the function, for cases where its name is ambiguous. */
   readonly functionId?: string | undefined
-  /** Such as `>=1.2,<2`. */
+  /** The acceptable versions of the function, such as `>=1.2,<2`. */
   readonly versionConstraint?: string | undefined
-  /** The cluster to run in. */
+  /** The cluster in which the function must run. */
   readonly targetCluster?: string | undefined
-  /** Topic of the call on its way to another node, for nodes whose routing policies go by topic. */
+  /**
+   * The topic under which the call is forwarded to another node. It matters for nodes whose routing
+   * policies match on topics.
+   */
   readonly routingTopic?: string | undefined
 }
 
 const QUOTED = `"${CALL_LABEL}`
-/** Any function of the name, with positional arguments only. */
+/** The default target: any function with the given name, called with positional arguments only. */
 export const NO_TARGET: CallTarget = {}
 
-/** @throws EncodingError for an argument without a JSON form */
+/** @throws {EncodingError} If an argument cannot be encoded as JSON. */
 export function encodeCall(
   u: string,
   fun: string,
@@ -82,14 +86,17 @@ function encodeAs(
 }
 
 /**
- * Whether a string from `from` on begins like the label, or could once its escapes are read: raw
- * arguments may contain escapes.
+ * Returns whether the text from index `from` holds a string that starts like the label, or that
+ * might once it is unescaped. Raw JSON arguments can contain escapes.
  */
 function mayHoldLabel(text: string, from: number): boolean {
   return text.includes(QUOTED, from) || text.includes('\\u')
 }
 
-/** Programs without type checks may also pass one string, with commas between several names. */
+/**
+ * Normalizes `locs`. Applications without type checking may also pass a single string of
+ * comma-separated names.
+ */
 function resourcesIn(locs: readonly string[] | string | undefined): readonly string[] {
   return typeof locs === 'string' ? listedNames(locs) : (locs ?? [])
 }

@@ -1,4 +1,7 @@
-/** Checks what programs pass to a client. Invalid options are refused before anything is sent. */
+/**
+ * Validates the arguments that applications pass to a client. Invalid options are rejected before
+ * anything is sent.
+ */
 
 import {
   optionRules as is,
@@ -40,7 +43,7 @@ const connection = {
   tracer: is.object,
   contract: contractRule,
 } as const
-/** Options of a cluster client are accepted too: a client of one node ignores them. */
+/** The call options of a cluster client are accepted too. A single-node client ignores them. */
 const CALL: OptionRules<ClusterCallOptions & CallOptions> = {
   kwargs: is.object,
   locs: is.texts,
@@ -65,7 +68,8 @@ const CONSUME: OptionRules<ConsumeOptions> = {
 }
 
 const transaction: OptionRule = {
-  // A pool of `pg` would run the statement on any of its connections, outside the transaction.
+  // Reject a `pg` pool, which would run the statement on any of its connections, outside the
+  // transaction.
   holds: (value) => typeof Object(value).query === 'function' && !('idleCount' in Object(value)),
   wanted: 'the connection that runs the transaction, with query(text, values); not a pool',
 }
@@ -177,14 +181,17 @@ const RULES = {
   } satisfies OptionRules<CachePutOptions>,
 } as const satisfies Record<string, Readonly<Record<string, OptionRule>>>
 
-/** What nothing works without: the option, and what to give. */
+/**
+ * The required option of each method that has one: its name, and a description for the error
+ * message.
+ */
 const NEEDED: Partial<Record<keyof typeof RULES, readonly [name: string, wanted: string]>> = {
   connect: ['url', 'the URL of a node, such as ws://127.0.0.1:10000'],
   schedule: ['cron', "a cron expression, such as { cron: '0 2 * * *' }"],
   connectCluster: ['seeds', "URLs of nodes, such as { seeds: ['ws://127.0.0.1:10000'] }"],
 }
 
-/** @throws InvalidOptionError */
+/** @throws {InvalidOptionError} If an option is missing, unknown or invalid. */
 export function checkOptions(where: keyof typeof RULES, given: object): void {
   const needed = NEEDED[where]
   if (
@@ -197,9 +204,9 @@ export function checkOptions(where: keyof typeof RULES, given: object): void {
 }
 
 /**
- * The options that the arguments of `connect` stand for.
- * @param second JavaScript programs pass options there, as to other clients. To ignore them would
- *   drop a token or TLS settings
+ * Combines the arguments of `connect` into one options object.
+ * @param second JavaScript applications may pass options as a second argument, as they do with
+ *   other client libraries. Ignoring it would drop a token or TLS settings.
  */
 export function connectOptions(target: string | ClientOptions, second: unknown): ClientOptions {
   const options = typeof target === 'string' ? { url: target } : target
@@ -214,15 +221,15 @@ export function connectOptions(target: string | ClientOptions, second: unknown):
 }
 
 /**
- * @param what names the argument: "the name of a function".
- * @throws InvalidOptionError
+ * @param what Describes the argument in the error message, such as "the name of a function".
+ * @throws {InvalidOptionError} If the argument is not a non-empty string.
  */
 export function checkName(what: string, given: unknown): void {
   if (typeof given !== 'string' || given === '')
     throw new InvalidOptionError(`${what} must be a text that is not empty, got ${String(given)}`)
 }
 
-/** @throws InvalidOptionError */
+/** @throws {InvalidOptionError} If the function name is not a non-empty string. */
 export function checkFunctionName(given: unknown): void {
   if (typeof given === 'object' && given !== null)
     throw new InvalidOptionError(
@@ -231,7 +238,10 @@ export function checkFunctionName(given: unknown): void {
   checkName('the name of a function', given)
 }
 
-/** @throws InvalidOptionError */
+/**
+ * @throws {InvalidOptionError} If the argument is not an array of commands that each have a name
+ *   and a function.
+ */
 export function checkCommands(given: unknown): void {
   if (!Array.isArray(given))
     throw new InvalidOptionError(`the commands of a request must be a list, got ${typeof given}`)
@@ -242,15 +252,15 @@ export function checkCommands(given: unknown): void {
 }
 
 /**
- * An empty pattern is valid, and matches no topic that can be published.
- * @throws InvalidOptionError
+ * Checks topic patterns. An empty pattern is valid, but matches no topic that can be published.
+ * @throws {InvalidOptionError} If the argument is neither a string nor a list of strings.
  */
 export function checkPatterns(given: unknown): void {
   if (given !== '' && !is.textOrTexts.holds(given))
     throw new InvalidOptionError(`patterns of topics must be ${is.textOrTexts.wanted}`)
 }
 
-/** @throws InvalidOptionError */
+/** @throws {InvalidOptionError} If the argument is not a function. */
 export function checkCallback(what: string, given: unknown): void {
   if (typeof given !== 'function')
     throw new InvalidOptionError(`${what} must be a function, got ${typeof given}`)

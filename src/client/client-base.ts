@@ -1,6 +1,6 @@
 /**
- * What the clients of one node and of a cluster share: operations built from calls, publications
- * and subscriptions.
+ * The base class of the single-node client and the cluster client. It implements the operations
+ * that are built from calls, publications and subscriptions.
  */
 import type {
   Coordination,
@@ -67,7 +67,7 @@ export abstract class ClientBase extends QueueClient {
     if (this.checks !== undefined) this.#checkPublications(this.checks)
   }
 
-  /** As `callWith`; partial results go to `receiver`. */
+  /** Like `callWith`, and passes partial results to `receiver`. */
   abstract callFollowed(
     options: CallOptions,
     fun: string,
@@ -75,7 +75,7 @@ export abstract class ClientBase extends QueueClient {
     receiver: PartReceiver,
   ): Promise<unknown>
   abstract publish(topic: string, payload: unknown, headers?: MessageHeaders): Promise<void>
-  /** Subscribes with valid arguments. */
+  /** Adds a subscription. The arguments have already been validated. */
   protected abstract addSubscription(...given: SubscribeArguments): Promise<Subscription>
   abstract askCache<T>(...request: Parameters<AskCache>): Promise<T>
   /** Sends a report if there is a connection. Otherwise only the counters know of the losses. */
@@ -124,7 +124,7 @@ export abstract class ClientBase extends QueueClient {
 
   async presence<T>(topic: string): Promise<readonly Member<T>[]> {
     const watch = await this.watchPresence<T>(topic, () => {})
-    // The list is complete, whatever becomes of the connection.
+    // The member list is already complete, so a failure to unsubscribe does not matter.
     watch.unsubscribe().catch(() => {})
     return watch.members
   }
@@ -165,7 +165,10 @@ export abstract class ClientBase extends QueueClient {
     return this.close()
   }
 
-  /** Puts the check in front of `publish`, which each kind of client implements itself. */
+  /**
+   * Wraps `publish` with the contract check. A wrapper is needed because each subclass implements
+   * `publish` itself.
+   */
   #checkPublications(checks: ContractChecks): void {
     const unchecked = this.publish.bind(this)
     const publish: typeof unchecked = async (topic, payload, ...rest) => {

@@ -1,7 +1,7 @@
 /**
- * The implementation of the client: one connection that is restored when it is lost, requests
- * waiting for their answers, and subscriptions that move to each new connection. Its interface is
- * described in api.ts.
+ * The implementation of the single-node client. It keeps one connection and reconnects when that is
+ * lost, tracks the requests that are waiting for answers, and restores subscriptions on each new
+ * connection. Its interface is documented in api.ts.
  */
 import {
   consoleLogWith,
@@ -70,7 +70,7 @@ import type { Subscription } from './topics/subscription.ts'
 import type { TracedCall } from './traced-call.ts'
 
 export const REQUEST_TIMEOUT_MS = 35_000
-/** How long an acknowledgement of publish, subscribe and unsubscribe may take. */
+/** How long to wait for the acknowledgement of a publish, subscribe or unsubscribe request. */
 const ACK_TIMEOUT_MS = 10_000
 const NO_OPTIONS: CallOptions = NO_TARGET
 const PENDING_MAX = 10_000
@@ -78,15 +78,16 @@ const PENDING_MAX = 10_000
 const HEARTBEAT_AFTER_MS = 30_000
 const HEARTBEAT_CHECK_MS = 10_000
 /**
- * Checks in a row without an inbound frame, although heartbeats were sent, after which the node
- * counts as gone. Not a time, since computers sleep.
+ * The node is considered dead after this many consecutive checks without an inbound frame, despite
+ * heartbeats. This is a count instead of a duration, because the client's computer may be
+ * suspended.
  */
 const SILENT_CHECKS_MAX = 7
 const HEARTBEAT_PREFIX = 'heartbeat-'
 
 /**
- * Connects; rejects when the first attempt fails. Later losses are repaired in the background.
- * @throws TransportError
+ * Connects to a node. If the connection is lost later, the client reconnects in the background.
+ * @throws {TransportError} If the first connection attempt fails.
  */
 export async function connectWith<F = Functions>(
   dial: Dial,
@@ -95,7 +96,7 @@ export async function connectWith<F = Functions>(
   return (await openNodeClient(dial, options)) as unknown as Client<F>
 }
 
-/** The same as what it is inside this room. */
+/** Like `connectWith`, but returns the concrete class, for use inside this module. */
 export async function openNodeClient(dial: Dial, options: ClientOptions): Promise<NodeClient> {
   const client = new NodeClient(dial, options)
   await client.open()
@@ -104,7 +105,7 @@ export async function openNodeClient(dial: Dial, options: ClientOptions): Promis
 
 export class NodeClient extends ClientBase {
   readonly #options: ClientOptions
-  /** Of requests that have none of their own. */
+  /** The default timeout, for requests that do not set their own. */
   readonly #timeoutMs: number
   readonly #env: Env
   readonly #log: LogScope
@@ -120,9 +121,9 @@ export class NodeClient extends ClientBase {
   readonly #calls: NodeCalls
   readonly #stopHeartbeat: () => void
   #connection: Connection | undefined
-  /** The node of the present connection takes batches of publications. */
+  /** Whether the node on the current connection accepts batches of publications. */
   #takesBatches = false
-  /** Undefined: no answer has come from a process of a machine. */
+  /** Set once an answer shows that the node is one of several processes on a machine. */
   #machine: MachineSession | undefined
   #state: ClientState = 'connecting'
   #opening: { resolve(): void; reject(error: Error): void } | undefined
@@ -215,7 +216,10 @@ export class NodeClient extends ClientBase {
     return new Publisher(this.#env, link, this.#id, this.#options.tracer)
   }
 
-  /** Requests that wait for their answers. Each publication of a batch counts. */
+  /**
+   * The number of requests that are waiting for an answer. Each publication in a batch counts as
+   * one.
+   */
   get #waitingCount(): number {
     return this.#pending.size + this.#publisher.extraPending
   }
@@ -229,8 +233,8 @@ export class NodeClient extends ClientBase {
   }
 
   /**
-   * The last inbound frame of a connection that has just ended: no message from before it was
-   * missed.
+   * The time of the last inbound frame, read when a connection has just ended. No message from
+   * before that time was missed.
    */
   get lastHeard(): Moment {
     return { wall: this.#lastHeard, monotonicMs: this.#env.clock.monotonic() }
@@ -258,7 +262,7 @@ export class NodeClient extends ClientBase {
     this.#badFrameLogged = false
     const waiting = this.#pending.values()
     this.#machine?.greet()
-    // Subscriptions come first: messages that the waiting requests cause must not be missed.
+    // Restore subscriptions first, so that no message caused by a waiting request is missed.
     this.#subscriptions.connected()
     this.#machine?.repeatInterrupted()
     for (const pending of waiting) if (!pending.sent) this.#transmit(pending)
@@ -272,7 +276,7 @@ export class NodeClient extends ClientBase {
     }
   }
 
-  /** An attempt failed, or the connection ended. */
+  /** Handles a failed connection attempt or the end of a connection. */
   #waiting(error: Error, closed: CloseInfo | undefined): void {
     this.#lastFailure = error
     if (closed === undefined) this.#machine?.dialFailed(error)
@@ -292,8 +296,8 @@ export class NodeClient extends ClientBase {
   }
 
   /**
-   * Skips an invalid frame. One line for each connection, since a server that sends one will send
-   * more.
+   * Skips an invalid frame. Only the first one on each connection is logged, because a server that
+   * sends one will send more.
    */
   #badFrame(error: unknown): void {
     this.#framesIgnored++
@@ -338,7 +342,7 @@ export class NodeClient extends ClientBase {
       this.#log.debug(
         `connection lost url=${this.#options.url} waiting=${this.#pending.size}: ${cause.message}`,
       )
-    // Someone has decided that: it is not one of the losses that heal by themselves.
+    // The node closed the connection deliberately. Warn, because this is not a transient failure.
     if (info.code === CLOSE_POLICY_VIOLATION)
       this.#log.warn(`${this.#options.url} closed the connection: ${info.reason}`)
     const tooLarge = this.#tooLarge(info)
@@ -361,7 +365,9 @@ export class NodeClient extends ClientBase {
     return new ConnectionLostError(message, { cause, mayHaveRun })
   }
 
-  /** Called for the first answer that shows the node to be a process of a machine. */
+  /**
+   * Called for the first answer that shows that the node is one of several processes on a machine.
+   */
   #startMachineSession(): void {
     this.#machine = new MachineSession({
       send: (text) => this.#sendQuietly(text),
@@ -374,12 +380,17 @@ export class NodeClient extends ClientBase {
     this.#machine.greet()
   }
 
-  /** Sends a call that another client had sent to a process of the same machine. */
+  /**
+   * Resends a call that another `NodeClient` had sent to a different process on the same machine.
+   */
   repeat<T>({ frame, kind, u }: Repetition, timeoutMs: number, signal?: AbortSignal): Promise<T> {
     return this.#ask(u, frame, kind, timeoutMs, signal)
   }
 
-  /** The request for which the node has closed the connection: the largest one. */
+  /**
+   * If the node closed the connection because a message was too large, returns the largest request
+   * sent and the error to reject it with.
+   */
   #tooLarge({
     code,
     reason,
@@ -434,8 +445,10 @@ export class NodeClient extends ClientBase {
   }
 
   /**
-   * Sends a frame and settles with what `kind` makes of its answer.
-   * @param text undefined: the node has been asked, and will answer under this id
+   * Sends a request frame and waits for the answer. `kind` determines how the answer is converted
+   * into the result.
+   * @param text The frame, or undefined if the request was already sent and the node will answer
+   *   under this id.
    */
   #ask<T>(
     u: string,
@@ -478,13 +491,14 @@ export class NodeClient extends ClientBase {
           reject(signal.reason)
         }
         signal.addEventListener('abort', abort, { once: true })
-        // Created before it is assigned: see OutboundFrame.
+        // The closure is created before it is assigned to the property, so that V8 does not
+        // allocate it in the old generation. See OutboundFrame.
         const unhook = () => signal.removeEventListener('abort', abort)
         pending.unhook = unhook
       }
       pending.place = this.#pending.set(pending.u, pending)
       if (!pending.sent) this.#transmit(pending)
-      // The node is working by now; the client does its book-keeping meanwhile.
+      // The deadline is registered after sending, so that this work overlaps with the node's.
       if (pending.place.value === pending)
         pending.handle = this.#deadlines.add(pending, this.#env.clock.monotonic() + timeoutMs)
     })
@@ -511,7 +525,7 @@ export class NodeClient extends ClientBase {
     this.#lastSentMs = this.#env.clock.monotonic()
   }
 
-  /** The caller settles its promise. */
+  /** Stops tracking a request. The caller must settle the request's promise. */
   #unregister(pending: Pending): void {
     this.#pending.remove(pending.place)
     if (pending.handle !== undefined) this.#deadlines.remove(pending.handle)
@@ -555,7 +569,7 @@ export class NodeClient extends ClientBase {
         text,
         this.#options.raiseRemoteFailures !== false,
       )
-      // Their answers may be right behind this one.
+      // Register for the late values now, because their answers may arrive right after this one.
       const late =
         pending.kind === 'cachedMany' &&
         frame.later?.map((index) =>
@@ -614,7 +628,8 @@ export class NodeClient extends ClientBase {
   }
 
   /**
-   * @param identity of a message that may have been published before; by default it is a new one
+   * @param identity The identity to reuse for a message that may have been published before. By
+   *   default the message gets a new one.
    */
   publish(
     topic: string,
@@ -635,8 +650,8 @@ export class NodeClient extends ClientBase {
   }
 
   /**
-   * An idle client sends a harmless request: it shows the node that the client is alive, and the
-   * answer shows the client that the node is.
+   * Sends a harmless request if the client is idle. The request shows the node that the client is
+   * alive, and the answer shows the client that the node is alive.
    */
   #heartbeat(): void {
     const connection = this.#connection
@@ -651,7 +666,10 @@ export class NodeClient extends ClientBase {
     }
   }
 
-  /** Sends a frame outside the table of requests. False: there is no open connection. */
+  /**
+   * Sends a frame without tracking it as a pending request. Returns false if there is no open
+   * connection.
+   */
   #sendQuietly(text: string): boolean {
     this.#publisher.flush()
     if (!this.#connection?.send(text, true)) return false

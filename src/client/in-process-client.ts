@@ -1,7 +1,7 @@
 /**
- * The client that a node is to its own program. It writes the frames of any client and reads the
- * same answers, so senders and consumers behave as they do over a connection. The node runs each
- * frame directly: there is no socket and no credential.
+ * The client through which an application uses the node that it embeds. It writes the same frames
+ * and reads the same answers as any other client, so senders and consumers behave as they do over a
+ * connection. The node runs each frame directly, without a socket or credentials.
  */
 import { type Coordination, type DeadlineHandle, DeadlineQueue, type Env } from '../base/index.ts'
 import { parseJson } from '../wire/browser.ts'
@@ -19,8 +19,8 @@ import type { Consumer } from './queue/consumer.ts'
 import { type ProgramOptions, QueueClient } from './queue/queue-client.ts'
 
 /**
- * Runs the frame of a request, and passes its answer to `respond`.
- * @returns abandons the request
+ * Runs a request frame and passes its answer to `respond`.
+ * @returns A function that abandons the request.
  */
 export type RunFrame = (
   text: string,
@@ -35,7 +35,7 @@ interface OpenCall {
   readonly caller: string | undefined
   readonly resolve: (answer: string) => void
   readonly reject: (error: unknown) => void
-  /** Undefined: the node has not got the frame yet. */
+  /** Abandons the request. It is undefined until the frame has been passed to the node. */
   abandon: (() => void) | undefined
   deadline: DeadlineHandle<OpenCall> | undefined
 }
@@ -44,8 +44,9 @@ const RECEIVE = 'queue_receive'
 const CANCEL_RECEIVE = 'queue_cancel_receive'
 const OPEN_CALLS_MAX = 10_000
 /**
- * The node answers many calls without I/O, so a busy consumer would never return to the event loop.
- * After so much time, or so many calls in virtual time, further calls wait for the next turn.
+ * The node answers many calls without I/O, so a busy consumer would never yield to the event loop.
+ * After this much time, or after `TURN_CALLS` calls under a virtual clock, further calls wait for
+ * the next turn.
  */
 const TURN_MS = 4
 const TURN_CALLS = 1_000
@@ -56,9 +57,12 @@ export class InProcessClient extends QueueClient {
   readonly #open = new Set<OpenCall>()
   readonly #deadlines: DeadlineQueue<OpenCall>
   readonly #consumers = new Set<Consumer>()
-  /** Consumers ask for messages only once the node runs. */
+  /** Consumers do not ask for messages until the node has started. */
   #hasStarted = false
-  /** The calls since the event loop last ran timers; undefined: there were none. */
+  /**
+   * Tracks the calls made since the event loop last ran its timers. It is undefined if there were
+   * none.
+   */
   #turn: { readonly startedMs: number; calls: number; readonly deferred: OpenCall[] } | undefined
   #coordination: Coordination | undefined
   #state: 'open' | 'stopping' | 'closed' = 'open'
@@ -82,20 +86,20 @@ export class InProcessClient extends QueueClient {
     return this.#coordination
   }
 
-  /** The consumers that have not ended. */
+  /** The consumers that have not stopped yet. */
   get consumers(): readonly Consumer[] {
     return [...this.#consumers]
   }
 
-  /** The node runs: consumers begin. */
+  /** Lets the consumers begin receiving. Called when the node has started. */
   start(): void {
     this.#hasStarted = true
     for (const call of [...this.#open]) if (call.fun === RECEIVE) this.#submit(call)
   }
 
   /**
-   * Stops all consumers, also later ones. Resolves when their running handlers have ended, and the
-   * messages are settled.
+   * Stops all consumers, including any created later. Resolves when their running handlers have
+   * finished and the messages are settled.
    */
   async stopConsumers(): Promise<void> {
     if (this.#state === 'open') this.#state = 'stopping'
@@ -103,8 +107,8 @@ export class InProcessClient extends QueueClient {
   }
 
   /**
-   * Ends the requests for messages that stopped consumers have left open: the node need not wait
-   * for them.
+   * Fails the receive requests that stopped consumers left open, so that the node does not have to
+   * wait for them.
    */
   drain(): void {
     this.flushSends()
@@ -115,7 +119,7 @@ export class InProcessClient extends QueueClient {
       if (this.#open.has(call)) this.#execute(call)
   }
 
-  /** Rejects open calls and all later ones. */
+  /** Rejects all open calls and all future ones. */
   close(): void {
     this.#state = 'closed'
     for (const call of this.#open) this.#fail(call, stopped())

@@ -1,6 +1,6 @@
 /**
- * The calls of a client to its node: checks their options, and makes their frames. The client sends
- * them and waits for the answers.
+ * Validates the options of a client's calls and builds their frames. The client itself sends the
+ * frames and waits for the answers.
  */
 import {
   backOff,
@@ -29,8 +29,8 @@ import { clientSpan, endedWith, freshContext, type TracedCall, tracedCall } from
 /** The connection of the client to its node. */
 export interface CallLink {
   /**
-   * Sends a frame as soon as there is a connection, and settles with what `kind` makes of its
-   * answer.
+   * Sends a frame as soon as there is a connection, and waits for the answer. `kind` determines how
+   * the answer is converted into the result.
    */
   ask<T>(
     u: string,
@@ -48,7 +48,7 @@ export class NodeCalls {
   readonly #link: CallLink
   readonly #followed: Followed
   readonly #options: ClientOptions
-  /** Of calls that have none of their own. */
+  /** The default timeout, for calls that do not set their own. */
   readonly #timeoutMs: number
 
   constructor(
@@ -153,8 +153,8 @@ export class NodeCalls {
   }
 
   /**
-   * Sends a call that waits again when its node has stopped before anything ran. A cluster client
-   * does that at another node.
+   * Sends a call that has `waitFor`, and sends it again if its node shuts down before anything has
+   * run. A cluster client retries on another node instead.
    */
   async #outlastStops<T>(
     timeoutMs: number,
@@ -172,8 +172,8 @@ export class NodeCalls {
         const isOver = clock.monotonic() - startedMs >= timeoutMs
         if (!hasStopped || isOver || this.#options.reconnect === false) throw error
         await backOff(this.#env, ++failures, signal)
-        // The request says how far back its topics count: it must not wait for the connection after
-        // that.
+        // Wait for the connection before building the request. The request says how far back to
+        // look in topic backlogs, and that would be out of date if it had to wait afterwards.
         while (this.#link.isDisconnected() && clock.monotonic() - startedMs < timeoutMs)
           await backOff(this.#env, 1, signal)
       }
@@ -199,7 +199,8 @@ export class NodeCalls {
   ): Promise<T> {
     const { id, signal, timeoutMs = this.#timeoutMs, ...init } = options
     const u = this.#env.random.ulid()
-    // The failure of a single command is seen in its result.
+    // A request with a single command does not need this flag, because the failure shows in its
+    // result.
     const raiseRemoteFailures = cmds.length > 1 && this.#options.raiseRemoteFailures !== false
     let text: string
     try {
@@ -231,7 +232,10 @@ export class NodeCalls {
   }
 }
 
-/** What came while a call could not wait counts, too. */
+/**
+ * Extends the backlog of each topic wait by the time already spent, so that events that arrived
+ * between attempts count too.
+ */
 function waitingSince(waitFor: WaitFor, waitedSeconds: number): WaitFor {
   if (waitedSeconds === 0) return waitFor
   const later = (target: WaitTarget): WaitTarget =>

@@ -1,4 +1,4 @@
-/** A request that waits for its answer. */
+/** The state of a request that is waiting for its answer. */
 import type { DeadlineHandle, MapHandle } from '../base/index.ts'
 import {
   CLOSE_GOING_AWAY,
@@ -8,9 +8,10 @@ import {
 } from '../transport/browser.ts'
 
 /**
- * How a response is handled. `upkeep` is an acknowledgement of the client's own housekeeping on one
- * connection: it means nothing on the next one, and must not fail because the owner has too many
- * requests under way. `batch` is the acknowledgement of several publications.
+ * Determines how a response is handled. `upkeep` is the acknowledgement of the client's own
+ * housekeeping on one connection. Such a request is meaningless on the next connection, and must
+ * not fail just because the application has too many requests in flight. `batch` is the
+ * acknowledgement of several publications.
  */
 export type Kind =
   | 'value'
@@ -23,7 +24,10 @@ export type Kind =
   | 'upkeep'
   | CacheKind
 
-/** Answers of a cache: the bare value, many of them, the parsed frame, or its parts as text. */
+/**
+ * How a cache response is returned: as the bare value, as a list of values, as the parsed frame, or
+ * as its parts in raw JSON.
+ */
 export type CacheKind = 'cached' | 'cachedMany' | 'cache' | 'cacheRaw'
 
 export interface Pending {
@@ -31,46 +35,49 @@ export interface Pending {
   readonly kind: Kind
   /** The function, if the request is a call. */
   readonly fun?: string | undefined
-  /** The frame, until it is sent. */
+  /** The frame to send. It is cleared once it has been sent. */
   text: string
-  /** Of the frame. */
+  /** The length of the frame. */
   readonly characters: number
   readonly resolve: (value: never) => void
   readonly reject: (error: unknown) => void
   readonly timeoutMs: number
-  /** Among the requests that wait. */
+  /** The request's handle in the map of pending requests. */
   place: MapHandle | undefined
   handle: DeadlineHandle<Pending> | undefined
   sent: boolean
   unhook: (() => void) | undefined
-  /** Only for calls to a process of a machine. */
+  /** Set only for calls to a node that is one of several processes on a machine. */
   receipt: Receipt | undefined
 }
 
-/** The numbered calls of one connection to a process of a machine. */
+/** The sequence of numbered calls on one connection to one of a machine's processes. */
 export interface CallStream {
-  /** Undefined until the process has sent it. */
+  /**
+   * The secret that lets the client repeat these calls. It is undefined until the process has sent
+   * it.
+   */
   ticket: string | undefined
-  /** Node ids of the processes of the machine. */
+  /** The node ids of the machine's processes. */
   urls: readonly string[]
   lastSeq: number
 }
 
-/** What is kept of a numbered call until its answer. */
+/** The data kept for a numbered call until its answer arrives. */
 interface Receipt {
   readonly stream: CallStream
   readonly seq: number
-  /** The call without its number. */
+  /** The frame of the call, without its sequence number. */
   readonly text: string
-  /** It was sent to a second process, and is not sent again. */
+  /** Whether the call has been sent to a second process. If so, it is not sent again. */
   isRepeated: boolean
 }
 
 const CALLS: ReadonlySet<Kind> = new Set<Kind>(['value', 'raw', 'traced', 'results', 'full'])
 
 /**
- * Whether a request without an answer may have been carried out. A stopping node answers every call
- * it has begun before it closes its connections.
+ * Returns whether an unanswered request may have been executed. A node that is shutting down
+ * answers every call that it has started before it closes its connections.
  */
 export function mayHaveRun({ kind, receipt }: Pending, closed: CloseInfo | undefined): boolean {
   if (receipt?.isRepeated === true) return true

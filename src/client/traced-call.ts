@@ -1,4 +1,7 @@
-/** Calls whose way is reported by every node on it, and the spans of a client that traces. */
+/**
+ * Traced calls, for which every node on the path sends a report, and the spans of a client that has
+ * a tracer.
+ */
 import {
   type Clock,
   describeThrown,
@@ -13,26 +16,26 @@ import type { MessageHeaders } from './headers.ts'
 
 /** The outcome of a call, and what each node did for it. */
 export interface TracedCall {
-  /** The result as it arrived; undefined: the call failed. */
+  /** The result as unparsed JSON text, or undefined if the call failed. */
   readonly result: RawJson | undefined
   readonly error: RpcError | undefined
   /** The id under which trace collectors store the same call. */
   readonly traceId: string
   /**
-   * The client's own report. It contains the node's report, which contains those of further nodes.
-   * Nodes without tracing report nothing.
+   * The client's own report. It contains the node's report, which in turn contains the reports of
+   * further nodes. Nodes that do not support tracing report nothing.
    */
   readonly trace: TraceHop
 }
 
-/** The parts of the answer to such a call. */
+/** The decoded response to a traced call. */
 export interface TracedOutcome {
   readonly result?: RawJson
   readonly error?: RpcError
   readonly hops: readonly TraceHop[]
 }
 
-/** A new trace that asks every node for its report. */
+/** Creates the context of a new trace that asks every node for its report. */
 export function freshContext(random: Random): TraceContext & { readonly traceId: string } {
   const hex = (bytes: number) =>
     Array.from(random.bytes(bytes), (byte) => byte.toString(16).padStart(2, '0')).join('')
@@ -61,7 +64,9 @@ export async function tracedCall(
   return { result, error, traceId, trace }
 }
 
-/** A span of this client; undefined: it does not trace, or not this call. */
+/**
+ * Starts a client span. Returns undefined if the client has no tracer or this call is not traced.
+ */
 export function clientSpan(
   tracer: Tracer | undefined,
   event: 'call' | 'request',
@@ -148,12 +153,15 @@ function messaging(destination: string, operation: 'send' | 'process') {
   }
 }
 
-/** By which subscribers, too, learn of what a message is part. */
+/**
+ * Returns the message headers that carry the trace context, so that subscribers also learn which
+ * trace a message belongs to.
+ */
 export function traceHeaders({ traceparent, tracestate }: TraceContext): MessageHeaders {
   return { traceparent, ...(tracestate !== undefined && { tracestate }) }
 }
 
-/** The same promise; the span ends with it. */
+/** Ends the span when the promise settles, and returns a promise with the same outcome. */
 export function endedWith<T>(span: TraceSpan | undefined, promise: Promise<T>): Promise<T> {
   if (span === undefined) return promise
   return promise.then(

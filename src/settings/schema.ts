@@ -1,10 +1,12 @@
 /**
- * Every setting of a node, declared once: kind, default, one line of help, command-line option.
+ * Every setting of a node, declared once with its kind, default, one line of help, and command-line
+ * option.
  *
- * Keys are camelCase here and in code, snake_case of the same in a file. The types {@link Settings}
- * and {@link SettingsInput}, the checks, the options of `mpreg server start` and the settings guide
- * all follow from this table; to add a setting, add a line. A section is a subsystem: a node that
- * was built without it warns about settings that would have no effect.
+ * Keys are camelCase here and in code, and snake_case in a file. The types {@link Settings} and
+ * {@link SettingsInput}, the validation, the options of `mpreg server start` and the settings guide
+ * are all derived from this table, so adding a setting takes one entry. Each section is a
+ * subsystem. A node that was built without a subsystem warns about settings that would have no
+ * effect.
  */
 import { logLevels } from '../telemetry/index.ts'
 import {
@@ -68,16 +70,17 @@ import {
 const MIB = 1024 * 1024
 
 /**
- * Called with the allocated port; may be asynchronous. Its failure is logged and changes nothing.
+ * A callback that receives the allocated port. It may be asynchronous. If it fails, the error is
+ * logged and has no other effect.
  */
 export type PortCallback = (port: number) => void | Promise<void>
 
 const nodeUrls = list(url('ws', 'wss', 'tcp', 'tcps'))
 const names = list(text())
-/** A count, rate or window that is off at 0; a negative value is read as 0. */
+/** A count, rate or window that 0 disables. A negative value is treated as 0. */
 const countOrOff = refine(integer(), offBelowZero)
 const secondsOrOff = refine(seconds(), offBelowZero)
-/** A period that must not be shorter than a second; a smaller value is read as 1. */
+/** A period of at least one second. A smaller value is treated as 1. */
 const secondsFromOne = refine(seconds(), (value) => Math.max(1, value))
 
 const node = {
@@ -849,7 +852,7 @@ const tracing = {
   ),
 } satisfies Fields
 
-/** The subsystems of a node in the order of the guide, each with its settings. */
+/** The subsystems of a node with their settings, in the order of the guide. */
 export const sections = {
   node: { title: 'Node', fields: node },
   logging: { title: 'Logging', fields: logging },
@@ -877,7 +880,7 @@ export const sections = {
 
 export type Subsystem = keyof typeof sections
 
-/** All settings in one. */
+/** The settings of all subsystems in one table. */
 export const settingFields = {
   ...node,
   ...logging,
@@ -903,12 +906,12 @@ export const settingFields = {
   ...tracing,
 }
 
-/** A node's settings as it runs with them: complete, checked, normalised. */
+/** The settings that a node runs with. They are complete, validated and normalised. */
 export interface Settings extends Resolved<typeof settingFields> {}
 
 /**
- * What code gives to create a node: any part of the settings. Undefined and null mean "the
- * default".
+ * The settings that an application passes to create a node. Every setting is optional. Undefined
+ * selects the default, and so does null unless null is one of the setting's values.
  */
 export interface SettingsInput extends Optional<typeof settingFields> {}
 
@@ -921,7 +924,10 @@ function offBelowZero(value: number, place: Place): number {
   return Math.max(0, value)
 }
 
-/** Zone names without outer blanks and dots, in lower case. */
+/**
+ * Normalises DNS zone names to lower case without surrounding whitespace or dots, and drops empty
+ * and duplicate names.
+ */
 function dnsNames(given: readonly string[]): readonly string[] {
   const zones = given.map((zone) =>
     zone

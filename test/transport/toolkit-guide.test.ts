@@ -1,6 +1,6 @@
 /**
- * Checks that the transport samples in docs/reference/transport.md run as written and print what the
- * guide says. Another test compiles them against the packed package.
+ * Checks that the transport samples in docs/reference/transport.md run as written and print what
+ * the guide says. Another test compiles them against the packed package.
  */
 import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'

@@ -1,14 +1,14 @@
 /**
- * A client of a whole cluster: it knows the nodes, sends each request to the one that serves it
- * best, and tries another when one fails.
+ * The types of a client for a whole cluster. The client discovers the nodes, sends each request to
+ * the best one, and fails over to another if that node fails.
+ *
+ * A request reaches its function at most once: it goes to a second node only if the first cannot
+ * have run it. If the connection is lost after a request was sent and before its answer arrived,
+ * the request rejects with `ResultUnknownError`, unless the caller marked it as idempotent.
  *
  * @example
  * const cluster = await connectCluster({ seeds: ['ws://10.0.0.1:7400', 'ws://10.0.0.2:7400'] })
  * const sum = await cluster.call('add', 1, 2)
- *
- * A request reaches its function at most once: it goes to a second node only when the first can not
- * have run it. If a request was sent and its answer was lost with the connection, it rejects with
- * `ResultUnknownError`, unless the caller has marked it as idempotent.
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { CommandInit, RawJson } from '../../wire/browser.ts'
@@ -26,7 +26,7 @@ import type {
 import type { MessageHeaders } from '../headers.ts'
 import type { EndpointScore } from './endpoint-score.ts'
 
-/** The options of a single-node client that a cluster client passes on. */
+/** The options that a cluster client shares with a single-node client. */
 type NodeOptions = Pick<
   ClientOptions,
   | 'authToken'
@@ -47,13 +47,13 @@ type NodeOptions = Pick<
 
 export interface ClusterClientOptions extends NodeOptions {
   /**
-   * URLs of the nodes to start with, and to return to when no other is left. Through web servers
-   * (`node.attach`) the client uses no others.
+   * The URLs of the nodes to connect to first, and to fall back on when no other node is left. If
+   * the seeds are web servers (`node.attach`), the client connects only to them.
    */
   readonly seeds: string | readonly string[]
-  /** How often the client asks for the nodes and their load. Default 5 000. */
+  /** How often the client refreshes its list of nodes and their load. Defaults to 5,000 ms. */
   readonly refreshIntervalMs?: number | undefined
-  /** How long an endpoint is avoided after its connection failed. Default 2 000. */
+  /** How long an endpoint is avoided after its connection failed. Defaults to 2,000 ms. */
   readonly failureCooldownMs?: number | undefined
   /**
    * How calls are spread over the nodes. `adaptive` spreads them evenly, and avoids nodes at which
@@ -62,45 +62,58 @@ export interface ClusterClientOptions extends NodeOptions {
    * `errorWeight` is given.
    */
   readonly balancing?: 'adaptive' | 'least_connections' | undefined
-  /** Points of score for each millisecond of mean latency. Default 0.01. */
+  /**
+   * The points added to an endpoint's score for each millisecond of mean latency. Lower scores are
+   * preferred. Defaults to 0.01.
+   */
   readonly latencyWeight?: number | undefined
-  /** Points of score for an endpoint that always fails. Default 50. */
+  /**
+   * The points added to an endpoint's score at an error rate of 100%. Lower scores are preferred.
+   * Defaults to 50.
+   */
   readonly errorWeight?: number | undefined
-  /** How long an outcome at an endpoint counts. Default 30 000. */
+  /**
+   * How long an endpoint's measured latency and error rate stay valid after its last request.
+   * Defaults to 30,000 ms.
+   */
   readonly healthStaleMs?: number | undefined
-  /** Nodes of this region go first, whatever their score. */
+  /** Nodes in this region are tried first, regardless of their score. */
   readonly preferredRegion?: string | undefined
-  /** These endpoints go first, whatever their region and score. */
+  /** These endpoints are tried first, regardless of their region and score. */
   readonly preferredUrls?: readonly string[] | undefined
   /**
-   * When no node of this cluster knows a function: ask for the summaries of clusters that offer it,
-   * and call it there. Default false.
+   * Whether to look in other clusters if no node of this cluster knows a function. The client then
+   * queries the summaries to find the clusters that offer the function, and calls it there.
+   * Defaults to false.
    */
   readonly summaryRedirect?: boolean | SummaryRedirect | undefined
 }
 
-/** Which summaries count, and how many nodes of another cluster to use as entry points. */
+/**
+ * Controls which summaries a redirect considers, and how many nodes of another cluster it uses as
+ * entry points.
+ */
 export interface SummaryRedirect {
-  /** Default `global`. */
+  /** The scope of the summaries to query. Defaults to `global`. */
   readonly scope?: 'region' | 'global' | undefined
-  /** URLs for each cluster. Default 2. */
+  /** The maximum number of entry point URLs for each cluster. Defaults to 2. */
   readonly ingressLimit?: number | undefined
   readonly ingressScope?: 'zone' | 'region' | 'global' | undefined
 }
 
-/** May be carried out more than once. */
+/** The option that marks a request as safe to run more than once. */
 export interface Repeatable {
   /**
-   * The request may run twice: repeat it on another node when its answer is lost with the
-   * connection. Default false.
+   * Whether the request is safe to run twice. If true, it is retried on another node when the
+   * connection is lost before the answer arrives. Defaults to false.
    */
   readonly idempotent?: boolean | undefined
 }
 
 export interface ClusterCallOptions extends CallOptions, Repeatable {
   /**
-   * URLs to try before all others: with `targetCluster`, those that `summary_query` names as the
-   * ways into the cluster of a summary.
+   * URLs to try before all others. With `targetCluster`, pass the entry points that `summary_query`
+   * lists for that cluster.
    */
   readonly ingress?: readonly string[] | undefined
 }
@@ -108,39 +121,51 @@ export interface ClusterRequestOptions extends RequestOptions, Repeatable {}
 
 export interface EndpointExplanation {
   readonly url: string
-  /** Null, like cluster and region, for a seed that no node advertises. */
+  /**
+   * The id of the endpoint's node. It is null, as are `clusterId` and `region`, for a seed that no
+   * node advertises.
+   */
   readonly nodeId: string | null
   readonly clusterId: string | null
   readonly region: string | null
   readonly connected: boolean
-  /** Subscriptions and publications go here. */
+  /** Whether subscriptions and publications go through this endpoint. */
   readonly carriesTopics: boolean
-  /** Place in the order in which endpoints are tried, from 1; null when it is not tried. */
+  /**
+   * The endpoint's position in the order in which endpoints are tried, starting at 1. It is null if
+   * the endpoint is skipped.
+   */
   readonly rank: number | null
-  /** Why it comes before or after others with its score. */
+  /**
+   * The option that ranks this endpoint ahead of others regardless of score: `preferredUrls`,
+   * `preferredRegion` or neither.
+   */
   readonly preference: 'url' | 'region' | 'none'
-  /** Why it is not tried. */
+  /** Why the endpoint is skipped, or null if it is not. */
   readonly skipped: 'cooling_down' | 'undialable' | null
-  /** Until it is tried again, ms. */
+  /** The milliseconds until an endpoint that is cooling down is tried again. */
   readonly retryInMs: number | null
   readonly score: EndpointScore
   readonly lastError: string | null
 }
 
 export interface ClusterClientStats {
-  /** Endpoints of the cluster map. */
+  /** The number of endpoints in the cluster map. */
   readonly endpoints: number
   readonly connections: number
   readonly subscriptions: number
-  /** Requests given to a second or further endpoint. */
+  /** How many times a request was sent on to another endpoint after its first. */
   readonly failovers: number
-  /** Of these, those that were sent before and repeated because they are `idempotent`. */
+  /**
+   * How many of the failovers repeated a request that may already have run, which `idempotent`
+   * allows.
+   */
   readonly repeated: number
-  /** Requests that ended in `ResultUnknownError`. */
+  /** The number of requests that rejected with `ResultUnknownError`. */
   readonly resultsUnknown: number
   readonly mapRefreshes: number
   readonly mapFailures: number
-  /** How often subscriptions moved to another endpoint. */
+  /** How many times the subscriptions moved to another endpoint. */
   readonly topicMoves: number
   /** Messages that a `messages()` loop dropped, because it did not read them in time. */
   readonly messagesDropped: number
@@ -169,7 +194,7 @@ type SameAsClient<F> = Pick<
 >
 
 export interface ClusterClient<F = Functions> extends SameAsClient<F> {
-  /** This client without its function types. */
+  /** The same client without its function types. */
   readonly untyped: ClusterClient
   callWith<K extends keyof F & string>(
     options: ClusterCallOptions,
@@ -187,18 +212,24 @@ export interface ClusterClient<F = Functions> extends SameAsClient<F> {
     options?: ClusterRequestOptions,
   ): Promise<Readonly<Record<string, unknown>>>
   requestFull(cmds: readonly CommandInit[], options?: ClusterRequestOptions): Promise<Response>
-  /** A repeated message keeps its id: subscribers of this package get it once. */
+  /**
+   * Publishes a message on a topic. A retried message keeps its id, so subscribers that use this
+   * package receive it only once.
+   */
   publish(
     topic: string,
     payload: unknown,
     headers?: MessageHeaders,
     options?: Repeatable,
   ): Promise<void>
-  /** Asks for the nodes now. Rejects when no node can be asked, and keeps the old map. */
+  /**
+   * Refreshes the cluster map now. If no node can be queried, it rejects and the client keeps the
+   * old map.
+   */
   refresh(): Promise<void>
   /**
-   * Every endpoint with the parts of its score, in the order of trial, and why the others are not
-   * tried.
+   * Lists every endpoint with the components of its score, in the order in which they are tried.
+   * Skipped endpoints come last, each with the reason.
    */
   explainEndpoints(): readonly EndpointExplanation[]
   stats(): ClusterClientStats

@@ -1,6 +1,6 @@
 /**
- * The implementation of the cluster client: which endpoint gets a request, and what happens when it
- * fails there. Its interface is in cluster-api.ts.
+ * The implementation of the cluster client. It chooses the endpoint for each request and handles
+ * failover. Its interface is documented in cluster-api.ts.
  */
 
 import {
@@ -57,14 +57,14 @@ const FAILURE_COOLDOWN_MS = 2_000
 const LATENCY_WEIGHT = 0.01
 const ERROR_WEIGHT = 50
 const HEALTH_STALE_MS = 30_000
-/** Short, since there are other nodes to try. */
+/** This timeout is short, because there are other nodes to try. */
 const CONNECT_TIMEOUT_MS = 5_000
 const DISCOVERY_TIMEOUT_MS = 5_000
 const ACK_TIMEOUT_MS = 10_000
 const INGRESS_LIMIT = 2
 /**
- * Any node knows all functions but the newest: when this many do not know one, the others will not
- * either.
+ * Every node knows all functions except the newest ones. If this many nodes do not know a function,
+ * the others will not know it either.
  */
 const NOT_FOUND_ANSWERS_MAX = 3
 /** Functions that hand over a message. `close()` lets their calls finish. */
@@ -72,7 +72,7 @@ const SENDING: ReadonlySet<string> = new Set(['queue_send', 'queue_send_many', '
 
 /** A request that can be sent to one endpoint after another. */
 interface ClusterRequest {
-  /** What was sent, for errors. */
+  /** Describes the request in error messages. */
   readonly what: string
   /** The functions that it calls, if the caller named them. */
   readonly funs?: readonly string[]
@@ -80,31 +80,37 @@ interface ClusterRequest {
   readonly signal?: AbortSignal | undefined
   /** See {@link Repeatable}. */
   readonly idempotent: boolean | undefined
-  /** Whether an answer 1001 proves that nothing has run. */
+  /** Whether a "command not found" answer (code 1001) proves that nothing has run. */
   readonly notFoundIsHarmless: boolean
   /** URLs that are tried before all others. */
   readonly first?: readonly string[] | undefined
-  /** Whether the caller has read a part of the result: another node would begin from the start. */
+  /**
+   * Returns whether the caller has already received part of the result. Such a call is not retried,
+   * because another node would start from the beginning.
+   */
   readonly hasParts?: (() => boolean) | undefined
 }
 
-/** What became of a request at the endpoints that were tried. */
+/** The outcomes of a request on the endpoints tried so far. */
 interface Attempts {
   candidates: readonly Candidate[]
-  /** Ids of nodes that do not know the function. */
+  /** The ids of the nodes that do not know the function. */
   withoutFunction: Set<string> | undefined
-  /** How often the request was sent. */
+  /** How many times the request has been sent. */
   sent: number
   last: unknown
-  /** An error from a node that was reached says more than one from a node that was not. */
+  /**
+   * The latest "command not found" error. It is kept because an error from a node that was reached
+   * is more informative than a connection error.
+   */
   notFound: CommandNotFoundError | undefined
-  /** It was sent, and the connection was lost before the answer. */
+  /** Set if the request was sent and the connection was lost before the answer arrived. */
   unknown: ResultUnknownError | undefined
 }
 
 /**
- * Connects to the first seed that can be reached, and asks it for the other nodes.
- * @throws NotConnectedError when none can be reached
+ * Connects to the first reachable seed, and asks it for the other nodes.
+ * @throws {NotConnectedError} If no seed can be reached.
  */
 export async function connectClusterWith<F = Functions>(
   dial: Dial,
@@ -210,7 +216,7 @@ class ClusterNodesClient extends ClientBase {
     return this as unknown as ClusterClient
   }
 
-  /** The first endpoint that can be reached, in the order in which they are tried. */
+  /** Tries the endpoints in ranked order, and returns the first one that can be reached. */
   async #connectToBest(): Promise<{ url: string; client: NodeClient }> {
     let last: unknown
     for (const { url } of this.#endpoints.candidates()) {
@@ -234,7 +240,8 @@ class ClusterNodesClient extends ClientBase {
   }
 
   /**
-   * Sends a request to one endpoint after another, as long as the previous one can not have run it.
+   * Sends a request to one endpoint after another. It moves on only if the previous endpoint cannot
+   * have run the request, or if the request is idempotent.
    */
   async #run<T>(
     request: ClusterRequest,
@@ -285,9 +292,9 @@ class ClusterNodesClient extends ClientBase {
   }
 
   /**
-   * Lets another process of the same machine finish a call whose process has died. Undefined: none
-   * has, and the first error stands.
-   * @throws what the function threw
+   * Lets another process on the same machine finish a call whose process has died. Returns
+   * undefined if that is not possible, in which case the original error applies.
+   * @throws The error that the function threw.
    */
   async #repeatAtMachine<T>(
     error: unknown,
@@ -317,7 +324,10 @@ class ClusterNodesClient extends ClientBase {
     if (attempts.unknown !== undefined) this.#repeated++
   }
 
-  /** An error that a node sent is an answer, too, unless the node refused to begin. */
+  /**
+   * An error sent by a node counts as an answer for the endpoint's score, unless the node refused
+   * the request because it is stopping.
+   */
   #noteAnswer(url: string, error: unknown, startedMs: number): void {
     if (error instanceof RpcError && !isStopping(error))
       this.#endpoints.answered(url, this.#env.clock.monotonic() - startedMs)
@@ -332,8 +342,8 @@ class ClusterNodesClient extends ClientBase {
   }
 
   /**
-   * Undefined: there is no connection in time.
-   * @throws the reason of the request's signal
+   * Opens a connection to an endpoint. Returns undefined if that fails or the deadline passes.
+   * @throws The abort reason, if the request's signal is aborted.
    */
   async #open(
     url: string,
@@ -358,9 +368,9 @@ class ClusterNodesClient extends ClientBase {
   }
 
   /**
-   * Whether another endpoint may run a request that failed at this one.
-   * @param wasReady its connection had been opened before
-   * @throws the error, if it is the answer
+   * Returns whether a request that failed on this endpoint may be sent to another one.
+   * @param wasReady Whether the connection was already open before this request.
+   * @throws The given error, if it is the final outcome of the request.
    */
   #mayTryNext(
     request: ClusterRequest,
@@ -375,11 +385,12 @@ class ClusterNodesClient extends ClientBase {
       attempts.unknown = resultUnknown(request.what, url, error)
       return isRepeatable && request.hasParts?.() !== true
     }
-    // The owner did not close it: the connection ended in the moment between opening and sending.
+    // The application did not close the client, so the connection must have ended between being
+    // opened and being used.
     const hasEnded = error instanceof ClientClosedError && !this.#isClosed
     if (error instanceof NotConnectedError || hasEnded) {
-      // The connection was lost unnoticed, which says nothing about the node: try a new one, after
-      // the others.
+      // The connection had been lost unnoticed, which says nothing about the node's health. Try the
+      // node again on a new connection, after the other endpoints.
       if (wasReady) attempts.candidates = [...attempts.candidates, { url, nodeId }]
       return true
     }
@@ -436,7 +447,7 @@ class ClusterNodesClient extends ClientBase {
     )
   }
 
-  /** Asks any node about the cluster. */
+  /** Calls a discovery function on any node. */
   #query(fun: string, ...args: unknown[]): Promise<unknown> {
     const request = {
       what: `'${fun}'`,
@@ -547,7 +558,10 @@ class ClusterNodesClient extends ClientBase {
     }
   }
 
-  /** Clusters that advertise a function, with URLs of nodes there that accept requests. */
+  /**
+   * Returns the clusters that advertise a function, each with the URLs of its nodes that accept
+   * requests.
+   */
   async #clustersWith(
     fun: string,
     redirect: SummaryRedirect,
@@ -596,7 +610,7 @@ class ClusterNodesClient extends ClientBase {
       timeoutMs: options.timeoutMs ?? this.#timeoutMs,
       signal: options.signal,
       idempotent,
-      // When a function of a graph is not found, others of it may have run.
+      // If one function of a graph is not found, the graph's other functions may already have run.
       notFoundIsHarmless: cmds.length === 1,
     }
     return this.#run(request, (client, timeoutMs) => send(client, { ...init, timeoutMs }))
@@ -607,7 +621,7 @@ class ClusterNodesClient extends ClientBase {
     members: () => string,
     { signal, timeoutMs }: CacheOptions = {},
   ): Promise<T> {
-    // Reading, storing and removing a value twice does no harm; counting twice does.
+    // Reading, storing or removing a value twice is harmless, but incrementing twice is not.
     const idempotent = kind === 'cached' || kind === 'cachedMany'
     const request = {
       what: 'the request to the cache',
@@ -615,7 +629,8 @@ class ClusterNodesClient extends ClientBase {
       signal,
       idempotent,
     }
-    // The node that took a value has it first.
+    // Prefer the same node for all cache requests, because the node that accepted a write has the
+    // value first.
     const first = await this.#topics.home()
     return this.#run({ ...request, notFoundIsHarmless: true, first: [first] }, (client, leftMs) =>
       client.askCache<T>(kind, members, { timeoutMs: leftMs, ...(signal && { signal }) }),
@@ -650,7 +665,7 @@ class ClusterNodesClient extends ClientBase {
       idempotent,
       notFoundIsHarmless: false,
     }
-    // All of them go through one endpoint, which keeps their order.
+    // All publications go through one endpoint, which preserves their order.
     const first = await this.#topics.home()
     await this.#run({ ...request, first: [first] }, (client) =>
       client.publish(topic, payload, headers, identity),

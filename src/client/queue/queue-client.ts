@@ -1,6 +1,6 @@
 /**
- * What programs do with queues. It needs nothing but calls, so clients of a node, clients of a
- * cluster and nodes themselves share it.
+ * The queue operations that applications use. They are built on calls alone, so the single-node
+ * client, the cluster client and nodes themselves all share this class.
  */
 
 import {
@@ -34,7 +34,7 @@ export type ProgramOptions = Pick<ClientOptions, 'callGraph' | 'contract' | 'pro
 const HAND_OVER_MS = 2_000
 
 export abstract class QueueClient {
-  /** Undefined: the program has no contract. */
+  /** The contract's validators, or undefined if the application has no contract. */
   readonly checks: ContractChecks | undefined
   readonly #env: Env
   readonly #program: ProgramName | undefined
@@ -182,7 +182,10 @@ export abstract class QueueClient {
     return withTimeLimit(this.#env.timers, HAND_OVER_MS, finish, late).catch(() => {})
   }
 
-  /** Every new consumer passes here, so that a node can stop its own. */
+  /**
+   * A hook that is called for every new consumer, so that a node can track and stop its own
+   * consumers.
+   */
   protected adopt(consumer: Consumer, _stopped: Promise<void>): Consumer {
     return consumer
   }

@@ -13,32 +13,39 @@ import { CommandNotFoundError, OperationRefusedError } from '../errors.ts'
 import { type SqlTransaction, sendInTransaction } from './transactional-send.ts'
 
 export interface SendOptions {
-  /** Default: the name of the queue. */
+  /** The topic of the message. Defaults to the name of the queue. */
   readonly topic?: string | undefined
-  /** For queues of the type `priority`: higher goes first. */
+  /**
+   * The priority of the message, for queues of the type `priority`. Higher values are delivered
+   * first.
+   */
   readonly priority?: number | undefined
   /** How long the message waits before it can be delivered. */
   readonly delaySeconds?: number | undefined
-  /** Messages with the same key are delivered one after another. */
+  /** Messages with the same order key are delivered one at a time, in order. */
   readonly orderKey?: string | undefined
   /**
-   * The message takes the place of the one with this key that waits for its first delivery, with
-   * its own `delaySeconds` (debounce). A message that is in flight, or waits for a retry, stays.
+   * Debounces messages. This message replaces any message with the same key that is still waiting
+   * for its first delivery, and its own `delaySeconds` applies. A message that is in flight or
+   * waiting for a retry is not replaced.
    */
   readonly replaceKey?: string | undefined
   /**
-   * Whose message it is, such as a customer. A queue with `fair_share` serves these keys in turn;
-   * other queues refuse the message.
+   * The party that the message belongs to, such as a customer. A queue with `fair_share` serves
+   * these keys in turn. Other queues refuse a message that has this key.
    */
   readonly fairKey?: string | undefined
   /**
-   * Inserts the message on this connection to PostgreSQL: it exists if and only if the transaction
-   * commits. Its delay counts from the send. The queue has to be in that database, else
-   * `QueueNotInDatabaseError` is thrown.
+   * Inserts the message through this PostgreSQL connection, so that it exists if and only if the
+   * transaction commits. Its delay counts from the send, not from the commit. The queue must be
+   * stored in that database, or the send rejects with `QueueNotInDatabaseError`.
    */
   readonly transaction?: SqlTransaction | undefined
   readonly headers?: Readonly<Record<string, string>> | undefined
-  /** Repeats under one id are dropped for five minutes. */
+  /**
+   * The id of the message. For five minutes, further messages with the same id are dropped as
+   * duplicates.
+   */
   readonly messageId?: string | undefined
 }
 
@@ -81,7 +88,7 @@ interface SendAnswer {
   readonly frame_bytes_max?: number
 }
 
-/** Of the messages in a call: a node reads longer frames twice. */
+/** The size limit of the messages in one call. A node has to read longer frames twice. */
 const CHARACTERS_MAX = 50_000
 const MESSAGES_MAX = 1_000
 /**
@@ -96,7 +103,7 @@ const ENVELOPE_BYTES = 2_000
 
 export class QueueSender {
   readonly #call: CallFunction
-  /** By queue. */
+  /** The batch that is being collected for each queue. */
   readonly #outboxes = new Map<string, Outbox>()
   /** Undefined until the node has answered a batch, and 0 if it takes messages only one by one. */
   #charactersMax: number | undefined
@@ -171,7 +178,7 @@ export class QueueSender {
     void this.#sendTogether(queue, batch).then(() => this.#drain(queue, outbox, { mayHold: false }))
   }
 
-  /** Never rejects. */
+  /** Sends a batch in one call and settles the promise of each message. Never rejects. */
   async #sendTogether(queue: string, messages: readonly Waiting[]): Promise<void> {
     try {
       const payloads = messages.map(({ payload }) => payload)
@@ -245,7 +252,7 @@ function kwargsOf(options: SendOptions): Record<string, unknown> {
   }
 }
 
-/** The `options` of a message, as nodes name them. */
+/** Converts send options into the `options` of a message, under their wire names. */
 export function messageOptionsOf(options: SendOptions): Record<string, unknown> {
   const { delaySeconds, headers, orderKey, priority } = options
   const ofMessage = {

@@ -1,6 +1,6 @@
 /**
- * Two ways to use a subscription: its messages as an async iterable, and its first message as a
- * reply.
+ * Two helpers built on a subscription: one returns its messages as an async iterable, and the other
+ * returns its first message as a reply.
  */
 import type { Random, Timers } from '../../base/index.ts'
 import { ClientClosedError, RequestTimeoutError } from '../errors.ts'
@@ -14,13 +14,16 @@ import {
 } from './subscription.ts'
 
 export interface MessagesOptions extends SubscribeOptions {
-  /** Messages that may wait to be read; older ones are dropped. Default 1000. */
+  /**
+   * The maximum number of unread messages to buffer. Beyond that, the oldest are dropped. Defaults
+   * to 1,000.
+   */
   readonly queueMax?: number | undefined
 }
 
 export interface ReplyOptions {
   readonly headers?: MessageHeaders | undefined
-  /** Longest wait for the reply. Default 30 000. */
+  /** How long to wait for the reply. Defaults to 30,000 ms. */
   readonly timeoutMs?: number | undefined
 }
 
@@ -33,7 +36,9 @@ type Publish = (topic: string, payload: unknown, headers?: MessageHeaders) => Pr
 
 const REPLY_TIMEOUT_MS = 30_000
 
-/** Subscribes with the first `next()`, and unsubscribes when the loop ends. */
+/**
+ * Returns an iterator that subscribes on the first `next()`, and unsubscribes when the loop ends.
+ */
 export function streamOf(
   subscribe: Subscribe,
   patterns: string | readonly string[],
@@ -43,7 +48,8 @@ export function streamOf(
   const inbox = createInbox(options.queueMax, onDrop)
   const messages = iterate(subscribe, patterns, options, inbox)
   const { return: finish } = messages
-  // Not a generator: its `return` would wait behind a `next` that waits for a message.
+  // Override `return`, because a generator's own `return` would be queued behind a `next` that is
+  // waiting for a message.
   const end: typeof messages.return = (value) => {
     inbox.end()
     return finish.call(messages, value)
@@ -72,8 +78,8 @@ async function* iterate(
 }
 
 /**
- * Publishes with a `reply_to` header of its own, and resolves with the first message on that topic.
- * @throws RequestTimeoutError
+ * Publishes a message with a unique `reply_to` header, and resolves with the first message on that
+ * reply topic. Rejects with `RequestTimeoutError` if no reply arrives in time.
  */
 export async function replyTo(
   { random, timers }: { readonly random: Random; readonly timers: Timers },

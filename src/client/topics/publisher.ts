@@ -1,9 +1,9 @@
 /**
- * The publications of a client. Those of one turn travel as a batch if the node takes batches, and
- * each is still accepted or refused by itself.
+ * Sends the publications of a client. The publications of one event loop turn are sent as a batch
+ * if the node supports that, and each one is still accepted or refused individually.
  *
- * A single publication does not wait. The client calls {@link Publisher.flush} before it sends
- * anything else, so its frames keep their order.
+ * A lone publication is sent without delay. The client calls {@link Publisher.flush} before it
+ * sends anything else, so its frames stay in order.
  */
 import { currentScope, type Env, type Tracer, TurnCounter } from '../../base/index.ts'
 import {
@@ -23,9 +23,12 @@ import { OperationRefusedError } from '../errors.ts'
 import { type MessageHeaders, presentHeaders } from '../headers.ts'
 import { endedWith, publishSpan, traceHeaders } from '../traced-call.ts'
 
-/** What identifies a message, wherever and however often it is published. */
+/**
+ * The identity of a message, which stays the same when the message is published again or through
+ * another node.
+ */
 export interface MessageIdentity {
-  /** A ULID, which needs no escapes. */
+  /** A ULID, which needs no escaping in JSON. */
   readonly messageId: string
   readonly publisher: string
   readonly timestamp: number
@@ -35,24 +38,24 @@ export interface MessageIdentity {
 export interface PublisherLink {
   /** Sends a frame as soon as there is a connection, and resolves with its acknowledgement. */
   ask(u: string, text: string): Promise<boolean>
-  /** Whether the present connection takes a batch of this many messages now. */
+  /** Returns whether the current connection can take a batch of this many messages now. */
   takesBatch(messages: number): boolean
   /**
-   * Undefined: nothing was sent. A batch never waits for the next connection, whose node may not
-   * know batches.
+   * Sends a batch and resolves with its refused rows, or returns undefined if nothing was sent. A
+   * batch never waits for the next connection, because that node may not support batches.
    */
   askBatch(u: string, text: string, messages: number): Promise<readonly RefusedRow[]> | undefined
-  /** Writes what was sent, before the turn ends. */
+  /** Flushes the sent frames to the socket now, instead of at the end of the turn. */
   writeNow(): void
 }
 
 /**
- * A batch of this many messages is written at once. The node then works on it while the client
- * encodes the next; otherwise they take turns.
+ * A batch is written immediately once it has this many messages. The node then processes it while
+ * the client encodes the next one. Otherwise each would sit idle while the other works.
  */
 const MESSAGES_MAX = 32
 
-/** A message that waits for its acknowledgement. */
+/** A message that is waiting for its acknowledgement. */
 class Publication implements MessageParts {
   readonly topic: string
   readonly timestamp: number
@@ -64,7 +67,7 @@ class Publication implements MessageParts {
   readonly caller = currentScope()?.site?.label
   readonly outcome = Promise.withResolvers<void>()
 
-  /** @throws EncodingError */
+  /** @throws {EncodingError} If the payload or the headers cannot be encoded as JSON. */
   constructor(
     topic: string,
     payload: unknown,
@@ -80,7 +83,7 @@ class Publication implements MessageParts {
       headers === undefined ? NO_HEADERS_TEXT : encodeValidated(encodeJson, presentHeaders(headers))
   }
 
-  /** About as many as its row has. */
+  /** The approximate length of the message's row in a batch. */
   get characters(): number {
     return this.payloadText.length + this.headersText.length + this.topic.length
   }
@@ -89,13 +92,16 @@ class Publication implements MessageParts {
 export class Publisher {
   readonly #env: Env
   readonly #link: PublisherLink
-  /** The publisher's name in its messages. */
+  /** The name that appears as `publisher` in the messages. */
   readonly #name: string
   readonly #tracer: Tracer | undefined
   #unsent: Publication[] = []
   #unsentCharacters = 0
   readonly #turn = new TurnCounter(() => this.flush())
-  /** Of the batches that wait for their acknowledgement: all messages but one each. */
+  /**
+   * The number of messages in unacknowledged batches, minus one for each batch, which already
+   * counts as a pending request.
+   */
   #extraPending = 0
 
   constructor(env: Env, link: PublisherLink, name: string, tracer: Tracer | undefined) {
@@ -106,8 +112,8 @@ export class Publisher {
   }
 
   /**
-   * Waiting publications that are no request of their own: the unsent ones, and all but one of each
-   * batch.
+   * The number of pending publications that the client does not already count as requests: the
+   * unsent ones, and all but one of each batch.
    */
   get extraPending(): number {
     return this.#extraPending + this.#unsent.length
@@ -173,7 +179,7 @@ export class Publisher {
     }, outcome.reject)
   }
 
-  /** False: nothing was sent. */
+  /** Sends the publications as one batch. Returns false if nothing was sent. */
   #sendBatch(publications: readonly Publication[]): boolean {
     if (!this.#link.takesBatch(publications.length)) return false
     const u = this.#env.random.ulid()

@@ -1,6 +1,6 @@
 /**
  * The client's record of a subscription: what to request again after a reconnect, and which
- * messages were seen already.
+ * messages it has already seen.
  */
 import { BoundedQueue, type Clock } from '../../base/index.ts'
 import { encodeSubscribe, type Row, type SubscribeEncoder } from '../../wire/browser.ts'
@@ -10,66 +10,77 @@ import { SeenIds } from './seen-ids.ts'
 export interface Message {
   readonly topic: string
   readonly payload: unknown
-  /** Publisher's clock, Unix seconds. */
+  /** When the message was published, in Unix seconds by the publisher's clock. */
   readonly timestamp: number
   readonly messageId: string
   readonly publisher: string
   readonly headers: Readonly<Record<string, unknown>>
 }
 
-/** One whose payload has a known type. */
+/** A message whose payload has a known type. */
 export interface MessageOf<T> extends Message {
   readonly payload: T
 }
 
 export interface SubscribeOptions {
   /**
-   * Also deliver messages of the last so many seconds. After a reconnect, the missed messages are
-   * requested too.
+   * Also delivers the messages published within this many seconds before subscribing. With this
+   * option, the messages missed during a reconnect are requested too.
    */
   readonly backlogSeconds?: number | undefined
   /**
-   * Called once when the subscription ends without `unsubscribe`: the client ended, or the node
-   * refused it after a reconnect.
+   * Called once if the subscription ends without `unsubscribe`, either because the client was
+   * closed or because the node refused the subscription after a reconnect.
    */
   readonly onLost?: ((cause: Error) => void) | undefined
   /**
-   * Makes the subscription a member of its topics, which must have no wildcards. Watchers get this
-   * value: any JSON of up to 1,024 bytes.
+   * Makes the subscription a presence member of its topics, which must not contain wildcards.
+   * Watchers receive this value, which can be any JSON of up to 1,024 bytes.
    */
   readonly presence?: unknown
 }
 
-/** A subscription as the parts of a client pass it on. */
+/** The options of a subscription as they are passed around inside the client. */
 export interface SubscriptionRequest extends SubscribeOptions {
-  /** Makes its frame, on each connection. Default: a plain subscription. */
+  /**
+   * Builds the subscribe frame for each connection. Defaults to the frame of a plain subscription.
+   */
   readonly encode?: SubscribeEncoder
 }
 
 export interface Subscription {
-  /** Its id at the node; each connection has a new one. */
+  /** The id of the subscription on the node. It changes with each new connection. */
   readonly id: string
   readonly patterns: readonly string[]
   unsubscribe(): Promise<void>
 }
 
-/** Message ids that a subscription remembers. */
+/** The number of message ids that a subscription remembers in order to drop duplicates. */
 const SEEN_MAX = 1000
-/** After a reconnect, a replay reaches back this much further than the gap, since clocks differ. */
+/**
+ * After a reconnect, the replay reaches this much further back than the gap, to allow for clock
+ * skew.
+ */
 const BACKLOG_MARGIN_SECONDS = 5
 
 export class SubscriptionRecord {
-  /** Whether it is active on the present connection. */
+  /** The id of the subscription on the current connection. */
   id = ''
-  /** The node has accepted it once: from then on it is restored on every new connection. */
+  /**
+   * Whether a node has ever accepted the subscription. From then on it is restored on every new
+   * connection.
+   */
   acknowledged = false
   ended = false
-  /** From then on messages may have been missed; undefined while none are. */
+  /** The time from which messages may have been missed, or undefined while there is no gap. */
   missedSince: Moment | undefined
   readonly patterns: readonly string[]
   readonly encode: SubscribeEncoder
   readonly #subscribed: Moment
-  /** From before the subscription; 0: no backlog is wanted at all. */
+  /**
+   * How much backlog from before the subscription was requested. With 0, no backlog is requested
+   * after reconnects either.
+   */
   readonly #backlogSeconds: number
   readonly #receive: (message: Message) => void
   readonly #onEnd: ((cause: Error) => void) | undefined
@@ -91,7 +102,7 @@ export class SubscriptionRecord {
     this.#onEnd = onEnd
   }
 
-  /** How many seconds of backlog to request now to get the missed messages. */
+  /** Returns how many seconds of backlog to request now in order to get the missed messages. */
   backlogSeconds(clock: Clock): number {
     if (this.#backlogSeconds <= 0 || this.missedSince === undefined) return 0
     const missed = secondsSince(this.missedSince, clock) + BACKLOG_MARGIN_SECONDS
@@ -99,8 +110,8 @@ export class SubscriptionRecord {
   }
 
   /**
-   * Passes on a message as it came, unless it was seen before. Returns what the receiver returns,
-   * throws what it throws.
+   * Passes a message in wire format to the subscriber's callback, unless it is a duplicate. Returns
+   * the callback's result and lets its errors propagate.
    */
   accept(wire: Readonly<Record<string, unknown>>): unknown {
     const { message_id: messageId } = wire
@@ -115,7 +126,7 @@ export class SubscriptionRecord {
     })
   }
 
-  /** The same for a message that the client has parsed already. */
+  /** Like `accept`, for a message that the client has already parsed. */
   acceptMessage(message: Message): unknown {
     return this.#seen.add(message.messageId) ? this.#hand(message) : undefined
   }
@@ -125,9 +136,10 @@ export class SubscriptionRecord {
   }
 
   /**
-   * Ends it.
-   * @param cause for the owner's callback, if the owner did not end it. Returns what that callback
-   *   returns.
+   * Ends the subscription.
+   * @param cause The error for the application's `onLost` callback. Omit it if the application
+   *   ended the subscription itself.
+   * @returns The result of that callback.
    */
   end(cause?: Error): unknown {
     this.ended = true
@@ -135,7 +147,10 @@ export class SubscriptionRecord {
   }
 }
 
-/** The messages of a batch. Its first row has all members but the headers. */
+/**
+ * Decodes the messages of a batch. The first row has every field except possibly the headers. Later
+ * rows inherit an omitted timestamp, topic or publisher from the previous row.
+ */
 export function messagesIn(rows: readonly Row[]): Message[] {
   const messages: Message[] = []
   let timestamp = 0
@@ -153,7 +168,9 @@ export function messagesIn(rows: readonly Row[]): Message[] {
 
 export type Inbox = ReturnType<typeof createInbox>
 
-/** Messages waiting for one consumer; the oldest go first when there are too many. */
+/**
+ * Creates a buffer of messages for one reader. When it is full, the oldest messages are dropped.
+ */
 export function createInbox(capacity = 1000, onDrop?: (message: Message) => void) {
   const queue = new BoundedQueue<Message>(capacity, onDrop)
   let waiting:
@@ -167,7 +184,10 @@ export function createInbox(capacity = 1000, onDrop?: (message: Message) => void
       else waiting.resolve(message)
       waiting = undefined
     },
-    /** The next message; undefined when it has ended. Rejects when it has ended with an error. */
+    /**
+     * Resolves with the next message, or with undefined once the inbox has ended. Rejects if it
+     * ended with an error.
+     */
     take(): Promise<Message | undefined> {
       const message = queue.shift()
       if (message !== undefined) return Promise.resolve(message)

@@ -1,6 +1,6 @@
 /**
- * A node: its life cycle, and what it offers to programs. Its parts are made in wiring/node-host.ts
- * and, once its id is known, in wiring/running-fabric.ts.
+ * The life cycle of a node and the API that it offers to applications. Its parts are created in
+ * wiring/node-host.ts and, once its id is known, in wiring/running-fabric.ts.
  */
 import type { Server } from 'node:net'
 import { hostname } from 'node:os'
@@ -92,17 +92,17 @@ import { type NodeSnapshot, partsSnapshot } from './node-snapshot.ts'
 import { endForRestart, Restart } from './restart.ts'
 import { type GivenSettings, SettingsInForce } from './settings-in-force.ts'
 
-/** Calls that may wait for a worker thread. */
+/** The maximum number of calls that may wait for a worker thread. */
 const WORKER_QUEUE_MAX = 1000
 
 export interface NodeInit extends Omit<HostDeps, 'nodeId' | 'tracer'> {
   readonly warnings: readonly string[]
   readonly given: GivenSettings
   readonly log: Log
-  /** Undefined: real sockets. */
+  /** If undefined, the node uses real sockets. */
   readonly network: Network | undefined
   readonly contract: Contract | undefined
-  /** Undefined: the node is not one of several processes of a machine. */
+  /** Set only if the node is one of several supervised processes on a host. */
   readonly supervised: SupervisedProcess | undefined
 }
 
@@ -119,13 +119,13 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   readonly #web: WebServers
   readonly #workers: WorkerPool
   readonly #ownCalls: OwnCall
-  /** Sends and consumes for the program. */
+  /** The client that sends and consumes messages for the application. */
   readonly #client: InProcessClient
   readonly queues: NodeQueues | undefined
-  /** Undefined before the start. */
+  /** Undefined until the node has started. */
   #fabric: RunningFabric | undefined
   #examine: SelfExamination | undefined
-  /** Only in real time, and unless it is switched off. */
+  /** Set only if the node runs in real time and monitoring is enabled. */
   #monitoring: NodeMonitoring | undefined
   #monitoringUrl: string | null = null
   readonly #inForce: SettingsInForce
@@ -133,7 +133,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   #state: 'created' | 'starting' | 'running' | 'stopping' | 'stopped' = 'created'
   #starting: Promise<void> | undefined
   #stopping: Promise<void> | undefined
-  /** Undefined: signals are left to the program. */
+  /** Undefined if the application handles signals itself. */
   #programStop: ProgramStop | undefined
 
   constructor(init: NodeInit) {
@@ -199,8 +199,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     const { host, advertisedUrls } = this.settings
     const protocol = mainProtocol(this.settings)
     if (!isWildcardHost(host)) return `${protocol}://${hostForUrl(host)}:${this.#listeners.port}`
-    // A wildcard address cannot be dialed: the node's id is the URL it advertises, or has the
-    // machine's name.
+    // A wildcard address cannot be dialed, so the node's id is its advertised URL, or else is built
+    // from the host name.
     return advertisedUrls[0] ?? `${protocol}://${hostname()}:${this.#listeners.port}`
   }
 
@@ -419,7 +419,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       : (this.#env.clock.monotonic() - this.#startedMs) / 1000
   }
 
-  /** @throws Error before the start */
+  /** @throws {Error} If the node has not started. */
   #running(): RunningFabric {
     if (this.#fabric === undefined)
       throw new Error('the node has not started: it knows no others yet')
@@ -456,11 +456,11 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
         loopIdleMs: isReal ? () => performance.eventLoopUtilization().idle : undefined,
       })
       this.#fabric = running
-      // Also alerts that somebody has taken note of: what they are about lasts.
+      // Acknowledged alerts are included, because their cause persists.
       this.#examine = createSelfExamination(running, (wanted) =>
         this.#facts(this.#monitoring?.telemetry.alerts.live() ?? [], wanted),
       )
-      // Before a neighbour sends routes that are believed by them.
+      // Restore the route keys before any neighbour sends routes that must be verified with them.
       const restoringKeys = running.fabric.routing.restore()
       if (restoringKeys !== undefined) await restoringKeys
       if (supervised !== undefined) await supervised.join(running)
@@ -485,14 +485,17 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       if (supervised !== undefined) await supervised.serve(this.#listeners)
     } catch (error) {
       supervised?.failed(error)
-      // Some end their work here already.
+      // Some systems already finish their work in `drain`, so it is called here too.
       this.#host.systems.drain()
       await this.#release()
       throw error
     }
   }
 
-  /** Before the fabric starts, so that the first status says where this node can be asked. */
+  /**
+   * Runs before the fabric starts, so that the first status message includes this node's monitoring
+   * URL.
+   */
   async #startMonitoring(running: RunningFabric): Promise<void> {
     const { meters } = this.#host
     const examine = this.#examine
@@ -550,7 +553,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   }
 
   async #shutDown(): Promise<void> {
-    // A start under way comes to its end first; one that failed has cleaned up after itself.
+    // Wait for a start that is in progress. A start that failed has already cleaned up.
     await this.#starting?.catch(() => {})
     const { executor, systems } = this.#host
     const wasRunning = this.#state === 'running'
@@ -560,8 +563,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     const hasConsumers = this.#client.consumers.length > 0
     const handlers = hasConsumers && finishHandlers(this.#env, this.#client, drainSeconds)
     if (this.#programStop?.ended !== undefined) await this.#programStop.finishWork(handlers)
-    // A node that restarts has done so. The last node of its cluster goes on serving: nobody would
-    // take over.
+    // A restarting node has already left service. The last node of a cluster keeps serving, because
+    // no other node could take over.
     const isLeft = this.#host.drain.hasLeftService
     if (
       wasRunning &&
@@ -572,7 +575,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       this.#env.log.scope('server').info(`out of service, stops within ${drainSeconds} s`)
       await leaveService(this.#env, this.#host.drain, drainSeconds * 1000)
     }
-    // Handlers may call, publish and send until they end.
+    // Handlers may keep calling, publishing and sending until they finish.
     if (handlers) await handlers
     const handedOver = this.#monitoring?.degradations.leave()
     if (handedOver) await handedOver
@@ -580,11 +583,11 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.#state = 'stopping'
     this.#monitoring?.telemetry.stopping()
     executor.refuseMore()
-    // Pending receives end empty, so that they do not delay the rest.
+    // Pending receives return no messages, so that they do not delay the shutdown.
     systems.drain()
     if (wasRunning) await this.#monitoring?.handOver()
     await drained(this.#env, executor)
-    // While there are links to answer over.
+    // Fail the remaining requests while the links are still open to carry the replies.
     executor.close()
     supervised?.close()
     const reason = supervised?.isReplaced === true ? 'maintenance' : 'graceful_shutdown'
@@ -594,7 +597,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     if (wasRunning) this.#env.log.scope('server').info(`node stopped id=${this.url}`)
   }
 
-  /** Gives back everything a start took. */
+  /** Releases all resources that starting the node acquired. */
   async #release(): Promise<void> {
     this.#client.close()
     await this.#web.close()

@@ -1,11 +1,11 @@
 /**
- * One connection, and what its frames ask for.
+ * Serves the frames of one connection.
  *
- * Every frame is parsed once, here, and its members are checked by the decoders of `wire`. An
- * invalid one is counted, logged once per peer and interval, and answered where the protocol has an
- * answer. It affects no other frame: only a broken stream ends a connection. Requests run at the
- * same time and are answered as they finish; publish and subscribe frames of a connection keep
- * their order.
+ * Every frame is parsed once, here, and its fields are validated by the decoders in `wire`. An
+ * invalid frame is counted, logged once per peer and interval, and answered if the protocol defines
+ * a reply. It does not affect other frames; only a broken stream closes the connection. Requests
+ * run concurrently and are answered as they finish. A connection's publish and subscribe frames are
+ * handled in order.
  */
 import { LinkedList, TokenBucket } from '../../base/index.ts'
 import type { AcceptedPeer } from '../../fabric/index.ts'
@@ -59,16 +59,16 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   readonly connectedAt: number
   /** While a frame that names a caller is served, the origin includes that caller. */
   origin: WorkOrigin | undefined
-  /** Takes the calls of a client, where the node is one of several processes of a machine. */
+  /** Handles the client's calls if the node is one of several processes of a machine. */
   machineCalls: ClientCalls | undefined
   readonly #deps: SessionDeps
   #caller: Caller
   #peer: AcceptedPeer | undefined
-  /** The caller is that of a link. */
+  /** True once `#caller` represents a link to another node. */
   #isNode = false
-  /** Made for the first frame of publish and subscribe. */
+  /** Created for the first publish or subscribe frame. */
   #topics: TopicSession | undefined
-  /** Limits the answers to invalid frames; made for the first one. */
+  /** Rate-limits the replies to invalid frames. Created for the first such frame. */
   #errorAnswers: TokenBucket | undefined
 
   constructor(connection: Connection, clusterId: string, deps: SessionDeps) {
@@ -92,7 +92,8 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   }
 
   /**
-   * The connection is that of a node. Requests on it come from clients that the node does not name.
+   * Marks the connection as that of a node. Requests on it come from clients that the node does not
+   * identify.
    */
   becomeNode(clusterId: string): void {
     const { id, remote } = this.connection
@@ -113,29 +114,32 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     return this.connection.remote
   }
 
-  /** Which node it is, or the address of a client. */
+  /** The other node's id, or the client's address. */
   get remote(): string {
     return this.#peer?.link?.nodeId ?? this.connection.remote
   }
 
-  /** What waits for the other side, in the connection and behind a replay. */
+  /**
+   * The amount of data waiting to be sent to the other side, both in the connection and behind a
+   * replay.
+   */
   get bufferedBytes(): number {
     return this.connection.bufferedBytes + (this.#topics?.heldCharacters ?? 0)
   }
 
-  /** On a link of another node, requests see the catalog as that node's cluster does. */
+  /** On a link to another node, requests see the catalog as that node's cluster does. */
   get caller(): Caller {
     return this.#caller
   }
 
-  /** Whether the other side is a node, and has said so. */
+  /** Whether the other side has identified itself as a node. */
   get isPeer(): boolean {
     return this.#peer?.link !== undefined
   }
 
   disconnect(reason: string): void {
-    // The close takes a moment: until then, a request that waits could still get a message of a
-    // queue.
+    // Abandon the requests first. Closing takes a moment, during which a waiting request could
+    // still receive a queue message.
     this.#deps.fabric.requests.abandon(this)
     this.machineCalls?.close()
     this.#deps.topics.batches.flush()
@@ -178,7 +182,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     this.serve(frame, text)
   }
 
-  /** A message that has been parsed. */
+  /** Dispatches a frame that has already been parsed. */
   serve(frame: Frame, text: string): void {
     switch (frame.role) {
       case 'rpc':
@@ -226,7 +230,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     if (link !== undefined && !this.#isNode) this.becomeNode(link.clusterId)
   }
 
-  /** False: the frame is none between a client and a machine. */
+  /** Returns false if the frame is not part of the protocol between a client and a machine. */
   #machineFrame(frame: Frame): boolean {
     try {
       return this.machineCalls?.serve(frame) === true
@@ -236,7 +240,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     }
   }
 
-  /** A frame for a system, or of an unknown type. */
+  /** Handles a frame that is meant for a system or has an unknown role. */
   #systemFrame(frame: Frame, text = encodeJson(frame)): void {
     const serve = this.#deps.roles.get(frame.role)
     if (serve === undefined) {
@@ -350,7 +354,9 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     }
   }
 
-  /** Sends what is small by nature; a connection whose limit is smaller still gets nothing. */
+  /**
+   * Sends a frame that is always small. If the connection's limit is even smaller, nothing is sent.
+   */
   #send(text: string): void {
     this.#deps.topics.batches.flush()
     try {
@@ -373,7 +379,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     )
   }
 
-  /** Answers a frame that is no valid request. */
+  /** Answers a frame that is not a valid request. */
   #refuse(u: unknown, reason: unknown): void {
     if (reason instanceof RpcError) {
       this.#send(encodeRpcError(idOf(u), reason.toObject()))
@@ -399,8 +405,8 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   }
 
   /**
-   * Why an operation was not carried out, for its acknowledgement. Counts and logs what no rule of
-   * the node explains.
+   * Returns the reason why an operation failed, for its acknowledgement. An error that is not a
+   * refusal by one of the node's rules is also counted and logged.
    */
   #reasonOf(error: unknown): string {
     if (error instanceof RpcError) return String(error.details ?? error.message)
@@ -431,10 +437,13 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   }
 }
 
-/** Characters of an unknown role that are repeated in the answer. */
+/** The maximum number of characters of an unknown role that are echoed in the reply. */
 const ROLE_SHOWN_MAX = 100
 const ID_MAX = 1024
-/** Answers to malformed frames of one connection: enough for any program that a person debugs. */
+/**
+ * The rate limit for replies to one connection's malformed frames. It is high enough for anyone
+ * debugging an application.
+ */
 const ERROR_ANSWERS = { ratePerSecond: 100, burst: 1000 }
 
 function roleText(role: unknown): string {
@@ -442,7 +451,7 @@ function roleText(role: unknown): string {
   return typeof role === 'string' ? role.slice(0, ROLE_SHOWN_MAX) : typeof role
 }
 
-/** The id to answer under. */
+/** Returns the id to use in the reply. */
 function idOf(u: unknown): string {
   return typeof u === 'string' && u.length <= ID_MAX ? u : 'unknown'
 }

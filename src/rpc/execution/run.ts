@@ -1,6 +1,6 @@
 /**
- * A request from its first command to its one answer. Its two kinds are in single-run.ts and
- * graph-run.ts.
+ * The base class for running a request, from its first command to its single answer. Its subclasses
+ * are in single-run.ts, graph-run.ts and followed-run.ts.
  */
 import {
   type DeadlineHandle,
@@ -45,27 +45,29 @@ import type { RequestTimes } from './request-times.ts'
 
 /** The requests of one connection. */
 export interface RequestSource {
-  /** Its `connectionId` is empty for calls made in-process. */
+  /** The caller of these requests. Its `connectionId` is empty for in-process calls. */
   readonly caller: Caller
-  /** Requests that have started and are not answered; owned by the executor. */
+  /**
+   * The requests that have started and have not been answered. Only the executor changes this list.
+   */
   readonly inFlight: LinkedList<object>
   /** Labels the requests in the table of measurements. */
   readonly origin?: WorkOrigin | undefined
 }
 
 /**
- * Receives the times of requests. Commands that run for other nodes are not reported: they count
- * where they were requested.
+ * Receives the timings of requests. Commands that run for other nodes are not reported, because
+ * they are counted on the node that requested them.
  */
 export interface RequestObserver {
   /**
-   * One level of the graph has finished.
-   * @param durationMs of the level
+   * Called when one level of the graph has finished.
+   * @param durationMs How long the level took.
    */
   level(request: RpcRequest, index: number, level: readonly Command[], durationMs: number): void
   /**
-   * The request was answered, or its caller is gone.
-   * @param error its failure; undefined for a result
+   * Called when the request has been answered, or its caller has disconnected.
+   * @param error The request's error, or undefined if it succeeded.
    */
   ended(
     request: RpcRequest,
@@ -77,17 +79,17 @@ export interface RequestObserver {
 }
 
 /**
- * What `ended` gets when a function failed on another node. That node notes the call: it knows
- * more.
+ * The error that `ended` receives if a function failed on another node. That node records the
+ * failed call, because it has more details.
  */
 export class FailedElsewhere extends RpcError {}
 
 export interface RunDeps {
   readonly env: Env
   readonly middleware: readonly CallMiddleware[]
-  /** Without it, every command runs here or fails. */
+  /** Places commands on other nodes. Without it, every command runs on this node or fails. */
   readonly remote?: RemotePlacement
-  /** Publishes the record of a level on the topic that the request names. */
+  /** Publishes the intermediate result of a level on the topic that the request names. */
   readonly publishIntermediate: (
     requestId: string,
     topic: string,
@@ -99,35 +101,35 @@ export interface RunDeps {
   /** Undefined if the node does not measure its work. */
   readonly meters?: CallMeters | undefined
   /**
-   * Called for each function of this node that still runs when its request times out.
-   * @param seconds of the time limit, as text
+   * Called for each local function that is still running when its request times out.
+   * @param seconds The timeout in seconds, formatted as text.
    */
   readonly expired?: (fun: string, seconds: string) => void
-  /**
-   * Called when a function of this node threw, or its promise was rejected, while somebody waited
-   * for it.
-   */
+  /** Called when a local function throws or rejects while its caller is still waiting for it. */
   readonly threw?: ((fn: RegisteredFunction, caller: Caller, error: unknown) => void) | undefined
   readonly remoteCommands?: RemoteCommandObserver | undefined
 }
 
-/** Hears of the commands that run here for other nodes. */
+/** Observes the commands that this node runs for other nodes. */
 export interface RemoteCommandObserver {
-  /** It took a second or longer. */
+  /** Called when a command took one second or longer. */
   tookLong(fun: string, durationMs: number): void
-  /** To the other node the failure is a result. */
+  /** Called when a command failed. The requesting node receives that failure as a result. */
   failed(request: RpcRequest, caller: Caller, durationMs: number, error: unknown): void
 }
 
 export interface RunOptions {
   readonly deadlineMs: number
-  /** Longest total of the results and references of one request, characters of JSON. */
+  /**
+   * The maximum total size of one request's results and substituted references, in characters of
+   * JSON.
+   */
   readonly resultCharactersMax: number
-  /** Put stack traces into the details of execution errors. */
+  /** Whether the details of execution errors include stack traces. */
   readonly detailsWithStack: boolean
 }
 
-/** What all requests of one executor share. */
+/** The state that all requests of one executor share. */
 export interface RunHost {
   readonly deps: RunDeps
   readonly options: RunOptions
@@ -145,19 +147,19 @@ export interface RunHost {
   }
 }
 
-/** A function of this node that runs, or waits for something. */
+/** A call of a local function that is running or waiting. */
 export interface OpenCall {
   readonly fn: RegisteredFunction
-  /** Monotonic ms. */
+  /** When the call started, in monotonic milliseconds. */
   readonly startedMs: number
 }
 
-/** Who hears of the commands of a run before they end. */
+/** Provides the reporter that receives each command's partial results and progress. */
 export interface Reporters {
   reporterOf(cmd: Command): Reporter | undefined
 }
 
-/** Undefined: it runs on another node. */
+/** Returns the function if it is local, or undefined if it runs on another node. */
 export function localFunction(
   fn: RegisteredFunction | RemoteFunction | undefined,
 ): RegisteredFunction | undefined {
@@ -169,11 +171,17 @@ export abstract class Run {
   readonly source: RequestSource
   readonly startedMs: number
   readonly cancellation = new Cancellation()
-  /** Span of the request, if it is traced; ends with the answer. Set before the start. */
+  /**
+   * The span of the request, if it is traced. It must be set before `start`, and ends with the
+   * answer.
+   */
   span: TraceSpan | undefined
-  /** Undefined: nobody hears of a command before it ends. Set before the start. */
+  /**
+   * The reporters of the commands, or undefined if the caller wants no reports. It must be set
+   * before `start`.
+   */
   reporters: Reporters | undefined
-  /** Time limit of the whole run, milliseconds. */
+  /** The timeout of the whole run. */
   readonly limitMs: number
   protected readonly host: RunHost
   #respond: ((text: string) => void) | undefined
@@ -195,7 +203,10 @@ export abstract class Run {
   protected endedMs: number | undefined
   /** Commands that have started, here or on another node. */
   #commandsStarted = 0
-  /** The function of this node that began last. Undefined: all that has begun runs elsewhere. */
+  /**
+   * The local function that started most recently. It is undefined if no local function has
+   * started.
+   */
   protected begun: RegisteredFunction | undefined
 
   constructor(
@@ -224,9 +235,9 @@ export abstract class Run {
   abstract start(): void
 
   /**
-   * Fails, unless a function was missing that a linked node may have announced a moment ago. Then
-   * the run starts once more, after this node has caught up with the linked ones. Nothing has run
-   * yet.
+   * Fails the run, unless the cause is a missing function that a linked node may have just
+   * announced. In that case the run starts once more, after this node has caught up with its linked
+   * nodes. That is safe because nothing has run yet.
    */
   protected failToStart(error: unknown): void {
     const { deps, targets } = this.host
@@ -244,8 +255,8 @@ export abstract class Run {
   }
 
   /**
-   * The request continues after this turn: from now on it has a deadline and counts for its
-   * connection.
+   * Registers a request that continues beyond this turn of the event loop. From now on it has a
+   * deadline and counts against its connection's limit.
    */
   protected wait(): void {
     if (this.#deadline !== undefined) return
@@ -254,7 +265,7 @@ export abstract class Run {
     this.#deadline = this.host.deadlines.add(this, this.startedMs + this.limitMs)
   }
 
-  /** The function's result, or a promise of it. */
+  /** Runs a command, and returns the function's result or a promise of it. */
   protected perform(
     cmd: Command,
     fn: RegisteredFunction | RemoteFunction,
@@ -315,7 +326,7 @@ export abstract class Run {
     return span === undefined ? this.span.within(work) : watched(span, work)
   }
 
-  /** Counts a command, and makes the call as its function sees it. */
+  /** Counts a command, and creates the `Call` object that its function receives. */
   protected beginCall(cmd: Command, fn: CalledFunction): RunningCall {
     const { host, request, source } = this
     host.counters.commands++
@@ -337,8 +348,8 @@ export abstract class Run {
   }
 
   /**
-   * The span of a command in a traced request. Undefined: the request has no other command, and the
-   * command shares its span.
+   * Starts the span of a command in a traced request. Returns undefined if the request has only
+   * this command, which then shares the request's span.
    */
   protected commandSpan(_cmd: Command, _request: TraceSpan): TraceSpan | undefined {
     return undefined
@@ -379,8 +390,8 @@ export abstract class Run {
   }
 
   /**
-   * The promise of a function was rejected.
-   * @param fn undefined: it ran elsewhere
+   * Handles the rejection of a function's promise.
+   * @param fn The function, or undefined if it ran on another node.
    */
   protected rejected(fn: RegisteredFunction | undefined, error: unknown): void {
     if (!this.answered && fn !== undefined) {
@@ -390,7 +401,7 @@ export abstract class Run {
     this.fail(error)
   }
 
-  /** The node stops. */
+  /** Fails the run because the node is shutting down. */
   stop(): void {
     this.fail(new Error('the node stopped while the function was running'))
   }
@@ -444,7 +455,10 @@ export abstract class Run {
     })
   }
 
-  /** To the caller it is a result, as the protocol has it; to those who measure, it is none. */
+  /**
+   * Records a failure on another node. The protocol returns it to the caller as a result, but
+   * metrics count it as an error.
+   */
   protected failedElsewhere(failure: RpcErrorObject): void {
     this.#error = new FailedElsewhere(failure, messageWithCause(failure))
   }
@@ -456,12 +470,12 @@ export abstract class Run {
     for (const { fun } of this.unfinished()) expired(fun, seconds)
   }
 
-  /** Commands that are running on this node. Others know of theirs. */
+  /** Returns the commands that are still running on this node. Other nodes track their own. */
   protected unfinished(): readonly Command[] {
     return this.begun === undefined ? [] : this.request.cmds
   }
 
-  /** Calls of functions of this node that have not ended. */
+  /** Returns the calls of local functions that have not ended. */
   openCalls(): readonly OpenCall[] {
     return this.begun === undefined ? [] : [{ fn: this.begun, startedMs: this.startedMs }]
   }
@@ -471,7 +485,7 @@ export abstract class Run {
     return this.#call?.firstPartMs !== undefined
   }
 
-  /** The caller is gone: there is no answer. */
+  /** Ends the run without an answer, because the caller is no longer waiting. */
   drop(reason: string): void {
     this.#respond = undefined
     this.#release()
@@ -543,8 +557,8 @@ export abstract class Run {
   }
 
   /**
-   * How long something else than functions was waited for, which says nothing about how fast they
-   * are.
+   * The time spent waiting for events. It is subtracted from the reported duration, because it says
+   * nothing about the speed of the functions.
    */
   protected get waitedMs(): number {
     return 0
@@ -558,7 +572,7 @@ export abstract class Run {
   }
 }
 
-/** Whether a request asks for more than results. */
+/** Returns whether a request asks for intermediate results, an execution summary or debug mode. */
 export function isTracked(request: RpcRequest): boolean {
   return (
     request.return_intermediate_results || request.include_execution_summary || request.debug_mode

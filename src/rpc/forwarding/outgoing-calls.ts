@@ -1,10 +1,10 @@
 /**
- * Calls that start here for functions on other nodes: sends them, tracks them, and moves them to
- * another node when they can not have been executed.
+ * Handles the calls that this node makes to functions on other nodes. It sends and tracks them, and
+ * retries them on another node if they cannot have been executed.
  *
- * A call is registered when it is sent, and unregistered by the first of: its answer, its deadline,
- * the loss of its link or node, the end of its caller's request. Calls to the same node within one
- * turn are sent together, if the way there supports bundles.
+ * A call is registered when it is sent. It is unregistered by whichever comes first: its answer,
+ * its deadline, the loss of its link or node, or the end of its caller's request. Calls to the same
+ * node within one turn of the event loop are sent together, if the route supports bundles.
  */
 import {
   type CallEnding,
@@ -61,7 +61,10 @@ class OutgoingCounts {
   calls_bundled = 0
   calls_answered = 0
   calls_moved = 0
-  /** The link broke, or the node was found dead, before an answer came. */
+  /**
+   * The number of calls whose link broke, or whose node was declared dead, before an answer
+   * arrived.
+   */
   calls_lost = 0
   calls_cancelled = 0
 }
@@ -70,7 +73,7 @@ export interface OutgoingCallsSnapshot extends Readonly<OutgoingCounts> {
   readonly calls_pending: number
 }
 
-/** A call was sent to a node that then disappeared: it may or may not have been executed. */
+/** A call was sent to a node that then became unreachable. It may or may not have been executed. */
 class NodeLostError extends MpregError {
   override readonly name = 'NodeLostError'
   readonly code = 'node_lost'
@@ -78,13 +81,16 @@ class NodeLostError extends MpregError {
 
 type PendingAnswer = Pick<FabricRpcResponse, 'success' | 'result' | 'error'>
 
-/** What calls that travel together have in common. */
+/** The fields that all calls in one bundle share. */
 type CommonOfCalls = Pick<OutgoingCall, 'hop' | 'target' | 'callerMember'>
 
-/** How long a pending call may outlive the deadline of its request, which normally ends it. */
+/**
+ * How long a pending call may outlive its request's deadline. Normally the request's timeout ends
+ * the call first.
+ */
 const PENDING_SLACK_MS = 1_000
 const UNSENT = new Error('it could not be sent')
-/** Longest part of another node's error that a span records. */
+/** The maximum length of another node's error text that is recorded in a span. */
 const FAILURE_CHARACTERS_MAX = 500
 const NO_PEER = 'no_peer_for_next_hop'
 const TOPIC_CANCEL = 'mpreg.rpc.cancel'
@@ -94,10 +100,10 @@ export class OutgoingCalls {
   readonly #log: LogScope
   readonly #parts: ForwarderParts
   readonly #callers: CallerNames
-  /** Calls that were sent, by the id of their request. */
+  /** The calls that have been sent, keyed by request id. */
   readonly #pending = new TransientMap<OutgoingCall>()
   readonly #deadlines: DeadlineQueue<OutgoingCall>
-  /** Calls to one node of the own cluster that leave over one neighbour. */
+  /** Groups the calls that go to the same node of this cluster through the same neighbour. */
   readonly #groups: TurnGroups<CommonOfCalls, OutgoingCall>
   readonly #counts = new OutgoingCounts()
 
@@ -120,8 +126,8 @@ export class OutgoingCalls {
 
   /**
    * Calls a function on another node.
-   * @param isOnly no other node can replace it
-   * @throws EncodingError for an argument without a JSON form
+   * @param isOnly Whether the call must run on this target, without failover to another node.
+   * @throws {EncodingError} If an argument cannot be encoded as JSON.
    */
   start(
     target: FunctionEntry,
@@ -138,15 +144,15 @@ export class OutgoingCalls {
     this.#groups.flush()
   }
 
-  /** The call that waits for the answer with this id. */
+  /** Returns the call that is waiting for the answer with this id. */
   pending(requestId: string): OutgoingCall | undefined {
     return this.#pending.get(requestId)
   }
 
   /**
-   * Settles a call, or sends it elsewhere if the answer says that it was not executed.
-   * @param response undefined when it is invalid
-   * @param hops the reports of the nodes on the way, a JSON list
+   * Settles a call, or retries it elsewhere if the answer says that it was not executed.
+   * @param response The answer, or undefined if it is invalid.
+   * @param hops The trace reports of the nodes on the path, as a JSON array.
    */
   answered(
     call: OutgoingCall,
@@ -166,12 +172,12 @@ export class OutgoingCalls {
     else this.#refused(call, response.error)
   }
 
-  /** The last link to a node is gone: what was sent over it is lost. */
+  /** Fails the calls that were sent over a link. Called when the last link to a node has closed. */
   linkLost(nodeId: string): void {
     this.#lose((call) => call.hop === nodeId, `the link to ${nodeId} broke`)
   }
 
-  /** A node is dead: what it was running is lost. */
+  /** Fails the calls that a node was running. Called when the node is declared dead. */
   nodeLost(nodeId: string): void {
     this.#lose((call) => call.target === nodeId, `${nodeId} was found dead`)
   }
@@ -185,7 +191,9 @@ export class OutgoingCalls {
     this.#deadlines.close()
   }
 
-  /** Sends the command to the node of this entry, over a link or by a neighbour. */
+  /**
+   * Sends the command to the node of a catalog entry, over a direct link or through a neighbour.
+   */
   #send(call: OutgoingCall, entry: FunctionEntry): void {
     const { links, place, routes } = this.#parts
     const { cluster_id: cluster, node_id: target } = entry
@@ -193,7 +201,7 @@ export class OutgoingCalls {
     call.cluster = cluster
     call.span = call.running.span && callSpan(call.running.span, call.command, entry)
     const isLinked = links.isConnected(target)
-    // It passes on nothing for others, and still asks its neighbours.
+    // With routing disabled, this node relays nothing, but it still calls its direct neighbours.
     if (!routes.isRoutingEnabled && !isLinked) {
       const error = 'fabric_routing_disabled'
       call.endSpan(error)
@@ -211,7 +219,10 @@ export class OutgoingCalls {
     else this.#sendOver(call, detour)
   }
 
-  /** A direct link comes before a detour: one more hop costs more over many calls than one dial. */
+  /**
+   * Dials the target, and routes through a neighbour only if that fails. Over many calls, an extra
+   * hop costs more than one dial.
+   */
   #dialAndSend(call: OutgoingCall): void {
     const { place, routes } = this.#parts
     const { plan, target } = call
@@ -230,7 +241,10 @@ export class OutgoingCalls {
     )
   }
 
-  /** Registers the call, and sends it to a neighbour: alone, or with others of this turn. */
+  /**
+   * Registers the call and sends it to a neighbour, either alone or bundled with other calls of
+   * this turn.
+   */
   #sendOver(call: OutgoingCall, hop: string): void {
     const { command, running } = call
     const { links } = this.#parts
@@ -303,7 +317,7 @@ export class OutgoingCalls {
       this.#counts.calls_bundled += waiting.length
       return
     }
-    // Calls that are too much for a link together may fit one by one.
+    // Calls that are too large for the link as a bundle may still fit individually.
     for (const call of waiting) this.#transmit(call)
   }
 
@@ -314,7 +328,7 @@ export class OutgoingCalls {
     const { deadline_ms, ...request } = call.requestAt(this.#env.clock.monotonic())
     const federation_path = plan?.federation_path ?? NO_CLUSTERS
     const target_cluster = routes.isHub?.(target) === true ? command.target_cluster : call.cluster
-    // Nodes that do not know it answer with the result only.
+    // Nodes that do not know this member answer with only the final result.
     const partsMember =
       reporter === undefined ? '' : `,"parts_ahead":${reporter.takesParts ? PARTS_AHEAD : 0}`
     const message = messageOf(
@@ -334,7 +348,7 @@ export class OutgoingCalls {
         tenantMember(admission.tenants, caller.viewerTenant, requestId, command.fun) +
         partsMember,
     )
-    // Nodes on the way choose their routing rules by the topic of a message.
+    // Intermediate nodes select their routing rules by the topic of a message.
     const { routing_topic: topic } = command
     const sent = typeof topic === 'string' ? { ...message, topic } : message
     if (links.send(call.hop, fabricFrame(span === undefined ? sent : tracedMessage(sent, span))))
@@ -349,7 +363,7 @@ export class OutgoingCalls {
     call.replica = this.#parts.placements.sent(call.command.fun, call.target)
   }
 
-  /** False when it is not waiting for an answer. */
+  /** Stops tracking a call. Returns false if it was not waiting for an answer. */
   #unregister(call: OutgoingCall, ending: CallEnding): boolean {
     if (!this.#pending.remove(call.pending)) return false
     this.#deadlines.remove(call.deadline as DeadlineHandle<OutgoingCall>)
@@ -379,7 +393,10 @@ export class OutgoingCalls {
     this.#giveUp(call, error)
   }
 
-  /** The caller has given up, which says nothing about the other node. */
+  /**
+   * Ends a call that its caller has abandoned. No outcome is reported, because this says nothing
+   * about the other node.
+   */
   #cancelled(call: OutgoingCall, reason: Error): void {
     if (this.#unregister(call, 'abandoned')) this.#giveUp(call, reason)
   }
@@ -396,8 +413,8 @@ export class OutgoingCalls {
   }
 
   /**
-   * The node, or one on the way, answered with an error. Errors are values for the caller, unless
-   * the call can be sent once more.
+   * Handles an error answer from the target or an intermediate node. The caller gets the error as a
+   * value, unless the call can be retried.
    */
   #refused(call: OutgoingCall, answered: RawJson | null): void {
     const value = answered ?? errorValue({ error: 'fabric_rpc_failed', request_id: call.requestId })
@@ -407,8 +424,7 @@ export class OutgoingCalls {
       reason,
       refused_by: by,
     } = (value.parse() ?? {}) as Readonly<Record<string, unknown>>
-    // An error with a type comes from a function that ran and threw it: the call must not run
-    // again.
+    // An error with a type was thrown by a function that ran, so the call must not run again.
     if (type !== undefined) return this.#resolve(call, value, 'failed')
     if (typeof by === 'string' && typeof reason === 'string') {
       const { command, target } = call
@@ -420,8 +436,8 @@ export class OutgoingCalls {
   }
 
   /**
-   * Sends a call once more, over a direct link, after it got lost on a detour.
-   * @param otherwise the answer if there is no link
+   * Resends a call over a direct link, after routing through neighbours failed.
+   * @param otherwise The answer to use if no link can be opened.
    */
   #retryDirectly(call: OutgoingCall, otherwise: RawJson): void {
     this.#unregister(call, 'failed')
@@ -436,8 +452,8 @@ export class OutgoingCalls {
   }
 
   /**
-   * Tries another node, if there is an untried one.
-   * @param value the answer if there is none
+   * Retries the call on another node, if there is one that has not been tried.
+   * @param value The answer to use if there is no such node.
    */
   #retryElsewhere(call: OutgoingCall, why: 'unsent' | 'not_found', value: RawJson): void {
     call.endSpan(why)
@@ -455,7 +471,10 @@ export class OutgoingCalls {
     this.#send(call, next)
   }
 
-  /** The function would wait until its deadline for its parts to be taken. */
+  /**
+   * Cancels the remote call when its parts cannot be delivered. Otherwise the function would wait
+   * until its deadline for them to be consumed.
+   */
   #partsFailed(call: OutgoingCall, error: Error): void {
     if (!call.isPending) return
     this.#sendCancel(call)
@@ -464,10 +483,10 @@ export class OutgoingCalls {
 
   readonly #abandon = (call: OutgoingCall, reason: Error): void => {
     this.#counts.calls_cancelled++
-    // The node must get the request before its cancellation.
+    // Flush first, because the node must get the request before its cancellation.
     this.#groups.flush()
     this.#sendCancel(call)
-    // When the whole request has timed out, the other node was too slow.
+    // If the whole request timed out, the other node was too slow, so the call counts as a failure.
     const isTimeOut = reason instanceof RpcError && reason.rpcCode === RPC_CODES.timedOut
     if (isTimeOut) this.#fail(call, reason)
     else this.#cancelled(call, reason)
@@ -518,8 +537,9 @@ export class OutgoingCalls {
 }
 
 /**
- * Undefined: a link carries the arguments.
- * @param characters of the arguments: counting bytes costs more, and is rarely needed
+ * Returns an error if the arguments are too large for the link, or undefined if they fit.
+ * @param characters The length of the arguments. It is checked first, because counting bytes costs
+ *   more and is rarely needed.
  */
 function tooLarge(
   { args, kwargs }: OutgoingCall,
@@ -544,7 +564,7 @@ function forwardFailed({ cluster, command }: OutgoingCall, reason: string): RawJ
   })
 }
 
-/** Trace contexts of the calls that are traced. */
+/** Returns the trace contexts of the calls that are traced. */
 function tracesOf(calls: readonly OutgoingCall[]): readonly BundledTrace[] {
   if (calls.every(({ span }) => span === undefined)) return NO_TRACES
   return calls.flatMap(({ command: { fun }, span }, call) =>
@@ -554,7 +574,7 @@ function tracesOf(calls: readonly OutgoingCall[]): readonly BundledTrace[] {
   )
 }
 
-/** Tells a span what the answer says of its way. */
+/** Records the answer's path, hop reports and any failure in a span. */
 function reportTo(
   span: TraceSpan,
   response: PendingAnswer | undefined,
@@ -567,7 +587,7 @@ function reportTo(
     span.fail(response.error?.text.slice(0, FAILURE_CHARACTERS_MAX) ?? 'fabric_rpc_failed')
 }
 
-/** Whether a request ended at a node that knew no further way. */
+/** Returns whether a request failed in routing, because it looped or ran out of hops. */
 function isMisrouted(error: unknown): boolean {
   return error === 'fabric_hop_budget_exhausted' || error === 'fabric_route_loop'
 }
