@@ -150,6 +150,7 @@ export {
 } from './metrics/metric.ts'
 export { createMetricHistory, type MetricHistory } from './metrics/metric-history.ts'
 export { systemHealth } from './metrics/overall-health.ts'
+export { type Verdict, verdictOf, withVerdict } from './metrics/verdict.ts'
 export { PerformanceService } from './metrics/performance.ts'
 export {
   bottlenecksView,

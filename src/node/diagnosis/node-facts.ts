@@ -21,6 +21,7 @@ import type {
   Refusal,
   RouteFacts,
 } from '../../telemetry/index.ts'
+import { problemOfAlert } from '../../telemetry/index.ts'
 import type { Alert } from '../../wire/index.ts'
 import type { CallNotes } from '../management/calls/recent-calls.ts'
 import { hangingAmong } from '../monitoring/hanging-functions.ts'
@@ -128,7 +129,8 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
     ...host.systems.facts(),
     ...(meters && { failures: meters.failures.list() }),
     ...(hanging && { hanging }),
-    alerts: alerts.map((alert) => alertFacts(alert, settings.clusterId, telemetry)),
+    // An alert that stands for a problem is a conclusion, and must not become a fact again.
+    alerts: alerts.filter(({ alert_id: id }) => problemOfAlert(id) === undefined).map((alert) => alertFacts(alert, settings.clusterId, telemetry)),
   }
 }
 

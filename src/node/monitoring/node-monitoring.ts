@@ -6,6 +6,7 @@ import type { Cancel } from '../../base/index.ts'
 import {
   type AlertHistoryRecord,
   type Log,
+  problemOfAlert,
   type SilencedThing,
   silenceOf,
 } from '../../telemetry/index.ts'
@@ -24,11 +25,13 @@ import { silencesSystem } from '../silences/system.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'
 import { NodeWork } from '../work/node-work.ts'
 import { keepAcknowledgements } from './acknowledgements.ts'
+import type { ClusterLookup } from './cluster-verdicts.ts'
 import { keepIncidents } from './incidents.ts'
 import { LogSwitches } from './log-switches.ts'
 import type { Meters } from './meters.ts'
 import type { MonitoredNode } from './monitored-node.ts'
 import { createMonitoringServer, type MonitoringServer } from './monitoring.ts'
+import { alertOnProblems } from './problem-alerts.ts'
 import { QuietAlerts } from './quiet-alerts.ts'
 import { NodeTelemetry } from './telemetry.ts'
 import { nodeViews } from './views.ts'
@@ -95,9 +98,10 @@ export class NodeMonitoring {
       alerts: telemetry.alerts,
       notifier: telemetry.notifier,
       isAnySilenced: () => this.#silences.running().length > 0,
-      isSilenced: (alert) => this.#isSilenced(alert),
+      isSilenced: (alert) => this.#isLeftToOthers(alert) || this.#isSilenced(alert),
     })
     const { problems } = this
+    telemetry.monitor.attachVerdict(() => problems.verdict)
     this.#log = new LogSwitches(log, env)
     const given = { node, running, meters, telemetry, problems, log: this.#log }
     this.#management = new NodeManagement(given)
@@ -141,6 +145,11 @@ export class NodeMonitoring {
       this.#stops = [stopKeeping]
       await keepIncidents(env, notifier, opened.keys)
     }
+    const lookup: ClusterLookup = {
+      ownCluster: this.#running.host.settings.clusterId,
+      clusterOf: (id) => this.#management.clusterOf(id),
+    }
+    this.#stops = [...this.#stops, alertOnProblems(this.problems, this.telemetry.alerts, lookup)]
     await this.problems.start(opened)
     // This observer is added after that of the problems, so they already know what is silenced when
     // it runs.
@@ -177,12 +186,20 @@ export class NodeMonitoring {
     return silenceOf(thing, this.#silences.running(), (id) => this.#management.clusterOf(id))
   }
 
+  /** Whether the alert stands for a problem that `alerting.problems` keeps from the channels. */
+  #isLeftToOthers({ alert_id: alertId }: AlertHistoryRecord): boolean {
+    const id = problemOfAlert(alertId)
+    const { problems = 'own' } = this.#running.host.settings.alerting ?? {}
+    if (id === undefined || problems === 'all') return false
+    return problems === 'none' || !this.problems.isSeenHere(id)
+  }
+
   /**
    * An alert that belongs to a problem is silenced along with that problem. Any other alert is
    * matched by its own cluster and node.
    */
   #isSilenced({ alert_id: id, cluster_id: cluster, node_id: node }: AlertHistoryRecord): boolean {
-    const problem = this.problems.find(this.problems.problemOf(id) ?? '')
+    const problem = this.problems.find(problemOfAlert(id) ?? this.problems.problemOf(id) ?? '')
     if (problem !== undefined) return problem.silenced !== undefined
     const subjects = [{ kind: 'cluster', id: cluster, text: cluster }] as const
     return (

@@ -3,10 +3,11 @@
  * its silence ends, the notification is sent then.
  *
  * While any silence is active, new alerts are held for a few seconds, because their cause is known
- * only after the next checks of the fabric.
+ * only after the next checks of the fabric. The alert of a problem is always held that long, because
+ * the problem may turn out to be the consequence of another one.
  */
 import type { Clock } from '../../base/index.ts'
-import type { AlertEvent, AlertHistoryRecord, Alerts, Notifier } from '../../telemetry/index.ts'
+import { type AlertEvent, type AlertHistoryRecord, type Alerts, type Notifier, problemOfAlert } from '../../telemetry/index.ts'
 
 export interface QuietAlertsDeps {
   readonly clock: Pick<Clock, 'monotonic'>
@@ -35,7 +36,7 @@ export class QuietAlerts {
   handle(event: AlertEvent): void {
     const { clock, isAnySilenced, notifier } = this.#deps
     const { alert, type } = event
-    if (type === 'fired' && isAnySilenced()) {
+    if (type === 'fired' && (isAnySilenced() || problemOfAlert(alert.alert_id) !== undefined)) {
       this.#held.set(alert.alert_id, clock.monotonic())
       return
     }

@@ -12,6 +12,7 @@ import {
   type KnownNode,
   type ProcessReading,
   performanceSummaryView,
+  problemOfAlert,
   shellCommand,
 } from '../../telemetry/index.ts'
 import type { HealthStatus, TopologyEdge, TopologyNode } from '../../wire/index.ts'
@@ -20,6 +21,7 @@ import type { NodeManagement } from '../management/management.ts'
 import type { NodeProblems } from '../problems/node-problems.ts'
 import type { Fabric } from '../wiring/fabric.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'
+import { withClusterVerdicts } from './cluster-verdicts.ts'
 import { configurationView } from './configuration.ts'
 import { createEvidence } from './evidence.ts'
 import { type LogSwitches, linesText } from './log-switches.ts'
@@ -34,12 +36,12 @@ export interface ViewsDeps {
   readonly meters: Meters
   readonly telemetry: NodeTelemetry
   readonly log: LogSwitches
-  readonly management: Pick<NodeManagement, 'explainElsewhere' | 'explainPeer' | 'workTotals'>
-  readonly problems: Pick<NodeProblems, 'problemOf'>
+  readonly management: Pick<NodeManagement, 'clusterOf' | 'explainElsewhere' | 'explainPeer' | 'workTotals'>
+  readonly problems: Pick<NodeProblems, 'acknowledge' | 'present' | 'problemOf' | 'refresh'>
 }
 
 export function nodeViews(deps: ViewsDeps): MonitorViews {
-  const { log, management, meters, node, running, telemetry } = deps
+  const { log, management, meters, node, problems, running, telemetry } = deps
   const { fabric, host, nodeId } = running
   const { env, settings, systems } = host
   const { events, linkHealth, links } = meters
@@ -59,8 +61,18 @@ export function nodeViews(deps: ViewsDeps): MonitorViews {
       version: node.version,
     }),
     readiness: () => readinessOf(deps),
-    unified: () => monitor.metrics(),
-    clusters: () => clusterHealthMap(links.links(), clusterId, clock.wall(), knownNodes(fabric)),
+    unified() {
+      problems.refresh()
+      return monitor.metrics()
+    },
+    clusters() {
+      problems.refresh()
+      return withClusterVerdicts(
+        clusterHealthMap(links.links(), clusterId, clock.wall(), knownNodes(fabric)),
+        problems.present(),
+        { ownCluster: clusterId, clusterOf: (id) => management.clusterOf(id) },
+      )
+    },
     connections: () => connectionMetrics(links.links()),
     // Requests over links are tracked in aggregate, not individually.
     transport: () => ({ snapshots: linkHealth.snapshots(), correlations: [] }),
@@ -143,10 +155,12 @@ function readinessOf({ node, running }: ViewsDeps): ReturnType<MonitorViews['rea
 function alertViews({ problems, running, telemetry }: ViewsDeps): MonitorViews['alerts'] {
   const { alerts } = telemetry
   return {
-    active: () =>
-      alerts
+    active() {
+      problems.refresh()
+      return alerts
         .active()
-        .map((alert) => ({ ...alert, problem_id: problems.problemOf(alert.alert_id) })),
+        .map((alert) => ({ ...alert, problem_id: problems.problemOf(alert.alert_id) }))
+    },
     history: () => alerts.history(),
     async acknowledge(id, { note, ...by }) {
       try {
@@ -155,6 +169,9 @@ function alertViews({ problems, running, telemetry }: ViewsDeps): MonitorViews['
         if (error instanceof AlertNotFoundError) return false
         throw error
       }
+      const problem = problemOfAlert(id)
+      if (problem !== undefined)
+        problems.acknowledge(problem, 'http', note === undefined ? {} : { note })
       await running.host.systems.of(auditSystem).api?.record({
         ...by,
         outcome: 'done',

@@ -10,10 +10,13 @@ import {
   type AcknowledgementTerms,
   AlertNotFoundError,
   type Alerts,
+  faultId,
+  problemOfAlert,
   ProblemBook,
   SEVERITIES,
   type Suspicion,
   UNDER_WAY_SECONDS,
+  type Verdict,
 } from '../../telemetry/index.ts'
 import {
   type FabricHealth,
@@ -140,6 +143,11 @@ export class NodeProblems {
     }
   }
 
+  /** The status of {@link health}, which is cheaper to read alone. */
+  get verdict(): Verdict {
+    return this.#book.health().status
+  }
+
   /** Returns the ongoing problems, ordered by severity and then by start time. */
   present(): readonly Problem[] {
     return this.#book.present()
@@ -189,6 +197,17 @@ export class NodeProblems {
     return this.#book.observe((problem) => observer(problem, this.health()))
   }
 
+  /** Like {@link observe}, for observers that do not need the health of the fabric. */
+  observeProblems(observer: (problem: Problem) => void): Cancel {
+    return this.#book.observe(observer)
+  }
+
+  /** Whether one of this node's own findings is the problem, or a part of it. */
+  isSeenHere(id: string): boolean {
+    const faults = this.#book.faultsOf(id)
+    return this.#own.some((one) => faults.includes(faultId(one)))
+  }
+
   /** Returns this node's own findings from its last examination, with their acknowledgements. */
   own(): readonly Suspicion[] {
     return this.#own
@@ -200,7 +219,7 @@ export class NodeProblems {
    */
   problemOf(alertId: string): string | null {
     this.refresh()
-    return this.#book.problemOf(alertId)
+    return problemOfAlert(alertId) ?? this.#book.problemOf(alertId)
   }
 
   /** Returns the other nodes that see a problem. */

@@ -24,6 +24,7 @@ import {
   type AlertHistoryRecord,
   bareAlert,
   type ClusterMeasurements,
+  problemOfAlert,
   severityRank,
 } from './records.ts'
 import {
@@ -119,14 +120,18 @@ export class Alerts {
   }
 
   /**
-   * Fires an alert about a node, which lasts until it is cleared; once, however often it is raised.
-   * Returns its id.
+   * Fires an alert about a node or a problem, which lasts until it is cleared. Raising it again only
+   * updates its message. Returns its id.
    */
   raise(
-    about: Pick<Alert, 'severity' | 'metric_name' | 'cluster_id' | 'node_id' | 'message'>,
+    about: Pick<Alert, 'severity' | 'metric_name' | 'cluster_id' | 'node_id' | 'message'> & Partial<Pick<Alert, 'alert_id'>>,
   ): string {
-    const alert_id = `${about.cluster_id}_${about.metric_name}_${about.node_id}`
-    if (this.#live.has(alert_id)) return alert_id
+    const { alert_id = `${about.cluster_id}_${about.metric_name}_${about.node_id}` } = about
+    const known = this.#live.get(alert_id)
+    if (known !== undefined) {
+      known.message = about.message
+      return alert_id
+    }
     const life = { timestamp: this.#env.clock.wall(), resolved: false, state: 'firing' } as const
     const entry: Entry = { ...about, alert_id, current_value: 1, threshold_value: 1, ...life }
     this.#live.set(alert_id, entry)
@@ -341,7 +346,9 @@ export class Alerts {
 
   #fire(entry: Entry): void {
     const line = `ALERT [${entry.severity.toUpperCase()}]: ${entry.message}`
-    if (entry.severity === 'warning') this.#log.warn(line)
+    // Every node lists the problems of the whole fabric, and they should not all log an error.
+    if (problemOfAlert(entry.alert_id) !== undefined) this.#log.info(line)
+    else if (entry.severity === 'warning') this.#log.warn(line)
     else if (entry.severity === 'error') this.#log.error(line)
     else this.#log.critical(line)
     this.#publish('fired', entry)

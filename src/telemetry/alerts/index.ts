@@ -49,3 +49,4 @@ export {
   type AlertThresholds,
   figureText,
 } from './thresholds.ts'
+export { problemAlertId, problemOfAlert } from './records.ts'

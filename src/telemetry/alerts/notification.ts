@@ -89,8 +89,15 @@ export interface AlertTemplate {
   readonly metadata: Readonly<Record<string, unknown>>
 }
 
+export const NOTIFIED_PROBLEMS = ['own', 'all', 'none'] as const
+
 export interface NotifierConfig {
   readonly enabled: boolean
+  /**
+   * Which problems this node sends to its channels. `own` means those that it found itself, which
+   * suits a fabric in which every node has channels. `all` suits the only node that has any.
+   */
+  readonly problems?: (typeof NOTIFIED_PROBLEMS)[number]
   /** Alerts on one metric within this time are sent as one, seconds. */
   readonly aggregation_window_seconds: number
   /** Escalation levels later than this after the alert are left out, seconds. */
@@ -105,6 +112,7 @@ export interface NotifierConfig {
 
 export const DEFAULT_NOTIFIER_CONFIG: NotifierConfig = {
   enabled: true,
+  problems: 'own',
   aggregation_window_seconds: 300,
   max_escalation_seconds: 3_600,
   rate_window_seconds: 60,

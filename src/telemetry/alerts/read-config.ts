@@ -17,6 +17,7 @@ import {
   DEFAULT_NOTIFIER_CONFIG,
   ESCALATION_LEVELS,
   type EscalationPolicy,
+  NOTIFIED_PROBLEMS,
   type NotifierConfig,
   type RoutingRule,
   type RuleConditions,
@@ -49,6 +50,7 @@ export function readNotifierConfig(document: unknown): NotifierConfig {
   const defaults = DEFAULT_NOTIFIER_CONFIG
   const config: NotifierConfig = {
     enabled: root.boolean('enabled') ?? defaults.enabled,
+    problems: root.oneOf('problems', NOTIFIED_PROBLEMS) ?? 'own',
     aggregation_window_seconds:
       root.number('aggregation_window_seconds', 1) ?? defaults.aggregation_window_seconds,
     max_escalation_seconds:

@@ -2,7 +2,7 @@
  * Records of alerts: for subscribers and in the history. The wire object itself is declared in
  * wire.
  */
-import { ALERT_SEVERITIES, type Alert, type AlertSeverity } from '../../wire/index.ts'
+import { ALERT_SEVERITIES, type Alert, type AlertSeverity, type Problem } from '../../wire/index.ts'
 import type { AlertMetric } from './thresholds.ts'
 
 /**
@@ -62,4 +62,14 @@ export function bareAlert(alert: Alert): Alert {
     message,
     resolved,
   }
+}
+
+/** Returns the id of the alert that stands for a problem while it has this severity. */
+export function problemAlertId({ id, severity }: Pick<Problem, 'id' | 'severity'>): string {
+  return `problem:${id}:${severity}`
+}
+
+/** Returns the id of the problem that an alert stands for, or undefined for any other alert. */
+export function problemOfAlert(alertId: string): string | undefined {
+  return /^problem:(.+):(?:warning|critical)$/.exec(alertId)?.[1]
 }

@@ -97,7 +97,7 @@ export class PerformanceService {
   #measure(): void {
     const { env, monitor, probe } = this.#deps
     const process = probe?.read() ?? null
-    const unified = monitor.metrics()
+    const unified = monitor.measured()
     const { performance_summary: summary } = unified
     const { failures, operations } = outcomesIn(unified)
     const measured = {

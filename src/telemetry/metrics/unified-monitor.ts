@@ -37,6 +37,7 @@ import { overallHealth, type SystemFacts, systemCheck } from './overall-health.t
 import { percent, type SystemReading, type SystemSource } from './system-meter.ts'
 import { systemTrackingId } from './tracking-id.ts'
 import { transportFacts } from './transport-snapshot.ts'
+import { type Verdict, withVerdict } from './verdict.ts'
 
 export interface UnifiedMonitorDeps {
   readonly env: Env
@@ -62,6 +63,7 @@ export class UnifiedMonitor {
   readonly #history: MetricHistory
   readonly #failureLog: OncePer
   #transport: (() => Readonly<Record<string, TransportHealthSnapshot>>) | undefined
+  #verdict: (() => Verdict) | undefined
   #loops: Cancel[] = []
   #computed: UnifiedReading | undefined
   #computedAtMs = Number.NEGATIVE_INFINITY
@@ -93,6 +95,11 @@ export class UnifiedMonitor {
     this.#computed = undefined
   }
 
+  /** From now on, the overall health follows this verdict instead of the systems' own scores. */
+  attachVerdict(verdict: () => Verdict): void {
+    this.#verdict = verdict
+  }
+
   start(): void {
     if (this.#loops.length > 0) return
     this.#every(COLLECTION_INTERVAL_MS, 'the collection', () => this.#collect())
@@ -105,8 +112,18 @@ export class UnifiedMonitor {
     this.#loops = []
   }
 
-  /** At most a second old. */
+  /** The numbers are at most a second old, and the verdict is the current one. */
   metrics(): UnifiedReading {
+    const measured = this.measured()
+    if (this.#verdict === undefined) return measured
+    return { ...measured, overall_health: withVerdict(measured.overall_health, this.#verdict()) }
+  }
+
+  /**
+   * Returns the reading without the verdict. Threshold alerts judge this one, because they become
+   * problems and would otherwise keep themselves alive.
+   */
+  measured(): UnifiedReading {
     const nowMs = this.#clock.monotonic()
     if (this.#computed === undefined || nowMs - this.#computedAtMs >= COMPUTED_FOR_MS) {
       this.#computed = this.#compute()
@@ -202,7 +219,9 @@ export class UnifiedMonitor {
     const from = this.#lastStatus
     this.#lastStatus = status
     const score = health_score.toFixed(2)
-    if (status !== 'healthy') this.#log.warn(`Overall health is ${status} (score ${score})`)
+    // Every node lists the problems of the whole fabric, so only one whose own work suffers warns.
+    const level = this.measured().overall_health.status === 'healthy' ? 'info' : 'warn'
+    if (status !== 'healthy') this.#log[level](`Overall health is ${status} (score ${score})`)
     else if (from !== undefined)
       this.#log.info(`Overall health is ${status} again (score ${score})`)
   }

@@ -13,6 +13,7 @@ import { type Cancel, copiedText, type Env } from '../../base/index.ts'
 import type { FabricHealth, Problem, Silence } from '../../wire/index.ts'
 import { type Conclusion, conclusions } from '../doctor/conclusions.ts'
 import { isDegradation, SEVERITIES, type Suspicion, vagueness } from '../doctor/finding.ts'
+import { verdictOf } from '../metrics/verdict.ts'
 import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
 import { crowded } from './crowds.ts'
 import {
@@ -138,7 +139,7 @@ export class ProblemBook {
     this.#past = this.#past
       .filter(({ problem }) => now - (problem.until ?? now) <= PROBLEMS_KEPT_SECONDS)
       .slice(-PAST_MAX)
-    const is = worstOf([...this.#present.values()])
+    const is = verdictOf([...this.#present.values()].map(({ problem }) => problem))
     if (is !== this.#status) this.#statusSince = now
     this.#status = is
     for (const [, entry] of gone) this.#end(entry, now)
@@ -480,11 +481,4 @@ function stateOf({
 
 function faultOf({ id }: Problem): string {
   return readProblemId(id)?.fault ?? id
-}
-
-function worstOf(entries: readonly Entry[]): FabricHealth['status'] {
-  const is = (severity: Problem['severity']): boolean =>
-    entries.some(({ problem }) => problem.severity === severity)
-  if (is('critical')) return 'critical'
-  return is('warning') ? 'warning' : 'healthy'
 }

@@ -1,0 +1,22 @@
+import { expect, it } from 'vitest'
+import { verdictOf, withVerdict } from './verdict.ts'
+
+it('takes the worst severity as the verdict, and ignores informational entries', () => {
+  expect(verdictOf([{ severity: 'info' }])).toBe('healthy')
+  expect(verdictOf([{ severity: 'info' }, { severity: 'warning' }])).toBe('warning')
+  expect(verdictOf([{ severity: 'warning' }, { severity: 'critical' }])).toBe('critical')
+})
+
+it.each([
+  ['healthy', 0.95, 'healthy', 0.95],
+  ['healthy', 0.5, 'healthy', 0.8],
+  ['warning', 1, 'degraded', 0.79],
+  ['warning', 0.1, 'degraded', 0.6],
+  ['critical', 1, 'critical', 0.59],
+  ['critical', 0.1, 'critical', 0.1],
+] as const)('shows the verdict %s with a score of %d as %s, %d', (verdict, measured, status, score) => {
+  expect(withVerdict({ status: 'unavailable', health_score: measured }, verdict)).toEqual({
+    status,
+    health_score: score,
+  })
+})

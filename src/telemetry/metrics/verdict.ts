@@ -1,0 +1,39 @@
+/**
+ * Expresses the verdict of the list of problems in the statuses and scores of the older health
+ * paths. The problems decide the status. The measured score only moves within that status's range,
+ * so that a reader who compares the score with a limit reaches the same verdict.
+ */
+import type { FabricHealth, HealthStatus, Problem } from '../../wire/index.ts'
+import { SCORE_CRITICAL, SCORE_DEGRADED } from './constants.ts'
+
+export type Verdict = FabricHealth['status']
+
+interface Scored {
+  readonly status: HealthStatus
+  readonly health_score: number
+}
+
+/** Scores are shown with two decimals, so this keeps a score visibly below a limit. */
+const SCORE_STEP = 0.01
+
+const RANGES = {
+  healthy: { status: 'healthy', min: SCORE_DEGRADED, max: 1 },
+  warning: { status: 'degraded', min: SCORE_CRITICAL, max: SCORE_DEGRADED - SCORE_STEP },
+  critical: { status: 'critical', min: 0, max: SCORE_CRITICAL - SCORE_STEP },
+} as const
+
+/** Returns the worst severity of the problems. Those of severity `info` are no faults. */
+export function verdictOf(problems: readonly Pick<Problem, 'severity'>[]): Verdict {
+  if (problems.some(({ severity }) => severity === 'critical')) return 'critical'
+  return problems.some(({ severity }) => severity === 'warning') ? 'warning' : 'healthy'
+}
+
+export function withVerdict<Health extends Scored>(measured: Health, verdict: Verdict): Health {
+  const { max, min, status } = RANGES[verdict]
+
+  return {
+    ...measured,
+    status,
+    health_score: Math.min(max, Math.max(min, measured.health_score)),
+  }
+}
