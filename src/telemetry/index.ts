@@ -172,7 +172,6 @@ export {
 } from './metrics/system-meter.ts'
 export { transportHealthSnapshot } from './metrics/transport-snapshot.ts'
 export {
-  outcomesIn,
   UnifiedMonitor,
   type UnifiedMonitorDeps,
   type UnifiedReading,

@@ -33,6 +33,7 @@ describe('a node whose throughput collapses', () => {
     const node = await createNode(
       {
         port: 0,
+        name: 'acorn',
         clusterId: 'oak',
         monitoringToken: TOKEN,
         alertPreset: 'development',
@@ -76,7 +77,7 @@ describe('a node whose throughput collapses', () => {
     })
     const logged = lines.filter((line) =>
       line.includes(
-        'mpreg.fabric.alerting:-:0 - ALERT [CRITICAL]: Critical low throughput in cluster oak: ',
+        'mpreg.fabric.alerting:-:0 - ALERT [CRITICAL]: Critical low throughput at node acorn in cluster oak: ',
       ),
     )
     expect(logged).toHaveLength(1)
@@ -103,7 +104,7 @@ describe('a node whose throughput collapses', () => {
     expect(finding).toMatchObject({
       // The severity is low because applications may simply have less to do.
       severity: 'info',
-      summary: expect.stringContaining('Critical low throughput in cluster oak: '),
+      summary: expect.stringContaining('Critical low throughput at node acorn in cluster oak: '),
       command: `mpreg monitor alerts --url ${node.monitoringUrl}`,
     })
 

@@ -34,8 +34,8 @@ function measured({
       failed: {
         largest: () => (rpc === 0 ? undefined : { ...largest, last_at: NOW, any_last_at: NOW }),
       },
-      callers: { slowest: () => slowest },
     },
+    times: { slowest: () => slowest },
     refusals: { of: () => (refused === undefined ? [] : [{ detail: refused, last_at: NOW }]) },
     monitor: {
       metrics: () => ({
@@ -79,6 +79,10 @@ describe('an alert on a rate', () => {
       facts: { last_at: NOW, shares },
       text: "30 of 100 failures are 'quote': Error: down",
     })
+  })
+
+  it('names no function if the largest has only a small share of the failures', () => {
+    expect(errors({ rpc: 100, quote: 3 })?.text).toBeUndefined()
   })
 
   it('names nothing if nothing has failed, or if calls do not contribute to the metric', () => {

@@ -24,9 +24,9 @@ export interface Contributor {
 }
 
 export interface ContributorDeps {
-  readonly meters: Pick<Meters, 'calls' | 'failed'> & {
-    readonly callers: Pick<Callers, 'slowest'>
-  }
+  readonly meters: Pick<Meters, 'calls' | 'failed'>
+  /** The times of the calls that the latency alert is judged by. */
+  readonly times: Pick<Callers, 'slowest'>
   readonly refusals: Pick<RefusalLedger, 'of'>
   readonly monitor: Pick<UnifiedMonitor, 'metrics'>
   /**
@@ -41,6 +41,8 @@ export interface ContributorDeps {
  * alert.
  */
 const SHARE_MIN = 0.5
+/** Naming a function with a smaller share of the failures would mislead the reader. */
+const NAMED_SHARE_MIN = 0.25
 
 /** Returns undefined if the metric is not based on calls, or if no contributing call is known. */
 export function contributorTo(metric: AlertMetric, deps: ContributorDeps): Contributor | undefined {
@@ -93,12 +95,14 @@ function mostFailures({
           last_at: any_last_at,
           shares: functions.map(([name, count]) => ({ function: name, share: count / total })),
         },
-    text: `${failed} of ${total} failures are '${fun}': ${why}`,
+    ...(failed >= NAMED_SHARE_MIN * total && {
+      text: `${failed} of ${total} failures are '${fun}': ${why}`,
+    }),
   }
 }
 
-function mostTime({ meters }: ContributorDeps): Contributor | undefined {
-  const slowest = meters.callers.slowest()
+function mostTime({ meters, times }: ContributorDeps): Contributor | undefined {
+  const slowest = times.slowest()
   if (slowest === undefined || slowest.share < SHARE_MIN) {
     const last = meters.calls.latest().find(({ duration_ms: ms }) => (ms ?? 0) >= SLOW_MS)
     // Reporting the last slow call shows that the problem is over once nothing has been slow for a
@@ -106,8 +110,8 @@ function mostTime({ meters }: ContributorDeps): Contributor | undefined {
     return last && { facts: { last_at: endOf(last) } }
   }
   const { function: fun, mean_ms: ms, share } = slowest
-  const ended = meters.calls
-    .latest()
+  // Only slow calls are listed singly, so they say nothing about a function that is usually faster.
+  const ended = (ms >= SLOW_MS ? meters.calls.latest() : [])
     .filter((call) => call.function === fun)
     .slice(0, TIMES_MAX)
     .map(endOf)

@@ -90,10 +90,11 @@ function telemetryBesidePeers(
   const env = createVirtualEnv({ seed: 1 })
   const { settings } = resolveSettings({ clusterId: 'oak', federationConfig })
   const none = () => 0
+  const work = new WorkTable(env, () => 'here')
   const meters = new Meters({
     env,
     settings,
-    work: new WorkTable(env, () => 'here'),
+    work,
     waitingFunctions: new Set(['queue_receive']),
     connections: none,
     subscribers: none,
@@ -104,6 +105,7 @@ function telemetryBesidePeers(
       host: {
         env,
         settings,
+        work,
         systems: { meters: new Map() },
         executor: { snapshot: () => ({ requests_in_flight: 0 }) },
         refusals: { of: () => [], record() {} },

@@ -11,9 +11,7 @@ import {
   type AlertMetric,
   type AlertSubscriber,
   Alerts,
-  type ClusterMeasurements,
   Notifier,
-  outcomesIn,
   PerformanceService,
   type ProcessProbe,
   UnifiedMonitor,
@@ -21,6 +19,8 @@ import {
 import { MONITORED_SYSTEMS, type MonitoredSystem } from '../../wire/index.ts'
 import { AnnouncedReports } from '../management/nodes/announced-reports.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'
+import { alertFigures, runsCalls } from './alert-figures.ts'
+import { CallTimes } from './call-times.ts'
 import { type Contributor, contributorTo } from './contributors.ts'
 import type { Meters } from './meters.ts'
 import { watchVanishedPeers } from './vanished-peers.ts'
@@ -39,42 +39,10 @@ type LostConnection = Extract<ConnectionEvent, { readonly type: 'connection_lost
 const LINK_LOOK_MS = 5_000
 
 /**
- * The minimum number of operations in five minutes for their latency and error rate to be
- * meaningful. One slow or mistyped call on a quiet node must not raise an alert.
- */
-const JUDGED_OPERATIONS_MIN = 20
-
-/**
  * How many five-second samples are needed to establish the normal throughput. Each sample covers
  * the previous minute, so the first five would be five views of the same burst.
  */
 const THROUGHPUT_SAMPLES_MIN = 60
-
-/**
- * The minimum number of failures for the error rate to be meaningful. Two failures in 22 operations
- * are about ten percent, but still only two failures.
- */
-const JUDGED_FAILURES_MIN = 5
-
-/**
- * Adjusts the measurements for alerting. A metric based on too few operations counts as healthy, so
- * that its alert is resolved.
- * @param forbidden The number of failures due to unauthorized callers. They are not the node's
- *   fault, and any visitor with a browser can cause them.
- */
-function judged(
-  measured: ClusterMeasurements,
-  monitor: UnifiedMonitor,
-  forbidden: number,
-): ClusterMeasurements {
-  const outcomes = outcomesIn(monitor.metrics())
-  const operations = outcomes.operations - forbidden
-  const failures = outcomes.failures - forbidden
-  const faultless = { ...measured, error_rate_percent: 0, health_score: 100 }
-  if (operations < JUDGED_OPERATIONS_MIN) return { ...faultless, avg_latency_ms: 0 }
-  if (failures < JUDGED_FAILURES_MIN) return faultless
-  return { ...measured, error_rate_percent: (100 * failures) / operations }
-}
 
 /**
  * Whether the monitoring protocol defines metrics for this system. Other systems expose theirs
@@ -91,6 +59,7 @@ export class NodeTelemetry {
   readonly notifier: Notifier
   readonly #running: RunningFabric
   readonly #meters: Meters
+  readonly #callTimes: CallTimes
   readonly #deaths = { total: 0, at: 0 }
   readonly #stops: Cancel[] = []
 
@@ -99,6 +68,7 @@ export class NodeTelemetry {
     const { clusterId } = settings
     this.#running = running
     this.#meters = meters
+    this.#callTimes = new CallTimes(env.clock)
     this.monitor = new UnifiedMonitor({
       env,
       events: meters.events,
@@ -114,6 +84,7 @@ export class NodeTelemetry {
     this.alerts = new Alerts(env, {
       contributor: (metric, cluster) =>
         cluster === clusterId ? this.contributorTo(metric)?.text : undefined,
+      nodeName: settings.name,
       thresholds: ALERT_PRESETS[settings.alertPreset],
       throughputSamplesMin: THROUGHPUT_SAMPLES_MIN,
     })
@@ -130,6 +101,7 @@ export class NodeTelemetry {
   contributorTo(metric: AlertMetric): Contributor | undefined {
     return contributorTo(metric, {
       deaths: this.#deaths,
+      times: runsCalls(this.#callTimes) ? this.#callTimes : this.#meters.callers,
       meters: this.#meters,
       monitor: this.monitor,
       refusals: this.#running.host.refusals,
@@ -149,9 +121,12 @@ export class NodeTelemetry {
     const { alerts, monitor, performance } = this
     const { membership } = fabric
     this.#stops.push(watchVanishedPeers({ env: host.env, membership, alerts, clusterOf, nameOf }))
-    performance.onMeasured((measured) =>
-      alerts.check(judged(measured, monitor, this.#meters.forbidden.total())),
-    )
+    const callTimes = this.#callTimes
+    this.#stops.push(host.work.onInterval((interval) => callTimes.add(interval)))
+    performance.onMeasured((measured) => {
+      const forbidden = this.#meters.forbidden.total()
+      alerts.check(alertFigures(measured, { callTimes, forbidden, reading: monitor.measured() }))
+    })
     alerts.subscribe('notifier', notify)
     alerts.subscribe('events', ({ alert, type }) => {
       if (type !== 'fired') return

@@ -42,6 +42,8 @@ import {
 import { createThroughputBaseline, type ThroughputBaseline } from './throughput-baseline.ts'
 
 export interface AlertsOptions {
+  /** The node whose figures are judged. Messages name it, because its peers may be fine. */
+  readonly nodeName?: string
   /** Default: `ALERT_PRESETS.default`. */
   readonly thresholds?: AlertThresholds
   /** Records with traffic before the throughput of a cluster is judged by its own normal. */
@@ -282,7 +284,7 @@ export class Alerts {
     }
     const threshold_value = limits[band]
     const contributor = this.#options.contributor?.(metric, cluster.clusterId)
-    const figure = alertMessage(metric, band, cluster.clusterId, value)
+    const figure = alertMessage(metric, band, cluster.clusterId, value, this.#options.nodeName)
     const message = contributor === undefined ? figure : `${figure}: ${contributor}`
     if (alert?.severity === band) {
       Object.assign(alert, { current_value: value, threshold_value, message })

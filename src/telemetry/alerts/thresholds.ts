@@ -163,17 +163,19 @@ export function figureText(metric: string, value: number, limit: number): string
   return `the ${name} is ${value.toFixed(1)}${unit}, the limit is ${Number(limit.toFixed(2))}${unit}`
 }
 
-function isAlertMetric(name: string): name is AlertMetric {
+export function isAlertMetric(name: string): name is AlertMetric {
   return Object.hasOwn(TRAITS, name)
 }
 
-/** What an alert says: `Elevated latency in cluster eu: 123.4ms`. */
+/** What an alert says: `Elevated latency at node api-2 in cluster eu: 123.4ms`. */
 export function alertMessage(
   metric: AlertMetric,
   band: AlertBand,
   clusterId: string,
   value: number,
+  nodeName?: string,
 ): string {
+  const node = nodeName === undefined ? '' : ` at node ${nodeName}`
   const { leads: lead, unit } = TRAITS[metric]
-  return `${lead[band]} in cluster ${clusterId}: ${value.toFixed(1)}${unit}`
+  return `${lead[band]}${node} in cluster ${clusterId}: ${value.toFixed(1)}${unit}`
 }

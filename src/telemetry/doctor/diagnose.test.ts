@@ -391,7 +391,18 @@ const CASES: Readonly<Record<string, Case>> = {
     facts: alarmed({ severity: 'emergency' }),
     finds: ['critical alert_active a error_rate_percent of cluster alpha'],
   },
-  'an alert of what may become a fault': { facts: alarmed({ severity: 'error' }), finds: [] },
+  'an error rate below its last limit': {
+    facts: alarmed({ severity: 'error' }),
+    finds: ['warning alert_active a error_rate_percent of cluster alpha'],
+  },
+  'a latency below its last limit': {
+    facts: alarmed({ severity: 'warning', metric: 'avg_latency_ms' }),
+    finds: ['info alert_active a avg_latency_ms of cluster alpha'],
+  },
+  'the alert on a vanished node, which another rule reports': {
+    facts: alarmed({ severity: 'error', metric: 'peer_vanished' }),
+    finds: [],
+  },
   'a critical alert of this moment': { facts: alarmed({ since: NOW - 4 }), finds: [] },
   'a critical alert of two nodes about their cluster': {
     facts: [...alarmed({}), sampleNode('b', { alerts: [alert({})] })],

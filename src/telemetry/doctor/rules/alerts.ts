@@ -1,8 +1,8 @@
 /**
- * Unacknowledged alerts of nodes: a figure beyond its last limit. It is no cause of anything; it
- * stands below the problem of what it consists of.
+ * Lists the threshold alerts of nodes as problems. A figure beyond its limit is never a cause, so it
+ * stands below the problem that explains it, if there is one.
  */
-import { figureText } from '../../alerts/thresholds.ts'
+import { figureText, isAlertMetric } from '../../alerts/thresholds.ts'
 import { commands } from '../commands.ts'
 import { asSentence, duration, type Examination } from '../examination.ts'
 import type { AlertFacts, NodeFacts } from '../facts/node-facts.ts'
@@ -20,7 +20,6 @@ interface LastingAlert {
   readonly named: readonly string[]
 }
 
-/** Lower severities report what may become a fault. */
 const URGENT: ReadonlySet<string> = new Set(['critical', 'emergency'])
 
 /** One finding for a figure of a cluster, whichever of its nodes measured it. */
@@ -30,8 +29,8 @@ export const lastingAlerts = rule({
     exam.nodes.flatMap((by) =>
       (by.alerts ?? [])
         .filter(
-          ({ contributor, severity, since }) =>
-            URGENT.has(severity) &&
+          ({ contributor, metric, severity, since }) =>
+            (URGENT.has(severity) || isAlertMetric(metric)) &&
             by.wall_clock - since >= ALERT_LASTING_SECONDS &&
             // Figures are those of the last minutes: what it consists of may be over.
             (contributor === undefined ||
@@ -39,8 +38,7 @@ export const lastingAlerts = rule({
         )
         .map((alert) => ({ by, alert, named: nodesNamedIn(exam, alert.message) })),
     ),
-  // Programs may call less than usual because there is less to do.
-  severity: ({ alert }): Severity => (alert.metric === 'throughput_rps' ? 'info' : 'critical'),
+  severity: ({ alert }) => severityOf(alert),
   node: ({ by }) => by.node_id,
   subject: ({ alert }) => `${alert.metric} of cluster ${alert.cluster_id}`,
   since: ({ alert }) => alert.since,
@@ -67,6 +65,16 @@ export const lastingAlerts = rule({
   alerts: ({ alert }) => [alert.alert_id],
   acknowledged: ({ alert }) => alert.acknowledged,
 })
+
+/**
+ * Below its last limit, only an error rate is a fault. A function may be slow and a node busy by
+ * design, and applications may call less than usual because there is less to do.
+ */
+function severityOf({ metric, severity }: AlertFacts): Severity {
+  if (metric === 'throughput_rps') return 'info'
+  if (URGENT.has(severity)) return 'critical'
+  return metric === 'error_rate_percent' ? 'warning' : 'info'
+}
 
 /** The problem of what the figure consists of. */
 function effectsOf({ alert, by, named }: LastingAlert): string[] {
