@@ -101,6 +101,8 @@ export interface SharedStorage extends StateStorage {
    * them.
    */
   readonly outage: string | undefined
+  /** Returns another application's lock that keeps statements waiting. Heartbeats may pass it. */
+  lastingLock(): DatabaseLock | undefined
   /** Notices for the operator. The list is complete once the storage is open. */
   readonly remarks: readonly StorageRemark[]
 }
@@ -123,4 +125,10 @@ export interface StorageStatus {
    * for in-memory storage.
    */
   readonly isDamaged?: boolean
+}
+
+export interface DatabaseLock {
+  /** A clause that names the session and the table. */
+  readonly text: string
+  readonly remedy: string
 }

@@ -73,7 +73,7 @@ describe.runIf(isPostgresNeeded)('a storage in PostgreSQL', () => {
   it('names the session and the table when a lock makes a statement time out', async () => {
     await open().opened
     await admin.query("ALTER ROLE mpreg SET statement_timeout = '300ms'")
-    const { keys, opened: ready } = open(undefined, 'Bob')
+    const { keys, lastingLock, opened: ready } = open(undefined, 'Bob')
     await ready
     const migration = await admin.connect()
     try {
@@ -84,10 +84,13 @@ describe.runIf(isPostgresNeeded)('a storage in PostgreSQL', () => {
           /schema-migration \(user mpreg, pid \d+\) has locked the table pair/,
         ),
       })
+      // Heartbeats write to another table, so they would never notice this lock.
+      await expect.poll(() => lastingLock()?.text, { timeout: 30_000 }).toMatch(/^schema-migration/)
     } finally {
       migration.release(true)
       await admin.query('ALTER ROLE mpreg RESET statement_timeout')
     }
+    await expect.poll(lastingLock, { timeout: 30_000 }).toBeUndefined()
   })
 
   it('keeps entries whose keys are too long for an index', async () => {

@@ -36,7 +36,12 @@ const facts = record({
   /** Absent if the node stores nothing on disk. */
   storage: optional(storageFacts),
   /** Absent if the node can write to its PostgreSQL database, or does not use one. */
-  database_outage: optional(record({ place: text, error: text })),
+  database_outage: optional(record({
+    place: text,
+    error: text,
+    /** Present if another application's lock is the cause. The error then names that lock. */
+    lock_remedy: optional(text),
+  })),
 })
 export type StorageNodeFacts = FactsOf<typeof facts>
 
@@ -134,11 +139,11 @@ export const storageDoctor = doctorOf(facts, [
       ),
     severity: 'critical',
     subject: ({ place }) => place,
-    summary: ({ node, place }) =>
-      `Node ${node} can not use ${place}: its queues accept and deliver no messages.`,
+    summary: ({ error, lock_remedy: lock, node, place }) =>
+      `Node ${node} can not use ${place}: ${lock === undefined ? 'its queues accept and deliver no messages' : error}.`,
     evidence: ({ error, node }) => [`${node}: ${error}`],
-    remedy:
-      'Check the database, and the network to it. The node goes on by itself when the database is back.',
+    remedy: ({ lock_remedy: lock = 'Check the database, and the network to it' }) =>
+      `${lock}. The node goes on by itself when the database is back.`,
     command: ({ node }) => commands.queueList(node),
     nodes: ({ node }) => [node],
     causes: ({ node }) => [`storage:${node}`, `deliveries:${node}`],

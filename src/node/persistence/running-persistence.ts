@@ -195,8 +195,11 @@ async function usageOf(
 }
 
 function outageOf(storage: NodeStorage | undefined): StorageNodeFacts {
-  if (storage === undefined || !('shared' in storage) || storage.outage === undefined) return {}
-  return { database_outage: { place: storage.place, error: storage.outage } }
+  if (storage === undefined || !('shared' in storage)) return {}
+  const lock = storage.lastingLock()
+  const error = lock?.text ?? storage.outage
+  if (error === undefined) return {}
+  return { database_outage: { place: storage.place, error, ...(lock && { lock_remedy: lock.remedy }) } }
 }
 
 function statusOf(

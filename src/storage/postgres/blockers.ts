@@ -1,5 +1,6 @@
 /** Finds out which session's lock made a statement time out. */
 import { StorageError } from '../errors.ts'
+import type { DatabaseLock } from '../storage.ts'
 import { createPool } from './connections.ts'
 
 /** One answer serves all the statements that fail within this time. */
@@ -31,6 +32,8 @@ export class Blockers {
   readonly #node: string
   readonly #place: string
   #latest: { readonly atMs: number; readonly blocker: Promise<Blocker | undefined> } | undefined
+  /** What the latest search found. It is `lasting` if the search before found the same session. */
+  #found: { readonly blocker: Blocker; readonly isLasting: boolean } | undefined
 
   constructor(url: string, node: string, place: string) {
     this.#url = url
@@ -41,20 +44,41 @@ export class Blockers {
   /** Returns an error that names the lock, or undefined if the failure has another cause. */
   async explain(error: unknown): Promise<StorageError | undefined> {
     if (!isTimeout(error)) return undefined
-    const nowMs = performance.now()
-    if (this.#latest === undefined || nowMs - this.#latest.atMs > ANSWER_STANDS_MS)
-      this.#latest = { atMs: nowMs, blocker: this.#find().catch(() => undefined) }
     const late = Promise.withResolvers<undefined>()
     const timer = setTimeout(() => late.resolve(undefined), PATIENCE_MS)
-    const blocker = await Promise.race([this.#latest.blocker, late.promise])
+    const blocker = await Promise.race([this.#search(), late.promise])
     clearTimeout(timer)
     if (blocker === undefined) return undefined
-    const { pid, program, table, user } = blocker
     return new StorageError(
       'storage_unavailable',
-      `${this.#place} can not be used now: ${program || 'a session'} (user ${user}, pid ${pid}) has locked the table ${table}. Let it finish, or run SELECT pg_terminate_backend(${pid})`,
+      `${this.#place} can not be used now: ${lockText(blocker)}. ${remedyText(blocker)}`,
       { cause: error },
     )
+  }
+
+  /**
+   * Returns the lock that has made statements time out and is still held. While there is one, asking
+   * repeats the search, so the answer ends with the lock even if no further statement runs.
+   */
+  lastingLock(): DatabaseLock | undefined {
+    if (this.#found === undefined) return undefined
+    void this.#search()
+    const { blocker, isLasting } = this.#found
+    return isLasting ? { text: lockText(blocker), remedy: remedyText(blocker) } : undefined
+  }
+
+  #search(): Promise<Blocker | undefined> {
+    const nowMs = performance.now()
+    if (this.#latest !== undefined && nowMs - this.#latest.atMs <= ANSWER_STANDS_MS)
+      return this.#latest.blocker
+    const search = this.#find()
+      .catch(() => undefined)
+      .then((blocker) => {
+        this.#found = blocker && { blocker, isLasting: this.#found?.blocker.pid === blocker.pid }
+        return blocker
+      })
+    this.#latest = { atMs: nowMs, blocker: search }
+    return search
   }
 
   /** Uses a connection of its own, because the blocked statements occupy those of the pool. */
@@ -66,6 +90,14 @@ export class Blockers {
       await pool.end()
     }
   }
+}
+
+function lockText({ pid, program, table, user }: Blocker): string {
+  return `${program || 'a session'} (user ${user}, pid ${pid}) has locked the table ${table}`
+}
+
+function remedyText({ pid }: Blocker): string {
+  return `Let it finish, or run SELECT pg_terminate_backend(${pid})`
 }
 
 /** Whether a statement, a lock or the wait for a connection of the pool timed out. */

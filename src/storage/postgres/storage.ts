@@ -95,6 +95,7 @@ export function openPostgresStorage({ cluster, node, url }: PostgresOptions): Sh
     get outage() {
       return heartbeats.outage
     },
+    lastingLock: () => (isClosed ? undefined : blockers.lastingLock()),
     pool: () => ({
       resource: 'database_pool',
       used: pool === undefined ? 0 : pool.totalCount - pool.idleCount + pool.waitingCount,
