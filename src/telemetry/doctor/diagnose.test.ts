@@ -1561,3 +1561,11 @@ function refusingPython(address: string) {
   const refused = { kind: 'connection', subject: address, reason: 'credential_missing' } as const
   return seeing({ ...peer, link }, { refusals: [refusal({ ...refused, ...asked(3) })] })
 }
+
+it('advises on file descriptors, not on the peer or the network, when dials fail with EMFILE', () => {
+  const failed = dial({ last_error: 'connect EMFILE 127.0.0.1:9001' })
+  const found = diagnose(seeing(samplePeer('b', { ...neverLinked, dial: failed })))
+  expect(found.map(({ remedy }) => remedy)).toEqual([
+    expect.stringMatching(/^Node a has no file descriptors left/),
+  ])
+})

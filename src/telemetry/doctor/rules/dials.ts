@@ -53,6 +53,17 @@ function lastError({ last_error }: PeerDialFacts): string {
   return last_error || 'no reason given'
 }
 
+/** Whether the dial failed before it left the machine, so that the network is not to blame. */
+function lacksDescriptors({ last_error: error }: PeerDialFacts): boolean {
+  return /\bE[MN]FILE\b/.test(error ?? '')
+}
+
+function descriptorsRemedy(by: NodeFacts, dial: PeerDialFacts): string | undefined {
+  return lacksDescriptors(dial)
+    ? `Node ${by.node_id} has no file descriptors left. Find out which program holds its connections (mpreg monitor clients), or raise the limit (ulimit -n).`
+    : undefined
+}
+
 /** A configured peer that was never reached. */
 export const seedUnreachable = rule({
   code: 'seed_unreachable',
@@ -74,9 +85,11 @@ export const seedUnreachable = rule({
   ],
   remedy: ({ by, certificate, dial }) =>
     certificate?.remedy ??
+    descriptorsRemedy(by, dial) ??
     `Start the node at ${dial.url}, or correct the address in the setting peers (--peer) of ${by.node_id}.`,
   command: ({ peer }) => commands.explainPeer(peer.node_id),
-  effects: ({ certificate, peer }) => [
+  effects: ({ by, certificate, dial, peer }) => [
+    ...(lacksDescriptors(dial) ? [`limit:${by.node_id}`] : []),
     `peer:${peer.node_id}`,
     ...(certificate === undefined ? [] : [`certificate:${peer.node_id}`]),
   ],
@@ -100,6 +113,7 @@ export const linkMissing = rule({
   ],
   remedy: ({ by, certificate, dial, peer }) =>
     certificate?.remedy ??
+    descriptorsRemedy(by, dial) ??
     `Make ${dial.url} reachable from ${by.node_id} (firewall, routing, name service), or let ${peer.node_id} advertise another address (advertised_urls).`,
   command: ({ peer }) => commands.explainPeer(peer.node_id),
   causes: ({ by, exam, peer }) => [
