@@ -43,6 +43,18 @@ describe('the doctor on storage', () => {
     },
   )
 
+  it("names the lock that blocks its database, as the cause of its queues' faults", () => {
+    const outage = { place: 'db', error: 'migration has locked it', lock_remedy: 'Let it finish' }
+    const nodes = [{ node_id: 'a', database_outage: outage }]
+    expect(storageDoctor.examine({ nodes } as unknown as Examination<StorageNodeFacts>)).toMatchObject([
+      {
+        summary: 'Node a can not use db: migration has locked it.',
+        remedy: expect.stringMatching(/^Let it finish\./),
+        causes: expect.arrayContaining(['deliveries:a']),
+      },
+    ])
+  })
+
   it('distinguishes a disk filled by other files from one that is full of messages', () => {
     const examined = (bytes: number, free: number) => {
       const disk = { bytes: 1_000, free_bytes: free, kept_free_bytes: 64 }
