@@ -101,8 +101,6 @@ export const SERIES_MAX = 200
 // ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 export const MEASURED_EVERY_MS = 5_000
-/** Of the own cluster: those of an hour, and some more. */
-export const MEASUREMENTS_MAX = 1_000
 /** Percent from which on processor and memory are called a bottleneck. */
 export const CPU_BOTTLENECK_PERCENT = 85
 export const MEMORY_BOTTLENECK_PERCENT = 90

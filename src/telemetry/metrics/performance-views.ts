@@ -33,7 +33,7 @@ export function performanceSummaryView(
     federation_efficiency_score: success / 100,
     bottleneck_clusters: ranking.slow.map((cluster) => cluster.cluster_id),
     top_performing_clusters: ranking.fast.map((cluster) => cluster.cluster_id),
-    recent_performance_trend: performance.trend('avg_latency_ms', TREND_RULES.latency),
+    recent_performance_trend: performance.trend('latency_ms', TREND_RULES.latency),
   }
 }
 

@@ -90,7 +90,8 @@ describe('performance service', () => {
   })
 
   it('reads the trend of throughput and latency each for what it means', async () => {
-    const { env, performance, rpc } = setup()
+    const { env, monitor, performance, rpc } = setup()
+    monitor.start()
     performance.start()
     // Ever fewer calls, which take ever longer.
     for (let i = 0; i < 30; i++) {
@@ -104,6 +105,14 @@ describe('performance service', () => {
       resource_utilization_trend: 'insufficient_data',
     })
     performance.stop()
+  })
+
+  it('finds every trend of an idle node stable', async () => {
+    const { env, monitor, performance } = setup(probing())
+    monitor.start()
+    performance.start()
+    await env.advance(60_000)
+    expect(new Set(Object.values(performance.trends()))).toEqual(new Set(['stable']))
   })
 })
 

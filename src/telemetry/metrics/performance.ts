@@ -1,19 +1,19 @@
 /**
- * The performance service: how the own cluster does, measured every five seconds, and the
- * measurements of the last hour for trends.
+ * Measures this node and its process every five seconds, and reads trends from the monitor's
+ * history.
  *
  * Who wants to judge a measurement (threshold alerts) listens; a listener that throws is logged.
  */
 
-import { BoundedQueue, type Cancel, type Env, type LogScope } from '../../base/index.ts'
+import { type Cancel, type Env, type LogScope } from '../../base/index.ts'
 import type { PerformanceTrends, Trend } from '../../wire/index.ts'
 import type { ClusterMeasurements } from '../alerts/records.ts'
 import { logOncePer, type OncePer } from '../once-per.ts'
-import { HOUR_MS, MEASURED_EVERY_MS, MEASUREMENTS_MAX, MINUTE_MS } from './constants.ts'
+import { MEASURED_EVERY_MS, MINUTE_MS } from './constants.ts'
 import type { ProcessProbe, ProcessReading } from './process-probe.ts'
 import { percent } from './system-meter.ts'
 import { TREND_RULES, type TrendRule, trendOf } from './trend.ts'
-import { outcomesIn, type UnifiedMonitor } from './unified-monitor.ts'
+import { type KeptMetric, outcomesIn, type UnifiedMonitor } from './unified-monitor.ts'
 
 export interface PerformanceDeps {
   readonly env: Env
@@ -28,9 +28,6 @@ export class PerformanceService {
   readonly #deps: PerformanceDeps
   readonly #log: LogScope
   readonly #failureLog: OncePer
-  readonly #history = new BoundedQueue<{ readonly atMs: number; readonly measured: Measurements }>(
-    MEASUREMENTS_MAX,
-  )
   #latest: Measurements | undefined
   #process: ProcessReading | null = null
   #listener: (measured: Measurements) => void = () => {}
@@ -41,6 +38,7 @@ export class PerformanceService {
     this.#deps = deps
     this.#log = log.scope('fabric.metrics')
     this.#failureLog = logOncePer({ clock, intervalMs: MINUTE_MS })
+    deps.monitor.attachCpuUsage(() => this.#latest?.cpu_usage_percent ?? null)
   }
 
   start(): void {
@@ -73,29 +71,27 @@ export class PerformanceService {
     return this.#process
   }
 
-  /** Over the last hour. */
-  trend(metric: Exclude<keyof Measurements, 'cluster_id'>, rule: TrendRule): Trend {
-    const sinceMs = this.#deps.env.clock.monotonic() - HOUR_MS
-    const values = [...this.#history]
-      .filter(({ atMs }) => atMs >= sinceMs)
-      .map(({ measured }) => measured[metric])
-    return trendOf(
-      values.filter((value) => value !== null),
-      rule,
-    )
+  /** Returns the trend of the last hour, from the monitor's history. */
+  trend(metric: KeptMetric, rule: TrendRule): Trend {
+    const points = this.#deps.monitor.timeseries(metric, 1)
+    return trendOf(points.map(([, value]) => value), rule)
   }
 
   trends(): PerformanceTrends {
+    const throughput = this.trend('requests_per_second', TREND_RULES.throughput)
+    const errorRate = this.trend('error_rate_percent', TREND_RULES.error_rate)
+    // An idle node has no error rate in its history, and that counts as a stable one.
+    const isIdle = errorRate === 'insufficient_data' && throughput !== 'insufficient_data'
     return {
-      latency_trend: this.trend('avg_latency_ms', TREND_RULES.latency),
-      throughput_trend: this.trend('throughput_rps', TREND_RULES.throughput),
-      error_rate_trend: this.trend('error_rate_percent', TREND_RULES.error_rate),
+      latency_trend: this.trend('latency_ms', TREND_RULES.latency),
+      throughput_trend: throughput,
+      error_rate_trend: isIdle ? 'stable' : errorRate,
       resource_utilization_trend: this.trend('cpu_usage_percent', TREND_RULES.resource_utilization),
     }
   }
 
   #measure(): void {
-    const { env, monitor, probe } = this.#deps
+    const { monitor, probe } = this.#deps
     const process = probe?.read() ?? null
     const unified = monitor.measured()
     const { performance_summary: summary } = unified
@@ -111,7 +107,6 @@ export class PerformanceService {
     }
     this.#process = process
     this.#latest = measured
-    this.#history.push({ atMs: env.clock.monotonic(), measured })
     if (this.#log.debugOn)
       this.#log.debug(
         `record cluster=${measured.cluster_id} health=${measured.health_score} rps=${measured.throughput_rps.toFixed(2)} latency_ms=${measured.avg_latency_ms.toFixed(2)} error_percent=${measured.error_rate_percent.toFixed(2)}`,

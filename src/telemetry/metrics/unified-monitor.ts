@@ -52,6 +52,9 @@ export interface UnifiedMonitorDeps {
 export type UnifiedReading = Omit<UnifiedMetrics, MonitoredSystem> &
   Readonly<Record<MonitoredSystem, SystemReading | null>>
 
+/** The history keeps the processor usage too, which only the trends read. */
+export type KeptMetric = TimeseriesMetric | 'cpu_usage_percent'
+
 export class UnifiedMonitor {
   readonly events: EventLog
   readonly links: FederationLinks
@@ -64,6 +67,7 @@ export class UnifiedMonitor {
   readonly #failureLog: OncePer
   #transport: (() => Readonly<Record<string, TransportHealthSnapshot>>) | undefined
   #verdict: (() => Verdict) | undefined
+  #cpuUsage: () => number | null = () => null
   #loops: Cancel[] = []
   #computed: UnifiedReading | undefined
   #computedAtMs = Number.NEGATIVE_INFINITY
@@ -93,6 +97,10 @@ export class UnifiedMonitor {
   attachTransport(snapshots: () => Readonly<Record<string, TransportHealthSnapshot>>): void {
     this.#transport = snapshots
     this.#computed = undefined
+  }
+
+  attachCpuUsage(percent: () => number | null): void {
+    this.#cpuUsage = percent
   }
 
   /** From now on, the overall health follows this verdict instead of the systems' own scores. */
@@ -133,7 +141,7 @@ export class UnifiedMonitor {
   }
 
   /** The points of the last `hours`, oldest first. */
-  timeseries(metric: TimeseriesMetric, hours: number): readonly TimeseriesPoint[] {
+  timeseries(metric: KeptMetric, hours: number): readonly TimeseriesPoint[] {
     return this.#history.series(metric, hours) ?? []
   }
 
@@ -201,13 +209,14 @@ export class UnifiedMonitor {
   #collect(): void {
     const now = this.metrics()
     const { failures, operations } = outcomesIn(now)
-    const values: Readonly<Record<TimeseriesMetric, number | null>> = {
+    const values: Readonly<Record<KeptMetric, number | null>> = {
       health_score: now.overall_health.health_score,
       latency_ms: now.performance_summary.average_cross_system_latency_ms,
       requests_per_second: now.performance_summary.total_requests_per_second,
       active_correlations: now.performance_summary.total_active_correlations,
       error_rate_percent: operations === 0 ? null : percent(failures, operations, 0),
       cross_cluster_latency_ms: this.links.crossCluster().average_latency_ms,
+      cpu_usage_percent: this.#cpuUsage(),
     }
     this.#history.append(values)
     if (this.#log.debugOn) this.#log.debug(collectedLine(now))
