@@ -150,7 +150,6 @@ export {
 } from './metrics/metric.ts'
 export { createMetricHistory, type MetricHistory } from './metrics/metric-history.ts'
 export { systemHealth } from './metrics/overall-health.ts'
-export { type Verdict, verdictOf, withVerdict } from './metrics/verdict.ts'
 export { PerformanceService } from './metrics/performance.ts'
 export {
   bottlenecksView,
@@ -176,6 +175,7 @@ export {
   type UnifiedMonitorDeps,
   type UnifiedReading,
 } from './metrics/unified-monitor.ts'
+export { type Verdict, verdictOf, withVerdict } from './metrics/verdict.ts'
 export { didYouMean, editDistance, nearestName } from './nearest-name.ts'
 export { logOncePer, type OncePer } from './once-per.ts'
 export {

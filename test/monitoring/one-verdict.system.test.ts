@@ -52,10 +52,15 @@ it('reports a full queue on every health path, as an alert and to a channel, whi
   for (const path of ['/health', '/live', '/ready']) expect((await get(path)).status).toBe(200)
   expect((await mpreg(['monitor', 'status', '--url', url])).stdout).toMatch(/critical.*score=0\.59/)
   expect((await mpreg(['doctor', '--url', url])).stdout).toMatch(/critical[\s\S]*'mails'/i)
-  await waitUntil('the webhook', async () => sink.posted.find(({ text }) => text.includes(alert.alert_id)))
+  await waitUntil('the webhook', async () =>
+    sink.posted.find(({ text }) => text.includes(alert.alert_id)),
+  )
 
   await node.queues?.delete('mails')
-  await waitUntil('the end of the alert', async () => (await queueAlerts()).length === 0 || undefined)
+  await waitUntil(
+    'the end of the alert',
+    async () => (await queueAlerts()).length === 0 || undefined,
+  )
   await waitUntil('one healthy verdict', async () => {
     const all = await statuses(monitored)
     return (all.size === 1 && all.has('healthy')) || undefined

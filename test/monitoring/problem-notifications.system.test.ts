@@ -11,7 +11,9 @@ it("lists another node's problem as an alert, and sends it only with `problems: 
   await using allSink = await httpSink()
   const env = createTimeLapse(10)
   const start = async (settings: object) => {
-    const started = await startMonitored({ port: 0, gossipInterval: 1, ...settings }, () => {}, { env })
+    const started = await startMonitored({ port: 0, gossipInterval: 1, ...settings }, () => {}, {
+      env,
+    })
     onTestFinished(() => started.stop())
     return started
   }

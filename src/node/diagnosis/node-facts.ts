@@ -130,7 +130,9 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
     ...(meters && { failures: meters.failures.list() }),
     ...(hanging && { hanging }),
     // An alert that stands for a problem is a conclusion, and must not become a fact again.
-    alerts: alerts.filter(({ alert_id: id }) => problemOfAlert(id) === undefined).map((alert) => alertFacts(alert, settings.clusterId, telemetry)),
+    alerts: alerts
+      .filter(({ alert_id: id }) => problemOfAlert(id) === undefined)
+      .map((alert) => alertFacts(alert, settings.clusterId, telemetry)),
   }
 }
 

@@ -8,12 +8,20 @@ const outcomes = (all: number, failed: number) => ({
 })
 
 function figures(reading: object, ran = { calls: 0, ms: 0 }) {
-  const sources = { reading: reading as UnifiedReading, callTimes: { total: () => ran }, forbidden: 0 }
+  const sources = {
+    reading: reading as UnifiedReading,
+    callTimes: { total: () => ran },
+    forbidden: 0,
+  }
   return alertFigures({ cluster_id: 'oak' }, sources)
 }
 
 it('does not let busy systems dilute the error rate of the one that fails', () => {
-  const reading = { rpc: outcomes(200, 10), pubsub: outcomes(9_000, 0), federation: outcomes(200, 0) }
+  const reading = {
+    rpc: outcomes(200, 10),
+    pubsub: outcomes(9_000, 0),
+    federation: outcomes(200, 0),
+  }
   expect(figures(reading).error_rate_percent).toBe(5)
 })
 

@@ -34,7 +34,8 @@ export function clustersOf(
   { nodes, subjects }: Pick<Problem, 'nodes' | 'subjects'>,
   lookup: ClusterLookup,
 ): ReadonlySet<string> {
-  const named = (wanted: string) => subjects.filter(({ kind }) => kind === wanted).map(({ id }) => id)
+  const named = (wanted: string) =>
+    subjects.filter(({ kind }) => kind === wanted).map(({ id }) => id)
   const clusters = [
     ...named('cluster'),
     ...[...nodes, ...named('node')].flatMap((id) => lookup.clusterOf(id) ?? []),

@@ -3,11 +3,17 @@
  * its silence ends, the notification is sent then.
  *
  * While any silence is active, new alerts are held for a few seconds, because their cause is known
- * only after the next checks of the fabric. The alert of a problem is always held that long, because
- * the problem may turn out to be the consequence of another one.
+ * only after the next checks of the fabric. The alert of a problem is always held that long,
+ * because the problem may turn out to be the consequence of another one.
  */
 import type { Clock } from '../../base/index.ts'
-import { type AlertEvent, type AlertHistoryRecord, type Alerts, type Notifier, problemOfAlert } from '../../telemetry/index.ts'
+import {
+  type AlertEvent,
+  type AlertHistoryRecord,
+  type Alerts,
+  type Notifier,
+  problemOfAlert,
+} from '../../telemetry/index.ts'
 
 export interface QuietAlertsDeps {
   readonly clock: Pick<Clock, 'monotonic'>

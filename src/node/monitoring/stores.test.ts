@@ -51,6 +51,7 @@ function setup() {
     running: {
       nodeId: 'ws://here:1',
       host: {
+        work: new WorkTable(env, () => 'here'),
         env,
         settings,
         systems: { meters: new Map() },

@@ -36,7 +36,10 @@ export interface ViewsDeps {
   readonly meters: Meters
   readonly telemetry: NodeTelemetry
   readonly log: LogSwitches
-  readonly management: Pick<NodeManagement, 'clusterOf' | 'explainElsewhere' | 'explainPeer' | 'workTotals'>
+  readonly management: Pick<
+    NodeManagement,
+    'clusterOf' | 'explainElsewhere' | 'explainPeer' | 'workTotals'
+  >
   readonly problems: Pick<NodeProblems, 'acknowledge' | 'present' | 'problemOf' | 'refresh'>
 }
 

@@ -46,7 +46,9 @@ describe('the doctor on storage', () => {
   it("names the lock that blocks its database, as the cause of its queues' faults", () => {
     const outage = { place: 'db', error: 'migration has locked it', lock_remedy: 'Let it finish' }
     const nodes = [{ node_id: 'a', database_outage: outage }]
-    expect(storageDoctor.examine({ nodes } as unknown as Examination<StorageNodeFacts>)).toMatchObject([
+    expect(
+      storageDoctor.examine({ nodes } as unknown as Examination<StorageNodeFacts>),
+    ).toMatchObject([
       {
         summary: 'Node a can not use db: migration has locked it.',
         remedy: expect.stringMatching(/^Let it finish\./),

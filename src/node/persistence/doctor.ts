@@ -36,12 +36,14 @@ const facts = record({
   /** Absent if the node stores nothing on disk. */
   storage: optional(storageFacts),
   /** Absent if the node can write to its PostgreSQL database, or does not use one. */
-  database_outage: optional(record({
-    place: text,
-    error: text,
-    /** Present if another application's lock is the cause. The error then names that lock. */
-    lock_remedy: optional(text),
-  })),
+  database_outage: optional(
+    record({
+      place: text,
+      error: text,
+      /** Present if another application's lock is the cause. The error then names that lock. */
+      lock_remedy: optional(text),
+    }),
+  ),
 })
 export type StorageNodeFacts = FactsOf<typeof facts>
 

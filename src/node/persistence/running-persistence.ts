@@ -199,7 +199,9 @@ function outageOf(storage: NodeStorage | undefined): StorageNodeFacts {
   const lock = storage.lastingLock()
   const error = lock?.text ?? storage.outage
   if (error === undefined) return {}
-  return { database_outage: { place: storage.place, error, ...(lock && { lock_remedy: lock.remedy }) } }
+  return {
+    database_outage: { place: storage.place, error, ...(lock && { lock_remedy: lock.remedy }) },
+  }
 }
 
 function statusOf(

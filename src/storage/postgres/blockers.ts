@@ -57,8 +57,8 @@ export class Blockers {
   }
 
   /**
-   * Returns the lock that has made statements time out and is still held. While there is one, asking
-   * repeats the search, so the answer ends with the lock even if no further statement runs.
+   * Returns the lock that has made statements time out and is still held. While there is one,
+   * asking repeats the search, so the answer ends with the lock even if no further statement runs.
    */
   lastingLock(): DatabaseLock | undefined {
     if (this.#found === undefined) return undefined

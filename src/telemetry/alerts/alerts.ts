@@ -122,11 +122,12 @@ export class Alerts {
   }
 
   /**
-   * Fires an alert about a node or a problem, which lasts until it is cleared. Raising it again only
-   * updates its message. Returns its id.
+   * Fires an alert about a node or a problem, which lasts until it is cleared. Raising it again
+   * only updates its message. Returns its id.
    */
   raise(
-    about: Pick<Alert, 'severity' | 'metric_name' | 'cluster_id' | 'node_id' | 'message'> & Partial<Pick<Alert, 'alert_id'>>,
+    about: Pick<Alert, 'severity' | 'metric_name' | 'cluster_id' | 'node_id' | 'message'> &
+      Partial<Pick<Alert, 'alert_id'>>,
   ): string {
     const { alert_id = `${about.cluster_id}_${about.metric_name}_${about.node_id}` } = about
     const known = this.#live.get(alert_id)

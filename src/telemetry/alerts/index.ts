@@ -39,6 +39,7 @@ export {
 export { Notifier } from './notifier.ts'
 export { NotifierConfigError, readNotifierConfig } from './read-config.ts'
 export type { AlertEvent, AlertHistoryRecord, ClusterMeasurements } from './records.ts'
+export { problemAlertId, problemOfAlert } from './records.ts'
 export { isoTime } from './template.ts'
 export { textFor } from './text-escapes.ts'
 export {
@@ -49,4 +50,3 @@ export {
   type AlertThresholds,
   figureText,
 } from './thresholds.ts'
-export { problemAlertId, problemOfAlert } from './records.ts'

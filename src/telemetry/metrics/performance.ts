@@ -5,7 +5,7 @@
  * Who wants to judge a measurement (threshold alerts) listens; a listener that throws is logged.
  */
 
-import { type Cancel, type Env, type LogScope } from '../../base/index.ts'
+import type { Cancel, Env, LogScope } from '../../base/index.ts'
 import type { PerformanceTrends, Trend } from '../../wire/index.ts'
 import type { ClusterMeasurements } from '../alerts/records.ts'
 import { logOncePer, type OncePer } from '../once-per.ts'
@@ -74,7 +74,10 @@ export class PerformanceService {
   /** Returns the trend of the last hour, from the monitor's history. */
   trend(metric: KeptMetric, rule: TrendRule): Trend {
     const points = this.#deps.monitor.timeseries(metric, 1)
-    return trendOf(points.map(([, value]) => value), rule)
+    return trendOf(
+      points.map(([, value]) => value),
+      rule,
+    )
   }
 
   trends(): PerformanceTrends {

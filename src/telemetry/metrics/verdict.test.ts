@@ -14,9 +14,12 @@ it.each([
   ['warning', 0.1, 'degraded', 0.6],
   ['critical', 1, 'critical', 0.59],
   ['critical', 0.1, 'critical', 0.1],
-] as const)('shows the verdict %s with a score of %d as %s, %d', (verdict, measured, status, score) => {
-  expect(withVerdict({ status: 'unavailable', health_score: measured }, verdict)).toEqual({
-    status,
-    health_score: score,
-  })
-})
+] as const)(
+  'shows the verdict %s with a score of %d as %s, %d',
+  (verdict, measured, status, score) => {
+    expect(withVerdict({ status: 'unavailable', health_score: measured }, verdict)).toEqual({
+      status,
+      health_score: score,
+    })
+  },
+)

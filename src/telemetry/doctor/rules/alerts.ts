@@ -1,6 +1,6 @@
 /**
- * Lists the threshold alerts of nodes as problems. A figure beyond its limit is never a cause, so it
- * stands below the problem that explains it, if there is one.
+ * Lists the threshold alerts of nodes as problems. A figure beyond its limit is never a cause, so
+ * it stands below the problem that explains it, if there is one.
  */
 import { figureText, isAlertMetric } from '../../alerts/thresholds.ts'
 import { commands } from '../commands.ts'
