@@ -11,7 +11,7 @@ async function statuses({ get, json }: MonitoredNode): Promise<Set<string>> {
   const body = async (path: string) => (await json(path)).body
   const exposition = await (await get('/metrics/prometheus')).text()
   return new Set([
-    (await body('/mgmt/v1/health')).status,
+    (await body('/mgmt/v1/health')).fabric.status,
     (await body('/health')).federation_health.overall_status,
     (await body('/health/summary')).health_summary.overall.status,
     (await body('/health/clusters')).clusters.oak.status,
@@ -56,7 +56,7 @@ it('reports a full queue on every health path, as an alert and to a channel, whi
     sink.posted.find(({ text }) => text.includes(alert.alert_id)),
   )
 
-  await node.queues?.delete('mails')
+  node.consume('mails', () => {})
   await waitUntil(
     'the end of the alert',
     async () => (await queueAlerts()).length === 0 || undefined,

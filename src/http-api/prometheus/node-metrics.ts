@@ -43,7 +43,7 @@ export const nodeMetrics: readonly MetricSection<MetricSources>[] = [
       ),
       gauge(
         'health_score_ratio',
-        'Overall health of the systems, 0 to 1.',
+        'Overall health, 0 to 1. Below 0.8 with a warning, and below 0.6 with a critical problem.',
         ({ unified }) => unified.overall_health.health_score,
       ),
       gaugeBy(
