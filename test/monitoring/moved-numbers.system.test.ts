@@ -52,11 +52,13 @@ describe('the metrics of a node', () => {
     }
 
     /**
-     * A node derives these values from response times. On a busy machine, they may have changed
-     * before the event.
+     * A node derives these values from response times and from its problems, so they may have
+     * changed before the event.
      */
     const wasConcludedBefore = (name: string) =>
       (/health_status|degraded_connections/.test(name) && changed.has(name)) ||
+      (/(critical|degraded)_clusters|cluster_counts\.(critical|degraded)/.test(name) &&
+        changed.has(name)) ||
       (name.includes('_bottlenecks[]') && seen.has(name))
 
     try {
@@ -66,7 +68,8 @@ describe('the metrics of a node', () => {
         const metrics = declared.filter((number) => number.event === event)
         const before = await look(pathsOf(due, metrics))
         await scene.events[event]()
-        const unmovedNow = await unmovedAfter(before, due, metrics, look)
+        const awaited = due.filter((name) => !wasConcludedBefore(name))
+        const unmovedNow = await unmovedAfter(before, awaited, metrics, look)
         const left = unmovedNow.filter((name) => !wasConcludedBefore(name))
         if (left.length > 0) unmoved[event] = left
         // Reading all metrics finds those that no test expects.

@@ -8,12 +8,12 @@ it('takes the worst severity as the verdict, and ignores informational entries',
 })
 
 it.each([
-  ['healthy', 0.95, 'healthy', 0.95],
-  ['healthy', 0.5, 'healthy', 0.8],
+  ['healthy', 1, 'healthy', 1],
+  ['healthy', 0.5, 'healthy', 0.9],
   ['warning', 1, 'degraded', 0.79],
-  ['warning', 0.1, 'degraded', 0.6],
+  ['warning', 0, 'degraded', 0.6],
   ['critical', 1, 'critical', 0.59],
-  ['critical', 0.1, 'critical', 0.1],
+  ['critical', 0, 'critical', 0],
 ] as const)(
   'shows the verdict %s with a score of %d as %s, %d',
   (verdict, measured, status, score) => {

@@ -1,6 +1,6 @@
 /**
  * Expresses the verdict of the list of problems in the statuses and scores of the older health
- * paths. The problems decide the status. The measured score only moves within that status's range,
+ * paths. The problems decide the status. The measured score is scaled into that status's range,
  * so that a reader who compares the score with a limit reaches the same verdict.
  */
 import type { FabricHealth, HealthStatus, Problem } from '../../wire/index.ts'
@@ -31,9 +31,5 @@ export function verdictOf(problems: readonly Pick<Problem, 'severity'>[]): Verdi
 export function withVerdict<Health extends Scored>(measured: Health, verdict: Verdict): Health {
   const { max, min, status } = RANGES[verdict]
 
-  return {
-    ...measured,
-    status,
-    health_score: Math.min(max, Math.max(min, measured.health_score)),
-  }
+  return { ...measured, status, health_score: min + (max - min) * measured.health_score }
 }
