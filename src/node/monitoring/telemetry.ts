@@ -18,6 +18,7 @@ import {
 } from '../../telemetry/index.ts'
 import { MONITORED_SYSTEMS, type MonitoredSystem } from '../../wire/index.ts'
 import { AnnouncedReports } from '../management/nodes/announced-reports.ts'
+import { nodeName } from '../management/nodes/node-name.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'
 import { alertFigures, runsCalls } from './alert-figures.ts'
 import { CallTimes } from './call-times.ts'
@@ -84,7 +85,7 @@ export class NodeTelemetry {
     this.alerts = new Alerts(env, {
       contributor: (metric, cluster) =>
         cluster === clusterId ? this.contributorTo(metric)?.text : undefined,
-      nodeName: settings.name,
+      nodeName: nodeName(settings.name, running.nodeId),
       thresholds: ALERT_PRESETS[settings.alertPreset],
       throughputSamplesMin: THROUGHPUT_SAMPLES_MIN,
     })
