@@ -11,7 +11,7 @@ export const METRIC_EVENTS: Readonly<Record<string, string | Readonly<Record<str
   health_status: {
     critical: 'calls without answer',
     healthy: 'calls without answer',
-    degraded: 'recovery',
+    degraded: 'a problem that is a warning',
     unavailable: 'nothing',
   },
   functions: 'function registered',

@@ -57,8 +57,7 @@ describe('the metrics of a node', () => {
      */
     const wasConcludedBefore = (name: string) =>
       (/health_status|degraded_connections/.test(name) && changed.has(name)) ||
-      (/(critical|degraded)_clusters|cluster_counts\.(critical|degraded)/.test(name) &&
-        changed.has(name)) ||
+      (/critical_clusters|cluster_counts\.critical/.test(name) && changed.has(name)) ||
       (name.includes('_bottlenecks[]') && seen.has(name))
 
     try {

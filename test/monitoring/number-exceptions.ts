@@ -247,6 +247,14 @@ export const ELSEWHERE: readonly Elsewhere[] = [
     text: 'rule_count: 1, audit_total: 4, access_total: 4',
   },
   {
+    names: [
+      '/health federation_health.degraded_clusters',
+      '/health/summary health_summary.cluster_counts.degraded',
+    ],
+    file: 'test/monitoring/one-verdict.system.test.ts',
+    text: 'degraded_clusters',
+  },
+  {
     names: ['/alerts severity_breakdown.warning'],
     file: 'src/telemetry/alerts/alerts.test.ts',
     text: "severity: 'warning'",
@@ -396,6 +404,10 @@ export const RARE_EVENTS: Readonly<Record<string, Omit<Elsewhere, 'names'>>> = {
   },
   notification: { file: 'src/telemetry/alerts/notifier.test.ts', text: 'sent: 1, failed: 1' },
   'too many notifications': { file: 'src/telemetry/alerts/notifier.test.ts', text: 'rate_limited' },
+  'a problem that is a warning': {
+    file: 'test/monitoring/one-verdict.system.test.ts',
+    text: "new Set(['degraded'])",
+  },
   warning: { file: 'src/telemetry/alerts/alerts.test.ts', text: "severity: 'warning'" },
   'unreachable owner': { file: 'src/fabric/catalog/owner-updates.test.ts', text: 'hidden_entries' },
   'request of a refused cluster': {

@@ -409,7 +409,6 @@ export const MOVED_BY: Readonly<Partial<Record<NumberEvent, readonly string[]>>>
     ...unified('correlation_metrics.transport_health_scores.*'),
     '/health federation_health.connection_health.success_rate_percent',
     ...clusterCounts('critical'),
-    ...clusterCounts('degraded'),
     ...clusters('health_score'),
     '/health/summary health_summary.connections.success_rate_percent',
     '/metrics/connections connections.connection_success_rate',

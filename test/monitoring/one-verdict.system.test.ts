@@ -68,3 +68,18 @@ it('reports a full queue on every health path, as an alert and to a channel, whi
     return (all.size === 1 && all.has('healthy')) || undefined
   })
 })
+
+it('reports a problem that is a warning as degraded on every health path', async () => {
+  const monitored = await startMonitored({ port: 0, clusterId: 'oak' }, (node) => {
+    node.register('quote', () => Promise.reject(new Error('no rates')))
+  })
+  onTestFinished(() => monitored.stop())
+  const { json, node } = monitored
+  for (let calls = 0; calls < 4; calls++) await node.call('quote').catch(() => {})
+  await waitUntil('a degraded cluster', async () => {
+    const { degraded_clusters: degraded } = (await json('/health')).body.federation_health
+    return degraded === 1 || undefined
+  })
+  expect(await statuses(monitored)).toEqual(new Set(['degraded']))
+  expect((await json('/health/summary')).body.health_summary.cluster_counts.degraded).toBe(1)
+})
