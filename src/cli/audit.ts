@@ -43,7 +43,7 @@ interface RevertFlags extends MonitoringFlags {
 
 const WEEK_SECONDS = 604_800
 const LIMIT = 100
-const EVERY_MS = 1_000
+const POLL_INTERVAL_MS = 1_000
 const FOLDER = 'audit'
 
 export function declareAuditCommands(audit: Command): void {
@@ -77,7 +77,7 @@ export function declareAuditCommands(audit: Command): void {
       else
         printTable({
           head: ['When', 'Who', 'What', 'To take it back'],
-          rows: records.map((one) => [...cellsOf(one), wayBackOf(one)]),
+          rows: records.map((one) => [...cellsOf(one), undoLinesOf(one)]),
         })
     })
 
@@ -161,13 +161,13 @@ async function* changes(
     }
     // Records from other nodes can arrive late, so consecutive polls overlap.
     from = Math.max(from, (numberAt(records.at(-1), 'at') ?? 0) - LATE_SECONDS)
-    await sleep(EVERY_MS, undefined, signal && { signal })
+    await sleep(POLL_INTERVAL_MS, undefined, signal && { signal })
   }
 }
 
 async function verify(given: string | undefined): Promise<void> {
   let isWhole = true
-  for (const directory of given === undefined ? usualPlaces() : [recordsIn(given)]) {
+  for (const directory of given === undefined ? defaultAuditDirectories() : [recordsIn(given)]) {
     const { count, first, last, problems } = await verifyRecords(directory)
     if (problems.length === 0) {
       const range =
@@ -205,7 +205,8 @@ function declareProofCommands(audit: Command): void {
       'directory with the state of the node; default: the only one in the usual place',
     )
     .action(async (record: string, given: string | undefined) => {
-      const [directory = '', ...others] = given === undefined ? usualPlaces() : [recordsIn(given)]
+      const [directory = '', ...others] =
+        given === undefined ? defaultAuditDirectories() : [recordsIn(given)]
       if (others.length > 0)
         throw new UsageError(['several nodes keep records here; name one:', directory, ...others])
       const { proofFor } = await import('./audit-proof.ts')
@@ -258,7 +259,7 @@ function cellsOf(record: unknown): string[] {
  * Returns the lines of the table cell that says how to undo a change. `mpreg audit revert`, which
  * is listed first, works only if nothing has changed since.
  */
-function wayBackOf(record: unknown): readonly string[] {
+function undoLinesOf(record: unknown): readonly string[] {
   const by = textAt(record, 'taken_back', 'actor')
   if (by !== undefined) return [`taken back by ${by}`]
   const undo = textAt(record, 'undo') ?? ''
@@ -270,7 +271,7 @@ function wayBackOf(record: unknown): readonly string[] {
  * Returns the audit log directories in the default state locations.
  * @throws {UsageError} If there are none.
  */
-function usualPlaces(): string[] {
+function defaultAuditDirectories(): string[] {
   const found = usualDatabases()
     .map((database) => join(dirname(database), FOLDER))
     .filter(existsSync)

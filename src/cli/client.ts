@@ -37,7 +37,7 @@ const seconds = numberParser(
   (number) => Number.isFinite(number) && number >= 0,
 )
 /** The maximum number of messages to buffer while standard output is slow. */
-const WAITING_MAX = 10_000
+const BUFFERED_MESSAGES_MAX = 10_000
 
 export interface ConnectionFlags {
   readonly url?: string
@@ -128,7 +128,7 @@ export function declareClientCommands(client: Command): void {
           let count = 0
           for await (const message of connected.messages(patterns, {
             backlogSeconds: flags.backlog,
-            queueMax: WAITING_MAX,
+            queueMax: BUFFERED_MESSAGES_MAX,
           })) {
             process.stdout.write(`${jsonLine(wireForm(message))}\n`)
             if (++count === flags.count) break
@@ -248,7 +248,7 @@ export async function withClient(
       connect({
         url: one,
         reconnect: isLasting,
-        onState: isLasting ? sayWhenAway(one) : undefined,
+        onState: isLasting ? connectionReporter(one) : undefined,
         ...shared,
       }),
     )
@@ -284,7 +284,7 @@ export async function withClient(
  * Returns a state listener that tells the user when the connection to the node is lost and when it
  * is restored.
  */
-function sayWhenAway(url: string): (state: ClientState) => void {
+function connectionReporter(url: string): (state: ClientState) => void {
   let isAway = false
   return (state) => {
     if (state === 'disconnected')

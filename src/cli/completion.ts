@@ -81,7 +81,9 @@ function place(path: string): string {
 }
 
 /** Lists every option that takes a value, under the key `command:option`. */
-function valued(nodes: readonly CompletionNode[]): { key: string; choices: readonly string[] }[] {
+function optionsWithValues(
+  nodes: readonly CompletionNode[],
+): { key: string; choices: readonly string[] }[] {
   return nodes.flatMap(({ options, path }) =>
     options
       .filter(({ takesValue }) => takesValue)
@@ -105,7 +107,7 @@ function step(nodes: readonly CompletionNode[]): string {
 }
 
 function bashScript(name: string, nodes: readonly CompletionNode[]): string {
-  const choices = valued(nodes).map(({ choices, key }) =>
+  const choices = optionsWithValues(nodes).map(({ choices, key }) =>
     choices.length > 0
       ? `    ${quoted(key)}) COMPREPLY=($(compgen -W ${quoted(choices.join(' '))} -- "$cur")); return ;;`
       : `    ${quoted(key)}) compopt -o default 2>/dev/null; return ;;`,
@@ -142,7 +144,7 @@ complete -F _${name}_complete ${name}
 function zshScript(name: string, nodes: readonly CompletionNode[]): string {
   const described = (entries: readonly (readonly [string, string])[]) =>
     entries.map(([word, summary]) => quoted(`${word.replaceAll(':', '\\:')}:${summary}`)).join(' ')
-  const choices = valued(nodes).map(({ choices, key }) =>
+  const choices = optionsWithValues(nodes).map(({ choices, key }) =>
     choices.length > 0
       ? `    ${quoted(key)}) compadd -- ${choices.map(quoted).join(' ')}; return ;;`
       : `    ${quoted(key)}) _files; return ;;`,

@@ -27,8 +27,8 @@ interface Page {
 }
 
 /** The maximum total length of the values in one restore request. */
-const CHARACTERS = 512 * 1024
-const KEYS = 1_000
+const BATCH_CHARACTERS_MAX = 512 * 1024
+const BATCH_KEYS_MAX = 1_000
 
 export async function readBackup(client: Client): Promise<Backup> {
   const values = new Map<string, string>()
@@ -109,7 +109,7 @@ export async function restoreBackup(
   const deleted = present.values
     .filter(([key]) => !kept.has(key))
     .map(([key]): Written => [key, null])
-  for (const part of partsOf([...backup.values, ...deleted]))
+  for (const part of batchesOf([...backup.values, ...deleted]))
     await client.call('raft_restore', backup.revision, part)
   return deleted.length
 }
@@ -118,14 +118,14 @@ export async function restoreBackup(
  * Splits the writes into batches. There is always at least one batch, so that restoring an empty
  * backup still raises the group's revision above the backup's.
  */
-function partsOf(all: readonly Written[]): Written[][] {
+function batchesOf(all: readonly Written[]): Written[][] {
   let part: Written[] = []
   const parts = [part]
   let size = 0
   for (const written of all) {
     const [, value] = written
     size += value?.length ?? 0
-    if (part.length > 0 && (part.length === KEYS || size > CHARACTERS)) {
+    if (part.length > 0 && (part.length === BATCH_KEYS_MAX || size > BATCH_CHARACTERS_MAX)) {
       part = []
       parts.push(part)
       size = value?.length ?? 0

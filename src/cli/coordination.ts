@@ -93,7 +93,7 @@ function onInterrupt(stop: () => void): () => void {
 const aborted = () => new CommandFailure('Aborted!')
 
 export function declareLockCommand(lock: Command): void {
-  holding(lock)
+  withLockArguments(lock)
     .addHelpText(
       'after',
       `
@@ -128,7 +128,7 @@ The command gets the token of the lock as MPREG_LOCK_TOKEN. It is stopped when t
 }
 
 export function declareLeadCommand(lead: Command): void {
-  holding(lead).action((name: string, words: string[], flags: LockFlags) =>
+  withLockArguments(lead).action((name: string, words: string[], flags: LockFlags) =>
     withGroup(
       flags,
       async (client) => {
@@ -177,22 +177,26 @@ export function declareKvCommands(kv: Command): void {
       }),
     )
 
-  revised(kv.command('set'))
+  withRevisionOption(kv.command('set'))
     .description('Set a value. It is JSON, or else plain text.')
     .argument('<key>', key)
     .argument('<value>', 'the new value')
     .action((name: string, word: string, flags: WriteFlags) =>
       withGroup(flags, async ({ coordination }) =>
-        written(name, await coordination.set(name, value(word), flags.revision, person()), 'Set'),
+        written(
+          name,
+          await coordination.set(name, value(word), flags.revision, currentUser()),
+          'Set',
+        ),
       ),
     )
 
-  revised(kv.command('delete'))
+  withRevisionOption(kv.command('delete'))
     .description('Delete a value.')
     .argument('<key>', key)
     .action((name: string, flags: WriteFlags) =>
       withGroup(flags, async ({ coordination }) =>
-        written(name, await coordination.delete(name, flags.revision, person()), 'Deleted'),
+        written(name, await coordination.delete(name, flags.revision, currentUser()), 'Deleted'),
       ),
     )
 
@@ -247,7 +251,7 @@ interface WatchFlags extends ConnectionFlags {
 }
 
 export function declareRaftCommands(raft: Command): void {
-  declareMending(raft)
+  declareRecoveryCommands(raft)
   connecting(raft.command('status'))
     .description(
       'Show the members of the coordination group, its leader, and which members are unreachable.',
@@ -303,13 +307,13 @@ export function declareRaftCommands(raft: Command): void {
     .argument('<node>', 'URL of the member, which must be running with empty storage')
     .action((node: string, flags: ConnectionFlags) =>
       withGroup(flags, async (client) => {
-        while (!(await client.call('raft_replace', node))) await sleep(REPLACED_AGAIN_MS)
+        while (!(await client.call('raft_replace', node))) await sleep(REPLACE_RETRY_MS)
         printResult('✅', `${node} has the log, and votes again.`)
       }),
     )
 }
 
-function declareMending(raft: Command): void {
+function declareRecoveryCommands(raft: Command): void {
   connecting(raft.command('backup'))
     .description('Save all shared settings in a file.')
     .argument('<file>', 'the new file')
@@ -354,9 +358,9 @@ function declareMending(raft: Command): void {
     )
 }
 
-const REPLACED_AGAIN_MS = 200
+const REPLACE_RETRY_MS = 200
 
-function holding(command: Command): Command {
+function withLockArguments(command: Command): Command {
   return connecting(command)
     .argument('<name>', 'name of the lock')
     .argument('<command...>', 'what to run, after --')
@@ -368,7 +372,7 @@ function holding(command: Command): Command {
     )
 }
 
-function revised(command: Command): Command {
+function withRevisionOption(command: Command): Command {
   return connecting(command).option(
     '--revision <n>',
     'only if the key has this revision; 0: only if it does not exist',
@@ -383,7 +387,7 @@ function written(name: string, revision: number | undefined, done: string): void
 }
 
 /** Identifies the user who runs this command, for the audit log. */
-function person(): string {
+function currentUser(): string {
   try {
     return `${userInfo().username} on ${hostname()}`
   } catch {

@@ -59,7 +59,7 @@ export function declareExplainCommands(
       flags,
       question,
     )
-  explaining(explain, 'function', 'function')
+  addExplainCommand(explain, 'function', 'function')
     .description(
       'Show which nodes offer a function, which one a call would go to, and why not the others.',
     )
@@ -85,7 +85,7 @@ export function declareExplainCommands(
     explains.map(({ kind, subject, summary }) => [kind, subject, summary] as const),
   )
   for (const [kind, subject, summary] of [...kinds, ...ofSystems]) {
-    explaining(explain, kind, subject)
+    addExplainCommand(explain, kind, subject)
       .description(summary)
       .action((name: string, flags: ExplainFlags, acting: Command) =>
         show(acting, kind, flags, { name }),
@@ -99,7 +99,7 @@ export function declareExplainCommands(
     !/^[a-z][\w-]*$/.test(asked)
   )
     return
-  explaining(explain, asked, 'name')
+  addExplainCommand(explain, asked, 'name')
     .description('Show an explanation of a system of the node.')
     .action(async (name: string, flags: ExplainFlags, acting: Command) => {
       await checkKind(asked, flags)
@@ -136,7 +136,7 @@ async function checkKind(kind: string, flags: ExplainFlags): Promise<void> {
   }
 }
 
-function explaining(explain: Command, kind: string, subject: string): Command {
+function addExplainCommand(explain: Command, kind: string, subject: string): Command {
   return monitoringOptions(explain.command(kind))
     .argument('<name>', `the ${subject}`)
     .addOption(formatOption('table'))

@@ -19,7 +19,7 @@ export const EXIT_LOST = 75
  * The delay between SIGTERM and SIGKILL after the lock is lost, as a fraction of the lease. A
  * process that ignores SIGTERM is thus killed before another client can acquire the lock.
  */
-const KILL_AFTER_SHARE = 0.1
+const KILL_AFTER_LEASE_FRACTION = 0.1
 /**
  * How long the remaining processes of a stopped command get to exit after SIGTERM. The lock is not
  * released during this time.
@@ -30,7 +30,7 @@ const LEFTOVERS_MS = 10_000
  * has not reaped yet.
  */
 const KILLED_MS = 1_000
-const LOOK_MS = 20
+const POLL_INTERVAL_MS = 20
 
 /**
  * Runs a command while the lock is held.
@@ -50,7 +50,7 @@ export async function runHeld(
   const stop = (): void => {
     notice('The lock is lost: the command is stopped.')
     command.send('SIGTERM')
-    killing = setTimeout(kill, leaseSeconds * 1000 * KILL_AFTER_SHARE)
+    killing = setTimeout(kill, leaseSeconds * 1000 * KILL_AFTER_LEASE_FRACTION)
   }
   // Install the handlers before starting the command, because a signal may arrive immediately.
   for (const name of ENDING_SIGNALS) process.on(name, forward)
@@ -157,7 +157,7 @@ class HeldCommand {
     const endMs = performance.now() + ms
     while (isAlive() && performance.now() < endMs) {
       if (signal !== 'SIGKILL' && this.#sent.has('SIGKILL')) return
-      await sleep(LOOK_MS)
+      await sleep(POLL_INTERVAL_MS)
     }
   }
 }

@@ -42,7 +42,7 @@ const HEX_DIGITS = 64
 const KEYS_SHOWN_MAX = 20
 
 export function declareLedgerCommands(ledger: Command): void {
-  placed(ledger.command('show'))
+  withLedgerSource(ledger.command('show'))
     .description('Show the latest blocks of a ledger.')
     .option('--last <n>', `how many; default: ${SHOWN}`, positiveInteger, SHOWN)
     .addOption(formatOption('table'))
@@ -76,7 +76,7 @@ export function declareLedgerCommands(ledger: Command): void {
         }),
     )
 
-  placed(ledger.command('verify'))
+  withLedgerSource(ledger.command('verify'))
     .description('Check every block and signature of a ledger. Exit code 1: something was changed.')
     .option(
       '--expect <hash>',
@@ -142,7 +142,7 @@ function collectKey(word: string, before?: readonly string[]): readonly string[]
   return collectPair(`${word.slice(0, end)}${hexDigits(word.slice(end))}`, before)
 }
 
-function placed(command: Command): Command {
+function withLedgerSource(command: Command): Command {
   return connecting(command)
     .argument('[file]', 'SQLite or JSON file with the ledger; default: the ledger of the node')
     .option('--chain <id>', 'which chain, if there are several')

@@ -120,7 +120,11 @@ async function exitCodeOf(error: unknown): Promise<number> {
     // For a group without a subcommand, Commander has already printed the help. For other errors,
     // print the usage of the command that was named.
     if (error.code !== 'commander.help')
-      usage([...linesOf(error), ...(await elsewhere(error)), ...(await adviceOn(error))])
+      usage([
+        ...linesOf(error),
+        ...(await subcommandSuggestions(error)),
+        ...(await adviceOn(error)),
+      ])
     return EXIT_USAGE
   }
   if (error instanceof UsageError) {
@@ -160,7 +164,10 @@ function linesOf({ message }: CommanderError): string[] {
  * For an unknown command, suggests subcommands of the same name, such as `mpreg client call` for
  * `mpreg call`.
  */
-async function elsewhere({ code, message }: CommanderError): Promise<readonly string[]> {
+async function subcommandSuggestions({
+  code,
+  message,
+}: CommanderError): Promise<readonly string[]> {
   const [, word] = /unknown command '(.*)'$/.exec(message) ?? []
   if (code !== 'commander.unknownCommand' || word === undefined) return []
   const { commands } = await declare(() => true)

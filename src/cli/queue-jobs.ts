@@ -22,7 +22,7 @@ interface SubmitFlags extends ConnectionFlags {
   readonly after?: readonly string[]
 }
 
-const ANSWER_MS = 15_000
+const REPLY_TIMEOUT_MS = 15_000
 
 export function declareJobs(queue: Command): void {
   const onQueue = (name: string, description: string): Command =>
@@ -123,7 +123,7 @@ async function failureOf(client: Client, name: string, id: string): Promise<stri
 
 /** Calls a function and returns its result as raw JSON text. */
 async function ask(client: Client, fun: string, kwargs: Record<string, unknown>): Promise<string> {
-  return (await client.callRaw({ kwargs, timeoutMs: ANSWER_MS }, fun)).text
+  return (await client.callRaw({ kwargs, timeoutMs: REPLY_TIMEOUT_MS }, fun)).text
 }
 
 /** Prints JSON text and returns its parsed value. */

@@ -75,7 +75,7 @@ const INFO_FIELDS = [
   'statistics.messages_failed',
 ]
 /** The time allowed for a reply, on top of any long-poll wait. */
-const ANSWER_MS = 15_000
+const REPLY_TIMEOUT_MS = 15_000
 const WAIT_SECONDS_MAX = 20
 const waitSeconds = numberParser(
   `a number of seconds from 0 to ${WAIT_SECONDS_MAX}`,
@@ -83,7 +83,7 @@ const waitSeconds = numberParser(
 )
 const share = numberParser('a number above 0 and up to 1', (number) => number > 0 && number <= 1)
 /** The timeout for changes to a whole queue, which may have to remove a million messages. */
-const CHANGE_MS = 120_000
+const BULK_CHANGE_TIMEOUT_MS = 120_000
 
 export function declareQueueCommands(queue: Command): void {
   declareQueues(queue)
@@ -239,7 +239,7 @@ function declareReceive(queue: Command): void {
       }
       const receiveAll = async (client: Client): Promise<void> => {
         const text = await receive(client, kwargs)
-        await written(`${indentJson(text)}\n`)
+        await writeStdout(`${indentJson(text)}\n`)
         if (ack) await acknowledge(client, name, subscriber, JSON.parse(text) as Received[])
       }
       return withClient(flags, receiveAll, LASTING)
@@ -275,7 +275,13 @@ function declareMessageList(
 /** Declares the commands that change a whole queue. They can take a long time. */
 function declareChanges(queue: Command): void {
   const change = (name: string, fun: string, flags: ClusterFlags): Promise<void> =>
-    request(flags, fun, { queue_name: name, ...clusterOf(flags) }, undefined, CHANGE_MS)
+    request(
+      flags,
+      fun,
+      { queue_name: name, ...clusterOf(flags) },
+      undefined,
+      BULK_CHANGE_TIMEOUT_MS,
+    )
 
   onQueue(queue, 'pause', 'Stop deliveries. The queue goes on accepting messages.')
     .addOption(clusterOption())
@@ -417,7 +423,7 @@ async function send(
   const again = `To repeat it without a duplicate, send it again with --id ${id} within five minutes.`
   const fun = isForSeveral ? 'queue_send_clusters' : 'queue_send'
   const text = await ask(client, fun, kwargs, timeout * 1000).catch((error: Error) => {
-    if (!isUnknown(error)) throw error
+    if (!isOutcomeUnknown(error)) throw error
     const doubt = `It is not known whether queue ${name} has message ${id}: ${error.message}`
     throw new CommandFailure([doubt, again], { cause: error })
   })
@@ -434,7 +440,7 @@ async function send(
 }
 
 /** Returns whether an error means that the request was sent but its outcome is unknown. */
-function isUnknown(error: unknown): boolean {
+function isOutcomeUnknown(error: unknown): boolean {
   if (error instanceof RpcError) return error.rpcCode === RPC_TIMED_OUT
   return error instanceof RequestTimeoutError || error instanceof ConnectionLostError
 }
@@ -450,7 +456,7 @@ interface Received {
  * Writes to standard output and resolves when the write completes. If the reader has closed the
  * pipe, the process exits instead.
  */
-function written(text: string): Promise<void> {
+function writeStdout(text: string): Promise<void> {
   return new Promise((resolve, reject) =>
     process.stdout.write(text, (error) => (error ? reject(error) : resolve())),
   )
@@ -488,7 +494,12 @@ async function receive(
     const leftMs = Math.max(0, endMs - performance.now())
     const wait_seconds = failures === 0 ? kwargs.wait_seconds : leftMs / 1000
     try {
-      return await ask(client, 'queue_receive', { ...kwargs, wait_seconds }, leftMs + ANSWER_MS)
+      return await ask(
+        client,
+        'queue_receive',
+        { ...kwargs, wait_seconds },
+        leftMs + REPLY_TIMEOUT_MS,
+      )
     } catch (error) {
       if (leftMs === 0 || !isTransientError(error, failures > 0)) throw error
       await backOff(env, ++failures)
@@ -518,7 +529,7 @@ async function ask(
   client: Client,
   fun: string,
   kwargs: Readonly<Record<string, unknown>>,
-  timeoutMs = ANSWER_MS,
+  timeoutMs = REPLY_TIMEOUT_MS,
 ): Promise<string> {
   return (await client.callRaw({ kwargs, timeoutMs }, fun)).text
 }

@@ -62,7 +62,9 @@ export function declareServerCommands(server: Command, program: Command): void {
     .action(async (given: string | undefined, { all = false, format = 'table' }: SettingsFlags) => {
       const file = given === undefined ? undefined : existingFile(given)
       const input = { environment: process.env, ...(file !== undefined && { file }) }
-      const { show, warnings } = await correctable(wrongSettings, () => settingsOfOperator(input))
+      const { show, warnings } = await reportingSettingsErrors(wrongSettings, () =>
+        settingsOfOperator(input),
+      )
       if (warnings.length > 0) notice(...warnings.map((warning) => `Warning: ${warning}`))
       printSettings(
         show().filter(({ from }) => all || from !== null),
@@ -74,9 +76,11 @@ export function declareServerCommands(server: Command, program: Command): void {
 async function run(given: string | undefined, options: readonly GivenSetting[]): Promise<void> {
   const input = { options, environment: process.env }
   if (given === undefined)
-    return serve(await correctable(wrongOptions, () => createOperatedNode(input)))
+    return serve(await reportingSettingsErrors(wrongOptions, () => createOperatedNode(input)))
   const file = existingFile(given)
-  const node = await correctable(wrongSettings, () => createOperatedNode({ ...input, file }))
+  const node = await reportingSettingsErrors(wrongSettings, () =>
+    createOperatedNode({ ...input, file }),
+  )
   return serve(node, () => reloadRouting(node, file))
 }
 
@@ -91,10 +95,10 @@ async function runMachine(
 ): Promise<void> {
   const file = given === undefined ? undefined : existingFile(given)
   const input = { options, environment: process.env, ...(file !== undefined && { file }) }
-  await correctable(file === undefined ? wrongOptions : wrongSettings, () =>
+  await reportingSettingsErrors(file === undefined ? wrongOptions : wrongSettings, () =>
     settingsOfOperator(input),
   )
-  outliveOutput()
+  tolerateOutputErrors()
   const [, program = '', ...args] = process.argv
   await runProcesses({
     program,
@@ -195,7 +199,7 @@ function givenOnly(command: Command, options: Record<string, unknown>): Record<s
  * Runs `read` and converts settings errors into messages that point the operator to their source:
  * the command line, the environment or the file.
  */
-async function correctable<T>(
+async function reportingSettingsErrors<T>(
   failure: (error: SettingsError) => Error,
   read: () => T | Promise<T>,
 ): Promise<T> {
@@ -208,7 +212,7 @@ async function correctable<T>(
 }
 
 async function serve(node: Node, onHangUp?: () => void): Promise<void> {
-  outliveOutput()
+  tolerateOutputErrors()
   const { started, stopped } = runUntilSignal(node)
   await started.catch((error: unknown) => {
     throw expectedFailure(error) ?? error
@@ -237,7 +241,7 @@ function expectedFailure(error: unknown): CommandFailure | undefined {
  * Keeps the node running if standard output fails because the reader has exited or the disk is
  * full. Only the output is lost.
  */
-function outliveOutput(): void {
+function tolerateOutputErrors(): void {
   let isReported = false
   process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
     // EPIPE means that the reader has exited, for example a script that only needed the address.

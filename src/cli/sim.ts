@@ -65,7 +65,7 @@ export function declareSimCommands(sim: Command): void {
     .description('Run random faults on fabrics, and check that no invariant breaks.')
     .option(...seedOption)
     .option('--runs <number>', 'number of seeds to try', positiveInteger, 1)
-  sized(explorer)
+  withSizeOptions(explorer)
     .option('--log <file>', 'write all events to a file, or to standard output with -')
     .option('--no-minimise', 'do not shorten a failing run')
     .action(async ({ clusters, log, minimise, nodes, runs, seed, storm }: ExploreFlags) => {
@@ -96,16 +96,18 @@ export function declareSimCommands(sim: Command): void {
     .command('replay')
     .description('Repeat a run of the explorer, and print all events.')
     .option(...seedOption)
-  sized(replay)
+  withSizeOptions(replay)
     .option('--scenario <file>', 'plan to run instead of the one of the seed')
     .action(async ({ clusters, nodes, scenario, seed, storm }: ReplayFlags) => {
       const plan =
         scenario === undefined
           ? undefined
-          : await understood(scenario, () => parsePlan(textOfGivenFile(scenario)))
+          : await reportingScenarioErrors(scenario, () => parsePlan(textOfGivenFile(scenario)))
       const log = (line: string) => void process.stdout.write(`${line}\n`)
       const options = { seed, nodes, clusters, stormMs: storm * 1000, plan, log }
-      const result = await understood(scenario ?? 'the plan', () => explore(deps, options))
+      const result = await reportingScenarioErrors(scenario ?? 'the plan', () =>
+        explore(deps, options),
+      )
       process.stdout.write(`${summary(result)}\n`)
       if (result.violation !== undefined)
         throw new CommandFailure(violationLine(result).split('\n'))
@@ -114,7 +116,7 @@ export function declareSimCommands(sim: Command): void {
 
 async function runFile(file: string, update: boolean): Promise<number> {
   const text = textOfGivenFile(file)
-  const result = await understood(file, () => runScenario(deps, text))
+  const result = await reportingScenarioErrors(file, () => runScenario(deps, text))
   if (update) {
     if (result.text !== text) writeFileSync(file, result.text)
     process.stdout.write(`${file}: ${result.text === text ? 'unchanged' : 'updated'}\n`)
@@ -188,7 +190,7 @@ function openLog(
  * Runs `read` and reports a mistake in a scenario file as an ordinary failure rather than as an
  * unexpected error.
  */
-async function understood<T>(file: string, read: () => T | Promise<T>): Promise<T> {
+async function reportingScenarioErrors<T>(file: string, read: () => T | Promise<T>): Promise<T> {
   try {
     return await read()
   } catch (error) {
@@ -197,7 +199,7 @@ async function understood<T>(file: string, read: () => T | Promise<T>): Promise<
   }
 }
 
-function sized(command: Command): Command {
+function withSizeOptions(command: Command): Command {
   return command
     .option('--nodes <number>', 'number of nodes', positiveInteger, NODES)
     .option('--storm <seconds>', 'length of the phase with faults', positiveInteger, STORM_SECONDS)

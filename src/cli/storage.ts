@@ -19,7 +19,7 @@ interface PlaceFlags {
 }
 
 export function declareStorageCommands(storage: Command): void {
-  placed(storage.command('info'))
+  withFromOption(storage.command('info'))
     .description('Show what a storage holds. The node may be running.')
     .addOption(formatOption('table'))
     .action(async ({ format = 'table', from }: PlaceFlags & FormatFlags) => {
@@ -29,7 +29,7 @@ export function declareStorageCommands(storage: Command): void {
       else printJson(report)
     })
 
-  placed(storage.command('verify'))
+  withFromOption(storage.command('verify'))
     .description('Read all of a storage and report damage. The node may be running.')
     .action(async ({ from }: PlaceFlags) => {
       const { verifyDatabase } = await loadMaintenance()
@@ -39,7 +39,7 @@ export function declareStorageCommands(storage: Command): void {
       console.log(`${path} is sound.`)
     })
 
-  placed(storage.command('backup'))
+  withFromOption(storage.command('backup'))
     .description('Copy a storage into a new file. The node may be running.')
     .argument('<file>', 'the new file')
     .action(async (file: string, { from }: PlaceFlags) => {
@@ -52,7 +52,7 @@ export function declareStorageCommands(storage: Command): void {
       )
     })
 
-  placed(storage.command('restore'))
+  withFromOption(storage.command('restore'))
     .description('Replace a storage with a backup. Stop the node first.')
     .argument('<file>', 'the backup')
     .option('--force', 'replace a storage, and keep it beside the new one')
@@ -66,7 +66,7 @@ export function declareStorageCommands(storage: Command): void {
       )
     })
 
-  placed(storage.command('repair'))
+  withFromOption(storage.command('repair'))
     .description(
       'Copy what can be read of a damaged storage into a new file, and say what is lost. Stop the node first.',
     )
@@ -76,7 +76,7 @@ export function declareStorageCommands(storage: Command): void {
       console.log(`${attempt(() => mendDatabase(path)) ?? `${path} is sound`}.`)
     })
 
-  placed(storage.command('compact'))
+  withFromOption(storage.command('compact'))
     .description('Give unused space back to the disk. Stop the node first.')
     .action(async ({ from }: PlaceFlags) => {
       const { compactDatabase } = await loadMaintenance()
@@ -85,7 +85,7 @@ export function declareStorageCommands(storage: Command): void {
     })
 }
 
-function placed(command: Command): Command {
+function withFromOption(command: Command): Command {
   return command.option(
     '--from <path>',
     'file or directory of the storage; default: the only one in the usual place',

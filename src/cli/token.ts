@@ -80,7 +80,7 @@ export function declareTokenCommands(token: Command): void {
     .description('Revoke a token on all nodes, and close everything opened with it.')
     .argument('<id>', 'id of the token, as mpreg token list shows it')
     .action(async (id: string, flags: MonitoringFlags) => {
-      const body = await ordered(monitorClient(flags), id, 'revoke')
+      const body = await runTokenAction(monitorClient(flags), id, 'revoke')
       printResult('✅', `${textAt(body, 'summary')}.`)
     })
 
@@ -96,7 +96,7 @@ async function createdByNode(
   role: Role,
   days: number,
 ): Promise<Created> {
-  const body = await ordered(client, name, 'create', { role, days })
+  const body = await runTokenAction(client, name, 'create', { role, days })
   const token = textAt(body, 'details', 'token')
   // Nodes of release 0.3.0 answer without the token if creating it takes more than 8 seconds.
   if (token === undefined)
@@ -132,7 +132,7 @@ async function createdHere(
  * Runs a token action on the node and returns the response body.
  * @throws {CommandFailure} If the request is refused. The message gives the reason.
  */
-async function ordered(
+async function runTokenAction(
   client: MonitorClient,
   id: string,
   action: string,

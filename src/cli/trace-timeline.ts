@@ -60,7 +60,7 @@ function withinNode(
   }
   const parts =
     event === 'call'
-      ? onTheWay(hop, depth, offsetMs, isEstimated)
+      ? rowsAlongPath(hop, depth, offsetMs, isEstimated)
       : // These spans are on the same node, so their timestamps can be subtracted.
         hops.flatMap((part) => withinNode(part, depth, later(offsetMs, part.at - at), isEstimated))
   return [row, ...parts]
@@ -71,7 +71,7 @@ function later(offsetMs: number | null, seconds: number): number | null {
 }
 
 /** A node on the path of a call. */
-interface Station {
+interface PathNode {
   readonly node: string
   /** The first span that the node reported, or undefined if it reported nothing. */
   readonly work: TraceHop | undefined
@@ -79,8 +79,8 @@ interface Station {
   readonly elapsedMs: number | undefined
 }
 
-function stationsOf({ attributes, hops, node: caller }: TraceHop): Station[] {
-  const reported = new Map<string, Station>()
+function pathNodesOf({ attributes, hops, node: caller }: TraceHop): PathNode[] {
+  const reported = new Map<string, PathNode>()
   for (const hop of hops) {
     if (hop.node === caller) continue
     const before = reported.get(hop.node)
@@ -96,7 +96,7 @@ function stationsOf({ attributes, hops, node: caller }: TraceHop): Station[] {
       })
     }
   }
-  const silent = (node: string): Station => ({ node, work: undefined, elapsedMs: undefined })
+  const silent = (node: string): PathNode => ({ node, work: undefined, elapsedMs: undefined })
   const path = textList(attributes['mpreg.path']).filter((node) => node !== caller)
   const passed = path.length > 0 ? path : [...reported.keys()]
   const target = attributes['mpreg.target_node']
@@ -115,7 +115,7 @@ const NO_REPORT = {
   attributes: {},
 }
 
-function onTheWay(
+function rowsAlongPath(
   call: TraceHop,
   depth: number,
   offsetMs: number | null,
@@ -131,7 +131,7 @@ function onTheWay(
     offsetMs: offsetMs === null ? null : offsetMs + waitedMs,
     elapsedMs: call.took_ms - waitedMs,
   }
-  for (const [index, { elapsedMs, node, work }] of stationsOf(call).entries()) {
+  for (const [index, { elapsedMs, node, work }] of pathNodesOf(call).entries()) {
     const hop = depth + index + 1
     if (work === undefined) {
       rows.push({ hop, node, ...NO_REPORT })

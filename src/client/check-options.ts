@@ -185,7 +185,9 @@ const RULES = {
  * The required option of each method that has one: its name, and a description for the error
  * message.
  */
-const NEEDED: Partial<Record<keyof typeof RULES, readonly [name: string, wanted: string]>> = {
+const REQUIRED_OPTIONS: Partial<
+  Record<keyof typeof RULES, readonly [name: string, wanted: string]>
+> = {
   connect: ['url', 'the URL of a node, such as ws://127.0.0.1:10000'],
   schedule: ['cron', "a cron expression, such as { cron: '0 2 * * *' }"],
   connectCluster: ['seeds', "URLs of nodes, such as { seeds: ['ws://127.0.0.1:10000'] }"],
@@ -193,7 +195,7 @@ const NEEDED: Partial<Record<keyof typeof RULES, readonly [name: string, wanted:
 
 /** @throws {InvalidOptionError} If an option is missing, unknown or invalid. */
 export function checkOptions(where: keyof typeof RULES, given: object): void {
-  const needed = NEEDED[where]
+  const needed = REQUIRED_OPTIONS[where]
   if (
     needed !== undefined &&
     !(given as Readonly<Record<string, unknown>> | undefined)?.[needed[0]]

@@ -167,7 +167,7 @@ export class NodeClient extends ClientBase {
     const program = options.program && { ...options.program, release }
     const dialOptions: DialOptions = { apiKey, authToken, connectTimeoutMs, program, tls }
     const shared = {
-      send: (text: string) => this.#sendQuietly(text),
+      send: (text: string) => this.#sendUntracked(text),
       callbacks: this.#callbacks,
     }
     const link: SubscriptionLink = {
@@ -193,7 +193,7 @@ export class NodeClient extends ClientBase {
       { env, dial: (signal) => dial(options.url, { ...dialOptions, signal }) },
       {
         handlers: (connection) => this.#connected(connection),
-        onWaiting: (error, closed) => this.#waiting(error, closed),
+        onWaiting: (error, closed) => this.#onConnectionFailure(error, closed),
       },
     )
     this.#stopHeartbeat = timers.every(HEARTBEAT_CHECK_MS, () => this.#heartbeat())
@@ -207,7 +207,7 @@ export class NodeClient extends ClientBase {
         this.#machine?.isHolding !== true &&
         this.#waitingCount + messages <= (this.#options.pendingMax ?? PENDING_MAX),
       askBatch: (u, text, messages) => {
-        if (!this.#sendQuietly(text)) return undefined
+        if (!this.#sendUntracked(text)) return undefined
         this.#requestsSent += messages
         return this.#ask(u, undefined, 'batch', ACK_TIMEOUT_MS)
       },
@@ -266,18 +266,18 @@ export class NodeClient extends ClientBase {
     this.#subscriptions.connected()
     this.#machine?.repeatInterrupted()
     for (const pending of waiting) if (!pending.sent) this.#transmit(pending)
-    this.#become('connected')
+    this.#setState('connected')
     this.#opening?.resolve()
     this.#opening = undefined
     return {
-      message: (text) => this.#message(text),
+      message: (text) => this.#handleFrame(text),
       malformed: (error) => this.#badFrame(error),
       close: (info) => this.#lost(info),
     }
   }
 
   /** Handles a failed connection attempt or the end of a connection. */
-  #waiting(error: Error, closed: CloseInfo | undefined): void {
+  #onConnectionFailure(error: Error, closed: CloseInfo | undefined): void {
     this.#lastFailure = error
     if (closed === undefined) this.#machine?.dialFailed(error)
     if (this.#log.debugOn)
@@ -287,10 +287,10 @@ export class NodeClient extends ClientBase {
       this.#opening = undefined
       this.#end(error)
     } else if (this.#options.reconnect === false) this.#end(error, closed)
-    else if (this.#state !== 'disconnected') this.#become('disconnected', error)
+    else if (this.#state !== 'disconnected') this.#setState('disconnected', error)
   }
 
-  #become(state: ClientState, cause?: Error): void {
+  #setState(state: ClientState, cause?: Error): void {
     this.#state = state
     this.#callbacks.run('onState', () => this.#options.onState?.(state, cause))
   }
@@ -317,7 +317,7 @@ export class NodeClient extends ClientBase {
     )
   }
 
-  #message(text: string): void {
+  #handleFrame(text: string): void {
     this.#silentChecks = 0
     this.#lastHeard = this.#env.clock.wall()
     let frame: ResponseFrame
@@ -330,7 +330,7 @@ export class NodeClient extends ClientBase {
     if (typeof frame !== 'object' || frame === null)
       this.#badFrame(`it is ${frame === null ? 'null' : `a ${typeof frame}`}`)
     else if (frame.role !== 'pubsub-notification' && frame.role !== 'pubsub-notification-batch')
-      this.#answered(frame, text)
+      this.#handleAnswer(frame, text)
     else if (!this.#subscriptions.notified(frame)) this.#framesIgnored++
   }
 
@@ -370,7 +370,7 @@ export class NodeClient extends ClientBase {
    */
   #startMachineSession(): void {
     this.#machine = new MachineSession({
-      send: (text) => this.#sendQuietly(text),
+      send: (text) => this.#sendUntracked(text),
       isPending: (pending) => this.#pending.get(pending.u) === pending,
       fail: (pending, cause) => {
         this.#unregister(pending)
@@ -414,7 +414,7 @@ export class NodeClient extends ClientBase {
   #end(cause: Error, closed?: CloseInfo): void {
     this.#publisher.flush()
     this.losses.report()
-    this.#become('closed', cause)
+    this.#setState('closed', cause)
     this.#stopHeartbeat()
     this.#reconnector.stop()
     this.#connection = undefined
@@ -539,14 +539,16 @@ export class NodeClient extends ClientBase {
   }
 
   reportLosses(losses: readonly ClientLoss[]): void {
-    this.#sendQuietly(`${this.#heartbeatFrame().slice(0, -1)},"losses":${JSON.stringify(losses)}}`)
+    this.#sendUntracked(
+      `${this.#heartbeatFrame().slice(0, -1)},"losses":${JSON.stringify(losses)}}`,
+    )
   }
 
   #heartbeatFrame(): string {
     return encodeCall(`${HEARTBEAT_PREFIX}${this.#env.random.ulid()}`, 'echo', [null], NO_OPTIONS)
   }
 
-  #answered(frame: ResponseFrame, text: string): void {
+  #handleAnswer(frame: ResponseFrame, text: string): void {
     const id = frame.role === 'pubsub-ack' ? (frame.operation_id ?? frame.u) : frame.u
     const pending = typeof id === 'string' ? this.#pending.get(id) : undefined
     if (frame.machine === true && this.#machine === undefined) this.#startMachineSession()
@@ -662,7 +664,7 @@ export class NodeClient extends ClientBase {
       idleMs >= HEARTBEAT_AFTER_MS ||
       this.#silentChecks * HEARTBEAT_CHECK_MS >= HEARTBEAT_AFTER_MS
     ) {
-      this.#sendQuietly(this.#heartbeatFrame())
+      this.#sendUntracked(this.#heartbeatFrame())
     }
   }
 
@@ -670,7 +672,7 @@ export class NodeClient extends ClientBase {
    * Sends a frame without tracking it as a pending request. Returns false if there is no open
    * connection.
    */
-  #sendQuietly(text: string): boolean {
+  #sendUntracked(text: string): boolean {
     this.#publisher.flush()
     if (!this.#connection?.send(text, true)) return false
     this.#lastSentMs = this.#env.clock.monotonic()

@@ -145,8 +145,8 @@ export class NodeCalls {
         }),
       )
     }
-    return this.#outlastStops(timeoutMs, signal, (leftMs, waitedSeconds) => {
-      const waits = [{ waitFor: waitingSince(waitFor, waitedSeconds) }]
+    return this.#retryAfterShutdown(timeoutMs, signal, (leftMs, waitedSeconds) => {
+      const waits = [{ waitFor: withExtendedBacklog(waitFor, waitedSeconds) }]
       const text = followedFrame(plain, { id, timeoutMs: leftMs, partsAhead, waits })
       return this.#followed.run<T>({ ...request, text, timeoutMs: leftMs, plainText: undefined })
     })
@@ -156,7 +156,7 @@ export class NodeCalls {
    * Sends a call that has `waitFor`, and sends it again if its node shuts down before anything has
    * run. A cluster client retries on another node instead.
    */
-  async #outlastStops<T>(
+  async #retryAfterShutdown<T>(
     timeoutMs: number,
     signal: AbortSignal | undefined,
     send: (leftMs: number, waitedSeconds: number) => Promise<T>,
@@ -236,7 +236,7 @@ export class NodeCalls {
  * Extends the backlog of each topic wait by the time already spent, so that events that arrived
  * between attempts count too.
  */
-function waitingSince(waitFor: WaitFor, waitedSeconds: number): WaitFor {
+function withExtendedBacklog(waitFor: WaitFor, waitedSeconds: number): WaitFor {
   if (waitedSeconds === 0) return waitFor
   const later = (target: WaitTarget): WaitTarget =>
     'topic' in target

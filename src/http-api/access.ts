@@ -72,7 +72,7 @@ export type Access = ReturnType<typeof createAccess>
 /** The actor name for local requests that carry no token. */
 export const LOCAL_ACTOR = 'this machine'
 /** The HTTP methods that change nothing. */
-const READING: ReadonlySet<string> = new Set(['GET', 'HEAD'])
+const READ_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD'])
 
 export function createAccess({
   allowedOrigins,
@@ -141,7 +141,7 @@ export function createAccess({
       if (method === 'OPTIONS' || PROBE_PATHS.has(path)) return
       const needed = roleFor(request)
       if (isAuthorized(request, needed)) return
-      const reads = READING.has(method)
+      const reads = READ_METHODS.has(method)
       if (needed === 'admin' || (tokenRequired && !isFree(request, reads)))
         throw refusalOf(request, needed)
       const origins = reads || !tokenRequired ? allowedOrigins : trustedOrigins
@@ -176,7 +176,7 @@ export function isLoopbackName(host: string | undefined): boolean {
 /** Returns the role that the holder of a named token needs for a request. */
 function roleFor({ method, needsToken }: AccessRequest): ManagementRole {
   if (needsToken === true) return 'admin'
-  return READING.has(method) ? 'reader' : 'operator'
+  return READ_METHODS.has(method) ? 'reader' : 'operator'
 }
 
 function refusalOfHolder(holder: NonNullable<FoundHolder>, needed: ManagementRole): RequestRefusal {

@@ -25,7 +25,7 @@ export interface MonitorContext {
 }
 
 /** How long the graph metrics are cached. Dashboards request four topology paths at once. */
-const GRAPH_STANDS_MS = 1_000
+const GRAPH_CACHE_MS = 1_000
 
 /**
  * Returns a function that measures the graph at most once per second, however often it is called.
@@ -37,7 +37,7 @@ export function graphOf(views: MonitorViews, clock: Clock): () => MeasuredGraph 
     const nowMs = clock.monotonic()
     if (standing === undefined || nowMs >= untilMs) {
       standing = measured(views.graph(), clock.wall(), views.federation?.())
-      untilMs = nowMs + GRAPH_STANDS_MS
+      untilMs = nowMs + GRAPH_CACHE_MS
     }
     return standing
   }

@@ -70,7 +70,7 @@ export class RequestHolders {
     const { authorization, 'x-api-key': apiKey } = request.headers
     const isShown = authorization !== undefined || apiKey !== undefined
     const certificate =
-      isShown || isOfOtherPage(request) ? undefined : certificateName?.(request.socket)
+      isShown || isCrossOrigin(request) ? undefined : certificateName?.(request.socket)
     if (!isShown && certificate === undefined) return undefined
     const found = await findHolder({ authorization, apiKey: apiKey?.toString(), certificate })
     this.#found.set(request, found)
@@ -87,6 +87,6 @@ export class RequestHolders {
  * Returns whether a request is cross-origin. Its client certificate is then ignored, because a
  * browser presents the certificate regardless of which website makes the request.
  */
-function isOfOtherPage({ headers: { host, origin } }: FastifyRequest): boolean {
+function isCrossOrigin({ headers: { host, origin } }: FastifyRequest): boolean {
   return origin !== undefined && URL.parse(origin)?.host !== host
 }

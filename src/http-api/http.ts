@@ -313,7 +313,7 @@ export function asMonitorRequest(
     body: request.body,
     accept: request.headers.accept ?? '',
     get gone() {
-      return goneSignal(raw)
+      return disconnectSignal(raw)
     },
   }
 }
@@ -322,7 +322,7 @@ export function asMonitorRequest(
  * Returns a signal that aborts if the client disconnects before the response is complete. It is
  * created only for routes that use it.
  */
-function goneSignal(response: FastifyReply['raw']): AbortSignal {
+function disconnectSignal(response: FastifyReply['raw']): AbortSignal {
   const gone = new AbortController()
   response.once('close', () => {
     if (!response.writableFinished) gone.abort()

@@ -53,7 +53,7 @@ const CONNECTIONS_MAX = 512
  * The inactivity timeout, which closes a connection whose client has stopped reading. It is longer
  * than any route takes to respond.
  */
-const SILENCE_MAX_MS = 120_000
+const IDLE_TIMEOUT_MS = 120_000
 const TIME_LIMITS = {
   /** The timeout for receiving a complete request. */
   requestTimeout: 10_000,
@@ -115,7 +115,7 @@ export class WebServer {
       tls === undefined
         ? createServer(TIME_LIMITS)
         : createSecureServer({ ...TIME_LIMITS, ...tls.options })
-    server.setTimeout(SILENCE_MAX_MS)
+    server.setTimeout(IDLE_TIMEOUT_MS)
     server.maxConnections = CONNECTIONS_MAX
     // At the connection limit, close idle keep-alive connections to make room.
     server.on('drop', () => server.closeIdleConnections())

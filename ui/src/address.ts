@@ -17,7 +17,7 @@ export interface Place {
 
 const ROOT = `${PREFIX}/ui`
 /** The query parameters that are preserved when navigating to another page. */
-const KEPT = ['range', 'since', 'until', 'theme', 'wall']
+const PRESERVED_PARAMETERS = ['range', 'since', 'until', 'theme', 'wall']
 /**
  * How long to keep trying to restore the scroll position, because a page may need a moment to grow
  * to its previous height.
@@ -27,7 +27,7 @@ const RESTORE_MS = 2_000
  * The idle time after which scrolling counts as finished. It is needed because every notch of a
  * mouse wheel fires `scrollend`.
  */
-const REST_MS = 150
+const SCROLL_IDLE_MS = 150
 
 export const place = signal<Place>(placeOf(location))
 
@@ -43,7 +43,7 @@ export function link(
 ): string {
   const { path: here, query } = place.value
   const next = new URLSearchParams(
-    [...query].filter(([name]) => path === null || KEPT.includes(name)),
+    [...query].filter(([name]) => path === null || PRESERVED_PARAMETERS.includes(name)),
   )
   for (const [name, value] of Object.entries(change)) {
     if (value === null || value === '') next.delete(name)
@@ -98,7 +98,7 @@ export function followLinks(): void {
   let scrolled: ReturnType<typeof setTimeout> | undefined
   addEventListener('scrollend', () => {
     clearTimeout(scrolled)
-    scrolled = setTimeout(rememberView, REST_MS)
+    scrolled = setTimeout(rememberView, SCROLL_IDLE_MS)
   })
 }
 

@@ -233,14 +233,14 @@ export function Search() {
       </div>
       {shown.length === 0 && (
         <p class="faint" role="status">
-          {whyNothing()}
+          {noResultsText()}
         </p>
       )}
     </dialog>
   )
 }
 
-function whyNothing(): string {
+function noResultsText(): string {
   if (text.value.trim() !== '') return `Nothing has “${named(text.value)}” in its name.`
   return health.value === undefined ? 'Type a name.' : 'Nothing waits for you. Type a name.'
 }

@@ -107,7 +107,7 @@ export function duration(seconds: Known): string {
  * Matches adjacent characters that make a name part of a longer word. For example, `us` is a whole
  * word in `of us.`, but not in `cluster`, `us-pay-1` or `us/payments`.
  */
-const NAME_GOES_ON = {
+const NAME_CONTINUATION = {
   before: /[\p{L}\p{N}_./@-]$/u,
   after: /^(?:[\p{L}\p{N}_/@-]|[.:][\p{L}\p{N}])/u,
 }
@@ -117,8 +117,8 @@ export function wordAt(text: string, name: string, from = 0): number {
   if (name === '') return -1
   for (let at = text.indexOf(name, from); at >= 0; at = text.indexOf(name, at + 1)) {
     const isPart =
-      NAME_GOES_ON.before.test(text.slice(Math.max(0, at - 2), at)) ||
-      NAME_GOES_ON.after.test(text.slice(at + name.length, at + name.length + 3))
+      NAME_CONTINUATION.before.test(text.slice(Math.max(0, at - 2), at)) ||
+      NAME_CONTINUATION.after.test(text.slice(at + name.length, at + name.length + 3))
     if (!isPart) return at
   }
   return -1

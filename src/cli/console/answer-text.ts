@@ -12,7 +12,7 @@ import { type Cell, coloredCell, localTime, tableText, wrappedLines } from '../o
 import type { Subject } from './subjects.ts'
 
 /** The response fields that are metadata rather than requested data. */
-const FRAME = ['request_id', 'observed_at', 'page', 'asked', 'answered', 'known_since']
+const METADATA_FIELDS = ['request_id', 'observed_at', 'page', 'asked', 'answered', 'known_since']
 
 /**
  * Formats a response with one line per item.
@@ -27,7 +27,7 @@ export function linesOf(
   const body = exactJson(answer.text)
   const members = Object.entries(objectAt(body)).filter(([name]) =>
     rows === undefined
-      ? !FRAME.includes(name)
+      ? !METADATA_FIELDS.includes(name)
       : rows.some((row) => row === name || row.startsWith(`${name}.`)),
   )
   const shown = members.filter(([, value]) => !Array.isArray(value) || value.length > 0)
@@ -49,7 +49,7 @@ export async function tableOf(
   const lists = subject.rows ?? Object.keys(columnsOf).filter((name) => name in body)
   const columns = subject.columns ?? columnsOf[lists[0] ?? '']
   const members = Object.entries(objectAt(exactJson(text))).filter(
-    ([name]) => !FRAME.includes(name),
+    ([name]) => !METADATA_FIELDS.includes(name),
   )
   const items = lists.flatMap((name) => memberAt(body, ...name.split('.')) ?? [])
   const isEmpty = members.every(([, value]) => Array.isArray(value) && value.length === 0)
@@ -57,7 +57,7 @@ export async function tableOf(
   if (areProblems)
     return problemTexts(listAt(body, 'problems') as KnownProblems['problems'], client)
   if (columns === undefined) return bodyText(JSON.stringify(Object.fromEntries(members)), 'table')
-  const isNamed = columns.some((column) => SENTENCES.has(column))
+  const isNamed = columns.some((column) => FREE_TEXT_COLUMNS.has(column))
   const named = isNamed && NODE_URL.test(text) ? await nodeNames(client) : (same: string) => same
   return tableText({
     head: columns.map(headOf),
@@ -101,7 +101,12 @@ const TIMES: ReadonlySet<string> = new Set([
 const STATES: ReadonlySet<string> = new Set(['status', 'severity'])
 
 /** The columns whose text refers to nodes by URL. */
-const SENTENCES: ReadonlySet<string> = new Set(['causes.text', 'reason', 'text', 'values.nodes'])
+const FREE_TEXT_COLUMNS: ReadonlySet<string> = new Set([
+  'causes.text',
+  'reason',
+  'text',
+  'values.nodes',
+])
 const NODE_URL = /\b(?:ws|tcp)s?:\/\//
 
 function cellOf(item: unknown, column: string, named: NamedText): Cell {
@@ -111,7 +116,7 @@ function cellOf(item: unknown, column: string, named: NamedText): Cell {
   if (STATES.has(column) && typeof first === 'string') return coloredCell(first)
   const lines = values
     .map((value) => textOf(value, column === 'path' ? ' > ' : ', '))
-    .map((text) => (SENTENCES.has(column) ? named(text) : text))
+    .map((text) => (FREE_TEXT_COLUMNS.has(column) ? named(text) : text))
     .flatMap(wrappedLines)
   return lines.length > 1 ? lines : lines[0] || '-'
 }

@@ -23,7 +23,7 @@ import { asWord } from './line.ts'
 import type { LiveNames } from './live-names.ts'
 import type { Asked, Step, StepWord } from './step.ts'
 
-interface Order {
+interface ActionRequest {
   readonly subject: string
   readonly name: string
   readonly action: string
@@ -40,7 +40,7 @@ interface Order {
 const ORDER = { input: [], isDryRun: false, isSure: false } as const
 const REASON = 'reason'
 const FORCE = 'force'
-const OF_EVERY_ORDER = [
+const COMMON_INPUTS = [
   { text: `${REASON}=`, about: 'Why; it is kept in the record' },
   { text: `${FORCE}=`, about: 'true: also if others need the node; admins only' },
 ]
@@ -178,9 +178,10 @@ const revertWord: StepWord = {
 }
 
 /** Returns the grammar step for the words and inputs that can follow an action. */
-function orderStep(order: Order, actions: readonly Offered[]): Step {
+function orderStep(order: ActionRequest, actions: readonly Offered[]): Step {
   const { input, isDryRun, isSure, offered } = order
-  const further = (change: Partial<Order>): Step => orderStep({ ...order, ...change }, actions)
+  const further = (change: Partial<ActionRequest>): Step =>
+    orderStep({ ...order, ...change }, actions)
   const isSwitch = input.length === 0 && textAt(offered, 'undone_by') !== undefined
   const switches = [
     { word: 'on', about: 'Do it, as without this word', next: () => further({}) },
@@ -198,7 +199,7 @@ function orderStep(order: Order, actions: readonly Offered[]): Step {
     ],
     value: {
       what: 'NAME=VALUE',
-      beginnings: [...members, ...OF_EVERY_ORDER],
+      beginnings: [...members, ...COMMON_INPUTS],
       next: (pair) => further({ input: [...input, pair] }),
     },
     run: (asked) => run(order, asked),
@@ -216,7 +217,7 @@ const yesWord = (next: () => Step): StepWord => ({ word: '--yes', about: 'Do not
  * Returns the request that undoes `order`.
  * @throws {UsageError} If no action undoes it.
  */
-function undoOf(order: Order, actions: readonly Offered[]): Order {
+function undoOf(order: ActionRequest, actions: readonly Offered[]): ActionRequest {
   const action = textAt(order.offered, 'undone_by')
   const offered = actions.find((one) => textAt(one, 'name') === action)
   if (action !== undefined && offered !== undefined) return { ...order, action, offered, input: [] }
@@ -225,7 +226,7 @@ function undoOf(order: Order, actions: readonly Offered[]): Order {
   )
 }
 
-async function run(order: Order, asked: Asked): Promise<void> {
+async function run(order: ActionRequest, asked: Asked): Promise<void> {
   const { client, format } = asked
   const { name, offered } = order
   if (offered === undefined) return refused(order, client)
@@ -278,7 +279,7 @@ function optionsOf(pairs: readonly string[]) {
  * @throws {CommandFailure} If the caller is not authorized.
  * @throws {UsageError} If the action does not exist.
  */
-async function refused(order: Order, client: MonitorClient): Promise<never> {
+async function refused(order: ActionRequest, client: MonitorClient): Promise<never> {
   await refusedByNode(client, order)
   throw new UsageError(
     `There is no action '${order.subject} ${order.action}': 'show actions' lists them.`,

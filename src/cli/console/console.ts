@@ -42,7 +42,7 @@ const PROMPTS: Readonly<Record<Mode, string>> = {
  * The timeout for completion requests. It is short because the terminal is frozen until Tab
  * completion finishes.
  */
-const TYPING_MS = 2_000
+const COMPLETION_TIMEOUT_MS = 2_000
 
 export const EXIT_FORBIDDEN = 3
 export const EXIT_UNREACHABLE = 4
@@ -60,15 +60,15 @@ export interface ConsoleOptions extends Writers {
 export class Console {
   readonly #options: ConsoleOptions
   /** A client with a short timeout, for requests that are made while the user is typing. */
-  readonly #hasty: MonitorClient
+  readonly #completionClient: MonitorClient
   readonly #names: LiveNames
   #mode: Mode
   #isOver = false
 
   constructor(options: ConsoleOptions) {
     this.#options = options
-    this.#hasty = options.client.with({ timeoutMs: TYPING_MS })
-    this.#names = new LiveNames(this.#hasty)
+    this.#completionClient = options.client.with({ timeoutMs: COMPLETION_TIMEOUT_MS })
+    this.#names = new LiveNames(this.#completionClient)
     this.#mode = options.mode
   }
 
@@ -131,9 +131,12 @@ export class Console {
   }
 
   async #stepAt({ isFilter, part, words }: Typed): Promise<{ part: string; step: Step }> {
-    const step = await stepAfter(isFilter ? filterStep() : this.#root(this.#hasty), words)
+    const step = await stepAfter(
+      isFilter ? filterStep() : this.#root(this.#completionClient),
+      words,
+    )
     if (isFilter || words.length > 0) return { part, step }
-    const { words: implied = [] } = await this.#implied(this.#hasty)
+    const { words: implied = [] } = await this.#implied(this.#completionClient)
     return { part, step: { ...step, words: [...(step.words ?? []), ...implied] } }
   }
 

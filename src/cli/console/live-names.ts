@@ -65,11 +65,11 @@ function listed(path: string, list: string, member: string): Source {
 /**
  * How long names are cached. Completion requests the same names repeatedly while the user types.
  */
-const FRESH_MS = 5_000
+const CACHE_TTL_MS = 5_000
 
 export class LiveNames {
   readonly #client: MonitorClient
-  readonly #known = new Map<string, { readonly names: Promise<readonly string[]>; atMs: number }>()
+  readonly #cache = new Map<string, { readonly names: Promise<readonly string[]>; atMs: number }>()
 
   constructor(client: MonitorClient) {
     this.#client = client
@@ -80,15 +80,15 @@ export class LiveNames {
    * @param kind The kind in the singular: `node`, `queue`, or any kind that a system lists.
    */
   of(kind: string): Promise<readonly string[]> {
-    const known = this.#known.get(kind)
+    const known = this.#cache.get(kind)
     const nowMs = performance.now()
-    if (known !== undefined && nowMs - known.atMs < FRESH_MS) return known.names
-    const names = this.#ask(kind)
-    this.#known.set(kind, { names, atMs: nowMs })
+    if (known !== undefined && nowMs - known.atMs < CACHE_TTL_MS) return known.names
+    const names = this.#fetchNames(kind)
+    this.#cache.set(kind, { names, atMs: nowMs })
     return names
   }
 
-  async #ask(kind: string): Promise<readonly string[]> {
+  async #fetchNames(kind: string): Promise<readonly string[]> {
     const type = `${kind}s`
     const { namesIn, path } =
       SOURCES.get(kind) ?? listed(`/catalog?type=${type}&limit=${LIMIT}`, type, 'name')

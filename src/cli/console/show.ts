@@ -75,7 +75,7 @@ function wordsFor(
   shown: Shown,
   further: Further = () => [],
 ): StepWord[] {
-  const grammar = new Narrowing(names, shown, further)
+  const grammar = new SubjectGrammar(names, shown, further)
   return subjects.map((subject) => ({
     word: subject.name,
     about: subject.about,
@@ -85,7 +85,7 @@ function wordsFor(
 }
 
 /** Builds the grammar for the names, filters and switches that can follow a subject. */
-class Narrowing {
+class SubjectGrammar {
   readonly #names: LiveNames
   readonly #shown: Shown
   readonly #further: Further
@@ -119,7 +119,7 @@ class Narrowing {
       what: `a ${kind}`,
       names: () => this.#names.of(kind),
       next: async (name) => {
-        if (parameter !== undefined) return this.#narrowed(asking(question, parameter, name))
+        if (parameter !== undefined) return this.#narrowed(withParameter(question, parameter, name))
         const part = await pathOf(kind, name, this.#names)
         return this.#narrowed({ ...question, path: pathWith(question.path, part) })
       },
@@ -133,7 +133,7 @@ class Narrowing {
         ...Object.entries(switches).map(([word, [parameter, value]]) => ({
           word,
           about: 'Only those',
-          next: () => this.#narrowed(asking(question, parameter, value)),
+          next: () => this.#narrowed(withParameter(question, parameter, value)),
         })),
         ...Object.entries(filters).map(([word, parameter]) => ({
           word,
@@ -142,7 +142,7 @@ class Narrowing {
             value: {
               what: `a value for ${word}`,
               names: async () => (LISTED.has(word) ? this.#names.of(word) : []),
-              next: (value) => this.#narrowed(asking(question, parameter, value)),
+              next: (value) => this.#narrowed(withParameter(question, parameter, value)),
             },
           }),
         })),
@@ -189,7 +189,7 @@ async function wholePath({ path, query }: Question, client: MonitorClient): Prom
   return pathWith(path, encodeURIComponent(id)) + search
 }
 
-function asking(question: Question, parameter: string, value: string): Question {
+function withParameter(question: Question, parameter: string, value: string): Question {
   const query = new URLSearchParams(question.query)
   query.append(parameter, value)
   return { ...question, query }

@@ -65,7 +65,7 @@ export interface Suggestion {
 export async function stepAfter(start: Step, words: readonly LineWord[]): Promise<Step> {
   let step = start
   for (const [index, word] of words.entries()) {
-    const meant = word.isQuoted ? undefined : meantWord(step, word.text)
+    const meant = word.isQuoted ? undefined : matchKeyword(step, word.text)
     if (meant !== undefined) step = await meant.next()
     else if (step.value !== undefined) step = await step.value.next(word.text)
     else throw unknown(step, word.text, textOf(words.slice(0, index)))
@@ -116,7 +116,7 @@ export async function suggestionsFor(step: Step, part: string): Promise<readonly
  * Finds the keyword that equals `text`, or else the only keyword that begins with it.
  * @throws {UsageError} If the abbreviation is ambiguous.
  */
-function meantWord({ words = [] }: Step, text: string): StepWord | undefined {
+function matchKeyword({ words = [] }: Step, text: string): StepWord | undefined {
   const exact = words.find(({ word }) => word === text)
   if (exact !== undefined) return exact
   const [first, ...others] = words.filter(({ isWhole, word }) => !isWhole && word.startsWith(text))

@@ -114,7 +114,7 @@ async function collect(
   archive: Archive,
   taken: Set<string>,
 ): Promise<{ readonly node: NodeManifest; readonly gaps: Gap[] }> {
-  const directory = unused(
+  const directory = reserveName(
     taken,
     client.url.replace(/^https?:\/\//i, '').replace(/[^A-Za-z0-9.-]+/g, '_'),
   )
@@ -123,7 +123,7 @@ async function collect(
   notice(`Asking ${client.url} ...`)
   for (const { file, path, timeoutMs, wanted } of await questionsFor(client, flags)) {
     const { dir, ext, name: stem } = posix.parse(`${directory}/${file}`)
-    const name = unused(taken, `${dir}/${stem}`, ext)
+    const name = reserveName(taken, `${dir}/${stem}`, ext)
     try {
       const answer = await client.get(path, timeoutMs === undefined ? {} : { timeoutMs })
       const { bytes, latencyMs, status } = answer
@@ -193,7 +193,7 @@ function withoutHead({ message }: CommandFailure): string {
  * Reserves and returns a name that is not yet taken, ignoring case. Names that collide after
  * special characters have been replaced get a numeric suffix.
  */
-function unused(taken: Set<string>, stem: string, ending = ''): string {
+function reserveName(taken: Set<string>, stem: string, ending = ''): string {
   let name = `${stem}${ending}`
   for (let number = 2; taken.has(name.toLowerCase()); number++) name = `${stem}-${number}${ending}`
   taken.add(name.toLowerCase())

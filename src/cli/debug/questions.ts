@@ -56,7 +56,7 @@ const HEAP_TIMEOUT_MS = 300_000
 /** Extra time allowed for a profile request, on top of the profile's duration. */
 const PROFILE_GRACE_MS = 30_000
 /** These paths are skipped because they need a name, are expensive, or stream indefinitely. */
-const notAsked = /^\/(?:explain|debug|events|timelines)(?:\/|$)/
+const skippedPaths = /^\/(?:explain|debug|events|timelines)(?:\/|$)/
 
 export async function questionsFor(
   client: MonitorClient,
@@ -69,7 +69,7 @@ export async function questionsFor(
     objectAt(await bodyOrNothing(client, '/health/clusters'), 'clusters'),
   ).slice(0, CLUSTERS_MAX)
   const paths = [...new Set([...usualPaths, ...listed])].filter(
-    (path) => path.startsWith('/') && !notAsked.test(path),
+    (path) => path.startsWith('/') && !skippedPaths.test(path),
   )
   return [
     ...paths

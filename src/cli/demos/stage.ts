@@ -13,8 +13,8 @@ import { colors } from '../output/table.ts'
  * How long `until` keeps trying. This is generous: a fabric on one machine converges within a
  * second.
  */
-const PATIENCE_MS = 30_000
-const LOOK_AGAIN_MS = 50
+const WAIT_TIMEOUT_MS = 30_000
+const POLL_INTERVAL_MS = 50
 const GOSSIP_INTERVAL_SECONDS = 0.5
 const WHAT_WIDTH = 44
 
@@ -65,20 +65,20 @@ export class Stage {
   /**
    * Repeats a request until `accepts` returns true for the answer, because changes take a moment to
    * propagate.
-   * @throws {CommandFailure} If no answer is accepted within `PATIENCE_MS`.
+   * @throws {CommandFailure} If no answer is accepted within `WAIT_TIMEOUT_MS`.
    */
   async until<T>(
     what: string,
     ask: () => Promise<T> | T,
     accepts: (answer: T) => boolean,
   ): Promise<T> {
-    const deadline = performance.now() + PATIENCE_MS
+    const deadline = performance.now() + WAIT_TIMEOUT_MS
     for (;;) {
       const answer = await ask()
       if (accepts(answer)) return answer
       if (performance.now() > deadline)
-        throw new CommandFailure(`Error: After ${PATIENCE_MS / 1000} s still not: ${what}.`)
-      await sleep(LOOK_AGAIN_MS)
+        throw new CommandFailure(`Error: After ${WAIT_TIMEOUT_MS / 1000} s still not: ${what}.`)
+      await sleep(POLL_INTERVAL_MS)
     }
   }
 

@@ -62,7 +62,7 @@ const FILTERS: readonly Field[] = [
 ]
 
 export function addDnsCommands(client: Command): void {
-  keyed(client.command('dns-register'))
+  withServiceKeyOptions(client.command('dns-register'))
     .description(
       'Register a named server as a service. It stays until it is removed, and survives restarts if the node has storage.',
     )
@@ -74,8 +74,8 @@ export function addDnsCommands(client: Command): void {
     .option('--tag <tag>', 'tag; repeatable', collectNames)
     .option('--capability <name>', 'capability; repeatable', collectNames)
     .option('--metadata <name=value>', 'pair for its TXT records; repeatable', collectPair)
-    .option('--priority <n>', 'lower ones are used first', whole, 0)
-    .option('--weight <n>', 'share among those of the same priority', whole, 0)
+    .option('--priority <n>', 'lower ones are used first', wholeNumber, 0)
+    .option('--weight <n>', 'share among those of the same priority', wholeNumber, 0)
     .option('--scope <scope>', 'how far it is announced: local, zone, region or global')
     .option('--ttl <seconds>', 'how long DNS answers for it may be cached', positiveSeconds)
     .action((flags: RegisterFlags) =>
@@ -92,7 +92,7 @@ export function addDnsCommands(client: Command): void {
       }),
     )
 
-  keyed(client.command('dns-unregister'))
+  withServiceKeyOptions(client.command('dns-unregister'))
     .description('Remove a service from the node where it was registered.')
     .action((flags: KeyFlags) =>
       withClient(flags, async (connected) => {
@@ -166,7 +166,7 @@ function serviceIn(name: string): string {
   return name.replace(/^(?:_[^.]+\.)*/, '').replace(/\.[^.]+\.?$/, '')
 }
 
-function keyed(command: Command): Command {
+function withServiceKeyOptions(command: Command): Command {
   return connecting(command)
     .requiredOption('--name <name>', 'name of the service')
     .requiredOption('--namespace <namespace>', 'its namespace, such as market.eu')
@@ -183,7 +183,7 @@ function printLine(text: string): void {
   process.stdout.write(`${text}\n`)
 }
 
-function whole(word: string): number {
+function wholeNumber(word: string): number {
   if (/^\d+$/.test(word)) return Number(word)
   throw new InvalidArgumentError('It must be a whole number, 0 or more.')
 }

@@ -18,7 +18,7 @@ type Flags = MonitoringFlags & FormatFlags
 const parts = ['summary', 'cache', 'policy', 'lag'] as const
 
 export function declareDiscoveryCommands(discovery: Command): void {
-  shown(discovery.command('status'))
+  withMonitoringOptions(discovery.command('status'))
     .description('Show export, resolver cache, policy and lag of discovery together.')
     .action(async ({ format = 'json', ...flags }: Flags) => {
       const client = monitorClient(flags)
@@ -50,11 +50,11 @@ export function declareDiscoveryCommands(discovery: Command): void {
 }
 
 function endpoint(command: Command, path: string): Command {
-  return shown(command).action((flags: Flags) =>
+  return withMonitoringOptions(command).action((flags: Flags) =>
     showAnswer(monitorClient(flags), path, flags.format),
   )
 }
 
-function shown(command: Command): Command {
+function withMonitoringOptions(command: Command): Command {
   return monitoringOptions(command).addOption(formatOption('json'))
 }

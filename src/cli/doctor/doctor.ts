@@ -49,12 +49,12 @@ const NODE_TIMEOUT_SECONDS = 3
  * The delay before the fabric is examined a second time. Nodes notice a broken connection within
  * milliseconds, and reconnect or fail within a few hundred milliseconds.
  */
-const SECOND_LOOK_AFTER_MS = 1_000
+const RECHECK_DELAY_MS = 1_000
 /**
  * The uptime below which a node may not know its own state yet. A node runs its first self-check
  * five seconds after it starts.
  */
-const YOUNG_SECONDS = 6
+const WARM_UP_SECONDS = 6
 
 export function declareDoctor(command: Command, withCommand: WithCommand): void {
   walkOptions(command)
@@ -65,7 +65,7 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
       positiveSeconds,
     )
     .action(async (flags: DoctorFlags) => {
-      const { suspicions, walk } = await look(flags)
+      const { suspicions, walk } = await examineFabric(flags)
       refuseWithoutToken(walk, flags)
       const named = namedNode(walk, flags)
       // If every node was examined directly, their facts cover whatever has not been reported to
@@ -122,19 +122,19 @@ interface Examined {
  * be down; the second pass shows whether the node is down too. A node that timed out may answer the
  * second time, and can then report what delayed it.
  */
-async function look(flags: DoctorFlags): Promise<Examined> {
-  const first = await lookOnce(flags)
+async function examineFabric(flags: DoctorFlags): Promise<Examined> {
+  const first = await examineOnce(flags)
   const isSilent = first.walk.unreachable.some(({ reason }) => reason === 'silent')
   const isOpen = first.suspicions.some(({ code }) => code === 'monitoring_unreachable')
   const isKnown = first.walk.unreachable.some(
     ({ node_id, reason }) => node_id !== null && reason === 'refused',
   )
   if (!isSilent && !(isOpen && isKnown)) return first
-  await sleep(SECOND_LOOK_AFTER_MS)
-  return lookOnce(flags)
+  await sleep(RECHECK_DELAY_MS)
+  return examineOnce(flags)
 }
 
-async function lookOnce(flags: DoctorFlags): Promise<Examined> {
+async function examineOnce(flags: DoctorFlags): Promise<Examined> {
   const walk = await walkFabric(monitoringUrls(flags), walkOptionsOf(flags))
   const isComplete = walk.unmonitored.length + walk.unreachable.length === 0
   const offered =
@@ -201,7 +201,7 @@ function refuseWithoutToken({ nodes, unreachable }: FabricWalk, flags: DoctorFla
 function isExamined({ nodes, unmonitored, unreachable }: FabricWalk): boolean {
   return (
     unmonitored.length + unreachable.length === 0 &&
-    nodes.every(({ facts }) => facts.uptime_seconds >= YOUNG_SECONDS)
+    nodes.every(({ facts }) => facts.uptime_seconds >= WARM_UP_SECONDS)
   )
 }
 

@@ -84,17 +84,17 @@ class Walk {
   readonly #owners = new Map<string, string>()
   /** The normalized URLs that have been queried or are queued. */
   readonly #known = new Set<string>()
-  readonly #waiting: Visit[] = []
+  readonly #queue: Visit[] = []
 
   constructor(options: WalkOptions) {
     this.#options = options
   }
 
   async from(seeds: readonly string[]): Promise<FabricWalk> {
-    for (const url of seeds) this.#plan(url, null, this.#options.token)
+    for (const url of seeds) this.#enqueue(url, null, this.#options.token)
     const busy = new Set<Promise<void>>()
-    while (this.#waiting.length > 0 || busy.size > 0) {
-      for (const next of this.#waiting.splice(0, QUESTIONS_MAX - busy.size)) {
+    while (this.#queue.length > 0 || busy.size > 0) {
+      for (const next of this.#queue.splice(0, QUESTIONS_MAX - busy.size)) {
         const visiting: Promise<void> = this.#visit(next).finally(() => busy.delete(visiting))
         busy.add(visiting)
       }
@@ -103,11 +103,11 @@ class Walk {
     return this.#result()
   }
 
-  #plan(url: string, nodeId: string | null, token: string | undefined): void {
+  #enqueue(url: string, nodeId: string | null, token: string | undefined): void {
     const form = comparableUrl(url)
     if (this.#known.has(form) || this.#known.size >= NODES_MAX) return
     this.#known.add(form)
-    this.#waiting.push({ url: new URL(url).href.replace(/\/+$/, ''), nodeId, token })
+    this.#queue.push({ url: new URL(url).href.replace(/\/+$/, ''), nodeId, token })
   }
 
   async #visit({ nodeId, token, url }: Visit): Promise<void> {
@@ -123,11 +123,11 @@ class Walk {
     if (this.#visited.has(facts.node_id)) return
     this.#visited.set(facts.node_id, { client, facts })
     for (const { monitoring_url: address, node_id: id } of nodesToAsk([facts], this.#known))
-      if (isHttpUrl(address)) this.#plan(address, id, sharesToken ? own : undefined)
+      if (isHttpUrl(address)) this.#enqueue(address, id, sharesToken ? own : undefined)
     for (const peer of facts.peers) {
       const { departed, monitoring_url: address, node_id: id } = peer
       if (!departed && address !== null) this.#owners.set(comparableUrl(address), id)
-      if (isThere(peer)) this.#present.set(id, address ?? this.#present.get(id) ?? null)
+      if (isPresent(peer)) this.#present.set(id, address ?? this.#present.get(id) ?? null)
     }
   }
 
@@ -162,7 +162,7 @@ function comparableUrl(url: string): string {
   return comparableNodeUrl(url.replace(/\/+$/, ''))
 }
 
-function isThere({ departed, linked, listed, liveness }: PeerFacts): boolean {
+function isPresent({ departed, linked, listed, liveness }: PeerFacts): boolean {
   return !departed && (linked || listed || liveness === 'alive' || liveness === 'suspect')
 }
 

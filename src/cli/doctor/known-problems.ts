@@ -18,8 +18,8 @@ export interface KnownProblems {
  * How long to wait for pending reports. A node runs its first self-check five seconds after it
  * starts, and only then queries the other nodes.
  */
-const PATIENCE_MS = 8_000
-const PAUSE_MS = 500
+const PENDING_WAIT_MS = 8_000
+const POLL_INTERVAL_MS = 500
 
 /**
  * Fetches the node's problem list. Returns undefined if the node does not keep one.
@@ -30,7 +30,7 @@ export async function knownProblems(
   client: MonitorClient,
   isPatient: boolean,
 ): Promise<KnownProblems | undefined> {
-  const untilMs = performance.now() + (isPatient ? PATIENCE_MS : 0)
+  const untilMs = performance.now() + (isPatient ? PENDING_WAIT_MS : 0)
   for (;;) {
     const known = await askOnce(client)
     const isEnough =
@@ -39,7 +39,7 @@ export async function knownProblems(
       known.problems.length > 0 ||
       performance.now() > untilMs
     if (isEnough) return known
-    await sleep(PAUSE_MS)
+    await sleep(POLL_INTERVAL_MS)
   }
 }
 

@@ -11,13 +11,15 @@ export type Marks = Pick<Finding, 'acknowledged' | 'silenced'>
 export function markLines({ acknowledged, silenced }: Marks): string[] {
   return [
     ...(acknowledged
-      ? [`acknowledged by ${saidBy(acknowledged.by, acknowledged.until, acknowledged.note)}`]
+      ? [`acknowledged by ${attribution(acknowledged.by, acknowledged.until, acknowledged.note)}`]
       : []),
-    ...(silenced ? [`silenced by ${saidBy(silenced.by, silenced.until, silenced.reason)}`] : []),
+    ...(silenced
+      ? [`silenced by ${attribution(silenced.by, silenced.until, silenced.reason)}`]
+      : []),
   ]
 }
 
-function saidBy(by: string, until: number | undefined, why = ''): string {
+function attribution(by: string, until: number | undefined, why = ''): string {
   const end = until === undefined ? '' : ` until ${localTime(until)}`
   return `${by}${end}${why === '' ? '' : `: ${why}`}`
 }

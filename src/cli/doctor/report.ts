@@ -46,7 +46,7 @@ export function printReport({
 }: Report): void {
   const { nodes, unmonitored, unreachable } = walk
   const findings = [...known, ...others].map((one) => ({ ...one, command: completed(one.command) }))
-  const unsaid = unsaidOf(walk, pending)
+  const unsaid = caveatOf(walk, pending)
   if (format === 'json') {
     return printJson({
       // The verdict is null if no fault was found but some nodes were not examined.
@@ -110,7 +110,7 @@ function examinedLine(walk: FabricWalk, pending: number | undefined): string {
  * Returns a caveat if finding no faults does not prove that the fabric is healthy, or undefined if
  * the examination was complete.
  */
-function unsaidOf(walk: FabricWalk, pending: number | undefined): string | undefined {
+function caveatOf(walk: FabricWalk, pending: number | undefined): string | undefined {
   const { nodes, unmonitored } = walk
   const tokenless = withoutToken(walk)
   const missing = [...unmonitored, ...(pending === undefined ? tokenless : [])]

@@ -94,7 +94,7 @@ export function declareAutoDiscoveryCommands(autoDiscovery: Command): void {
   for (const name of ['run', 'discover'])
     declareDiscover(autoDiscovery.command(name).description('Discover available fabric clusters.'))
   for (const name of ['generate', 'generate-config']) {
-    writing(autoDiscovery.command(name))
+    withOutputFile(autoDiscovery.command(name))
       .description('Write a template that has every kind of discovery back end.')
       .action((output: string, flags: WriteFlags) => {
         writeJson(output, autoDiscoveryTemplate(), flags)
@@ -104,7 +104,7 @@ export function declareAutoDiscoveryCommands(autoDiscovery: Command): void {
 }
 
 export function declareGenerateConfig(command: Command): void {
-  writing(command).action((output: string, flags: WriteFlags) => {
+  withOutputFile(command).action((output: string, flags: WriteFlags) => {
     writeJson(output, federationTemplate(), flags)
     printResult('✅', `Configuration template generated: ${output}`)
   })
@@ -135,7 +135,9 @@ export function declareDeploy(command: Command): void {
 }
 
 export function declareConfigCommands(config: Command): void {
-  writing(config.command('template').argument('<name>', `one of ${templateNames.join(', ')}`))
+  withOutputFile(
+    config.command('template').argument('<name>', `one of ${templateNames.join(', ')}`),
+  )
     .description(
       'Write a template: basic for one local cluster, production with strict limits, development with lenient ones.',
     )
@@ -165,7 +167,7 @@ export function declareConfigCommands(config: Command): void {
     })
 }
 
-function writing(command: Command): Command {
+function withOutputFile(command: Command): Command {
   return command
     .argument('<output>', 'file to write')
     .option('--force', 'overwrite an existing file')

@@ -128,7 +128,7 @@ export function declareTopology(command: Command): void {
 }
 
 export function declareHealth(command: Command): void {
-  probing(command)
+  withProbeOptions(command)
     .option('-c, --cluster <id>', 'show only this cluster')
     .addOption(
       new Option('-o, --output <format>', 'older form of --format').choices(['report', 'json']),
@@ -145,7 +145,7 @@ export function declareHealth(command: Command): void {
 }
 
 export function declareMetrics(command: Command): void {
-  probing(command)
+  withProbeOptions(command)
     .option('-c, --cluster <id>', 'show only this cluster')
     .addOption(formatOption('json'))
     .action(async (flags: MetricsFlags) => {
@@ -263,7 +263,7 @@ export function timeoutOption(): Option {
     .default(PROBE_TIMEOUT_SECONDS)
 }
 
-function probing(command: Command): Command {
+function withProbeOptions(command: Command): Command {
   return inRegistry(command)
     .option('--token <token>', 'bearer token for the monitoring services')
     .option('--token-file <file>', 'file with that token; default: MPREG_MONITORING_TOKEN')
@@ -287,7 +287,7 @@ function selected(clusters: Clusters, ...ids: (string | undefined)[]): Clusters 
 
 async function showHealth(clusters: Clusters, flags: ProbeFlags, format: Format): Promise<void> {
   if (Object.keys(clusters).length === 0)
-    return none('No clusters available for health check', format)
+    return printNoClusters('No clusters available for health check', format)
   const options = { token: tokenOf(flags), timeoutMs: flags.timeout * 1000 }
   const entries = await Promise.all(
     Object.entries(clusters).map(async ([id, cluster]): Promise<[string, JsonObject]> => {
@@ -332,7 +332,8 @@ async function showMetrics(
   path: string,
   format: Format,
 ): Promise<void> {
-  if (Object.keys(clusters).length === 0) return none('No clusters available for metrics', format)
+  if (Object.keys(clusters).length === 0)
+    return printNoClusters('No clusters available for metrics', format)
   const options = { token: tokenOf(flags), timeoutMs: flags.timeout * 1000 }
   const members = await Promise.all(
     Object.entries(clusters).map(async ([id, { monitoring_url }]) => {
@@ -365,7 +366,7 @@ async function metricsText(
  * Reports that there are no clusters. In table format the message is the result. Otherwise it goes
  * to standard error, and JSON output is an empty object.
  */
-function none(text: string, format: Format): void {
+function printNoClusters(text: string, format: Format): void {
   if (format === 'table') return printResult('⚠️', text)
   remark('⚠️', text)
   if (format === 'json') process.stdout.write('{}\n')

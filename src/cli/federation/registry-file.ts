@@ -56,7 +56,7 @@ const VERSION = 1
  * How long to wait for the lock. A change takes milliseconds, so a longer wait means that the
  * holder is stuck.
  */
-const LOCK_PATIENCE_MS = 5_000
+const LOCK_TIMEOUT_MS = 5_000
 const LOCK_RETRY_MS = 20
 
 /** Thrown when the registry file cannot be used. */
@@ -224,14 +224,14 @@ async function lock(file: string): Promise<HeldLock> {
    * are reused.
    */
   const content = `${process.pid} ${id}`
-  const deadline = performance.now() + LOCK_PATIENCE_MS
+  const deadline = performance.now() + LOCK_TIMEOUT_MS
   try {
     mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
     // Write the content first and then hard-link the file into place, so that a lock file without a
     // holder is never visible.
     writeFileSync(own, content)
-    while (!taken(own, lockFile)) {
-      breakDeadLock(lockFile)
+    while (!tryAcquire(own, lockFile)) {
+      breakStaleLock(lockFile)
       if (performance.now() > deadline) {
         throw new RegistryError(
           `${file} is locked by process ${holder(contentOf(lockFile)) ?? 'unknown'}, which does not finish. If that is not an mpreg command, remove ${lockFile}`,
@@ -255,7 +255,7 @@ async function lock(file: string): Promise<HeldLock> {
   }
 }
 
-function taken(own: string, lockFile: string): boolean {
+function tryAcquire(own: string, lockFile: string): boolean {
   try {
     linkSync(own, lockFile)
     return true
@@ -271,7 +271,7 @@ function taken(own: string, lockFile: string): boolean {
  * restored. Restoring fails if yet another lock has appeared in the meantime, and the displaced
  * holder then notices the loss before it writes.
  */
-function breakDeadLock(lockFile: string): void {
+function breakStaleLock(lockFile: string): void {
   const content = contentOf(lockFile)
   const pid = holder(content)
   if (pid === undefined || isProcessRunning(pid)) return

@@ -29,7 +29,8 @@ export function addAlertCommands(monitor: Command): void {
     .addOption(formatOption('table'))
     .action(async ({ format = 'table', history, ...flags }: AlertsFlags) => {
       const client = monitorClient(flags)
-      const { alerts, now } = history === true ? await remembered(client) : await lasting(client)
+      const { alerts, now } =
+        history === true ? await alertHistory(client) : await ongoingAlerts(client)
       if (format === 'json') printJson({ alerts })
       else if (alerts.length === 0) process.stdout.write('no alerts\n')
       else if (format === 'compact') printBody(JSON.stringify({ alert: alerts }), 'compact')
@@ -65,10 +66,10 @@ interface Listed {
  * Returns all ongoing alerts. `/alerts` lists only the unacknowledged ones, so acknowledged alerts
  * are taken from the history.
  */
-async function lasting(client: MonitorClient): Promise<Listed> {
+async function ongoingAlerts(client: MonitorClient): Promise<Listed> {
   const body = await bodyOf(client, '/alerts')
   const firing = listAt(body, 'active_alerts').filter(isObject)
-  const { alerts } = await remembered(client)
+  const { alerts } = await alertHistory(client)
   const acknowledged = alerts.filter(({ state }) => state === 'acknowledged')
   const ids = new Set(acknowledged.map(({ alert_id }) => alert_id))
   const since = (alert: JsonObject): number => numberAt(alert, 'timestamp') ?? 0
@@ -80,7 +81,7 @@ async function lasting(client: MonitorClient): Promise<Listed> {
   }
 }
 
-async function remembered(client: MonitorClient): Promise<Listed> {
+async function alertHistory(client: MonitorClient): Promise<Listed> {
   const body = await bodyOf(client, '/alerts/history')
   return { now: timeOf(body), alerts: listAt(body, 'alert_history').filter(isObject) }
 }
@@ -91,7 +92,7 @@ function timeOf(body: unknown): number {
 }
 
 /** Returns lines that say how `mpreg doctor` currently treats the alert. */
-function standingLines(alert: JsonObject, now: number): string[] {
+function doctorStatusLines(alert: JsonObject, now: number): string[] {
   const problem = textAt(alert, 'problem_id')
   if (problem !== undefined) return [`- part of problem ${problem}`]
   if (alert.problem_id !== null || textAt(alert, 'severity') !== 'critical') return []
@@ -119,7 +120,7 @@ function alertText(alert: JsonObject, now: number): string {
     ...(textAt(alert, 'node_id') === undefined
       ? [`- ${figureText(text('metric_name'), figure('current_value'), figure('threshold_value'))}`]
       : []),
-    ...(isOver ? [] : standingLines(alert, now)),
+    ...(isOver ? [] : doctorStatusLines(alert, now)),
     ...(acknowledgedBy === undefined
       ? []
       : [

@@ -76,7 +76,7 @@ export function addLogCommands(monitor: Command): void {
       const isChange = level !== undefined || scope !== undefined
       if (seconds !== undefined) {
         if (!isChange) throw new UsageError('--for needs --level, --scope or --no-scope.')
-        await requireEnd(client)
+        await requireTemporaryChanges(client)
       }
       const change = { level, debug_scopes: scope === false ? [] : scope, seconds }
       const answer = await (isChange ? client.postJson('/log', change) : client.getJson('/log'))
@@ -107,7 +107,7 @@ export function addLogCommands(monitor: Command): void {
  * they restart.
  * @throws {CommandFailure} If the node is too old.
  */
-async function requireEnd(client: MonitorClient): Promise<void> {
+async function requireTemporaryChanges(client: MonitorClient): Promise<void> {
   const { log } = (await bodyOf(client, '/log')) as { readonly log?: object }
   if (log === undefined || !('until' in log))
     throw new CommandFailure(

@@ -72,7 +72,7 @@ export function declareMonitorCommands(monitor: Command): void {
   addLogCommands(monitor)
   addClientsCommand(monitor)
 
-  shown(monitor.command('route-trace'))
+  withMonitoringOptions(monitor.command('route-trace'))
     .description('Show the routes to a cluster: the selected one, and why the others are not used.')
     .requiredOption('-d, --destination <cluster>', 'cluster to reach')
     .option(
@@ -83,32 +83,32 @@ export function declareMonitorCommands(monitor: Command): void {
     .action((flags: TraceFlags) => showAnswer(monitorClient(flags), tracePath(flags), flags.format))
 
   for (const [name, path, summary] of plain) {
-    shown(monitor.command(name))
+    withMonitoringOptions(monitor.command(name))
       .description(summary)
       .action((flags: OneFlags) => showAnswer(monitorClient(flags), path, flags.format))
   }
 
-  watched(monitor.command('persistence-watch'), 30)
+  withWatchOptions(monitor.command('persistence-watch'), 30)
     .description('Show the snapshots repeatedly.')
     .action((flags: OneFlags & WatchFlags) =>
       watchPaths(flags, ['/metrics/persistence'], { sign: '💾', title: 'Persistence Snapshots' }),
     )
 
   // `dns-watch` never clears the screen, so that queries can be compared over time.
-  watched(monitor.command('dns-watch'), 5)
+  withWatchOptions(monitor.command('dns-watch'), 5)
     .description('Show the DNS gateway repeatedly.')
     .action((flags: OneFlags & WatchFlags) => watchPaths(flags, ['/dns/metrics']))
 }
 
 function addHealthCommands(monitor: Command): void {
-  shown(scoped(monitor.command('health')))
+  withMonitoringOptions(withDetailOptions(monitor.command('health')))
     .description('Show the health of the node and its clusters.')
     .option('-c, --cluster <id>', 'show only this cluster')
     .action((flags: HealthFlags) =>
       showAnswer(monitorClient(flags), healthPath(flags, flags.cluster), flags.format),
     )
 
-  watched(scoped(monitor.command('health-watch')), 30)
+  withWatchOptions(withDetailOptions(monitor.command('health-watch')), 30)
     .description(
       'Show the health repeatedly; without a monitoring URL, that of the registered clusters.',
     )
@@ -123,13 +123,13 @@ function addHealthCommands(monitor: Command): void {
 }
 
 function addMetricsCommands(monitor: Command): void {
-  shown(withSystem(monitor.command('metrics')))
+  withMonitoringOptions(withSystem(monitor.command('metrics')))
     .description('Show rates, latencies and errors of a system.')
     .action((flags: MetricsFlags) =>
       showAnswer(monitorClient(flags), metricsPath(flags.system), flags.format),
     )
 
-  watched(withSystem(monitor.command('metrics-watch')), 60)
+  withWatchOptions(withSystem(monitor.command('metrics-watch')), 60)
     .description(
       'Show metrics repeatedly; without a monitoring URL, those of the registered clusters.',
     )
@@ -151,15 +151,15 @@ function addMetricsCommands(monitor: Command): void {
     })
 }
 
-function shown(command: Command): Command {
+function withMonitoringOptions(command: Command): Command {
   return monitoringOptions(command).addOption(formatOption('json'))
 }
 
-function watched(command: Command, intervalSeconds: number): Command {
-  return shown(watchOptions(command, intervalSeconds))
+function withWatchOptions(command: Command, intervalSeconds: number): Command {
+  return withMonitoringOptions(watchOptions(command, intervalSeconds))
 }
 
-function scoped(command: Command): Command {
+function withDetailOptions(command: Command): Command {
   return command
     .addOption(
       new Option('--summary', 'print totals and each cluster (the default)').conflicts('detail'),

@@ -25,7 +25,7 @@ interface RestartFlags extends MonitoringFlags {
 
 const RESTART_SECONDS = 30
 const WAIT_SECONDS = 60
-const LOOK_MS = 500
+const POLL_INTERVAL_MS = 500
 
 export function addRestartCommand(node: Command): void {
   monitoringOptions(node.command('restart'))
@@ -58,7 +58,7 @@ export function addRestartCommand(node: Command): void {
       remark('⏳', asSentence(textAt(answer.body, 'summary') ?? ''))
       const title = textAt(node, 'name') ?? asked
       const longestMs = (seconds + wait) * 1000
-      if (!(await isBack(client, id, numberAt(node, 'started_at') ?? 0, longestMs)))
+      if (!(await waitForRestart(client, id, numberAt(node, 'started_at') ?? 0, longestMs)))
         throw new CommandFailure(
           `Error: After ${seconds + wait} s ${title} is not back: see its supervisor, and the end of its log.`,
         )
@@ -71,7 +71,7 @@ export function addRestartCommand(node: Command): void {
  * are ignored, because the queried node may be the one that is restarting.
  * @param before The node's previous start time in Unix seconds.
  */
-async function isBack(
+async function waitForRestart(
   client: MonitorClient,
   id: string,
   before: number,
@@ -79,7 +79,7 @@ async function isBack(
 ): Promise<boolean> {
   const untilMs = performance.now() + longestMs
   while (performance.now() < untilMs) {
-    await sleep(LOOK_MS)
+    await sleep(POLL_INTERVAL_MS)
     const body = await bodyIfAny(client, `/mgmt/v1/nodes/${encodeURIComponent(id)}`)
     const isThere = textAt(body, 'node', 'status') !== 'unavailable'
     if (isThere && (numberAt(body, 'node', 'started_at') ?? 0) > before) return true

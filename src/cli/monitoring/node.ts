@@ -27,7 +27,7 @@ interface DrainFlags extends MonitoringFlags {
 }
 
 const GRACE_SECONDS = 30
-const LOOK_MS = 500
+const POLL_INTERVAL_MS = 500
 const NODE = 'name or URL of the node; default: the node that this command connects to'
 
 export function declareNodeCommands(node: Command): void {
@@ -49,12 +49,12 @@ export function declareNodeCommands(node: Command): void {
     )
     .action(async (name: string | undefined, flags: DrainFlags) => {
       const client = monitorClient(flags)
-      const { id, title } = await order(client, name, {
+      const { id, title } = await requestDrain(client, name, {
         enabled: true,
         force: flags.force === true,
       })
       remark('⏳', `${title} gets no new work.`)
-      const left = await idle(client, id, flags.grace * 1000)
+      const left = await waitUntilIdle(client, id, flags.grace * 1000)
       if (left !== '') {
         throw new CommandFailure(
           `Error: After ${flags.grace} s ${title} still has: ${left}. --grace waits longer; if the node stops now, that is lost or done again.`,
@@ -70,7 +70,7 @@ export function declareNodeCommands(node: Command): void {
     .description('Return a drained node to service. Restarting the node has the same effect.')
     .argument('[node]', NODE)
     .action(async (name: string | undefined, flags: MonitoringFlags) => {
-      const { title } = await order(monitorClient(flags), name, { enabled: false })
+      const { title } = await requestDrain(monitorClient(flags), name, { enabled: false })
       printResult('✅', `${title} takes work.`)
     })
 
@@ -93,7 +93,7 @@ interface ReadyFlags extends MonitoringFlags {
   readonly wait: number
 }
 
-interface Ordered {
+interface DrainTarget {
   readonly id: string
   /** The name of the node to use in messages. */
   readonly title: string
@@ -117,7 +117,7 @@ async function untilReady(client: MonitorClient, waitMs: number): Promise<void> 
     } catch (error) {
       if (!(error instanceof CommandFailure) || performance.now() >= untilMs) throw error
     }
-    await sleep(LOOK_MS)
+    await sleep(POLL_INTERVAL_MS)
   }
 }
 
@@ -125,11 +125,11 @@ async function untilReady(client: MonitorClient, waitMs: number): Promise<void> 
  * Sends a request to start or stop draining a node.
  * @throws {CommandFailure} If the request is refused. The message gives the reason.
  */
-async function order(
+async function requestDrain(
   client: MonitorClient,
   name: string | undefined,
   body: object,
-): Promise<Ordered> {
+): Promise<DrainTarget> {
   const who = await requireChanges(client)
   const asked = name ?? textAt(who, 'node', 'node_id') ?? ''
   const answer = await client.postJson(`/mgmt/v1/node/${encodeURIComponent(asked)}/drain`, body)
@@ -144,19 +144,19 @@ async function order(
  * Waits until the node has no work left, for at most `graceMs`.
  * @returns A description of the remaining work, or an empty string if there is none.
  */
-async function idle(client: MonitorClient, id: string, graceMs: number): Promise<string> {
+async function waitUntilIdle(client: MonitorClient, id: string, graceMs: number): Promise<string> {
   const untilMs = performance.now() + graceMs
   let said = ''
   for (;;) {
-    const left = leftIn(await client.getJson(`/mgmt/v1/nodes/${encodeURIComponent(id)}`))
+    const left = remainingWork(await client.getJson(`/mgmt/v1/nodes/${encodeURIComponent(id)}`))
     if (left === '' || performance.now() >= untilMs) return left
     if (left !== said) remark('⏳', `It still has: ${left}.`)
     said = left
-    await sleep(LOOK_MS)
+    await sleep(POLL_INTERVAL_MS)
   }
 }
 
-function leftIn(answer: JsonAnswer): string {
+function remainingWork(answer: JsonAnswer): string {
   if (answer.status !== 200) throw answerFailure(answer)
   const drain = memberAt(answer.body, 'node', 'drain')
   // The draining node may be too busy to answer the node that this command queries.

@@ -22,7 +22,7 @@ interface NamespaceFlags extends ReportFlags {
 }
 
 export function declareReportCommands(report: Command): void {
-  reporting(report.command('namespace-health'))
+  withReportOptions(report.command('namespace-health'))
     .description('Show how often the summaries of each namespace were exported.')
     .option('--namespace <prefix>', 'list only namespaces that start with this text')
     .option('--limit <n>', 'largest number of namespaces', positiveInteger)
@@ -36,7 +36,7 @@ export function declareReportCommands(report: Command): void {
       printBody(JSON.stringify({ ...whole, namespaces }), format)
     })
 
-  reporting(report.command('export-lag'))
+  withReportOptions(report.command('export-lag'))
     .description(
       'Show how long ago the resolver heard of other nodes, and how old the last export is.',
     )
@@ -48,7 +48,7 @@ export function declareReportCommands(report: Command): void {
     })
 }
 
-function reporting(command: Command): Command {
+function withReportOptions(command: Command): Command {
   return monitoringOptions(command)
     .addOption(new Option('--output <format>', 'older name of --format').choices(['table', 'json']))
     .addOption(formatOption('table'))

@@ -76,7 +76,7 @@ export function memberLines(text: string): string {
 }
 
 /** The fields that every response body has, and that say nothing about the requested data. */
-const frame = new Set(['status', 'timestamp'])
+const envelopeFields = new Set(['status', 'timestamp'])
 
 interface Part {
   readonly title?: string
@@ -101,7 +101,7 @@ function partsOf(body: unknown): Part[] {
   if (isObject(body)) {
     const isFailure = body.status !== undefined && body.status !== 'ok'
     for (const [key, value] of Object.entries(body))
-      if (isFailure || !frame.has(key)) visit(value, key)
+      if (isFailure || !envelopeFields.has(key)) visit(value, key)
   } else visit(body, '')
   return [...(fields.length > 0 || lists.length === 0 ? [{ fields }] : []), ...lists]
 }

@@ -97,7 +97,7 @@ export function argumentText(word: string): string {
 export function argumentOf(word: string): { readonly text: string; readonly complaint?: string } {
   // An argument that the shell read from a file may start with that file's byte order mark.
   const given = word.replace(/^\uFEFF/, '')
-  if (given.includes(UNREADABLE)) {
+  if (given.includes(REPLACEMENT_CHARACTER)) {
     throw new UsageError(
       'The argument cannot be sent: it is not UTF-8. Save its source file as UTF-8.',
     )
@@ -120,7 +120,7 @@ export function argumentOf(word: string): { readonly text: string; readonly comp
  * The replacement character, which takes the place of bytes that are not valid UTF-8. To send this
  * character on purpose, write it as a JSON escape.
  */
-const UNREADABLE = '\ufffd'
+const REPLACEMENT_CHARACTER = '\ufffd'
 
 /**
  * Matches text that was probably meant as JSON. It may be preceded by a comment line or a Markdown

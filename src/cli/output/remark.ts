@@ -4,12 +4,12 @@ import { isDecorated } from './outcome.ts'
 
 /** Prints a result on standard output. */
 export function printResult(sign: string, text: string): void {
-  process.stdout.write(`${signed(sign, text, process.stdout)}\n`)
+  process.stdout.write(`${withSign(sign, text, process.stdout)}\n`)
 }
 
 /** Prints progress or a hint to standard error, so that it stays separate from results. */
 export function remark(sign: string, text: string): void {
-  process.stderr.write(`${signed(sign, text, process.stderr)}\n`)
+  process.stderr.write(`${withSign(sign, text, process.stderr)}\n`)
 }
 
 /** Prints lines to standard error, without an emoji. */
@@ -17,6 +17,6 @@ export function notice(...lines: readonly string[]): void {
   process.stderr.write(`${lines.map(printable).join('\n')}\n`)
 }
 
-function signed(sign: string, text: string, stream: { readonly isTTY?: boolean }): string {
+function withSign(sign: string, text: string, stream: { readonly isTTY?: boolean }): string {
   return isDecorated(stream) ? `${sign} ${printable(text)}` : printable(text)
 }

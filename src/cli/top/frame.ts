@@ -57,7 +57,7 @@ const columns: readonly Column[] = [
   { head: 'RPC/s', width: 8, value: (node) => fixed(callsOf(node).perSecond, 1) },
   { head: 'p95 ms', width: 8, value: (node) => fixed(callsOf(node).p95Ms, 1) },
   { head: 'ERR %', width: 7, value: (node) => fixed(callsOf(node).failedPercent, 1) },
-  measured('PUB/s', 8, 'pubsub', 'requests_per_second'),
+  metricColumn('PUB/s', 8, 'pubsub', 'requests_per_second'),
   { head: 'PEERS', width: 7, value: peersText },
   {
     head: 'ROUTES',
@@ -82,7 +82,7 @@ function markColumn(marks: ReadonlyMap<string, string>): Column {
 }
 
 /** Defines a column that shows a metric of one of the node's systems. */
-function measured(head: string, width: number, system: string, field: string): Column {
+function metricColumn(head: string, width: number, system: string, field: string): Column {
   return { head, width, value: ({ unified }) => fixed(metric(unified, system, field), 1) }
 }
 

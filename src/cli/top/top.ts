@@ -28,7 +28,7 @@ export function declareTop(command: Command): void {
     .action(async (flags: TopFlags) => {
       const urls = monitoringUrls(flags)
       if (flags.once === true) {
-        const view = await look(urls, flags)
+        const view = await collectView(urls, flags)
         // Without a terminal or `COLUMNS`, the width is unlimited.
         const width =
           process.stdout.columns || Number(process.env.COLUMNS) || Number.POSITIVE_INFINITY
@@ -55,7 +55,7 @@ async function live(urls: readonly string[], flags: TopFlags): Promise<void> {
   const screen = new Screen(draw)
   try {
     do {
-      view = await lookUnlessClosed(urls, flags, screen)
+      view = await collectViewUnlessClosed(urls, flags, screen)
       draw()
     } while (await pause(flags.interval * 1000, screen.closed))
   } finally {
@@ -64,20 +64,20 @@ async function live(urls: readonly string[], flags: TopFlags): Promise<void> {
 }
 
 /** Collects the data for one frame. Returns undefined if the user quits in the meantime. */
-async function lookUnlessClosed(
+async function collectViewUnlessClosed(
   urls: readonly string[],
   flags: TopFlags,
   screen: Screen,
 ): Promise<TopView | undefined> {
   try {
-    return await look(urls, flags, screen.closed)
+    return await collectView(urls, flags, screen.closed)
   } catch (error) {
     if (screen.closed.aborted) return undefined
     throw error
   }
 }
 
-async function look(
+async function collectView(
   urls: readonly string[],
   flags: TopFlags,
   signal?: AbortSignal,

@@ -20,8 +20,8 @@ const WHAT_WIDTH = 36
  * The timeout for the fabric to converge. That normally takes a second or two, but longer on a busy
  * machine.
  */
-const PATIENCE_MS = 120_000
-const LOOK_AGAIN_MS = 50
+const CONVERGENCE_TIMEOUT_MS = 120_000
+const POLL_INTERVAL_MS = 50
 
 /** Starts and stops the nodes of the tour, independently of how they are hosted. */
 export interface TourNodes {
@@ -54,10 +54,10 @@ export class Tour {
   async run(): Promise<{ readonly url: string; readonly monitoringUrl: string | null }> {
     const url = await this.#startNodes()
     await using client = await connect({ url, reconnect: false })
-    await this.#meet(client)
+    await this.#waitForDiscovery(client)
     await this.#callFunctions(client)
     await this.#runGraph(client)
-    await this.#askForWhatIsNotThere(client)
+    await this.#callMissingFunctions(client)
     await this.#followTopic(client)
     await this.#crossClusters(client)
     await this.#loseTwoNodes(client)
@@ -114,7 +114,7 @@ ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg
     return this.#fabric.urlOf('front')
   }
 
-  async #meet(client: Client): Promise<void> {
+  async #waitForDiscovery(client: Client): Promise<void> {
     const started = performance.now()
     await this.#until(
       'all nodes known',
@@ -165,7 +165,7 @@ ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg
     )
   }
 
-  async #askForWhatIsNotThere(client: Client): Promise<void> {
+  async #callMissingFunctions(client: Client): Promise<void> {
     this.#chapter('Call a function that does not exist, and read why it failed')
     await refused(
       'train("resnet") >=2, on gpu-7',
@@ -185,7 +185,7 @@ ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg
       void elsewhere
         .publish('orders.eu.created', { order: ++published, item: 'fig' })
         .catch(() => {})
-    const publishing = setInterval(publish, LOOK_AGAIN_MS)
+    const publishing = setInterval(publish, POLL_INTERVAL_MS)
     const { value } = await first.finally(() => clearInterval(publishing))
     answer(`front receives ${value.topic}`, value.payload)
     say('  published on depot, by a client that does not know front')
@@ -199,7 +199,7 @@ ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg
     answer('train("resnet"), from alpha', await train(client))
     await this.#until(
       'a route to gamma',
-      async () => (await wayTo(client, 'gamma')).reason === 'ok',
+      async () => (await forwardingPlanTo(client, 'gamma')).reason === 'ok',
     )
     sayRoute(await routeTo(client, 'gamma'))
   }
@@ -235,7 +235,7 @@ ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg
         `  till stopped with a GOODBYE: removed after ${Math.round(performance.now() - leaving)} ms. Beta is gone, and so is the bridge to gamma`,
       )
       answer('train("resnet")', await train(client).catch(detailsOf))
-      for (const { outcome, step } of (await wayTo(client, 'gamma')).steps)
+      for (const { outcome, step } of (await forwardingPlanTo(client, 'gamma')).steps)
         say(`    ${step}: ${outcome}`)
       await sleep(500)
     } finally {
@@ -253,7 +253,8 @@ ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg
     say(`  both restarted, and known again after ${Math.round(performance.now() - returning)} ms`)
     await this.#until(
       'gamma reached again',
-      async () => (await wayTo(client, 'gamma')).reason === 'ok' && (await knows(client, 'train')),
+      async () =>
+        (await forwardingPlanTo(client, 'gamma')).reason === 'ok' && (await knows(client, 'train')),
     )
     answer('train("resnet")', await train(client))
     answer('depot delivers the order', await receiveOrder(client))
@@ -271,12 +272,12 @@ ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg
   }
 
   async #until(what: string, condition: () => Promise<boolean>): Promise<void> {
-    const deadline = performance.now() + PATIENCE_MS
+    const deadline = performance.now() + CONVERGENCE_TIMEOUT_MS
     while (!(await condition())) {
       this.#signal.throwIfAborted()
       if (performance.now() > deadline)
-        throw new Error(`after ${PATIENCE_MS / 1000} s still not: ${what}`)
-      await sleep(LOOK_AGAIN_MS)
+        throw new Error(`after ${CONVERGENCE_TIMEOUT_MS / 1000} s still not: ${what}`)
+      await sleep(POLL_INTERVAL_MS)
     }
   }
 
@@ -301,7 +302,10 @@ async function routeTo(client: Client, cluster: string): Promise<RouteTrace> {
   return (await client.call('route.to', cluster)) as RouteTrace
 }
 
-async function wayTo(client: Client, cluster: string): Promise<RouteTrace['forwarding_plan']> {
+async function forwardingPlanTo(
+  client: Client,
+  cluster: string,
+): Promise<RouteTrace['forwarding_plan']> {
   return (await routeTo(client, cluster)).forwarding_plan
 }
 

@@ -46,7 +46,7 @@ export abstract class QueueClient {
   readonly #running = new Set<Pick<QueueConsumer<unknown>, 'leave'>>()
   readonly #scopeDeps: HandlerScopesDeps
   #queues: QueueManagement | undefined
-  #madeJobs: Jobs | undefined
+  #cachedJobs: Jobs | undefined
 
   constructor(env: Env, { callGraph = true, contract, program, tracer }: ProgramOptions) {
     this.checks = contract?.createChecks(env)
@@ -148,12 +148,12 @@ export abstract class QueueClient {
   }
 
   get #jobs(): Jobs {
-    this.#madeJobs ??= new Jobs(
+    this.#cachedJobs ??= new Jobs(
       this.#env,
       (options, fun) => this.callWith(options, fun),
       this.#sendToQueue,
     )
-    return this.#madeJobs
+    return this.#cachedJobs
   }
 
   /** Clients call this before each request, so that it cannot overtake earlier messages. */

@@ -62,7 +62,7 @@ export type SendToQueue = (
   options?: SendOptions,
 ) => Promise<string>
 
-interface Waiting {
+interface PendingMessage {
   readonly payload: RawJson
   readonly options: SendOptions | undefined
   /** False if it has options, or if the node would refuse a whole batch because of it. */
@@ -75,7 +75,7 @@ interface Waiting {
 
 /** The messages for one queue that have not been sent yet. */
 interface Outbox {
-  messages: Waiting[]
+  messages: PendingMessage[]
   characters: number
   /** Set while the messages wait for the answer to a probe. */
   isHeld: boolean
@@ -165,7 +165,7 @@ export class QueueSender {
       const batch = batchAt(messages, start, this.#charactersMax ?? unprobedMax)
       start += batch.length
       if (batch.length > 1) void this.#sendTogether(queue, batch)
-      else void this.#sendAlone(queue, batch[0] as Waiting)
+      else void this.#sendAlone(queue, batch[0] as PendingMessage)
     }
   }
 
@@ -179,7 +179,7 @@ export class QueueSender {
   }
 
   /** Sends a batch in one call and settles the promise of each message. Never rejects. */
-  async #sendTogether(queue: string, messages: readonly Waiting[]): Promise<void> {
+  async #sendTogether(queue: string, messages: readonly PendingMessage[]): Promise<void> {
     try {
       const payloads = messages.map(({ payload }) => payload)
       const answered = this.#ask(
@@ -203,7 +203,7 @@ export class QueueSender {
   }
 
   /** Never rejects. */
-  async #sendAlone(queue: string, message: Waiting): Promise<void> {
+  async #sendAlone(queue: string, message: PendingMessage): Promise<void> {
     const { options, payload } = message
     try {
       const given = { kwargs: options && kwargsOf(options), [WITHIN]: message.caller }
@@ -233,10 +233,14 @@ export class QueueSender {
 }
 
 /** The messages from `start` on that travel in one call. There is always at least one. */
-function batchAt(messages: readonly Waiting[], start: number, charactersMax: number): Waiting[] {
+function batchAt(
+  messages: readonly PendingMessage[],
+  start: number,
+  charactersMax: number,
+): PendingMessage[] {
   let end = start
   for (let characters = 0; end < messages.length && end - start < MESSAGES_MAX; end++) {
-    const { caller, mayJoin, payload } = messages[end] as Waiting
+    const { caller, mayJoin, payload } = messages[end] as PendingMessage
     characters += payload.text.length + 1
     if (!mayJoin || characters > charactersMax || caller !== messages[start]?.caller) break
   }
@@ -266,7 +270,7 @@ export function messageOptionsOf(options: SendOptions): Record<string, unknown> 
   return Object.fromEntries(Object.entries(ofMessage).filter(([, value]) => value !== undefined))
 }
 
-function settle({ reject, resolve }: Waiting, answer: SendAnswer): void {
+function settle({ reject, resolve }: PendingMessage, answer: SendAnswer): void {
   if (answer.error_message === null) resolve(answer.message_id)
   else reject(new OperationRefusedError(answer.error_message))
 }

@@ -116,7 +116,7 @@ export class SubscriptionRecord {
   accept(wire: Readonly<Record<string, unknown>>): unknown {
     const { message_id: messageId } = wire
     if (typeof messageId === 'string' && !this.#seen.add(messageId)) return undefined
-    return this.#hand({
+    return this.#deliver({
       topic: wire.topic as string,
       payload: wire.payload,
       timestamp: wire.timestamp as number,
@@ -128,10 +128,10 @@ export class SubscriptionRecord {
 
   /** Like `accept`, for a message that the client has already parsed. */
   acceptMessage(message: Message): unknown {
-    return this.#seen.add(message.messageId) ? this.#hand(message) : undefined
+    return this.#seen.add(message.messageId) ? this.#deliver(message) : undefined
   }
 
-  #hand(message: Message): unknown {
+  #deliver(message: Message): unknown {
     return this.ended ? undefined : this.#receive(message)
   }
 

@@ -28,11 +28,11 @@ export interface HttpPost {
  * The 4xx statuses that are transient: request timeout, too early, and too many requests (RFC 9110,
  * RFC 6585).
  */
-const PASSING: ReadonlySet<number> = new Set([408, 425, 429])
+const TRANSIENT_STATUSES: ReadonlySet<number> = new Set([408, 425, 429])
 
 /**
  * Posts the document. It never throws, and reports failures in the outcome instead. Network errors,
- * aborts, 5xx responses and the statuses in `PASSING` are retriable.
+ * aborts, 5xx responses and the statuses in `TRANSIENT_STATUSES` are retriable.
  */
 export async function postJson(
   { url, document, headers, isSuccess = (status) => status < 300 }: HttpPost,
@@ -58,14 +58,14 @@ export async function postJson(
   try {
     const response = await fetch(request)
     const { status } = response
-    const answer = await beginning(response)
+    const answer = await readBodyStart(response)
     const success = isSuccess(status)
     const isRedirect = !success && status >= 300 && status < 400
     const message = isRedirect
       ? 'redirects are not followed: configure the URL it leads to'
       : answer
     const waitMs = success ? undefined : retryAfterMs(response.headers)
-    const retriable = status >= 500 || PASSING.has(status)
+    const retriable = status >= 500 || TRANSIENT_STATUSES.has(status)
     return {
       success,
       code: status,
@@ -113,7 +113,7 @@ function lowerCased(headers: Readonly<Record<string, string>> = {}): Record<stri
 }
 
 /** Reads the start of a response body without waiting for the rest. */
-async function beginning(response: Response): Promise<string> {
+async function readBodyStart(response: Response): Promise<string> {
   const decoder = new TextDecoder()
   let text = ''
   let bytes = 0

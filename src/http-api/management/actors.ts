@@ -115,7 +115,7 @@ export class Actors {
       return this.#holderOf(bearerOf(authorization), credentials)
     const session = this.#sessions.of(credentials)
     if (session !== undefined) {
-      this.#refuseOtherPage(credentials)
+      this.#refuseUntrustedOrigin(credentials)
       if (isChange && csrfToken !== session.csrfToken) {
         throw new RequestRefusal(
           403,
@@ -160,7 +160,7 @@ export class Actors {
     shown: string,
     credentials: Credentials,
   ): Promise<{ readonly actor: Actor; readonly cookie: string }> {
-    this.#refuseOtherPage(credentials)
+    this.#refuseUntrustedOrigin(credentials)
     this.#refuseWithoutToken()
     const holder = await this.#findHolder?.({ authorization: `Bearer ${shown}` })
     return this.#sessions.open(
@@ -268,7 +268,7 @@ export class Actors {
    * Refuses requests from untrusted origins. Browsers send `Origin` with every change and with
    * every cross-origin request.
    */
-  #refuseOtherPage({ host: asked, origin }: Credentials): void {
+  #refuseUntrustedOrigin({ host: asked, origin }: Credentials): void {
     if (
       origin === undefined ||
       URL.parse(origin)?.host === URL.parse(`http://${asked}`)?.host ||

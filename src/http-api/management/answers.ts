@@ -35,7 +35,7 @@ const MESSAGE_PATHS = /\/(?:messages|dead-letters)$/
 /**
  * The minimum size for compression. A smaller response needs the same number of packets either way.
  */
-const COMPRESSED_FROM = 1_400
+const COMPRESSION_SIZE_MIN = 1_400
 /**
  * The supported encodings in order of preference. Each uses the parameters that compress the node
  * list fastest, and a small window also uses the least memory. The zlib functions are looked up
@@ -106,7 +106,9 @@ export async function sendText(
 ): Promise<FastifyReply> {
   reply.header('Vary', 'Accept-Encoding')
   const encoding =
-    text.length < COMPRESSED_FROM ? undefined : ENCODINGS.find(({ name }) => takes(request, name))
+    text.length < COMPRESSION_SIZE_MIN
+      ? undefined
+      : ENCODINGS.find(({ name }) => takes(request, name))
   if (encoding === undefined) return reply.send(text)
   return reply.header('Content-Encoding', encoding.name).send(await encoding.compress(text))
 }

@@ -28,7 +28,7 @@ export interface EventFilter {
 export type EventStream = ReturnType<typeof createEventStream>
 
 /** The maximum number of events that are buffered for a slow client. */
-const WAITING_MAX = 1_000
+const BUFFERED_EVENTS_MAX = 1_000
 const HEARTBEAT_MS = 15_000
 /** How long a browser waits before it reconnects. */
 const RETRY_MS = 2_000
@@ -50,7 +50,7 @@ export function createEventStream({ clock, random, timers }: Env, events: EventV
   function write(reader: Reader, text: string): void {
     if (reader.waiting === undefined) {
       if (!reader.response.write(text)) reader.waiting = []
-    } else if (!reader.hasGap && reader.waiting.push(text) > WAITING_MAX) {
+    } else if (!reader.hasGap && reader.waiting.push(text) > BUFFERED_EVENTS_MAX) {
       reader.waiting = []
       reader.hasGap = true
     }

@@ -70,7 +70,7 @@ export interface ManagementOptions extends Omit<ActorOptions, 'clock' | 'operato
 }
 
 const FAILURE_LOG_INTERVAL_MS = 60_000
-const READING: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS'])
+const READ_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS'])
 const EVENTS_PATH = '/events'
 /**
  * The additional permissions that are granted when changes are enabled. `drain` is included because
@@ -209,7 +209,7 @@ class ManagementService {
       })
     }
     const url = MANAGEMENT_ROOT + EVENTS_PATH
-    app.get(url, { exposeHeadRoute: false }, (request, reply) => this.#follow(request, reply))
+    app.get(url, { exposeHeadRoute: false }, (request, reply) => this.#streamEvents(request, reply))
   }
 
   /** Adds the catch-all routes for unknown paths, and for unsupported methods on known paths. */
@@ -252,7 +252,7 @@ class ManagementService {
    * Authenticates the caller, applies the rate limit, checks the permission, and returns the actor.
    * @throws {RequestRefusal} If any of these checks fails.
    */
-  #admitted(
+  #authorize(
     credentials: Credentials,
     permission: string,
     denied?: (actor: string, why: string) => void,
@@ -284,7 +284,7 @@ class ManagementService {
     const denied = (actor: string, why: string) =>
       route.denied?.({ actor, address: credentials.address, params: asked.params }, why)
     const actor =
-      route.permission === null ? undefined : this.#admitted(credentials, route.permission, denied)
+      route.permission === null ? undefined : this.#authorize(credentials, route.permission, denied)
     refuseUnknownParameters(
       { path: MANAGEMENT_ROOT + route.path, ...(route.query && { query: route.query }) },
       Object.keys(asked.query),
@@ -304,8 +304,8 @@ class ManagementService {
   }
 
   /** Streams events until the client disconnects. */
-  #follow(request: FastifyRequest, reply: FastifyReply): void {
-    const actor = this.#admitted(this.#credentialsOf(request), 'read')
+  #streamEvents(request: FastifyRequest, reply: FastifyReply): void {
+    const actor = this.#authorize(this.#credentialsOf(request), 'read')
     const asked = asMonitorRequest(request, reply)
     refuseUnknownParameters(EVENTS, Object.keys(asked.query))
     const mayReadChanges = actor.permissions.includes('read_changes')
@@ -356,7 +356,7 @@ function credentialsOf({
     authorization,
     cookie,
     csrfToken: typeof csrfToken === 'string' ? csrfToken : undefined,
-    isChange: !READING.has(method),
+    isChange: !READ_METHODS.has(method),
     isDryRun: (query as Readonly<Record<string, unknown>>).dry_run === 'true',
   }
 }

@@ -11,7 +11,7 @@ import type { MetricValue, Sample } from '../../telemetry/index.ts'
 
 export type SeriesBook = ReturnType<typeof createSeriesBook>
 
-interface Page {
+interface MetricState {
   /** The label keys of the series that are exposed individually. */
   readonly own: Set<string>
   /** The last values of the series that are merged into `other`. */
@@ -21,12 +21,12 @@ interface Page {
 }
 
 export function createSeriesBook(seriesMax: number, otherLabel: string) {
-  const pages = new Map<string, Page>()
+  const pages = new Map<string, MetricState>()
 
   return {
     /** Returns at most `seriesMax` series, with no duplicate labels. */
     bounded(metric: string, samples: readonly Sample[]): readonly Sample[] {
-      const series = withoutTwins(samples)
+      const series = mergeDuplicates(samples)
       const page = pages.get(metric) ?? { own: new Set(), others: new Map(), left: undefined }
       pages.set(metric, page)
       const { own } = page
@@ -42,7 +42,7 @@ export function createSeriesBook(seriesMax: number, otherLabel: string) {
       }
 
       fillOwn(page, series, seriesMax - 1, otherKey)
-      const value = addedUp(page, series)
+      const value = overflowValue(page, series)
       const shown = [...series].filter(([key]) => own.has(key)).map(([, sample]) => sample)
       return value === undefined ? shown : [...shown, { labels, value }]
     },
@@ -54,7 +54,7 @@ export function createSeriesBook(seriesMax: number, otherLabel: string) {
  * there is room.
  */
 function fillOwn(
-  { others, own }: Page,
+  { others, own }: MetricState,
   series: ReadonlyMap<string, Sample>,
   max: number,
   otherKey: string,
@@ -66,7 +66,7 @@ function fillOwn(
 }
 
 /** Groups samples by their labels, and sums the samples that have the same labels. */
-function withoutTwins(samples: readonly Sample[]): ReadonlyMap<string, Sample> {
+function mergeDuplicates(samples: readonly Sample[]): ReadonlyMap<string, Sample> {
   const series = new Map<string, Sample>()
   for (const sample of samples) {
     const key = JSON.stringify(sample.labels)
@@ -80,7 +80,10 @@ function withoutTwins(samples: readonly Sample[]): ReadonlyMap<string, Sample> {
  * Computes the value of `other`, including the past contributions of series that have disappeared
  * or been reset.
  */
-function addedUp(page: Page, series: ReadonlyMap<string, Sample>): MetricValue | undefined {
+function overflowValue(
+  page: MetricState,
+  series: ReadonlyMap<string, Sample>,
+): MetricValue | undefined {
   const others = new Map(
     [...series].filter(([key]) => !page.own.has(key)).map(([key, { value }]) => [key, value]),
   )

@@ -3,7 +3,7 @@ import { JSON_TYPE, type MonitorRoute, TextAnswer } from '../route.ts'
 import { answer, get } from './answer.ts'
 
 /** The version of this API, as numbered by the Python implementation. */
-const SURFACE_VERSION = '1.0.0'
+const API_VERSION = '1.0.0'
 
 export function indexRoutes(context: MonitorContext): MonitorRoute[] {
   return [
@@ -15,7 +15,7 @@ export function indexRoutes(context: MonitorContext): MonitorRoute[] {
       const { cluster_id, federation_mode } = context.views.identity()
       return {
         service: 'MPREG Federation Monitoring',
-        version: SURFACE_VERSION,
+        version: API_VERSION,
         federation_mode,
         cluster_id,
         monitoring_port: context.port(),

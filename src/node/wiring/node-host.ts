@@ -148,7 +148,7 @@ export class NodeHost {
       settings,
     )
     this.exchange = new TopicExchange(env, {
-      full: () => this.#fullText(),
+      full: () => this.#limitError(),
       backlog: {
         bytesMax: settings.pubsubBacklogBytesMax,
         retentionSeconds: settings.pubsubBacklogRetentionSeconds,
@@ -177,7 +177,7 @@ export class NodeHost {
     const { placement, visibility } = this
     this.absence = createNotFoundReasons({ refusals, foreign, visibility, definitions, placement })
     this.registry = new Registry({
-      full: () => this.#fullText(),
+      full: () => this.#limitError(),
       nodeId: deps.nodeId,
       clusterId: settings.clusterId,
       log: env.log.scope('core.rpc_registry'),
@@ -271,7 +271,7 @@ export class NodeHost {
    * Returns why no more functions or subscriptions are accepted, or undefined if the limit is not
    * reached.
    */
-  #fullText(): string | undefined {
+  #limitError(): string | undefined {
     if (this.registry.size + this.exchange.subscriptionCount < OFFERED_MAX) return undefined
     return `this node has ${OFFERED_MAX} functions and subscriptions, as many as other nodes take from one. Use patterns, or a further node`
   }

@@ -186,7 +186,7 @@ export abstract class Run {
   protected readonly host: RunHost
   #respond: ((text: string) => void) | undefined
   #deadline: DeadlineHandle<Run> | undefined
-  #hasLookedAgain = false
+  #hasRetriedLookup = false
   #running: ListHandle | undefined
   #inFlight: ListHandle | undefined
   readonly #observer: RequestObserver | undefined
@@ -243,12 +243,12 @@ export abstract class Run {
     const { deps, targets } = this.host
     const missing = targets.missing(error)
     const looked =
-      missing === undefined || this.#hasLookedAgain ? undefined : deps.remote?.lookAgain?.()
+      missing === undefined || this.#hasRetriedLookup ? undefined : deps.remote?.lookAgain?.()
     if (looked === undefined) {
       if (missing !== undefined) deps.remote?.notFound?.(missing.explanation, missing.selector)
       return this.fail(error)
     }
-    this.#hasLookedAgain = true
+    this.#hasRetriedLookup = true
     void looked.then(() => {
       if (!this.answered) this.start()
     })

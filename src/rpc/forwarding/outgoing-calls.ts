@@ -82,7 +82,7 @@ class NodeLostError extends MpregError {
 type PendingAnswer = Pick<FabricRpcResponse, 'success' | 'result' | 'error'>
 
 /** The fields that all calls in one bundle share. */
-type CommonOfCalls = Pick<OutgoingCall, 'hop' | 'target' | 'callerMember'>
+type SharedCallFields = Pick<OutgoingCall, 'hop' | 'target' | 'callerMember'>
 
 /**
  * How long a pending call may outlive its request's deadline. Normally the request's timeout ends
@@ -104,7 +104,7 @@ export class OutgoingCalls {
   readonly #pending = new TransientMap<OutgoingCall>()
   readonly #deadlines: DeadlineQueue<OutgoingCall>
   /** Groups the calls that go to the same node of this cluster through the same neighbour. */
-  readonly #groups: TurnGroups<CommonOfCalls, OutgoingCall>
+  readonly #groups: TurnGroups<SharedCallFields, OutgoingCall>
   readonly #counts = new OutgoingCounts()
 
   constructor(env: Env, parts: ForwarderParts, callers: CallerNames) {
@@ -174,12 +174,12 @@ export class OutgoingCalls {
 
   /** Fails the calls that were sent over a link. Called when the last link to a node has closed. */
   linkLost(nodeId: string): void {
-    this.#lose((call) => call.hop === nodeId, `the link to ${nodeId} broke`)
+    this.#failLostCalls((call) => call.hop === nodeId, `the link to ${nodeId} broke`)
   }
 
   /** Fails the calls that a node was running. Called when the node is declared dead. */
   nodeLost(nodeId: string): void {
-    this.#lose((call) => call.target === nodeId, `${nodeId} was found dead`)
+    this.#failLostCalls((call) => call.target === nodeId, `${nodeId} was found dead`)
   }
 
   snapshot(): OutgoingCallsSnapshot {
@@ -187,7 +187,7 @@ export class OutgoingCalls {
   }
 
   close(): void {
-    this.#lose(() => true, 'this node stopped')
+    this.#failLostCalls(() => true, 'this node stopped')
     this.#deadlines.close()
   }
 
@@ -289,7 +289,7 @@ export class OutgoingCalls {
   }
 
   #transmitTogether(
-    { callerMember, hop, target }: CommonOfCalls,
+    { callerMember, hop, target }: SharedCallFields,
     calls: readonly OutgoingCall[],
   ): void {
     const { links, place } = this.#parts
@@ -513,7 +513,7 @@ export class OutgoingCalls {
     links.send(hop, fabricFrame(message))
   }
 
-  #lose(isLost: (call: OutgoingCall) => boolean, why: string): void {
+  #failLostCalls(isLost: (call: OutgoingCall) => boolean, why: string): void {
     for (const call of this.#pending.values()) {
       if (!isLost(call)) continue
       this.#counts.calls_lost++

@@ -21,7 +21,7 @@ export const done = signal<ActionAnswer | undefined>()
 /**
  * The timeout for an action. It is long because another node may have to perform the action first.
  */
-const PATIENCE_MS = 45_000
+const ACTION_TIMEOUT_MS = 45_000
 
 export async function readActions(): Promise<void> {
   actions.value = (await ask('/actions')).actions
@@ -108,7 +108,7 @@ function send(
     ...(confirm && { confirm }),
     ...(force && { force }),
   }
-  const asked = { ...question, patienceMs: PATIENCE_MS }
+  const asked = { ...question, patienceMs: ACTION_TIMEOUT_MS }
   return reverts === undefined
     ? command(
         '/{subject}/{id}/{action}',

@@ -11,7 +11,7 @@ import { PREFIX } from '../prefix.ts'
 
 export const API_ROOT = `${PREFIX}/mgmt/v1`
 /** The request timeout. It is needed because a suspended node still accepts connections. */
-const PATIENCE_MS = 10_000
+const REQUEST_TIMEOUT_MS = 10_000
 
 /** Thrown when the node answers with an error, because it cannot or will not fulfil the request. */
 export class Refusal extends Error {
@@ -96,7 +96,7 @@ async function send(
   question: Question,
   body?: object,
 ): Promise<unknown> {
-  const { headers, parts = {}, patienceMs = PATIENCE_MS, query = {}, signal } = question
+  const { headers, parts = {}, patienceMs = REQUEST_TIMEOUT_MS, query = {}, signal } = question
   const url = new URL(
     API_ROOT +
       path.replace(/\{(\w+)\}/g, (_, name: string) => encodeURIComponent(parts[name] ?? '')),

@@ -53,7 +53,7 @@ const TYPES: readonly ManagementEventType[] = [
   'change',
 ]
 const SILENCE_MS = 5_000
-const PROBE_PATIENCE_MS = 3_000
+const PROBE_TIMEOUT_MS = 3_000
 /**
  * The interval for retrying a node that does not respond. After a minute, the longer interval below
  * is used.
@@ -83,10 +83,10 @@ export function start(): void {
   void connect()
   setInterval(tick, 1_000)
   setInterval(() => {
-    if (isLooking()) void readSummary().catch(noteFailure)
+    if (isVisibleAndLive()) void readSummary().catch(noteFailure)
   }, SUMMARY_EVERY_MS)
   setInterval(() => {
-    if (isLooking()) void readSystems().catch(noteFailure)
+    if (isVisibleAndLive()) void readSystems().catch(noteFailure)
   }, SYSTEMS_EVERY_MS)
   // Reload after each action, so that a user who acknowledges a problem sees the change
   // immediately.
@@ -116,7 +116,7 @@ export async function connect(): Promise<void> {
     // Events that occur in the meantime can safely be applied on top of this data, because each
     // event carries the complete new state of what it changes.
     await Promise.all([readWho(), lastEventId === '' ? readAll() : undefined])
-    heard()
+    markLive()
     if (!document.hidden) openStream()
   } catch (error) {
     noteFailure(error)
@@ -152,7 +152,7 @@ async function readSummary(): Promise<void> {
     ask('/topology', { query: { level: 'cluster', limit: 1000 } }),
     ask('/problems', { query: { limit: 1000 } }),
   ])
-  heard()
+  markLive()
   if (isPaused.value) return
   batch(() => {
     clusters.value = topology.clusters
@@ -168,7 +168,7 @@ function openStream(): void {
   stream = opened
   for (const type of TYPES) {
     opened.addEventListener(type, ({ data, lastEventId: id }: MessageEvent<string>) => {
-      heard()
+      markLive()
       // Skip duplicate events. The browser's automatic reconnect never repeats an event, but a
       // reconnect made by the dashboard might.
       if (id !== '' && id <= lastEventId) return
@@ -215,19 +215,19 @@ function apply(event: ManagementEvent): void {
   }
 }
 
-function heard(): void {
+function markLive(): void {
   heardAtMs = performance.now()
   silentSinceMs = 0
   if (connection.value.state !== 'live') connection.value = { state: 'live' }
 }
 
-function isLooking(): boolean {
+function isVisibleAndLive(): boolean {
   return !document.hidden && connection.value.state === 'live'
 }
 
 function tick(): void {
   if (!isPaused.value) now.value = Date.now() / 1000 + clockAhead
-  if (isLooking() && performance.now() - heardAtMs > SILENCE_MS) void probe()
+  if (isVisibleAndLive() && performance.now() - heardAtMs > SILENCE_MS) void probe()
 }
 
 let probing = false
@@ -237,9 +237,9 @@ async function probe(): Promise<void> {
   if (probing) return
   probing = true
   try {
-    await ask('/whoami', { patienceMs: PROBE_PATIENCE_MS })
+    await ask('/whoami', { patienceMs: PROBE_TIMEOUT_MS })
     const wasSilent = connection.value.state === 'silent'
-    heard()
+    markLive()
     if (
       !document.hidden &&
       (wasSilent || stream === undefined || stream.readyState === EventSource.CLOSED)

@@ -224,7 +224,7 @@ function cluster(
   const unwell = nodes.filter(({ status }) => !isWell(status))
   const nameFont = font(isSmall ? 10 : 12, isOnRoute || unwell.length > 0 ? 600 : 400)
   on.font = nameFont
-  const name = fitting(on, named(id), spot.room)
+  const name = truncateToFit(on, named(id), spot.room)
   const nameWidth = on.measureText(name).width
   on.font = font(12)
   const calls = isSmall || foot < 30 ? null : (row?.calls_per_second ?? null)
@@ -278,7 +278,7 @@ function members(pen: Pen, spot: Spot): void {
     // Centre the name vertically on its square regardless of the font, and keep it inside the
     // frame.
     on.textBaseline = 'middle'
-    const name = fitting(on, named(node.name), width - gap - 20)
+    const name = truncateToFit(on, named(node.name), width - gap - 20)
     on.fillText(name, left + 20, top + (step - gap) / 2 + 0.5)
     on.textBaseline = 'top'
   }
@@ -303,7 +303,7 @@ function inkOf(nodes: readonly NodeRow[], wellInk: string): string {
 }
 
 /** Returns the text, truncated with an ellipsis if it does not fit. */
-function fitting(on: CanvasRenderingContext2D, text: string, room: number): string {
+function truncateToFit(on: CanvasRenderingContext2D, text: string, room: number): string {
   if (on.measureText(text).width <= room) return text
   let end = text.length - 1
   while (end > 1 && on.measureText(`${text.slice(0, end)}…`).width > room) end--

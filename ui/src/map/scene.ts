@@ -67,7 +67,7 @@ const SMALL_CELL_WIDTH_MAX = 64
 const SMALL_CELL_HEIGHT_MAX = 40
 const BLOCK_GAP = 30
 const BLOCK_TITLE = 40
-const TOLD_LINE = 26
+const SUMMARY_LINE_HEIGHT = 26
 
 type Members = ReadonlyMap<string, readonly NodeRow[]>
 
@@ -82,7 +82,7 @@ export function sceneOf(layout: MapLayout, members: Members, width: number, heig
     const blocks = layout.blocks.map((block, i) => ({
       ...block,
       x: 0,
-      y: above + 6 + i * TOLD_LINE,
+      y: above + 6 + i * SUMMARY_LINE_HEIGHT,
       width,
       isTold,
     }))
@@ -99,7 +99,7 @@ export function sceneOf(layout: MapLayout, members: Members, width: number, heig
 
 /** Returns the height that is left for the large clusters above the blocks. */
 function heightAbove(blocks: number, height: number, isTold: boolean): number {
-  if (isTold) return height - TOLD_LINE * blocks
+  if (isTold) return height - SUMMARY_LINE_HEIGHT * blocks
   return blocks > 0 ? Math.max(height * 0.5, height - 330) : height
 }
 
@@ -152,7 +152,7 @@ function stepFor(count: number, width: number, height: number): number {
   return STEP_MIN
 }
 
-interface Place {
+interface Area {
   readonly width: number
   readonly top: number
   readonly height: number
@@ -165,7 +165,7 @@ interface Place {
 function blocksAt(
   wanted: MapLayout['blocks'],
   members: Members,
-  { height, top, width }: Place,
+  { height, top, width }: Area,
   spots: Map<string, Spot>,
 ): Block[] {
   if (wanted.length === 0) return []

@@ -51,7 +51,7 @@ export function Calls() {
               <p class="nothing">{`None since ${clock(since, now.value)}, as far as the node asked knows.`}</p>
             )
           if (shown.length === 0) return <NothingFound path="/calls" what="call" />
-          return <CallTable rows={isEach ? alike(shown, idOf) : alike(shown, sayingOf)} />
+          return <CallTable rows={isEach ? alike(shown, idOf) : alike(shown, groupKeyOf)} />
         }}
       </Asked>
     </>
@@ -63,7 +63,7 @@ function idOf({ function: name, id }: CallRow): string {
   return `${name}\n${id}`
 }
 
-function sayingOf({ function: name, outcome, reason }: CallRow): string {
+function groupKeyOf({ function: name, outcome, reason }: CallRow): string {
   return [name, outcome, gist(reason)].join('\n')
 }
 

@@ -88,7 +88,7 @@ function AllChanges() {
               ]}
             </Heads>
             <tbody>
-              {alike(shown, sayingOf).map(({ all, latest: one }) => (
+              {alike(shown, groupKeyOf).map(({ all, latest: one }) => (
                 <tr key={one.event_id}>
                   <td>{clock(one.at, now.value)}</td>
                   <td class="wrap">
@@ -99,7 +99,7 @@ function AllChanges() {
                     )}
                     <div class="below">
                       {one.actor !== null && `By ${named(one.actor)}. `}
-                      {one.problem_id !== null && <Then problemId={one.problem_id} />}
+                      {one.problem_id !== null && <FollowingProblem problemId={one.problem_id} />}
                       <WayBack change={one} id={one.event_id} />
                     </div>
                   </td>
@@ -114,7 +114,7 @@ function AllChanges() {
                     )}
                   </td>
                   <td class="why wrap p2">
-                    {one.problem_id !== null && <Then problemId={one.problem_id} />}
+                    {one.problem_id !== null && <FollowingProblem problemId={one.problem_id} />}
                     <WayBack change={one} id={one.event_id} />
                   </td>
                 </tr>
@@ -170,7 +170,7 @@ function withRecords(changes: readonly Change[], records: readonly AuditRecord[]
  * Returns the key for grouping similar changes. One click can cause many of them, and they occur
  * within the same minute.
  */
-function sayingOf({
+function groupKeyOf({
   actor,
   at,
   event_id: id,
@@ -186,7 +186,7 @@ function sayingOf({
 }
 
 /** Links to a problem that started within five minutes after a change. */
-function Then({ problemId }: { readonly problemId: string }) {
+function FollowingProblem({ problemId }: { readonly problemId: string }) {
   const problem = problems.value.find(({ id }) => id === problemId)
   return (
     <>

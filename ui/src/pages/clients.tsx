@@ -46,7 +46,7 @@ export function Clients() {
             {answered < asked && (
               <p class="warn">{`${counted(asked - answered, 'node')} did not answer: their clients are missing here.`}</p>
             )}
-            {clients.length === 0 && <Nobody isFiltered={(node ?? text) !== undefined} />}
+            {clients.length === 0 && <NoClients isFiltered={(node ?? text) !== undefined} />}
             {clients.length > 0 && <ClientTable rows={clients} />}
             {connected > clients.length && (
               <p class="faint">{`${whole(clients.length)} of ${whole(connected)}: filter to see others.`}</p>
@@ -58,7 +58,7 @@ export function Clients() {
   )
 }
 
-function Nobody({ isFiltered }: { readonly isFiltered: boolean }) {
+function NoClients({ isFiltered }: { readonly isFiltered: boolean }) {
   return isFiltered ? (
     <NothingFound path="/clients" what="client" />
   ) : (

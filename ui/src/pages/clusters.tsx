@@ -95,7 +95,7 @@ export function Clusters() {
                 )}
               </>
             )}
-            <Unwell />
+            <UnhealthyClusters />
           </div>
         </div>
       )}
@@ -115,7 +115,7 @@ export function Clusters() {
 }
 
 /** Lists the unhealthy clusters and the broken links. */
-function Unwell() {
+function UnhealthyClusters() {
   const unwell = clusters.value
     .filter(({ status }) => !isWell(status))
     .sort((a, b) => BADNESS[b.status] - BADNESS[a.status])

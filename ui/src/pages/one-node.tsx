@@ -76,7 +76,7 @@ function Detail({ nodeId }: { readonly nodeId: string }) {
               <Glyph mark={MARK_OF[node.status]} isQuiet />
               <bdi>{named(node.name)}</bdi>
             </h1>
-            <p class="lead">{sentenceOf(node, own(node))}</p>
+            <p class="lead">{sentenceOf(node, problemsOfNode(node))}</p>
             <Drained node={node} />
             <Silenced silence={silence} />
             <Actions
@@ -86,7 +86,7 @@ function Detail({ nodeId }: { readonly nodeId: string }) {
               thing={{ ...node, silenced: silence ?? null }}
               preset={(one) => (onSettings(one) === undefined ? onNodeItself(one) : undefined)}
             />
-            <ProblemList problems={own(node)} detail="full" />
+            <ProblemList problems={problemsOfNode(node)} detail="full" />
             <NodeFacts node={node} />
             <div class="halves">
               <Work node={node} />
@@ -94,24 +94,24 @@ function Detail({ nodeId }: { readonly nodeId: string }) {
             </div>
             <Charts
               scope={`node:${node.node_id}`}
-              marked={own(node)}
+              marked={problemsOfNode(node)}
               metrics={METRICS}
               touched={{ node: node.name }}
             />
-            <WorkOfAllKinds scope={{ node: node.name }} marked={own(node)} />
+            <WorkOfAllKinds scope={{ node: node.name }} marked={problemsOfNode(node)} />
             <Resources node={node.name} />
             {node.status !== 'unavailable' && <NodeLog node={node} />}
             {node.status !== 'unavailable' && mayReadChanges() && <NodeSettings node={node} />}
             <WhenOpened title="More charts">
               <Charts
                 scope={`node:${node.node_id}`}
-                marked={own(node)}
+                marked={problemsOfNode(node)}
                 touched={{ node: node.name }}
                 metrics={[...MORE_METRICS, ...node.metrics]}
               />
             </WhenOpened>
             {node.sightings.length > 0 && <Sightings node={node} />}
-            <Commands>{node.commands.filter(isNew(own(node)))}</Commands>
+            <Commands>{node.commands.filter(isNew(problemsOfNode(node)))}</Commands>
           </>
         )
       }}
@@ -151,7 +151,7 @@ function sentenceOf(
   return `${state}${why}.${up}${answers ? '' : ' It does not answer questions about itself; this is what the node asked knows.'}`
 }
 
-function own({ node_id: nodeId }: NodeDetail): readonly Problem[] {
+function problemsOfNode({ node_id: nodeId }: NodeDetail): readonly Problem[] {
   return problems.value.filter(
     ({ nodes: about, subjects }) =>
       about.includes(nodeId) || subjects.some(({ id }) => id === nodeId),

@@ -48,7 +48,7 @@ export function OneQueue({ cluster, name }: { readonly cluster: string; readonly
               preset={onWholeQueue}
             />
           )}
-          <ProblemList problems={own(queue)} detail="full" />
+          <ProblemList problems={problemsOfQueue(queue)} detail="full" />
           {/* A node that is gone took along what it knew of them. */}
           {queue.status !== 'unavailable' && (
             <div class="halves">
@@ -63,7 +63,7 @@ export function OneQueue({ cluster, name }: { readonly cluster: string; readonly
           ) : (
             <Charts
               scope={`queue:${cluster}/${name}`}
-              marked={own(queue)}
+              marked={problemsOfQueue(queue)}
               touched={{ name }}
               metrics={[
                 'messages_waiting',
@@ -73,7 +73,7 @@ export function OneQueue({ cluster, name }: { readonly cluster: string; readonly
               ]}
             />
           )}
-          <WorkCharts scope={{ kind: 'message', name }} marked={own(queue)} />
+          <WorkCharts scope={{ kind: 'message', name }} marked={problemsOfQueue(queue)} />
           <QueueFacts queue={queue} />
           <Commands>{queue.commands}</Commands>
         </>
@@ -147,7 +147,7 @@ function forecastOf({ empty_at: empty, full_at: full }: QueueDetail): string {
 }
 
 /** Returns the problems of the queue itself, and the problem that keeps it from draining. */
-function own({
+function problemsOfQueue({
   cluster_id: cluster,
   name,
   problem_id: problemId,
@@ -194,7 +194,7 @@ function Consumers({ queue }: { readonly queue: QueueDetail }) {
           <td class={`num ${isHanging(one, queue) ? 'crit strong' : ''}`}>
             {whole(one.in_flight)}
           </td>
-          <td class="num">{lastSign(one)}</td>
+          <td class="num">{lastActivity(one)}</td>
         </tr>
       ))}
     </Listing>
@@ -224,7 +224,7 @@ function isHanging(
  * Returns whether the queue is unhealthy and this consumer has acknowledged nothing since the
  * problem began.
  */
-function isInVain(
+function isMakingNoProgress(
   { last_acknowledged_at: last }: Consumer,
   { since, status }: QueueDetail,
 ): boolean {
@@ -241,7 +241,7 @@ function ConsumerMark({
   readonly queue: QueueDetail
 }) {
   if (consumer.status === 'gone') return <Glyph mark="gone" />
-  return isHanging(consumer, queue) || isInVain(consumer, queue) ? (
+  return isHanging(consumer, queue) || isMakingNoProgress(consumer, queue) ? (
     <Glyph mark="critical" word="acknowledges nothing" />
   ) : (
     <Glyph mark="ok" word="here" />
@@ -252,7 +252,7 @@ function ConsumerMark({
  * Returns when the consumer last acknowledged a message. Nodes of older releases only report when
  * it last asked for messages.
  */
-function lastSign({ last_acknowledged_at: acknowledged, last_at: asked }: Consumer): string {
+function lastActivity({ last_acknowledged_at: acknowledged, last_at: asked }: Consumer): string {
   if (acknowledged === undefined) return asked === null ? '–' : `asked ${clock(asked, now.value)}`
   return acknowledged === null ? 'nothing' : clock(acknowledged, now.value, true)
 }

@@ -110,7 +110,7 @@ function TokenTable({ rows }: { readonly rows: readonly TokenRow[] }) {
               <bdi>{named(row.created_by ?? '–')}</bdi>
             </td>
             <td class="p2">{row.used_at === null ? 'never' : clock(row.used_at, now.value)}</td>
-            <td>{endOf(row)}</td>
+            <td>{expiryText(row)}</td>
             <td>
               {isValid(row) && (
                 <Actions
@@ -143,7 +143,7 @@ function State({ row }: { readonly row: TokenRow }) {
   )
 }
 
-function endOf({ expires_at: end, revoked_at: revoked }: TokenRow): string {
+function expiryText({ expires_at: end, revoked_at: revoked }: TokenRow): string {
   if (revoked !== null) return `revoked ${clock(revoked, now.value)}`
   return end > now.value ? `in ${duration(end - now.value)}` : clock(end, now.value)
 }

@@ -172,7 +172,7 @@ interface Preview {
 }
 
 /** The debounce delay for the preview while the user is typing. */
-const REST_MS = 300
+const DEBOUNCE_MS = 300
 const REASON_MAX = 500
 
 function ActionDialog({ action, close, preset, reverts, target }: DialogProps) {
@@ -360,7 +360,7 @@ function usePreview(order: Order, isReady: boolean, isForced: boolean): Preview 
             if (!stop.signal.aborted) found.value = { problem }
           },
         ),
-      asked.current ? REST_MS : 0,
+      asked.current ? DEBOUNCE_MS : 0,
     )
     asked.current = true
     return () => {

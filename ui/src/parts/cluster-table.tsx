@@ -123,7 +123,7 @@ function MemberTable({ first, groups, title }: MemberTableProps) {
                 </td>
                 {!isNamed && (
                   <td class="p2">
-                    <Unwell nodes={unwell} />
+                    <UnhealthyNodes nodes={unwell} />
                   </td>
                 )}
                 <td class="num">{whole(calls)}</td>
@@ -160,7 +160,7 @@ function widthOfNames(nodes: readonly NodeRow[]): number {
 }
 
 /** Shows the name of the node with the worst status, and the number of other unhealthy nodes. */
-function Unwell({ nodes: unwell }: { readonly nodes: readonly NodeRow[] }) {
+function UnhealthyNodes({ nodes: unwell }: { readonly nodes: readonly NodeRow[] }) {
   const [first, ...others] = unwell.toSorted((a, b) => BADNESS[b.status] - BADNESS[a.status])
   if (first === undefined) return null
   return (

@@ -5,7 +5,7 @@
 import { useSignal } from '@preact/signals'
 import { Sentence } from './links.tsx'
 
-const ANSWER_MS = 1_500
+const FEEDBACK_MS = 1_500
 
 /** Shows commands that give more detail on the subject of a page. */
 export function Commands({ children: commands }: { readonly children: readonly string[] }) {
@@ -63,7 +63,7 @@ export function Copy({
     )
     setTimeout(() => {
       answer.value = 'Copy'
-    }, ANSWER_MS)
+    }, FEEDBACK_MS)
   }
   return (
     <button type="button" aria-label={`Copy: ${label}`} onClick={copy}>

@@ -24,7 +24,7 @@ export function Drained({ node }: { readonly node: NodeDetail }) {
   const before = restarts.value[id]
   if (drain !== null)
     return (
-      <p role="status">{`Out of service since ${clock(drain.since, now.value)}. ${leftOf(drain)}`}</p>
+      <p role="status">{`Out of service since ${clock(drain.since, now.value)}. ${remainingWorkText(drain)}`}</p>
     )
   const isBack = started !== null && started > (before ?? started)
   // If the node came back and then stopped responding again, do not present that as a restart.
@@ -38,7 +38,11 @@ export function Drained({ node }: { readonly node: NodeDetail }) {
   )
 }
 
-function leftOf({ clients, left, restarting }: NonNullable<NodeDetail['drain']>): string {
+function remainingWorkText({
+  clients,
+  left,
+  restarting,
+}: NonNullable<NodeDetail['drain']>): string {
   const rest = left.map(({ count, what }) => `${whole(count)} ${visible(what)}`).join(', ')
   if (restarting === true) return `It restarts${rest === '' ? ' now' : ` after: ${rest}`}.`
   if (left.length > 0) return `It can not be stopped yet: ${rest}.`

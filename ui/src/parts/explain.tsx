@@ -91,7 +91,7 @@ function Answer({
               <Sentence text={reason} />
             </span>
           </p>
-          <Seen evidence={evidence} />
+          <Evidence evidence={evidence} />
           <Candidates groups={candidates} title={title} />
           <Commands>{commands}</Commands>
         </>
@@ -101,7 +101,7 @@ function Answer({
 }
 
 /** Shows the evidence: facts that currently hold, and past events with their times. */
-function Seen({ evidence }: { readonly evidence: NonNullable<Resolution['evidence']> }) {
+function Evidence({ evidence }: { readonly evidence: NonNullable<Resolution['evidence']> }) {
   if (evidence.length === 0) return null
   return (
     <table class="seen">

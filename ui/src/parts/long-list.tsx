@@ -17,7 +17,7 @@ import { isNarrow } from './width.ts'
  * The number of extra rows rendered above and below the viewport, so that fast scrolling shows no
  * gaps.
  */
-const SPARE = 12
+const OVERSCAN_ROWS = 12
 
 export interface Column<T> {
   readonly title: ComponentChildren
@@ -70,11 +70,11 @@ export function LongList<T extends object>({
       if (current === null) return
       const height = rowHeight.peek()
       const above = Math.max(0, -current.getBoundingClientRect().top)
-      const first = Math.max(0, Math.floor(above / height) - SPARE)
-      const last = Math.ceil((above + innerHeight) / height) + SPARE
+      const first = Math.max(0, Math.floor(above / height) - OVERSCAN_ROWS)
+      const last = Math.ceil((above + innerHeight) / height) + OVERSCAN_ROWS
       const [from, to] = shown.peek()
       // Do not re-render if the range has only moved by a few rows.
-      if (Math.abs(first - from) >= SPARE / 2 || Math.abs(last - to) >= SPARE / 2)
+      if (Math.abs(first - from) >= OVERSCAN_ROWS / 2 || Math.abs(last - to) >= OVERSCAN_ROWS / 2)
         shown.value = [first, last]
     }
     const measure = (): void => {

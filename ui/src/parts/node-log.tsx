@@ -47,12 +47,12 @@ export function NodeLog({ node }: { readonly node: NodeDetail }) {
       onToggle={(event) => (isOpen.value = event.currentTarget.open)}
     >
       <summary>Latest log lines</summary>
-      {isOpen.value && <Followed node={node} />}
+      {isOpen.value && <LiveLog node={node} />}
     </details>
   )
 }
 
-function Followed({ node }: { readonly node: NodeDetail }) {
+function LiveLog({ node }: { readonly node: NodeDetail }) {
   const level = useSignal('')
   const scope = useSignal('')
   const state = useAnswer('/nodes/{id}/log', {

@@ -23,12 +23,12 @@ export function onSettings({ name }: Pick<OfferedAction, 'name'>): Preset | unde
 export function NodeSettings({ node }: { readonly node: NodeDetail }) {
   return (
     <WhenOpened title="Settings">
-      <Shown node={node} />
+      <SettingsView node={node} />
     </WhenOpened>
   )
 }
 
-function Shown({ node }: { readonly node: NodeDetail }) {
+function SettingsView({ node }: { readonly node: NodeDetail }) {
   const isWhole = useSignal(false)
   const wanted = useSignal('')
   const state = useAnswer('/nodes/{id}/settings', { parts: { id: node.node_id } })

@@ -52,7 +52,7 @@ export function PeopleChanges() {
                   ]}
                 </Heads>
                 <tbody>
-                  {alike(shown, sayingOf).map(({ all, latest: one }) => (
+                  {alike(shown, groupKeyOf).map(({ all, latest: one }) => (
                     <tr key={one.id}>
                       <td>{clock(one.at, now.value)}</td>
                       <td class="wrap words">
@@ -131,7 +131,7 @@ export function personOf({ actor, node_id: at }: AuditRecord): string {
  * Returns the key for grouping similar records. One click can cause many of them, and they occur
  * within the same minute.
  */
-function sayingOf(record: AuditRecord): string {
+function groupKeyOf(record: AuditRecord): string {
   const { actor, at, id, outcome, subjects, text, undo, undo_call: call } = record
   if (undo !== null || call) return id
   const names = subjects.map((subject) => subject.text)

@@ -102,7 +102,7 @@ function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProp
             <ul class="evidence">
               {evidence.map((line) => (
                 <li key={line}>
-                  <Witness line={line} />
+                  <EvidenceLine line={line} />
                 </li>
               ))}
             </ul>
@@ -138,7 +138,7 @@ function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProp
  * Shows one line of evidence. The line starts with the name of the node that observed it, which
  * becomes a link.
  */
-function Witness({ line }: { readonly line: string }) {
+function EvidenceLine({ line }: { readonly line: string }) {
   const end = line.indexOf(': ')
   const node = end < 0 ? undefined : nodeOf(line.slice(0, end))?.peek()
   if (node === undefined) return <Sentence text={line} />

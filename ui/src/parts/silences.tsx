@@ -46,7 +46,7 @@ export function Silencing({ id, isQuiet = false, silence, subject }: SilencingPr
 
 export function Silenced({ silence }: { readonly silence: Silence | undefined }) {
   if (silence === undefined) return null
-  return <p class="faint">{`Silenced ${saidOf(silence)}`}</p>
+  return <p class="faint">{`Silenced ${silenceText(silence)}`}</p>
 }
 
 /** Lists all active silences, and renders nothing if there are none. */
@@ -60,8 +60,8 @@ export function Silences() {
         {silences.map((silence) => (
           <li key={`${silence.subject} ${silence.id}`}>
             <p>
-              <What silence={silence} />
-              <span class="quiet">{` ${saidOf(silence)}`}</span>
+              <SilenceSubject silence={silence} />
+              <span class="quiet">{` ${silenceText(silence)}`}</span>
             </p>
             <Silencing {...silence} silence={silence} isQuiet />
           </li>
@@ -71,7 +71,7 @@ export function Silences() {
   )
 }
 
-function What({ silence: { id, subject } }: { readonly silence: Silence }) {
+function SilenceSubject({ silence: { id, subject } }: { readonly silence: Silence }) {
   if (subject === 'kind')
     return (
       <>
@@ -87,6 +87,6 @@ function What({ silence: { id, subject } }: { readonly silence: Silence }) {
   )
 }
 
-function saidOf({ by, reason, until }: Silence): string {
+function silenceText({ by, reason, until }: Silence): string {
   return `until ${clock(until, now.value)} by ${named(by)}: ${visible(reason)}`
 }

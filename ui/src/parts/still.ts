@@ -10,7 +10,7 @@ import type { Problem } from '../../../src/wire/monitoring/management.ts'
 import { health, now, problems } from '../data/fabric.ts'
 
 /** If the pointer has not moved for this long, the user is assumed not to be about to click. */
-const REST_MS = 10_000
+const IDLE_MS = 10_000
 
 /** Whether a mouse is over the page's content and has moved recently. */
 export const isPointed = signal(false)
@@ -23,17 +23,17 @@ export const pointing = {
     movedAtMs = performance.now()
     if (isPointed.peek()) return
     isPointed.value = true
-    setTimeout(lookAgain, REST_MS)
+    setTimeout(checkIdle, IDLE_MS)
   },
   onPointerLeave(): void {
     isPointed.value = false
   },
 }
 
-function lookAgain(): void {
+function checkIdle(): void {
   if (!isPointed.peek()) return
-  const rest = movedAtMs + REST_MS - performance.now()
-  if (rest > 0) setTimeout(lookAgain, rest)
+  const rest = movedAtMs + IDLE_MS - performance.now()
+  if (rest > 0) setTimeout(checkIdle, rest)
   else isPointed.value = false
 }
 

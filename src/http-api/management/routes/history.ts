@@ -22,7 +22,7 @@ const POINTS_MAX = 2_000
 const STEPS = [5, 10, 20, 30, 60, 120, 300, 600, 900, 1_800, 3_600]
 
 const METRICS_MAX = 20
-const OF_SYSTEM = /^[a-z][a-z0-9_-]*\.\w+$/
+const SYSTEM_METRIC_NAME = /^[a-z][a-z0-9_-]*\.\w+$/
 
 export function historyRoutes({ views }: ManagementContext, now: () => number): ManagementRoute[] {
   return [
@@ -111,7 +111,8 @@ function timelineQuestion(
   }
   const metrics = namesIn(queryText(request, 'metric') ?? 'calls_per_second')
   const unknown = metrics.find(
-    (name) => !(TIMELINE_METRICS as readonly string[]).includes(name) && !OF_SYSTEM.test(name),
+    (name) =>
+      !(TIMELINE_METRICS as readonly string[]).includes(name) && !SYSTEM_METRIC_NAME.test(name),
   )
   if (metrics.length === 0 || metrics.length > METRICS_MAX || unknown !== undefined) {
     throw new RequestRefusal(
