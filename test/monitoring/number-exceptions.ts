@@ -125,7 +125,7 @@ export const ELSEWHERE: readonly Elsewhere[] = [
     text: 'calls: 12, failed: 12, callers: 1, callers_failed: 1',
   },
   {
-    names: on('/diagnosis', 'diagnosis.alerts[].contributor.', 'last_at', 'seen_at[]'),
+    names: on('/diagnosis', 'diagnosis.alerts[].contributor.', 'last_at'),
     file: 'src/node/monitoring/contributors.test.ts',
     text: 'facts: { last_at: NOW, shares }',
   },
@@ -305,7 +305,7 @@ export const ELSEWHERE: readonly Elsewhere[] = [
  */
 export const NOT_ALWAYS_THERE: readonly string[] = [
   // This number appears when no single function accounts for half of a metric.
-  ...on('/diagnosis', 'diagnosis.alerts[].contributor.', 'shares[].share'),
+  ...on('/diagnosis', 'diagnosis.alerts[].contributor.', 'seen_at[]', 'shares[].share'),
   ...['cpu', 'memory'].flatMap((what) =>
     on(
       '/performance/bottlenecks',
@@ -408,6 +408,7 @@ export const RARE_EVENTS: Readonly<Record<string, Omit<Elsewhere, 'names'>>> = {
     file: 'test/monitoring/one-verdict.system.test.ts',
     text: "new Set(['degraded'])",
   },
+  'measured work': { file: 'test/monitoring/work-metrics.system.test.ts', text: 'const SERIES' },
   warning: { file: 'src/telemetry/alerts/alerts.test.ts', text: "severity: 'warning'" },
   'unreachable owner': { file: 'src/fabric/catalog/owner-updates.test.ts', text: 'hidden_entries' },
   'request of a refused cluster': {
