@@ -149,7 +149,7 @@ module.exports = {
     {
       name: 'pure-modules-touch-no-world',
       comment:
-        'Sockets, files, processes and timers are handed in through Env, or the simulator can not replay this code.',
+        'Sockets, files, processes and timers are handed in through Env, or the simulator cannot replay this code.',
       severity: 'error',
       from: { path: `^src/${oneOf(pure)}/`, pathNot: [tests, realEnv] },
       to: {

@@ -91,7 +91,7 @@ export async function run(args, { env = {}, outlivesParent = false, runtimeOnly 
       child.on('exit', (code, signal) => resolve({ code, signal }))
       child.on('error', (error) => {
         console.error(
-          `mpreg: can not start ${pinnedNode}: ${error.message}. Remove node_modules and try again.`,
+          `mpreg: cannot start ${pinnedNode}: ${error.message}. Remove node_modules and try again.`,
         )
         resolve({ code: 1 })
       })

@@ -21,7 +21,7 @@ tests:
         exp_alerts:
           - exp_labels: { instance: n1, job: mpreg, severity: critical }
             exp_annotations:
-              summary: "n1 can not be scraped"
+              summary: "n1 cannot be scraped"
               description: "Is the process running, and does its monitoring port answer? Other nodes notice a lost node too: see MpregMembersFailed."
 
   - name: a node that restarts is scraped again within the minute
@@ -66,7 +66,7 @@ tests:
         exp_alerts:
           - exp_labels: { instance: n1, job: mpreg, severity: warning }
             exp_annotations:
-              summary: "n1 runs but can not take work"
+              summary: "n1 runs but cannot take work"
               description: "GET /readyz of the node says which part is missing."
 
   - name: a low health score

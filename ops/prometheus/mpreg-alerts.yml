@@ -11,7 +11,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} can not be scraped"
+          summary: "{{ $labels.instance }} cannot be scraped"
           description: "Is the process running, and does its monitoring port answer? Other nodes notice a lost node too: see MpregMembersFailed."
 
       - alert: MpregNothingScraped
@@ -29,7 +29,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} runs but can not take work"
+          summary: "{{ $labels.instance }} runs but cannot take work"
           description: "GET /readyz of the node says which part is missing."
 
       - alert: MpregHealthLow

@@ -56,7 +56,7 @@ export class PolicyRulesError extends MpregError {
   readonly problems: readonly string[]
 
   constructor(problems: readonly string[]) {
-    super(`The namespace rules can not be used: ${problems.join('; ')}`)
+    super(`The namespace rules cannot be used: ${problems.join('; ')}`)
     this.problems = problems
   }
 }

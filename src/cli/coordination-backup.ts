@@ -56,7 +56,7 @@ export function saveBackup(backup: Backup, file: string): void {
     writeFileSync(part, `${JSON.stringify(backup)}\n`, { mode: 0o600, flush: true })
     renameSync(part, file)
   } catch (error) {
-    throw new CommandFailure(`${file} can not be written: ${(error as Error).message}`, {
+    throw new CommandFailure(`${file} cannot be written: ${(error as Error).message}`, {
       cause: error,
     })
   }

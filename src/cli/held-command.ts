@@ -118,7 +118,7 @@ class HeldCommand {
     if (pid !== undefined) this.#targets.add(table === undefined ? -pid : pid)
     this.ended = new Promise((resolve, reject) => {
       this.#child.once('error', (error) =>
-        reject(new CommandFailure(`${program} can not be run: ${startProblem(error, program)}`)),
+        reject(new CommandFailure(`${program} cannot be run: ${startProblem(error, program)}`)),
       )
       this.#child.once('exit', (code, name) =>
         resolve(code ?? 128 + (name === null ? 0 : system.signals[name])),

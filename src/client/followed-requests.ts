@@ -86,7 +86,7 @@ export function createFollowed({ ask, callbacks, log, send, url }: FollowedDeps)
           throw error
         if (plainText === undefined) {
           throw new WaitUnsupportedError(
-            `${url} can not make a call wait: it runs another implementation or an earlier release; nothing has run`,
+            `${url} cannot make a call wait: it runs another implementation or an earlier release; nothing has run`,
             { cause: error },
           )
         }

@@ -73,7 +73,7 @@ export function openSession(outputDir: string, now = new Date()): string {
 }
 
 function unwritable(path: string, cause: unknown): CannotJudgeError {
-  return new CannotJudgeError(`${path} can not be written: ${(cause as Error).message}`, { cause })
+  return new CannotJudgeError(`${path} cannot be written: ${(cause as Error).message}`, { cause })
 }
 
 /** Formats a time in UTC, such as `2026-01-31T09:05:07Z`. */

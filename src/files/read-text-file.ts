@@ -91,6 +91,6 @@ function fileError(file: string, error: unknown): FileError {
   const reason =
     code === 'EACCES' || code === 'EPERM'
       ? 'may not be read by this user: check its permissions'
-      : `can not be read: ${message}`
+      : `cannot be read: ${message}`
   return new FileError(file, 'file_unreadable', reason, { cause: error })
 }

@@ -12,7 +12,7 @@
  * A loopback listener trusts its machine, not the web pages that somebody looks at on it. A page of
  * another origin says so in `Origin`, and is answered only with the token or when the operator
  * allows its origin. A page can also ask by a name of its own that resolves to 127.0.0.1 (DNS
- * rebinding); the browser then sends that name as `Host`, so only names that can not be somebody
+ * rebinding); the browser then sends that name as `Host`, so only names that cannot be somebody
  * else's are answered without the token.
  *
  * A reverse proxy on this machine connects from a loopback address on behalf of anyone. A request

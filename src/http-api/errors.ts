@@ -34,7 +34,7 @@ export class MonitorListenError extends MpregError {
     const reason = options.cause instanceof Error ? options.cause.message : String(options.cause)
     const where = options.port === undefined ? host : `${host} port ${options.port}`
     const advice = listenAdvice(options.cause, { host: 'monitoring_host', port: 'monitoring_port' })
-    super(`The monitoring service can not listen on ${where}: ${reason}. ${advice}`, {
+    super(`The monitoring service cannot listen on ${where}: ${reason}. ${advice}`, {
       cause: options.cause,
     })
     this.name = 'MonitorListenError'

@@ -145,7 +145,7 @@ export class WebServer {
   #loadApp(): Promise<FastifyInstance | undefined> {
     this.#app ??= this.#init.createApp().catch((error: unknown) => {
       this.#app = undefined
-      this.#init.log.error(`the monitoring service can not answer: ${errorLine(error)}`, error)
+      this.#init.log.error(`the monitoring service cannot answer: ${errorLine(error)}`, error)
       return undefined
     })
     return this.#app

@@ -178,7 +178,7 @@ function checkRouting(checked: Settings, place: Place): void {
   if (fabricRouteKeyFile !== null && fabricRouteKeyProvider !== null) {
     place
       .setting('fabricRouteKeyFile')
-      .badValue(`can not be given together with ${keyIn(place, 'fabricRouteKeyProvider')}`)
+      .badValue(`cannot be given together with ${keyIn(place, 'fabricRouteKeyProvider')}`)
   }
   for (const { key, warning } of securityWarnings(checked, (name) => keyIn(place, name)))
     place.setting(key).warn(warning)

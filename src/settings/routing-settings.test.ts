@@ -191,7 +191,7 @@ describe('routing settings from a document', () => {
     )
     expect(settings).toEqual({ fabricRouteTags: ['x'] })
     expect(warnings).toEqual([
-      'left as they are, because they can not be changed while the node runs: port, host',
+      'left as they are, because they cannot be changed while the node runs: port, host',
     ])
   })
 
@@ -217,7 +217,7 @@ describe('routing settings from a document', () => {
         federation_config: { ...federation, allowed_foreign_cluster_ids: ['bergen'] },
       }),
     ).toEqual([
-      'left as they are, because they can not be changed while the node runs: port, federation_config',
+      'left as they are, because they cannot be changed while the node runs: port, federation_config',
     ])
   })
 })
@@ -471,7 +471,7 @@ describe('misleading settings', () => {
     }
     expect(warningsOf(sound)).toEqual([])
     expect(() => resolveSettings({ ...sound, fabricRouteKeyProvider: () => {} })).toThrow(
-      'fabricRouteKeyFile: can not be given together with fabricRouteKeyProvider',
+      'fabricRouteKeyFile: cannot be given together with fabricRouteKeyProvider',
     )
   })
 

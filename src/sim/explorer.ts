@@ -314,7 +314,7 @@ class Run {
         break
     }
     if (inflict(fabric, words) === undefined)
-      throw new CommandError(`the explorer can not '${words.join(' ')}'`)
+      throw new CommandError(`the explorer cannot '${words.join(' ')}'`)
   }
 
   #start(index: number): void {

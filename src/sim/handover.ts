@@ -108,7 +108,7 @@ function reencoded(
     }
     case 'fabric-bundle': {
       const scan = scanBundle(text)
-      return scan === undefined ? 'a bundle that can not be read' : encodeBundle(scan.bundle)
+      return scan === undefined ? 'a bundle that cannot be read' : encodeBundle(scan.bundle)
     }
     default:
       return undefined

@@ -15,7 +15,7 @@ export function readIntact<T>(log: LogScope, what: string, read: () => T): T | u
     return read()
   } catch {
     log.error(
-      `${what} can not be read, and left out: the storage is damaged. mpreg storage verify shows more`,
+      `${what} cannot be read, and left out: the storage is damaged. mpreg storage verify shows more`,
     )
     return undefined
   }

@@ -2,7 +2,7 @@
 import { MpregError } from '../wire/index.ts'
 
 export class EvidenceRefusedError extends MpregError {
-  /** Another is being taken; or the runtime can not take any. */
+  /** Another is being taken; or the runtime cannot take any. */
   readonly code: 'EVIDENCE_BUSY' | 'EVIDENCE_UNAVAILABLE'
 
   constructor(

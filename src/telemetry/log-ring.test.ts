@@ -69,7 +69,7 @@ describe('the latest lines of a log', () => {
     }).lines()
     const characters = long.reduce((sum, { message }) => sum + message.length, 0)
     expect(characters).toBeLessThanOrEqual(LOG_LINES_CHARACTERS_MAX)
-    expect(long.length, 'one line can not push out all others').toBeGreaterThan(20)
+    expect(long.length, 'one line cannot push out all others').toBeGreaterThan(20)
     expect(long[0]?.message).toMatch(/x … \d+ more characters$/)
   })
 })

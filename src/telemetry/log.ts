@@ -8,7 +8,7 @@
  * The three parts `module:function:line` are kept, but function and line are always `-` and `0`:
  * finding them would cost a stack capture for every line, and the component's scope already says
  * where to look. A message is one line whatever it contains (control characters are escaped, so
- * that a peer can not forge a record); the stack of an error follows, indented.
+ * that a peer cannot forge a record); the stack of an error follows, indented.
  *
  * Each node of a process has its own log; there is no global state here, and no I/O: records go to
  * the sink that was handed in.
@@ -288,7 +288,7 @@ function describeCause(cause: unknown): string {
       current = current instanceof Error ? current.cause : undefined
     }
   } catch {
-    // An error that can not be read whole.
+    // An error that cannot be read whole.
     parts.push(describeThrown(cause).message)
   }
   return parts.join('\ncaused by: ')

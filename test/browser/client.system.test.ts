@@ -216,8 +216,8 @@ describe.skipIf(skipBrowser)('in a browser', () => {
       ]
     })
     expect(messages).toEqual([
-      'A browser can not dial tcp: tcp://127.0.0.1:1',
-      'A browser can not send an API key: use a token',
+      'A browser cannot dial tcp: tcp://127.0.0.1:1',
+      'A browser cannot send an API key: use a token',
     ])
   })
 })

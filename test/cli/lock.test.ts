@@ -61,7 +61,7 @@ it('mpreg lock explains why its command cannot be run', async () => {
   for (const [program, problem] of problems) {
     const failed = await mpreg(['lock', 'startable', '--', program], { MPREG_URL: node.url })
     expect(failed.code).toBe(1)
-    expect(failed.stderr).toContain(`${program} can not be run: ${problem}`)
+    expect(failed.stderr).toContain(`${program} cannot be run: ${problem}`)
   }
 })
 

@@ -64,7 +64,7 @@ describe('a problem that blocks a command', () => {
     const { code, stderr } = await mpreg(['server', 'start-config', circle])
     expect({ code, stderr }).toEqual({
       code: 1,
-      stderr: expect.stringMatching(/circle\.toml: can not be read: ELOOP/),
+      stderr: expect.stringMatching(/circle\.toml: cannot be read: ELOOP/),
     })
   })
 

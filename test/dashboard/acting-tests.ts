@@ -25,11 +25,11 @@ export function testActing(at: Looking): void {
     await dialog.getByLabel('Reason').fill('new disk')
     await page.keyboard.press('Enter')
     await dialog.waitFor({ state: 'detached' })
-    await page.getByText('It can not be stopped yet: 2 calls.').waitFor()
+    await page.getByText('It cannot be stopped yet: 2 calls.').waitFor()
     expect(model.actions.taken).toEqual([{ reason: 'new disk' }])
     await page.getByRole('button', { name: 'Take back' }).click()
     await page.getByRole('button', { name: 'Drain…' }).waitFor()
-    await page.getByText('It can not be stopped yet').waitFor({ state: 'detached' })
+    await page.getByText('It cannot be stopped yet').waitFor({ state: 'detached' })
   })
 
   it('silences a kind of problem by keyboard, for a reason that all see, and ends that in the list', async () => {
@@ -165,7 +165,7 @@ export function testActing(at: Looking): void {
     const button = dialog.getByRole('button', { name: 'Empty' })
     expect(await button.isDisabled()).toBe(true)
     await dialog.getByLabel('Older than seconds').fill('60')
-    await dialog.getByLabel('This can not be taken back').fill('mails')
+    await dialog.getByLabel('This cannot be taken back').fill('mails')
     await button.click()
     await dialog.waitFor({ state: 'detached' })
     expect(model.actions.taken).toEqual([{ older_than_seconds: 60, confirm: 'mails' }])

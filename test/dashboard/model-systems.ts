@@ -224,7 +224,7 @@ export function systemRows(
           checked_at: now - 86_000,
         },
         state:
-          'can not be written: /var/lib/mpreg/ledger.sqlite can not grow, because only the reserve of its disk is free',
+          'cannot be written: /var/lib/mpreg/ledger.sqlite cannot grow, because only the reserve of its disk is free',
         ...{ refused: 12, chain: `${second.cluster_id}/${second.name}` },
       }),
     ],
@@ -270,7 +270,7 @@ export function explanationOf(
       kind,
       name,
       verdict: 'unreachable',
-      reason: `${name} can not be reached from ${node.node_id}.`,
+      reason: `${name} cannot be reached from ${node.node_id}.`,
       since: now - 95,
     },
     ...{ callers: [], refusals: [], commands: [`mpreg explain ${kind} ${name}`] },

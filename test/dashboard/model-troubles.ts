@@ -252,7 +252,7 @@ function clusterCutOff({ edges, nodes }: Parts, now: number): Problem {
         : edge,
     ),
   )
-  const summary = `Cluster osl-2 and its ${members.length} nodes can not be reached: both links to it broke at the same time.`
+  const summary = `Cluster osl-2 and its ${members.length} nodes cannot be reached: both links to it broke at the same time.`
   return {
     ...problemOf('cluster_unreachable', 'critical', summary, since),
     ...{

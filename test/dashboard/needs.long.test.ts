@@ -219,7 +219,7 @@ describe.skipIf(skipBrowser)('the dashboard for a new user', () => {
     await again.click(link(page, 'letters'))
     await again.click(button(page, 'Purge…'))
     await dialog.getByText('4 messages of letters are deleted.').waitFor()
-    await again.type(dialog.getByLabel(/^This can not be taken back/), 'letters')
+    await again.type(dialog.getByLabel(/^This cannot be taken back/), 'letters')
     await again.press('Enter')
     await page.getByText('No message waits').waitFor()
     await annotate(`purge: ${again.effort()}`)

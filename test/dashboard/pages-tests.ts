@@ -270,7 +270,7 @@ export function testPages(at: Looking): void {
     await page.getByRole('searchbox').fill('market')
     await page.getByRole('row', { name: /search\.shop/ }).waitFor({ state: 'detached' })
     await page.getByRole('link', { name: 'feed.market' }).click()
-    await page.getByRole('status').getByText('feed.market can not be reached from').waitFor()
+    await page.getByRole('status').getByText('feed.market cannot be reached from').waitFor()
     await page.getByRole('cell', { name: 'dials again in 12 s' }).waitFor()
     expect(new URL(page.url()).searchParams.get('service')).toBe('feed.market')
 
@@ -299,7 +299,7 @@ export function testPages(at: Looking): void {
     await finding('nightly', /^lock nightly/)
     await page.getByRole('heading', { level: 1, name: 'Coordination' }).waitFor()
     await page.getByRole('row', { name: /nightly clean-up/ }).waitFor()
-    await page.getByRole('status').getByText('nightly can not be reached from').waitFor()
+    await page.getByRole('status').getByText('nightly cannot be reached from').waitFor()
     await finding('oslo', /^vote New hub in Oslo over, and nobody/)
     await page.getByRole('heading', { level: 1, name: 'Ledger' }).waitFor()
     expect(await page.getByRole('searchbox').inputValue()).toBe('New hub in Oslo')

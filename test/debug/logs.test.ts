@@ -280,7 +280,7 @@ describe('a log', () => {
     expect(await report('--quiet', '--output-json', join(log, 'report.json'))).toEqual({
       code: 2,
       stdout: 'mean_saturated_due=9\n',
-      stderr: expect.stringContaining(`${join(log, 'report.json')} can not be written: `),
+      stderr: expect.stringContaining(`${join(log, 'report.json')} cannot be written: `),
     })
     expect(await report('--top-nodes', 'x')).toMatchObject({
       code: 2,

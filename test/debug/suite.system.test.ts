@@ -224,7 +224,7 @@ describe('the digest of a log', { concurrent: true }, () => {
       ' FAIL  |unit| test/a.test.ts > a suite > two',
       'AssertionError: expected 1 to be 2',
       ' FAIL  test/b.test.ts [ test/b.test.ts ]',
-      'Error: can not be loaded',
+      'Error: cannot be loaded',
       '⎯⎯⎯⎯ Unhandled Rejection ⎯⎯⎯⎯⎯',
       'Error: nobody waits for this',
       '      Tests  2 failed | 88 passed (90)',
@@ -240,7 +240,7 @@ describe('the digest of a log', { concurrent: true }, () => {
         { nodeid: 'test/a.test.ts::a suite::two', detail: 'AssertionError: expected 1 to be 2' },
       ],
       errors: [
-        { nodeid: 'test/b.test.ts', detail: 'Error: can not be loaded' },
+        { nodeid: 'test/b.test.ts', detail: 'Error: cannot be loaded' },
         { nodeid: 'Unhandled Rejection', detail: 'Error: nobody waits for this' },
       ],
     })
@@ -288,7 +288,7 @@ describe('the test order audit', { concurrent: true }, () => {
 
   it('gives no verdict for a file that cannot be loaded', async () => {
     await expect(use(orderAudit, { file: files('mixed', 'broken') })).rejects.toThrow(
-      /broken\.case\.ts: this file can not be loaded/,
+      /broken\.case\.ts: this file cannot be loaded/,
     )
   })
 })

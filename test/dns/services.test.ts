@@ -79,15 +79,15 @@ describe('services', () => {
   it.each([
     [
       { name: 'a b', port: 1, targets: ['x'] },
-      /name can not be "a b": it must be one label of the DNS/,
+      /name cannot be "a b": it must be one label of the DNS/,
     ],
     [
       { name: 'a', port: 70_000, targets: ['x'] },
-      /port can not be "70000": it must be a whole number from 1 to 65535/,
+      /port cannot be "70000": it must be a whole number from 1 to 65535/,
     ],
     [{ name: 'a', port: 1 }, /targets must have at least one host name or address/],
-    [{ name: 'a', port: 1, targets: ['http://x'] }, /targets can not be "http:\/\/x"/],
-    [{ name: 'a', port: 1, targets: ['x'], ttl_seconds: 0 }, /ttl_seconds can not be "0"/],
+    [{ name: 'a', port: 1, targets: ['http://x'] }, /targets cannot be "http:\/\/x"/],
+    [{ name: 'a', port: 1, targets: ['x'], ttl_seconds: 0 }, /ttl_seconds cannot be "0"/],
     [
       { name: 'a', port: 1, targets: ['x'], scope: 'planet' },
       /Unsupported discovery scope: planet/,

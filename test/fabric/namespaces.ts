@@ -25,7 +25,7 @@ export function namespacesMissing(): string | undefined {
   const probe = `mpreg-probe-${process.pid}`
   const { error, status, stderr } = spawnSync('ip', ['netns', 'add', probe], { encoding: 'utf8' })
   if (error !== undefined || status !== 0)
-    return `network namespaces can not be made: ${error?.message ?? stderr.trim()}`
+    return `network namespaces cannot be made: ${error?.message ?? stderr.trim()}`
   spawnSync('ip', ['netns', 'del', probe])
   return undefined
 }

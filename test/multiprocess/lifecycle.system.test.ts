@@ -331,7 +331,7 @@ describe('the storage of a machine', () => {
     expect(existsSync(join(dataDir, 'process-2', 'mpreg.sqlite'))).toBe(true)
     await expect(createNode(settings)).rejects.toThrow('Start with --processes 2')
     const fewer = await new RunningMachine(settings, 1, folder).command.finished
-    expect(fewer.stderr).toMatch(/Error: process 1 can not start.*Start with --processes 2/)
+    expect(fewer.stderr).toMatch(/Error: process 1 cannot start.*Start with --processes 2/)
     renameSync(join(dataDir, 'process-2'), join(folder, 'emptied'))
     await expect(createNode(settings)).resolves.toBeDefined()
   })
@@ -364,8 +364,6 @@ describe('mpreg server start --processes', () => {
     const { code, stderr } = await startMpreg(args).finished
 
     expect(code).toBe(1)
-    expect(stderr).toMatch(
-      /Error: process 1 can not start: .*Cannot listen on ws:\/\/127.0.0.1:\d+/,
-    )
+    expect(stderr).toMatch(/Error: process 1 cannot start: .*Cannot listen on ws:\/\/127.0.0.1:\d+/)
   })
 })

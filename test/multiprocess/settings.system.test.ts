@@ -67,7 +67,7 @@ describe('a machine', () => {
     const { code, stderr } = await machine.command.finished
 
     expect(code).toBe(1)
-    expect(stderr).toMatch(/process 1 can not start: .*coordination_members needs a storage/)
+    expect(stderr).toMatch(/process 1 cannot start: .*coordination_members needs a storage/)
   })
 
   it.runIf(isPostgresNeeded)(

@@ -319,14 +319,14 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
     expect(await client.call('queue_send', 'jobs', 'during')).toMatchObject({
       success: false,
       error_message: expect.stringMatching(
-        /PostgreSQL at 127\.0\.0\.1:\d+\/postgres can not be used now/,
+        /PostgreSQL at 127\.0\.0\.1:\d+\/postgres cannot be used now/,
       ),
     })
     await expect(client.call('queue_ack', 'jobs', taken?.message_id)).rejects.toThrow(
-      'can not be used now',
+      'cannot be used now',
     )
     const waiting = client.call('queue_receive', 'jobs', 9)
-    await expect(waiting).rejects.toThrow('can not be used now')
+    await expect(waiting).rejects.toThrow('cannot be used now')
     await server.start()
     expect(await client.call('queue_send', 'jobs', 'after')).toMatchObject({ success: true })
     expect(await client.call('queue_receive', 'jobs', 9)).toMatchObject([
@@ -398,7 +398,7 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
     await server.start()
     await work
     for (const refusal of refusals)
-      expect(refusal).toMatch(/PostgreSQL at 127\.0\.0\.1:\d+\/postgres can not be used now/)
+      expect(refusal).toMatch(/PostgreSQL at 127\.0\.0\.1:\d+\/postgres cannot be used now/)
     expect(new Set(handled).size).toBe(200)
     const again = handled.filter((n, index) => handled.indexOf(n) !== index)
     expect(again.filter((n) => settled.has(n))).toEqual([])

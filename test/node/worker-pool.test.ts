@@ -88,13 +88,13 @@ describe('a pool of worker threads', () => {
 
   it('closes without an error if it never started or failed to start, and tries again on the next call', async () => {
     const threads = vi.spyOn(workerThreads, 'Worker').mockImplementation(function broken() {
-      throw new Error('can not start')
+      throw new Error('cannot start')
     })
     const pool = open()
     await pool.close()
     const failing = failure(pool, 'fibonacci', 10)
     await pool.close()
-    expect((await failing).message).toBe('can not start')
+    expect((await failing).message).toBe('cannot start')
     await pool.close()
     threads.mockRestore()
     expect(await pool.run({ module, export: 'fibonacci' }, [10], never)).toBe(55)
@@ -155,7 +155,7 @@ describe('what a worker function throws', () => {
     const error = (await failure(open(), 'uncloneableDetails')) as RpcError
     expect(error.rpcCode).toBe(79)
     expect(error.details).toMatch(
-      /^left out, can not be copied out of its thread: .*could not be cloned/s,
+      /^left out, cannot be copied out of its thread: .*could not be cloned/s,
     )
   })
 
@@ -164,7 +164,7 @@ describe('what a worker function throws', () => {
     const error = await failure(pool, 'uncloneable')
     expect(error.name).toBe('TypeError')
     expect(error.message).toMatch(
-      /^the result of 'uncloneable' of file:.*cpu\.ts can not be copied out of its thread: .*could not be cloned/s,
+      /^the result of 'uncloneable' of file:.*cpu\.ts cannot be copied out of its thread: .*could not be cloned/s,
     )
     expect(pool.snapshot().threads).toBe(1)
     expect(await pool.run({ module, export: 'fibonacci' }, [10], never)).toBe(55)

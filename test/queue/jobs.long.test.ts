@@ -66,7 +66,7 @@ describe.runIf(isPostgresNeeded)('jobs in PostgreSQL', () => {
     const result = (await ada.submit('of-ada', 5)).result()
     await server.stop()
     await waitUntil('it is noticed', () =>
-      ada.explain.queue('of-ada').reason.includes('can not serve it'),
+      ada.explain.queue('of-ada').reason.includes('cannot serve it'),
     )
     await waitUntil(
       'the doctor reports it',

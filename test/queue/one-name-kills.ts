@@ -313,7 +313,7 @@ class Round {
     const info = (await clients[0]?.call('queue_info', this.#queue).catch(() => undefined)) as
       | { statistics: Record<string, number> }
       | undefined
-    if (info === undefined) return 'it can not be asked'
+    if (info === undefined) return 'it cannot be asked'
     const { current_in_flight_count, current_queue_size, dead_letters } = info.statistics
     if (current_in_flight_count || current_queue_size || dead_letters)
       return `${current_queue_size} wait, ${current_in_flight_count} are in flight, ${dead_letters} are dead`

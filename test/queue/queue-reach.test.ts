@@ -66,7 +66,7 @@ describe('a queue whose node has failed', () => {
     ])
     await expect(fabric.call(0, 'queue_info', 'jobs')).rejects.toMatchObject({
       details: expect.stringContaining(
-        `QueueUnreachableError: queue jobs is on ${fabric.url(1)}, which can not be asked: its node has failed`,
+        `QueueUnreachableError: queue jobs is on ${fabric.url(1)}, which cannot be asked: its node has failed`,
       ),
     })
     // No second queue of that name is created.
@@ -102,7 +102,7 @@ describe('a queue whose node has failed', () => {
     sever('middle', 'west')
     await expect(fabric.call(0, 'queue_info', 'jobs')).rejects.toMatchObject({
       details: expect.stringContaining(
-        `queue jobs is on ${fabric.url(2)}, which can not be asked: no way leads there`,
+        `queue jobs is on ${fabric.url(2)}, which cannot be asked: no way leads there`,
       ),
     })
   })

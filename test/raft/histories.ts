@@ -172,6 +172,6 @@ async function afterwards(
   })
   await group.advance(WITHOUT_ONE_MS)
   if (!isWritten || leader.member.role !== 'leader')
-    faults.push(`without one follower, ${leader.id} can not go on`)
+    faults.push(`without one follower, ${leader.id} cannot go on`)
   return faults
 }

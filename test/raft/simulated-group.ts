@@ -134,7 +134,7 @@ export class Machine {
         send: (message) => run === this.#run && this.group.send(this, message),
         changed: () => run === this.#run && leading?.changed(),
         ended: (cause) =>
-          run === this.#run && this.group.fault(`${this.id} can not go on: ${cause}`),
+          run === this.#run && this.group.fault(`${this.id} cannot go on: ${cause}`),
         ...(isMixed && {
           refused: (cause: Error) =>
             this.group.fault(`${this.id} refuses a message: ${cause.message}`),

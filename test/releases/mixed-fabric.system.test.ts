@@ -173,7 +173,7 @@ describe(`a fabric of ${RELEASES.join(', ')} and this release`, () => {
       })
       expect(await call(older, `rows.${elsewhere}`)).toBe(elsewhere)
       await expect(actor(newer).ask('program', 'waitForNews', `at.${older}`)).rejects.toThrow(
-        streams ? 'news' : 'can not make a call wait',
+        streams ? 'news' : 'cannot make a call wait',
       )
     },
   )

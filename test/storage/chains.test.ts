@@ -48,7 +48,7 @@ describe('the ledger file', () => {
       expect.objectContaining({
         code: 'storage_full',
         message: expect.stringMatching(
-          /ledger\.sqlite can not grow, .* until the disk has more free space$/,
+          /ledger\.sqlite cannot grow, .* until the disk has more free space$/,
         ),
       }),
     )

@@ -251,7 +251,7 @@ describe('a directory', () => {
     for (const blocked of [file, join(file, 'state')]) {
       await expect(open({ directory: blocked })).rejects.toMatchObject({
         code: 'storage_not_writable',
-        message: `${blocked} can not be a directory: ${file} is a file; name another one with --persistence-dir`,
+        message: `${blocked} cannot be a directory: ${file} is a file; name another one with --persistence-dir`,
       })
     }
   })
@@ -261,7 +261,7 @@ describe('a directory', () => {
     async () => {
       await expect(open({ directory: '/proc/nothing' })).rejects.toMatchObject({
         code: 'storage_not_writable',
-        message: expect.stringContaining('/proc/nothing can not be made'),
+        message: expect.stringContaining('/proc/nothing cannot be made'),
       })
     },
   )

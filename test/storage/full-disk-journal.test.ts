@@ -35,7 +35,7 @@ it('a journal holds back writes, says why, and continues when there is room agai
     journal.logs.write('raft', { entries: ['two'] }),
     journal.logs.write('raft', { entries: ['three'], state: 'term 2' }),
   ]
-  await vi.waitFor(() => expect(journal.trouble()).toContain(`${path} can not grow (ENOSPC`))
+  await vi.waitFor(() => expect(journal.trouble()).toContain(`${path} cannot grow (ENOSPC`))
   disk.isFull = false
   expect(await Promise.all(waiting)).toEqual([
     { first: 1, next: 3, state: 'term 1' },

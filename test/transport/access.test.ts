@@ -125,6 +125,6 @@ describe('access control of a TCP listener', () => {
     const access = createAccess(env, { tokens: { ci: 'right' } })
     await expect(
       network.listen({ protocol: 'tcp', host: '127.0.0.1', port: 0, access }, () => {}),
-    ).rejects.toThrow(/tcp listener can not ask for tokens/)
+    ).rejects.toThrow(/tcp listener cannot ask for tokens/)
   })
 })

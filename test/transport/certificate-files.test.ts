@@ -69,7 +69,7 @@ describe('certificates and keys', () => {
     [
       'other binary data',
       { tlsCaFile: files.write('other.der', Buffer.from([0x30, 0x82, 0, 1, 0xff])) },
-      'other.der can not be read',
+      'other.der cannot be read',
     ],
     [
       'the key of another',

@@ -516,6 +516,6 @@ describe('the platform WebSocket', () => {
     await expect(dialNativeWebSocket(listener.url)).rejects.toMatchObject({
       name: 'TransportConnectionError',
     })
-    await expect(dialNativeWebSocket('tcp://127.0.0.1:1')).rejects.toThrow('can not dial tcp')
+    await expect(dialNativeWebSocket('tcp://127.0.0.1:1')).rejects.toThrow('cannot dial tcp')
   })
 })

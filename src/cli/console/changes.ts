@@ -259,7 +259,7 @@ async function isConfirmed({ confirm, summary }: PlannedOrder, asked: Asked): Pr
   if (asked.confirm !== undefined) return asked.confirm(`${asSentence(summary)} Go on?`)
   if (confirm === undefined) return true
   throw new UsageError(
-    `Nothing was changed yet. ${asSentence(summary)} This can not be taken back: confirm it with --yes.`,
+    `Nothing was changed yet. ${asSentence(summary)} This cannot be taken back: confirm it with --yes.`,
   )
 }
 

@@ -112,7 +112,7 @@ async function untilReady(client: MonitorClient, waitMs: number): Promise<void> 
       const failed = listAt(body, 'checks').filter((check) => memberAt(check, 'ok') === false)
       const why = failed.map((check) => textAt(check, 'detail')).join(', ')
       throw new CommandFailure(
-        `Error: The node at ${client.url} can not take work: ${why || `it answered ${status}`}.`,
+        `Error: The node at ${client.url} cannot take work: ${why || `it answered ${status}`}.`,
       )
     } catch (error) {
       if (!(error instanceof CommandFailure) || performance.now() >= untilMs) throw error

@@ -246,7 +246,7 @@ function valueText(value: unknown): string {
   const text = encodeJson(value)
   if (text === 'null')
     throw new InvalidOptionError(
-      'null can not be cached: it reads as "there is none"; delete the entry instead',
+      'null cannot be cached: it reads as "there is none"; delete the entry instead',
     )
   return text
 }

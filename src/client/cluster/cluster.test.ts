@@ -262,7 +262,7 @@ function clusterOf(names: string, seed = 1) {
         async (url) => {
           dialed.push(url)
           const node = nodes.get(url)
-          if (node === undefined) throw new InvalidUrlError(`can not dial ${url}`)
+          if (node === undefined) throw new InvalidUrlError(`cannot dial ${url}`)
           if (!node.isUp) throw new TransportConnectionError(`${url} refused`)
           const link = new Link(env, node, map)
           node.links.push(link)
@@ -423,7 +423,7 @@ describe('endpoint selection', () => {
     expect(client.explainEndpoints().at(-1)).toMatchObject({
       url: 'tcp://a:2',
       skipped: 'undialable',
-      lastError: 'can not dial tcp://a:2',
+      lastError: 'cannot dial tcp://a:2',
     })
   })
 

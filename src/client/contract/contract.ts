@@ -33,7 +33,7 @@ const schemas = {
 const { object } = optionRules
 
 /**
- * Gives nodes and clients their types, and has them check at run time what the compiler can not:
+ * Gives nodes and clients their types, and has them check at run time what the compiler cannot:
  * what other programs send.
  * - The node that has a function checks its arguments. The caller gets a `SchemaError`.
  * - `send` and `publish` fail with a `SchemaError`, and send nothing.

@@ -113,7 +113,7 @@ export class JobFollowers {
     if (!this.#isFailing)
       this.#env.log
         .scope('client.api')
-        .warn(`jobs of queue ${queue} can not be followed, which is tried again: ${message}`)
+        .warn(`jobs of queue ${queue} cannot be followed, which is tried again: ${message}`)
     this.#isFailing = true
   }
 

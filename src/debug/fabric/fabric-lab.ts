@@ -85,7 +85,7 @@ function runTool(name: keyof typeof tools, featureNodes: number, run: ToolRun): 
  */
 async function systemsOf(file: string): Promise<NonNullable<NodeDeps['systems']>> {
   const { systems } = await import(pathToFileURL(resolve(file)).href).catch((error: unknown) => {
-    throw new CannotJudgeError(`${file} can not be loaded: ${(error as Error).message}`, {
+    throw new CannotJudgeError(`${file} cannot be loaded: ${(error as Error).message}`, {
       cause: error,
     })
   })

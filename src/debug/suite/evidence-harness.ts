@@ -37,7 +37,7 @@ const options = {
   manifest: {
     kind: 'text',
     value: 'file',
-    help: 'what to run; can not be combined with other run options',
+    help: 'what to run; cannot be combined with other run options',
   },
   test: {
     kind: 'list',

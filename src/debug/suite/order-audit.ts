@@ -117,7 +117,7 @@ async function runInOrder(
     throw new CannotJudgeError(`${label}: the tests could not be listed; ${log} has the output`)
   const { broken, tests } = answer as OrderAnswer
   if (broken[0] !== undefined)
-    throw new CannotJudgeError(`${label}: a file can not be loaded: ${broken[0]}`)
+    throw new CannotJudgeError(`${label}: a file cannot be loaded: ${broken[0]}`)
   const run = {
     label,
     command,

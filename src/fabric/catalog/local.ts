@@ -63,7 +63,7 @@ export class OwnEntries implements LocalOwner {
     const { clusterId, nodeId } = this.#store
     if (entry.node_id !== nodeId || entry.cluster_id !== clusterId) {
       throw new TypeError(
-        `${nodeId} of ${clusterId} can not announce an entry of ${entry.node_id} of ${entry.cluster_id}`,
+        `${nodeId} of ${clusterId} cannot announce an entry of ${entry.node_id} of ${entry.cluster_id}`,
       )
     }
     if (kind === 'functions') this.#refuseConflict(entry as FunctionEntry)

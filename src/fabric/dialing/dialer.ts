@@ -250,7 +250,7 @@ export class Dialer {
     states.failed(nodeId, { error, mesh, source, absent })
     // Warn only on the first failure, and not again until the peer has been reached.
     if (source === 'seed' && states.get(nodeId)?.failures === 1)
-      this.#log.warn(`configured peer ${nodeId} can not be reached, retrying: ${error}`)
+      this.#log.warn(`configured peer ${nodeId} cannot be reached, retrying: ${error}`)
     if (this.#log.debugOn)
       this.#log.debug(`dial failed peer=${nodeId} dial=${dialUrl} context=${context}: ${error}`)
     peers.dialFailed(nodeId, context)

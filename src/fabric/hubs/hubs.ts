@@ -375,7 +375,7 @@ export class Hubs {
     if (before === now || before === undefined || needsNone || isStopped) return
     this.#counts.takeovers++
     if (now === undefined)
-      this.#log.warn(`no hub is linked: other clusters can not be reached last=${before}`)
+      this.#log.warn(`no hub is linked: other clusters cannot be reached last=${before}`)
     else
       this.#log.info(
         `another hub is used hub=${now} before=${before} linked=${this.#uplinks.length}`,

@@ -53,7 +53,7 @@ export async function postJson(
       headers: { 'content-type': 'application/json', ...lowerCased(headers) },
     })
   } catch (error) {
-    return refused(`the request can not be made: ${reason(error)}`)
+    return refused(`the request cannot be made: ${reason(error)}`)
   }
   try {
     const response = await fetch(request)

@@ -72,7 +72,7 @@ export function queryWords<T extends string>(
   if (wrong !== undefined) {
     throw new RequestRefusal(
       400,
-      `${name} can not be ${JSON.stringify(wrong)}: it is one of ${known.join(', ')}`,
+      `${name} cannot be ${JSON.stringify(wrong)}: it is one of ${known.join(', ')}`,
       known,
     )
   }

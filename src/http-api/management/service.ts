@@ -339,7 +339,7 @@ const EVENTS = {
     type: 'Only events of this type; repeated: of any of them',
     cluster_id: 'Only about this cluster; repeated: about any of them',
     node_id: 'Only about this node; repeated: about any of them',
-    last_event_id: 'For readers that can not send Last-Event-ID',
+    last_event_id: 'For readers that cannot send Last-Event-ID',
   },
 } as const
 

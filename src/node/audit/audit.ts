@@ -156,7 +156,7 @@ export class Audit {
     } catch (cause) {
       this.#error = errorLine(cause)
       this.#log.error(
-        `who changes what is in this log only, since ${this.#directory} can not be written: ${this.#error}`,
+        `who changes what is in this log only, since ${this.#directory} cannot be written: ${this.#error}`,
       )
     }
     if (this.#files === undefined) return

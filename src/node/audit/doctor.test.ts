@@ -7,7 +7,7 @@ const CASES: Readonly<
 > = {
   'records that end with the process': { audit: { path: null }, finds: [] },
   'records on disk': { audit: { path: '/state/audit' }, finds: [] },
-  'a record of changes that can not be written': {
+  'a record of changes that cannot be written': {
     audit: { path: '/state/audit', error: 'ENOSPC: no space left on device' },
     finds: ['warning audit_unwritten a /state/audit'],
   },

@@ -159,7 +159,7 @@ function wayProblem({ fabric, host }: RunningFabric, cluster: string): Explained
   const path = planned_path.length > 1 ? ` (the way known is ${planned_path.join(' > ')})` : ''
   return {
     code: reason,
-    text: `a message for cluster '${cluster}' can not go on: ${reasonWords(reason)}${path}`,
+    text: `a message for cluster '${cluster}' cannot go on: ${reasonWords(reason)}${path}`,
   }
 }
 

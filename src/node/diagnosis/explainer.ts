@@ -129,7 +129,7 @@ function planVerdict(plan: Plan): Pick<Explanation, 'verdict' | 'reason'> {
     const known = path.length > 1 ? `, the way known is ${path.join(' > ')}` : ''
     return {
       verdict: 'no_way',
-      reason: `a message for it can not go on: ${reasonWords(reason)}${known}`,
+      reason: `a message for it cannot go on: ${reasonWords(reason)}${known}`,
     }
   }
   return {

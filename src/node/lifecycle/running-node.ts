@@ -471,7 +471,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       this.#web.open(running, this.#listeners, this.#monitoring?.server)
       if (isWildcardHost(this.settings.host) && this.settings.advertisedUrls.length === 0) {
         log.warn(
-          `host ${this.settings.host} is a wildcard; the node goes by the machine's name, ${this.url}. Set advertised_urls if others can not reach that`,
+          `host ${this.settings.host} is a wildcard; the node goes by the machine's name, ${this.url}. Set advertised_urls if others cannot reach that`,
         )
       }
       log.info(

@@ -21,7 +21,7 @@ export type Answers = Readonly<Record<string, (question: never) => unknown>>
 type Answer = (question: never, askingCluster: string) => unknown
 
 export interface Asking<A extends Answers> {
-  /** Undefined: it does not answer, or can not. */
+  /** Undefined: it does not answer, or cannot. */
   ask<K extends keyof A & string>(
     nodeId: string,
     name: K,

@@ -34,7 +34,7 @@ export async function pageFolder(): Promise<string | undefined> {
     })
     await building.catch((cause: { readonly stderr?: string }) => {
       const lines = (cause.stderr ?? '').trim().split('\n').slice(0, LINES_SHOWN)
-      throw new Error(`the dashboard can not be built: ${lines.join('\n')}`, { cause })
+      throw new Error(`the dashboard cannot be built: ${lines.join('\n')}`, { cause })
     })
   }
   return existsSync(built) ? built : undefined

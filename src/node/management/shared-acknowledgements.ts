@@ -4,7 +4,7 @@
  * the problem. The same holds for an acknowledgement that is taken back.
  *
  * They get only the id of the problem, and ask the node where it was acknowledged for the name: a
- * call from elsewhere can not make one up.
+ * call from elsewhere cannot make one up.
  */
 
 import { type Cancel, type Env, memberAt } from '../../base/index.ts'

@@ -106,7 +106,7 @@ const reloadFailed = rule({
     `The last reload of the machine ${url} stopped before it had replaced all processes: ${reason}.`,
   evidence: ({ node, reason }) => [`${node}: its supervisor reports that ${reason}`],
   remedy:
-    'The output of the supervisor has the error. Correct the program or its settings, and send SIGHUP again. Until then, a process that fails can not start again.',
+    'The output of the supervisor has the error. Correct the program or its settings, and send SIGHUP again. Until then, a process that fails cannot start again.',
   command: COMMAND,
   since: ({ at }) => at,
   many: 'reloads have stopped',

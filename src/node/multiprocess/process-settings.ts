@@ -105,7 +105,7 @@ function checkAdvertised({ advertisedUrls, listen }: Settings, sharedPort: numbe
   const foreign = advertisedUrls.find((url) => portOf(url) === 0 || !listened.includes(portOf(url)))
   if (foreign === undefined) return
   throw new ProcessesError(
-    `advertised_urls names ${foreign}, but the node does not listen on that port, so its processes can not derive their own. Advertise the port of 'port' or 'listen', and open the ports after it, one for each process`,
+    `advertised_urls names ${foreign}, but the node does not listen on that port, so its processes cannot derive their own. Advertise the port of 'port' or 'listen', and open the ports after it, one for each process`,
   )
 }
 

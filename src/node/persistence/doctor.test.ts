@@ -50,7 +50,7 @@ describe('the doctor on storage', () => {
       storageDoctor.examine({ nodes } as unknown as Examination<StorageNodeFacts>),
     ).toMatchObject([
       {
-        summary: 'Node a can not use db: migration has locked it.',
+        summary: 'Node a cannot use db: migration has locked it.',
         remedy: expect.stringMatching(/^Let it finish\./),
         causes: expect.arrayContaining(['deliveries:a']),
       },

@@ -75,7 +75,7 @@ const isFilling = (storage: StorageFacts): boolean =>
 function fullSummary({ bytes, bytes_max: max, node }: NodeStorageFacts): string {
   return bytes / max >= FULL_SHARE
     ? `The disk of node ${node} is full: its storage rejects new messages and records.`
-    : `The disk of node ${node} is full: its storage can not grow, and rejects what does not fit into the ${megabytes(max - bytes)} that are free in its file.`
+    : `The disk of node ${node} is full: its storage cannot grow, and rejects what does not fit into the ${megabytes(max - bytes)} that are free in its file.`
 }
 
 function fullRemedy(storage: StorageFacts): string {
@@ -101,7 +101,7 @@ export const storageDoctor = doctorOf(facts, [
     subject: ({ path }) => path,
     summary: ({ node }) =>
       `The storage of node ${node} is damaged: some of its queues may deliver nothing until it is repaired.`,
-    evidence: ({ node, path }) => [`${node}: a page of ${path} can not be read`],
+    evidence: ({ node, path }) => [`${node}: a page of ${path} cannot be read`],
     remedy:
       'Restart the node. It copies what can be read into a new file, keeps the damaged one, and logs what is lost. Then check the disk.',
     command: ({ path }) => commands.storageVerify(path),
@@ -142,7 +142,7 @@ export const storageDoctor = doctorOf(facts, [
     severity: 'critical',
     subject: ({ place }) => place,
     summary: ({ error, lock_remedy: lock, node, place }) =>
-      `Node ${node} can not use ${place}: ${lock === undefined ? 'its queues accept and deliver no messages' : error}.`,
+      `Node ${node} cannot use ${place}: ${lock === undefined ? 'its queues accept and deliver no messages' : error}.`,
     evidence: ({ error, node }) => [`${node}: ${error}`],
     remedy: ({ lock_remedy: lock = 'Check the database, and the network to it' }) =>
       `${lock}. The node goes on by itself when the database is back.`,

@@ -82,7 +82,7 @@ export function createPersistence({
       log.info(`catalog restored ${countsText(snapshot.restored)}`)
     } catch (error) {
       log.warn(
-        `the saved catalog can not be understood, and other nodes are found as at a first start: ${errorLine(error)}`,
+        `the saved catalog cannot be understood, and other nodes are found as at a first start: ${errorLine(error)}`,
       )
     }
   }

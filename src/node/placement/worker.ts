@@ -38,7 +38,7 @@ export default async function run(task: WorkerTask): Promise<WorkerOutcome> {
     const uncloneable = cloneProblem(value)
     if (uncloneable !== undefined) {
       throw new TypeError(
-        `the result of '${task.exported}' of ${task.module} can not be copied out of its thread: ${uncloneable}`,
+        `the result of '${task.exported}' of ${task.module} cannot be copied out of its thread: ${uncloneable}`,
       )
     }
     return { ok: true, value }
@@ -89,7 +89,7 @@ function rpcObjectOf(error: unknown): RpcErrorObject | undefined {
 
 function copyable(value: unknown): unknown {
   const problem = cloneProblem(value)
-  return problem === undefined ? value : `left out, can not be copied out of its thread: ${problem}`
+  return problem === undefined ? value : `left out, cannot be copied out of its thread: ${problem}`
 }
 
 /**

@@ -60,7 +60,7 @@ export const tokenActions = [
     name: 'revoke',
     title: 'Revoke',
     description:
-      'Revoke a signed token on all nodes, and close everything opened with it. This can not be undone: create a new token instead',
+      'Revoke a signed token on all nodes, and close everything opened with it. This cannot be undone: create a new token instead',
     done: 'revoked',
     permission: 'administer',
     command: 'mpreg token revoke',

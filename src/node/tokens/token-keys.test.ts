@@ -85,7 +85,7 @@ describe('signed tokens', () => {
     await expect(refused({ expiresAt: NOW + 367 * DAY })).rejects.toThrow('up to 366 days, not 367')
     await expect(refused({ expiresAt: NOW })).rejects.toThrow('not 0')
     for (const name of ['', 'emea/anna', 'two words', '\u001b[1m'])
-      await expect(refused({ name })).rejects.toThrow('can not be the name in a token')
+      await expect(refused({ name })).rejects.toThrow('cannot be the name in a token')
   })
 
   it('need a role, an id and an expiry', async () => {
@@ -123,7 +123,7 @@ it('report what is wrong with a key file that has no usable key', async () => {
   const load = (name: string, text: string) => TokenKeys.load([file(name, text)])
   await expect(load('short.key', 'secret')).rejects.toThrow('at least 32 characters')
   await expect(load('broken.pem', '-----BEGIN PUBLIC KEY-----\nxx\n')).rejects.toThrow('broken.pem')
-  await expect(TokenKeys.load([join(directory, 'none')])).rejects.toThrow('none can not be used')
+  await expect(TokenKeys.load([join(directory, 'none')])).rejects.toThrow('none cannot be used')
   const { publicKey } = generateKeyPairSync('ec', {
     namedCurve: 'P-256',
     publicKeyEncoding: { type: 'spki', format: 'pem' },
@@ -161,7 +161,7 @@ describe('a public key', () => {
       'RFC 4716': `---- BEGIN SSH2 PUBLIC KEY ----\n${'A'.repeat(68)}`,
     }),
   )('as %s is refused, and never becomes a secret', async (_form, text) => {
-    await expect(TokenKeys.load([file('other.key', text)])).rejects.toThrow('can not be used')
+    await expect(TokenKeys.load([file('other.key', text)])).rejects.toThrow('cannot be used')
   })
 })
 

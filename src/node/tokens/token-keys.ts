@@ -90,7 +90,7 @@ export class TokenKeys {
       )
     if (!NAME.test(name))
       throw new AccessSettingsError(
-        `${JSON.stringify(name)} can not be the name in a token: use letters, digits and . _ @ + -`,
+        `${JSON.stringify(name)} cannot be the name in a token: use letters, digits and . _ @ + -`,
       )
     const days = (expiresAt - issuedAt) / DAY_SECONDS
     if (!(days > 0 && days <= TOKEN_DAYS_MAX))
@@ -176,7 +176,7 @@ function expired({ exp, sub }: JWTPayload): TokenRefusal {
 
 async function readKey(file: string): Promise<Key> {
   const unusable = (why: string, cause?: unknown) =>
-    new AccessSettingsError(`The token key ${file} can not be used: ${why}`, { cause })
+    new AccessSettingsError(`The token key ${file} cannot be used: ${why}`, { cause })
   let text: string
   try {
     text = (await readTextFile(file)).trim()

@@ -163,7 +163,7 @@ export class OutgoingCalls {
     call.hopCount = path.length > 1 ? path.length - 1 : undefined
     if (call.span !== undefined) reportTo(call.span, response, path, hops)
     if (response === undefined) {
-      const details = `${call.target} answered what can not be read`
+      const details = `${call.target} answered what cannot be read`
       const message = 'Internal server error'
       return this.#fail(call, new RpcError({ code: RPC_CODES.internal, message, details }))
     }

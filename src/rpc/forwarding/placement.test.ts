@@ -128,7 +128,7 @@ describe('a command that no node serves', () => {
     expect(unreached.place(selector('quote'), undefined, caller)).toMatchObject({
       explanation: {
         summary:
-          "no node registers 'quote'; it may be on ws://b or ws://c, which can not be reached",
+          "no node registers 'quote'; it may be on ws://b or ws://c, which cannot be reached",
       },
     })
   })

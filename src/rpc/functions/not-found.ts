@@ -71,7 +71,7 @@ export function unknownName(
     similar.length > 0 ? `; did you mean ${similar.map((name) => `'${name}'`).join(' or ')}?` : ''
   const unreached = absence.unreached?.(caller).slice(0, UNREACHED_MAX) ?? []
   const elsewhere =
-    unreached.length > 0 ? `; it may be on ${unreached.join(' or ')}, which can not be reached` : ''
+    unreached.length > 0 ? `; it may be on ${unreached.join(' or ')}, which cannot be reached` : ''
   const advice = remedy === undefined ? '' : `: ${remedy}`
   return {
     fun,

@@ -14,7 +14,7 @@ it('a full registry refuses a function until another one is removed', () => {
   } as unknown as RegistryDeps)
   registry.add(fn('a'))
   registry.add(fn('b'))
-  expect(() => registry.add(fn('c'))).toThrow("'c' can not be registered: two are enough")
+  expect(() => registry.add(fn('c'))).toThrow("'c' cannot be registered: two are enough")
   registry.remove('a')
   registry.add(fn('c'))
   expect(registry.size).toBe(2)

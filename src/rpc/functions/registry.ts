@@ -236,7 +236,7 @@ export class Registry {
       )
     const full = this.#deps.full?.()
     if (full !== undefined)
-      throw new RegistrationError(`'${name}' can not be registered: ${full}`, { code: 'too_many' })
+      throw new RegistrationError(`'${name}' cannot be registered: ${full}`, { code: 'too_many' })
   }
 }
 

@@ -200,7 +200,7 @@ const REMEDIES: Partial<Record<StorageErrorCode, (said: string) => string>> = {
   storage_damaged: (said) =>
     `is damaged (${said}): put a copy of it in its place. If only an index is damaged, the next start of its node repairs that`,
   storage_full: () =>
-    'can not grow, because only the reserve of its disk is free: nothing more is put on record until the disk has more free space',
+    'cannot grow, because only the reserve of its disk is free: nothing more is put on record until the disk has more free space',
 }
 
 function emptyRemark(path: string): string | undefined {

@@ -147,7 +147,7 @@ export class OpenJournal implements Journal {
       } catch (error) {
         if (this.#refusal !== undefined || !isDiskFull(error)) throw error
         const { message } = error as Error
-        this.#trouble = `${this.path} can not grow (${message}): it goes on when there is room`
+        this.#trouble = `${this.path} cannot grow (${message}): it goes on when there is room`
         await new Promise<void>((resolve) => {
           const timer = setTimeout(resolve, FULL_PAUSE_MS)
           this.#endPause = () => {
@@ -226,7 +226,7 @@ function journalError(error: unknown, path: string): StorageError {
   if (error instanceof StorageError) return error
   const { code, message } = error as NodeJS.ErrnoException
   const failed = (what: StorageErrorCode, text: string) =>
-    new StorageError(what, `${path} can not ${text}`, { cause: error })
+    new StorageError(what, `${path} cannot ${text}`, { cause: error })
   if (isDiskFull(error) || code === 'EFBIG')
     return failed('storage_full', `grow (${message}): free some space, then start the node again`)
   if (code === 'EACCES' || code === 'EPERM' || code === 'EROFS') {

@@ -51,7 +51,7 @@ export class Blockers {
     if (blocker === undefined) return undefined
     return new StorageError(
       'storage_unavailable',
-      `${this.#place} can not be used now: ${lockText(blocker)}. ${remedyText(blocker)}`,
+      `${this.#place} cannot be used now: ${lockText(blocker)}. ${remedyText(blocker)}`,
       { cause: error },
     )
   }

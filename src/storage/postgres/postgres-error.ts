@@ -49,7 +49,7 @@ function troubleOfAnswer(error: Error): Trouble | undefined {
   if (code === '25006')
     return {
       code: 'storage_unavailable',
-      text: `can not be used now (${message}): ${URL_SETTING} must lead to the server that takes writes`,
+      text: `cannot be used now (${message}): ${URL_SETTING} must lead to the server that takes writes`,
     }
   // 55P03: somebody else had a lock for longer than the server lets a statement wait.
   return /^(?:08|53|55P03|57|58)/.test(code) ? away(message) : undefined
@@ -71,7 +71,7 @@ function troubleOfConnection(error: Error): Trouble {
   if (code === 'ENOENT' || code === 'EACCES')
     return {
       code: 'storage_unavailable',
-      text: `can not be reached (${message}): see the files and the socket that ${URL_SETTING} names`,
+      text: `cannot be reached (${message}): see the files and the socket that ${URL_SETTING} names`,
     }
   return away(message)
 }
@@ -79,6 +79,6 @@ function troubleOfConnection(error: Error): Trouble {
 function away(message: string): Trouble {
   return {
     code: 'storage_unavailable',
-    text: `can not be used now (${message}): see whether it runs, and whether ${URL_SETTING} names it`,
+    text: `cannot be used now (${message}): see whether it runs, and whether ${URL_SETTING} names it`,
   }
 }

@@ -48,8 +48,8 @@ function noDirectory(directory: string, remedy: string, cause: Error): StorageEr
   const file = fileAbove(directory)
   const why =
     file === undefined
-      ? `can not be made (${cause.message})`
-      : `can not be a directory: ${file} is a file`
+      ? `cannot be made (${cause.message})`
+      : `cannot be a directory: ${file} is a file`
   return new StorageError('storage_not_writable', `${directory} ${why}; ${remedy}`, { cause })
 }
 

@@ -199,7 +199,7 @@ function copyLogs(source: DatabaseSync, target: DatabaseSync, { grave, others }:
     // state.
     throw new StorageError(
       'storage_damaged',
-      'the list of logs can not be read: restore a backup with mpreg storage restore, or move the file away to begin anew',
+      'the list of logs cannot be read: restore a backup with mpreg storage restore, or move the file away to begin anew',
     )
   if (copyReadable(source, target, { name: 'entry' }) === undefined) return
   const incomplete = target

@@ -54,10 +54,10 @@ export function storageError(error: unknown, path: string): unknown {
 
 type Trouble = (said: string) => readonly [code: StorageErrorCode, text: string]
 
-const unavailable: Trouble = (said) => ['storage_unavailable', `can not be used now: ${said}`]
+const unavailable: Trouble = (said) => ['storage_unavailable', `cannot be used now: ${said}`]
 const notWritable: Trouble = (said) => [
   'storage_not_writable',
-  `can not be written (${said}): give this user the right to write there, or name another directory with --persistence-dir`,
+  `cannot be written (${said}): give this user the right to write there, or name another directory with --persistence-dir`,
 ]
 /**
  * For each SQLite result code, the storage error code and the message text that follows the file

@@ -23,7 +23,7 @@ export function walDamage(database: string): string | undefined {
   // Read the log twice. A running node may have been writing the gap during the first read, whereas
   // real damage stays at the same offset.
   if (gap === undefined || gapIn(log)?.offset !== gap.offset) return undefined
-  return `${log} is damaged at byte ${gap.offset}: the transactions from there on (at least ${gap.transactions}) can not be read, and the messages that they stored are lost`
+  return `${log} is damaged at byte ${gap.offset}: the transactions from there on (at least ${gap.transactions}) cannot be read, and the messages that they stored are lost`
 }
 
 /**

@@ -66,7 +66,7 @@ function unknownReason({ sources }: FoundFacts, all: readonly FoundNode[], asked
     .filter(({ trouble }) => trouble?.isPartial === false)
     .map(({ name }) => name)
   if (troubled.length > 0)
-    return `no source lists it, and these can not be asked now: ${troubled.join('; ')}`
+    return `no source lists it, and these cannot be asked now: ${troubled.join('; ')}`
   const names = all.map(({ cluster }) => cluster.cluster_id)
   return `none of ${sources.length} sources lists it${didYouMean(asked, names)}`
 }

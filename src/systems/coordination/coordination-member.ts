@@ -382,7 +382,7 @@ export class CoordinationMember {
   #stopped(cause: unknown): void {
     this.#stopCause = cause instanceof Error ? cause : new Error(String(cause))
     this.#log.error(
-      'the member of the coordination group has stopped: it can not go on without harm',
+      'the member of the coordination group has stopped: it cannot go on without harm',
       cause,
     )
     this.#leaderService?.stop()

@@ -69,7 +69,7 @@ export function explainLeader(
       qualifies: votes && !missing.includes(node),
       chosen: node === leader,
       reasons: missing.includes(node)
-        ? [{ code: 'away', text: 'can not be reached' }]
+        ? [{ code: 'away', text: 'cannot be reached' }]
         : [
             votes
               ? { code: 'member', text: 'can be elected' }

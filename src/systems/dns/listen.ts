@@ -88,7 +88,7 @@ function listenError(
   const setting = `dns_${transport.toLowerCase()}_port`
   const advice = listenAdvice(error, { host: 'dns_listen_host', port: setting })
   return new DnsListenError(
-    `the DNS gateway can not listen on ${host}, port ${port}, over ${transport}. ${advice}`,
+    `the DNS gateway cannot listen on ${host}, port ${port}, over ${transport}. ${advice}`,
     { cause: error },
   )
 }

@@ -80,7 +80,7 @@ export function serviceKey({
 
 function refuse(field: string, value: string, wanted: string): never {
   throw new QueryError(
-    `${field} can not be ${JSON.stringify(value.slice(0, 200))}: it must be ${wanted}`,
+    `${field} cannot be ${JSON.stringify(value.slice(0, 200))}: it must be ${wanted}`,
   )
 }
 

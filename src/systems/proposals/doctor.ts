@@ -52,7 +52,7 @@ export const proposalsDoctor = doctorOf(proposalFacts, [
     since: ({ since }) => since,
     summary: ({ ended_at: endedAt, key, proposer, required, votes }) =>
       endedAt === null
-        ? `The proposal of node ${proposer} for '${key}' can not get its votes: it has ${votes} of ${required}.`
+        ? `The proposal of node ${proposer} for '${key}' cannot get its votes: it has ${votes} of ${required}.`
         : `The proposal of node ${proposer} for '${key}' did not get its votes in time: it had ${votes} of ${required}.`,
     evidence: ({ by, missing }) => [
       `${by.node_id}: no vote of ${missing.length === 0 ? 'any further node' : missing.join(', ')}`,

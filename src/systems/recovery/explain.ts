@@ -19,7 +19,7 @@ export interface RecoveryExplainerDeps {
 export const REASONS: Readonly<Record<Condition, string>> = {
   healthy: 'its nodes answer',
   slow: 'it answers, but slowly',
-  partial: 'some of its nodes can not be reached',
+  partial: 'some of its nodes cannot be reached',
   rerouted: 'no link to it is left, but another cluster leads there',
   refused: 'its nodes refuse the link',
   silent: 'its link is open, and nothing answers',

@@ -69,7 +69,7 @@ const CASES: Readonly<
     'unreachable',
     'immediate_retry',
   ],
-  'can not be dialled': [[gone], {}, 'unreachable', 'exponential_backoff'],
+  'cannot be dialled': [[gone], {}, 'unreachable', 'exponential_backoff'],
   'refuses the link': [[{ ...gone, isRefused: true }], {}, 'refused', 'exponential_backoff'],
   'has an open link over which nothing comes': [
     [node({ isSilent: true })],

@@ -186,7 +186,7 @@ export interface AlertBackend {
   ): Promise<DeliveryOutcome>
 }
 
-/** For what can not go well as long as the config stays as it is. */
+/** For what cannot go well as long as the config stays as it is. */
 export function refused(message: string): DeliveryOutcome {
   return { success: false, code: null, message, retriable: false }
 }

@@ -2,7 +2,7 @@
  * Notifications that their channel could not take: each is sent again, with growing pauses, until
  * it arrives or is not needed any more.
  *
- * Trouble of the network is when alerts arise and when they can not leave. For each alert and
+ * Trouble of the network is when alerts arise and when they cannot leave. For each alert and
  * channel only the newest notification counts, so that a channel gets the state of now and not the
  * history of the outage.
  */

@@ -2,7 +2,7 @@
  * How an alert is worded: templates with placeholders in braces, and what is said without one.
  *
  * Values come from anywhere (a cluster names itself), so they are escaped for the place they go to
- * (text-escapes.ts), and within JSON they can not end a string.
+ * (text-escapes.ts), and within JSON they cannot end a string.
  */
 import type { Alert } from '../../wire/index.ts'
 import type { AlertBackendName, AlertTemplate } from './notification.ts'

@@ -484,7 +484,7 @@ const CASES: Readonly<Record<string, Case>> = {
       {
         contributor: { function: 'queue_receive', last_at: NOW - 2 },
         message:
-          "8 of 8 failures are 'queue_receive': queue invoices is on b, which can not be asked",
+          "8 of 8 failures are 'queue_receive': queue invoices is on b, which cannot be asked",
       },
       { peers: [gonePeer('b', 20)] },
     ),

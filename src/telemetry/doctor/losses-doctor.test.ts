@@ -107,7 +107,7 @@ const CASES: Readonly<Record<string, Case>> = {
     says: [
       'Node b of cluster alpha has been gone for 17 min, without a goodbye.',
       "No node is left with 'stock.of': 809 calls were refused.",
-      "Queue 'payments' can not be reached: no other node has it.",
+      "Queue 'payments' cannot be reached: no other node has it.",
       "No node is left with 'stock.put'.",
       'Service web.shop is no longer found: no other node announces it.',
     ],

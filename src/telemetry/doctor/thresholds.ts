@@ -81,7 +81,7 @@ export const LOST_TOGETHER_SECONDS = 60
  */
 export const SETTLING_SECONDS = 10
 /**
- * Two dials of a node that can not be reached are no further apart, s, in a fabric of up to a
+ * Two dials of a node that cannot be reached are no further apart, s, in a fabric of up to a
  * hundred nodes, however many have failed.
  */
 export const DIALED_AGAIN_SECONDS = 60

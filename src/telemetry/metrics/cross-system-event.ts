@@ -117,7 +117,7 @@ export interface EventInput {
   readonly timestamp?: number
   /**
    * The node's own upkeep rather than part of somebody's request: never counted as a correlation,
-   * and kept apart so that it can not push requests out of the history.
+   * and kept apart so that it cannot push requests out of the history.
    */
   readonly upkeep?: boolean
 }

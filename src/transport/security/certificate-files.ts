@@ -69,7 +69,7 @@ async function readCertificates(file: string, what: string): Promise<X509Certifi
     } catch (cause) {
       const which = blocks.length === 1 ? '' : ` (certificate ${index + 1} of ${blocks.length})`
       throw new CertificateError(
-        `The ${what} file ${file} can not be read${which}: it is damaged, or neither PEM nor DER`,
+        `The ${what} file ${file} cannot be read${which}: it is damaged, or neither PEM nor DER`,
         { cause },
       )
     }

@@ -321,7 +321,7 @@ export async function listenTcp(
   const connections = new AcceptedConnections()
   if (access.credentialsRequired === true && !(isSecure && options.tls?.verify === true)) {
     throw new CertificateError(
-      `A ${protocol} listener can not ask for tokens or keys, TCP has no headers: use tcps with verify and caFile (client certificates)`,
+      `A ${protocol} listener cannot ask for tokens or keys, TCP has no headers: use tcps with verify and caFile (client certificates)`,
     )
   }
   const server: Server = isSecure

@@ -1,1 +1,1 @@
-throw new Error('this file can not be loaded')
+throw new Error('this file cannot be loaded')

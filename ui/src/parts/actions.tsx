@@ -257,7 +257,7 @@ function ActionDialog({ action, close, preset, reverts, target }: DialogProps) {
         {action.confirm && (
           <label>
             <span>
-              This can not be taken back. To confirm, type{' '}
+              This cannot be taken back. To confirm, type{' '}
               <code>{named(answer?.confirm ?? target.name)}</code>
             </span>
             <input

@@ -45,6 +45,6 @@ function remainingWorkText({
 }: NonNullable<NodeDetail['drain']>): string {
   const rest = left.map(({ count, what }) => `${whole(count)} ${visible(what)}`).join(', ')
   if (restarting === true) return `It restarts${rest === '' ? ' now' : ` after: ${rest}`}.`
-  if (left.length > 0) return `It can not be stopped yet: ${rest}.`
+  if (left.length > 0) return `It cannot be stopped yet: ${rest}.`
   return `It can be stopped without loss${clients > 0 ? `; ${counted(clients, 'client')} will look for another node` : ''}.`
 }

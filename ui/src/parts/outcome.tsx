@@ -69,7 +69,7 @@ function Token({ children: token }: { readonly children: string }) {
       <p class="token-text">
         <code>{token}</code> <Copy label="the token">{token}</Copy>
       </p>
-      <p class="warn">Copy it now: it can not be shown again.</p>
+      <p class="warn">Copy it now: it cannot be shown again.</p>
     </>
   )
 }

@@ -106,7 +106,7 @@ function timelineQuestion(
   if (!/^(?:fabric$|(?:cluster|node|queue|system):.)/.test(scope)) {
     throw new RequestRefusal(
       400,
-      `scope can not be ${JSON.stringify(scope)}: it is fabric, cluster:ID, node:ID, queue:CLUSTER/NAME or system:NAME`,
+      `scope cannot be ${JSON.stringify(scope)}: it is fabric, cluster:ID, node:ID, queue:CLUSTER/NAME or system:NAME`,
     )
   }
   const metrics = namesIn(queryText(request, 'metric') ?? 'calls_per_second')

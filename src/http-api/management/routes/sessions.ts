@@ -47,7 +47,7 @@ export function sessionRoutes({
       method: 'POST',
       path: '/session',
       description:
-        'Sign in: a token becomes a cookie that scripts can not read. Changes then need the csrf_token as X-CSRF-Token',
+        'Sign in: a token becomes a cookie that scripts cannot read. Changes then need the csrf_token as X-CSRF-Token',
       permission: null,
       body: { type: 'object', required: ['token'], properties: { token: { type: 'string' } } },
       answer: managementAnswers['/session'],

@@ -21,7 +21,7 @@ interface Kept {
 }
 
 export interface Work {
-  /** What would be done now, or why it can not be. Absent: it is not done again after a restart. */
+  /** What would be done now, or why it cannot be. Absent: it is not done again after a restart. */
   plan?(): Promise<Outcome>
   run(): Promise<Outcome>
 }
@@ -130,7 +130,7 @@ export class ActionJournal {
   }
 
   /**
-   * An operator may want to free a disk that is full: what can not be kept is done all the same.
+   * An operator may want to free a disk that is full: what cannot be kept is done all the same.
    * @param kept undefined: nothing any more
    */
   async #keep(key: string, kept: Kept | undefined): Promise<void> {
@@ -141,7 +141,7 @@ export class ActionJournal {
         await this.#keys?.put(NAMESPACE, key, JSON.stringify(kept), expiresMs)
       }
     } catch (error) {
-      this.#log.warn(`action ${key} can not be noted in the storage: ${errorLine(error)}`)
+      this.#log.warn(`action ${key} cannot be noted in the storage: ${errorLine(error)}`)
     }
   }
 

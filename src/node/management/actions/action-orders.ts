@@ -181,7 +181,7 @@ export class ActionOrders {
       const { summary } = this.#done(await this.#outcomeOf(action, { ...order, dry_run: true }))
       throw new RequestRefusal(
         428,
-        `${summary}. This can not be taken back: to confirm, repeat the name as "confirm"`,
+        `${summary}. This cannot be taken back: to confirm, repeat the name as "confirm"`,
         [typed],
       )
     }
@@ -238,7 +238,7 @@ export class ActionOrders {
     const { asking, env, nodeId } = this.#deps
     const { node_id: node } = order
     if (!asking.askableNodes().has(node))
-      return refused(409, 'it can not be asked: it runs without monitoring, or an older version')
+      return refused(409, 'it cannot be asked: it runs without monitoring, or an older version')
     const id = env.random.ulid()
     const sent: SentOrder = { order, isFetched: false }
     this.#sentOrders.set(id, sent)
@@ -254,7 +254,7 @@ export class ActionOrders {
       earlier ??
       refused(
         503,
-        'it does not answer, or runs an older version that can not do this: nothing was done',
+        'it does not answer, or runs an older version that cannot do this: nothing was done',
       )
     )
   }

@@ -95,7 +95,7 @@ export class ActionRunner {
     via: string | undefined,
   ): Promise<Refused | undefined> {
     if (via !== undefined && !this.#deps.settings.mgmtEnabled) {
-      const why = 'it can not be changed by others: mgmt_enabled is not set there'
+      const why = 'it cannot be changed by others: mgmt_enabled is not set there'
       return refused(403, why)
     }
     if (action === undefined) return this.#missing(order)

@@ -490,7 +490,7 @@ describe('a node that is killed while an action runs', () => {
     const oak = fabric().node('oak', ['visits'])
     const ask = await oak.start()
     oak.counters.begun = () => {
-      // That the action has ended can not be noted any more.
+      // That the action has ended cannot be noted any more.
       oak.disk.isFull = true
       oak.clock.slowBy = 60
       if (outcome === 'refused') throw new Error('out of order')

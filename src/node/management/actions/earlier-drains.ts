@@ -54,7 +54,7 @@ export class EarlierDrains {
     }
   }
 
-  /** Has a node of 0.2.0 do it. Undefined: it can not, or does not answer. */
+  /** Has a node of 0.2.0 do it. Undefined: it cannot, or does not answer. */
   async send(order: ActionOrder, id: string): Promise<Outcome | undefined> {
     const { action, actor, address, force, name, node_id } = order
     if (order.subject !== 'node' || !(action === 'drain' || action === 'undrain')) return undefined

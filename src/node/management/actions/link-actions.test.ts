@@ -73,7 +73,7 @@ describe('a node', () => {
     expect(await action('attach').run()).toMatchObject({ status: 'unchanged' })
   })
 
-  it('dials a node by name or address, and says why it can not', async () => {
+  it('dials a node by name or address, and says why it cannot', async () => {
     const { action } = oak()
     expect(await action('dial').run({ url: 'ash' })).toMatchObject({
       details: { node_id: ASH, links: 2 },

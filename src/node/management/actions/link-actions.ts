@@ -29,7 +29,7 @@ export const linkActions = [
       const { fabric, nodeId } = running
       if (fabric.isDetached) return `${name} is detached already`
       const entries = fabric.catalog.entriesOf(nodeId).length
-      return `${name} closes its links to ${counted(linksOf(running).length, 'node')}, which can not reach its ${counted(entries, 'announced thing')} any more`
+      return `${name} closes its links to ${counted(linksOf(running).length, 'node')}, which cannot reach its ${counted(entries, 'announced thing')} any more`
     },
     run({ monitoringUrl, running }, { name }): ActionOutcome {
       const { fabric } = running

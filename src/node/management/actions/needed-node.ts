@@ -72,7 +72,7 @@ function isBroken({ members, missing }: Majority, { nodeId, nodes }: NeededNodeF
 
 /** Clusters that only this node links with its own. */
 function clustersCutOff({ clusterId, edges, nodes, siblingLinks }: NeededNodeFacts): string[] {
-  // One that can not be asked may have links of its own.
+  // One that cannot be asked may have links of its own.
   if (siblingLinks === undefined) return []
   const open = edges.filter(({ status }) => status === 'up')
   const linked = open.flatMap((edge) => (edge.known_by === 'link' ? otherEnd(edge, clusterId) : []))

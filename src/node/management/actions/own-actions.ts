@@ -107,7 +107,7 @@ function sourcesOf({ clients, node, problems }: OwnActionsDeps): ActionSource[] 
   ]
 }
 
-/** Why this node can not be taken out of service now. */
+/** Why this node cannot be taken out of service now. */
 async function neededNow({ asking, node }: OwnActionsDeps): Promise<string | undefined> {
   const { edges, nodes, running } = node
   const { host, nodeId } = running

@@ -104,7 +104,7 @@ describe('taking back a change', () => {
     await expect(revert('1')).resolves.toBeDefined()
   })
 
-  it('says why it can not be', async () => {
+  it('says why it cannot be', async () => {
     const { revert } = reverting([
       record('1', 'purge'),
       record('2', 'apply', { undo: 'mpreg queue resume mails' }),

@@ -113,7 +113,7 @@ describe('routes of a node', () => {
       message: expect.stringContaining('narvik would be out of reach'),
     })
     expect(await action('link-state').preview({ mode: 'only' }, true)).toContain(
-      '1 cluster can not be reached then',
+      '1 cluster cannot be reached then',
     )
     missing.clear()
     await action('link-state').run({ mode: 'only' })

@@ -128,7 +128,7 @@ export const routeActions = [
       const { linkStateMode: before } = control.running.fabric.routing
       if (before === mode) return `link-state routes of ${name} are ${mode} already`
       const { length } = checkMap(control, mode, isForced)
-      const lost = mode === 'only' ? `; ${counted(length, 'cluster')} can not be reached then` : ''
+      const lost = mode === 'only' ? `; ${counted(length, 'cluster')} cannot be reached then` : ''
       return `link-state routes of ${name} go from ${before} to ${mode}${lost}`
     },
     run(control, { input: { mode }, isForced, name }): ActionOutcome {

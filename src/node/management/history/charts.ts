@@ -1,7 +1,7 @@
 /**
  * Numbers over the last 24 hours, for charts: of this node, of the fabric and of each of its
  * clusters as far as their nodes report them, and whatever else is given (queues, systems). Of
- * other nodes the last two hours are kept, for when they can not be asked any more. Memory is
+ * other nodes the last two hours are kept, for when they cannot be asked any more. Memory is
  * bounded by the number of scopes.
  */
 import type { Cancel, Env } from '../../../base/index.ts'

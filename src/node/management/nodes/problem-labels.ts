@@ -3,15 +3,15 @@
  * code.
  */
 const WORDS: Readonly<Record<string, string>> = {
-  audit_unwritten: 'can not record who changes what',
+  audit_unwritten: 'cannot record who changes what',
   clock_skewed: 'its clock is wrong',
   coordination_member_away: 'away from its group',
   cpu_starved: 'got no processor',
   event_loop_stalled: 'its event loop was blocked',
   function_failing: 'a function fails',
-  ledger_unwritten: 'can not write its ledger',
+  ledger_unwritten: 'cannot write its ledger',
   link_flapping: 'its links keep breaking',
-  link_missing: 'others can not reach it',
+  link_missing: 'others cannot reach it',
   log_lost: 'its log is lost',
   memory_short: 'nearly out of memory',
   monitoring_unreachable: 'its monitoring does not answer',
@@ -21,11 +21,11 @@ const WORDS: Readonly<Record<string, string>> = {
   process_failing: 'keeps failing',
   process_stuck: 'does not respond',
   reload_failed: 'its last reload stopped',
-  seed_unreachable: 'can not reach its peers',
+  seed_unreachable: 'cannot reach its peers',
   slow_consumer: 'a reader does not keep up',
   storage_damaged: 'its storage is damaged',
   storage_full: 'its disk is full',
-  storage_unavailable: 'can not use its database',
+  storage_unavailable: 'cannot use its database',
   url_shared: 'another node uses its URL',
 }
 

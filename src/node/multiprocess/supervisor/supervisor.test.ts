@@ -89,7 +89,7 @@ describe('the supervisor', () => {
 
     await env.advance(60_000)
 
-    expect(await outcome).toBe('ProcessesError: process 1 can not start: it ended with exit code 1')
+    expect(await outcome).toBe('ProcessesError: process 1 cannot start: it ended with exit code 1')
     expect(processes).toHaveLength(attempts)
   })
 

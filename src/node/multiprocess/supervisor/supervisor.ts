@@ -293,7 +293,7 @@ export class Supervisor {
     const pauseMs = slot.failed({ at: this.#env.clock.wall(), reason })
     const isHopeless = slot.url === null || slot.failuresInRow >= START_ATTEMPTS
     if (isHopeless && this.#mayGiveUp) {
-      void this.stop(new ProcessesError(`process ${number} can not start: it ended with ${reason}`))
+      void this.stop(new ProcessesError(`process ${number} cannot start: it ended with ${reason}`))
       return
     }
     this.#log.warn(`process ${number} ended with ${reason}; it starts again in ${pauseMs / 1000} s`)

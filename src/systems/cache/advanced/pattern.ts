@@ -43,7 +43,7 @@ export function compilePattern(source: string): (text: string) => boolean {
         (error as { code?: unknown }).code === 'ERR_SCRIPT_EXECUTION_TIMEOUT' &&
         (system + user) / 1000 < TIME_MAX_MS / 2
       if (isStarved && triesLeft > 0) return run(text, triesLeft - 1)
-      throw new CacheInputError(`the regular expression can not be used: ${errorLine(error)}`, {
+      throw new CacheInputError(`the regular expression cannot be used: ${errorLine(error)}`, {
         cause: error,
       })
     }

@@ -335,7 +335,7 @@ function unknownAmong(
   const unknown = given.find((word) => !known.includes(word))
   return unknown === undefined
     ? undefined
-    : `option '${option}' of notify can not have '${unknown}'; there are ${known.join(', ')}`
+    : `option '${option}' of notify cannot have '${unknown}'; there are ${known.join(', ')}`
 }
 
 /**

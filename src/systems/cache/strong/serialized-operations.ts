@@ -179,7 +179,7 @@ export class SerializedOperations {
     const response = await this.#ask(member, request, text, false)
     if (response !== undefined) return response
     throw new CacheHomeError(
-      `${member} decides about ${text}, and can not be reached now: nothing was done; try again, or use consistency weak to change only what one node has`,
+      `${member} decides about ${text}, and cannot be reached now: nothing was done; try again, or use consistency weak to change only what one node has`,
     )
   }
 

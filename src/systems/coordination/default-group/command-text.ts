@@ -21,10 +21,10 @@ export function commandText(command: unknown): string {
     text = encodeJson(command)
   } catch (error) {
     if (!(error instanceof EncodingError)) throw error
-    throw new RaftCommandError(`JSON can not carry the command: ${error.message}`, { cause: error })
+    throw new RaftCommandError(`JSON cannot carry the command: ${error.message}`, { cause: error })
   }
   const lost = lostIn(command, 'command')
-  if (lost !== undefined) throw new RaftCommandError(`JSON can not carry the command: ${lost}`)
+  if (lost !== undefined) throw new RaftCommandError(`JSON cannot carry the command: ${lost}`)
   const bytes = Buffer.byteLength(text)
   if (bytes > COMMAND_BYTES_MAX)
     throw new RaftCommandError(

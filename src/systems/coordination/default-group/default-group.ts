@@ -28,7 +28,7 @@ export function createDefaultGroup(host: SystemHost): System<NodeRaft, RaftStatu
     if (isStarted)
       member?.begin(program).catch((error) => {
         program?.stopped()
-        env.log.scope('raft.impl').error('the member of the Raft group can not start', error)
+        env.log.scope('raft.impl').error('the member of the Raft group cannot start', error)
       })
     return program.api
   }

@@ -253,10 +253,7 @@ export class RunningMember {
 
   #stopped(cause: unknown): void {
     this.#stoppedBecause = cause instanceof Error ? cause.message : String(cause)
-    this.#log.error(
-      'the member of the Raft group has stopped: it can not go on without harm',
-      cause,
-    )
+    this.#log.error('the member of the Raft group has stopped: it cannot go on without harm', cause)
   }
 }
 

@@ -45,7 +45,7 @@ export function createStoredForm({ clock, random }: Pick<Env, 'clock' | 'random'
         }
         if (checksum === snapshotChecksum(record)) return atob(record.state_machine_state)
       } catch (error) {
-        throw new DamagedMemberError('its snapshot can not be read', { cause: error })
+        throw new DamagedMemberError('its snapshot cannot be read', { cause: error })
       }
       throw new DamagedMemberError('its snapshot does not fit its checksum')
     },
@@ -104,7 +104,7 @@ function checkedEntry(text: string, start: number, index: number): Entry {
   try {
     parsed = JSON.parse(valueText(text, start)) as typeof parsed
   } catch (error) {
-    throw damaged('can not be read', error)
+    throw damaged('cannot be read', error)
   }
   const entry = entryOf(parsed, text, start)
   if (entry === undefined) throw damaged('is none')

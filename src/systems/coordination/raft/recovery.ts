@@ -31,7 +31,7 @@ export function checkRecovery({ isConnected, lost, member, self }: RecoveryQuest
   for (const node of lost) {
     if (!nodes.includes(node))
       refuse(`${node} is no member of this group: its members are ${nodes.join(', ')}`)
-    if (node === self) refuse(`${node} can not give itself up: ask a member that is left, by --url`)
+    if (node === self) refuse(`${node} cannot give itself up: ask a member that is left, by --url`)
     if (isConnected(node)) refuse(`${node} runs: only members that are gone for good are given up`)
   }
   const left = nodes.filter((node) => !lost.includes(node))

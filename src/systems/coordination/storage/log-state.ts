@@ -30,7 +30,7 @@ export function logStateOf(text: string, formats: readonly number[] = [1]): LogS
   try {
     state = JSON.parse(text) as Partial<LogState>
   } catch (error) {
-    throw new DamagedMemberError('its term and vote can not be read', { cause: error })
+    throw new DamagedMemberError('its term and vote cannot be read', { cause: error })
   }
   if (state.format === undefined || !formats.includes(state.format))
     throw new DamagedMemberError(

@@ -251,7 +251,7 @@ function entryOf(text: string, expected: number): Entry {
   try {
     parts = JSON.parse(text) as typeof parts
   } catch (error) {
-    throw damaged('can not be read', error)
+    throw damaged('cannot be read', error)
   }
   const [index, term, type, command, clientId, requestId, timestamp] = parts
   if (index !== expected || !Number.isInteger(term)) throw damaged(`says that it is entry ${index}`)

@@ -94,7 +94,7 @@ export function configOf({ chain_id: id, consensus_config, crypto_config }: Chai
     }
   } catch (error) {
     throw new ChainError(
-      `the configuration of chain ${id} can not be read: ${(error as Error).message}`,
+      `the configuration of chain ${id} cannot be read: ${(error as Error).message}`,
       { cause: error },
     )
   }

@@ -86,7 +86,7 @@ describe('a transaction', () => {
     [{ sender: '' }, 'Sender cannot be empty'],
     [{ receiver: '' }, 'Receiver cannot be empty'],
     [{ receiver: 'half a \ud83d character' }, 'Receiver cannot be empty'],
-    [{ receiver: 'b:sender=c' }, "'b:sender=c' can not be a name"],
+    [{ receiver: 'b:sender=c' }, "'b:sender=c' cannot be a name"],
     [{ timestamp: -1 }, 'Timestamp cannot be negative'],
     [{ fee: -1 }, 'Fee cannot be negative'],
     [{ fee: 1.5 }, 'Fee must be an integer'],

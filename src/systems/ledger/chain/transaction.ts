@@ -90,7 +90,7 @@ export function createTransaction(
   )
   if (ambiguous !== undefined)
     throw new TransactionError(
-      `'${ambiguous}' can not be a name: the text that is signed would have two meanings`,
+      `'${ambiguous}' cannot be a name: the text that is signed would have two meanings`,
     )
   return transactionOf(made, made)
 }

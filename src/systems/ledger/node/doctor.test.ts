@@ -6,7 +6,7 @@ const CASES: Readonly<
   Record<string, { readonly ledger: LedgerFacts; readonly finds: readonly string[] }>
 > = {
   'a ledger on disk': { ledger: { place: '/state/ledger.sqlite' }, finds: [] },
-  'a ledger that can not be written': {
+  'a ledger that cannot be written': {
     ledger: { place: '/state/ledger.sqlite', error: 'the disk is full' },
     finds: ['critical ledger_unwritten a /state/ledger.sqlite'],
   },

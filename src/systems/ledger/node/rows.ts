@@ -36,7 +36,7 @@ export function ledgerRow(ledger: LedgerState): SystemTableRow {
 }
 
 function stateOfLedger({ isKept, problem }: LedgerState): Pick<SystemTableRow, 'mark' | 'state'> {
-  if (problem !== undefined) return { mark: 'critical', state: `can not be written: ${problem}` }
+  if (problem !== undefined) return { mark: 'critical', state: `cannot be written: ${problem}` }
   if (isKept) return { mark: 'ok', state: 'takes records' }
   return {
     mark: 'info',

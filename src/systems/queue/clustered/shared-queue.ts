@@ -82,7 +82,7 @@ export interface SharedQueueInit extends QueueInit {
 
 /** Messages that subscribers of a node have at a time: the others are for those of other nodes. */
 const PUSHED_MAX = 100
-/** The node itself ends the deliveries to its subscribers; others do when it can not. */
+/** The node itself ends the deliveries to its subscribers; others do when it cannot. */
 const GRACE_SECONDS = 5
 const REPEAT_SECONDS = REPEAT_WINDOW_MS / 1000
 const RETRY_MS = 1_000
@@ -420,7 +420,7 @@ export class SharedQueue implements Queue {
         this.#isServing = false
         this.#warnings.log(this.name, (more) =>
           log.warn(
-            `queue ${this.name}: its messages can not be read, which is tried again: ${errorLine(error)}${more}`,
+            `queue ${this.name}: its messages cannot be read, which is tried again: ${errorLine(error)}${more}`,
           ),
         )
       },

@@ -123,7 +123,7 @@ class SharedQueues {
     const config = queueConfig(name, given, this.#config.queue)
     if (!config.hold_without_subscribers) {
       throw new SharedQueueError(
-        `queue ${name}: hold_without_subscribers can not be false in PostgreSQL, where subscribers of other nodes may want a message`,
+        `queue ${name}: hold_without_subscribers cannot be false in PostgreSQL, where subscribers of other nodes may want a message`,
       )
     }
     const { length } = this.local.list()
@@ -254,7 +254,7 @@ class SharedQueues {
       for (const queue of this.#queues.values()) queue.lookFailed(errorLine(error))
       this.#warnings.log('', (more) =>
         this.#log.warn(
-          `queues can not be looked at, which is tried again: ${errorLine(error)}${more}`,
+          `queues cannot be looked at, which is tried again: ${errorLine(error)}${more}`,
         ),
       )
     }

@@ -454,7 +454,7 @@ describe('a durable queue', () => {
     expect(await payloads(after.get('jobs'))).toEqual(['"late"'])
   })
 
-  it('answers promises when it is stored; what can not be stored is refused, and leaves nothing behind', async () => {
+  it('answers promises when it is stored; what cannot be stored is refused, and leaves nothing behind', async () => {
     const full = new StorageError('storage_full', 'the disk is full')
     let isFull = false
     const { env, start } = house((storage) => {

@@ -116,7 +116,7 @@ describe('a message for a consumer that waits', () => {
     expect(texts(await open().receive({ subscriberId: 'w' }))).toEqual([])
   })
 
-  it('is accepted when its consumer was faster than the disk, who is answered when it can not come back', async () => {
+  it('is accepted when its consumer was faster than the disk, who is answered when it cannot come back', async () => {
     const { acknowledge, answers, open, queue, send, take, write } = slowDisk()
     const got = await take()
     await send('1')
@@ -186,7 +186,7 @@ describe('a message for a consumer that waits', () => {
     ])
   })
 
-  it('is accepted although it can not be stored if its consumer acknowledges it, and refused otherwise', async () => {
+  it('is accepted although it cannot be stored if its consumer acknowledges it, and refused otherwise', async () => {
     const { acknowledge, answers, env, queue, send, take, write } = slowDisk()
     for (const how of ['acknowledge', 'reject'] as const) {
       const got = await take()

@@ -1,6 +1,6 @@
 /**
- * A message that a consumer has while it is being stored. Its sender is answered when it can not be
- * lost any more: it is stored, or the consumer has acknowledged it. If it can not be stored, what
+ * A message that a consumer has while it is being stored. Its sender is answered when it cannot be
+ * lost any more: it is stored, or the consumer has acknowledged it. If it cannot be stored, what
  * the consumer makes of it decides.
  */
 import { type Added, StorageError } from '../../../storage/index.ts'
@@ -65,7 +65,7 @@ export class EarlyDelivery {
   }
 
   /**
-   * Of one that was acknowledged: resolves when it can not be redelivered.
+   * Of one that was acknowledged: resolves when it cannot be redelivered.
    * @throws StorageError (by way of the promise)
    */
   async removed(): Promise<void> {

@@ -105,7 +105,7 @@ export class Enqueuer {
       if ((answer as QueueSendResult).success) this.sends.accepted(repeatKey)
       return answer
     }
-    // The process can not be blocked until another message is stored that it stores meanwhile.
+    // The process cannot be blocked until another message is stored that it stores meanwhile.
     if (isBlocking && this.sends.isArriving(repeatKey))
       return this.#state.refused(
         asked ?? env.random.ulid(),
@@ -382,7 +382,7 @@ export class Enqueuer {
 
   /**
    * Gives the message to a consumer that waits, and stores it meanwhile. The sender has its answer
-   * as soon as the message can not be lost, also if that is because its consumer was faster than
+   * as soon as the message cannot be lost, also if that is because its consumer was faster than
    * the disk.
    * @returns undefined: no consumer takes it now
    */

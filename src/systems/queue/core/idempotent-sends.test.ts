@@ -169,7 +169,7 @@ describe('a durable queue', () => {
     expect(await consume(queues)).toEqual(['before', 'a'])
   })
 
-  it('answers a repetition as the first one when that can not be stored', async () => {
+  it('answers a repetition as the first one when that cannot be stored', async () => {
     const { data, hold, start, write } = setUp({})
     const { queues } = start()
     hold()

@@ -1,5 +1,5 @@
 /**
- * Takes a message once, however often its sender repeats it: a sender that got no answer can not
+ * Takes a message once, however often its sender repeats it: a sender that got no answer cannot
  * know whether the queue has the message.
  *
  * Keys are remembered for at least {@link REPEAT_WINDOW_MS}, in two generations: when the younger

@@ -104,7 +104,7 @@ export class MessageTransfer {
   }
 
   /**
-   * The other node has them. Resolves when they can not come back.
+   * The other node has them. Resolves when they cannot come back.
    * @throws StorageError (by way of the promise)
    */
   async moved(batch: readonly LeavingMessage[]): Promise<void> {

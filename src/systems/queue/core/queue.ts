@@ -69,7 +69,7 @@ export type QueueService = Omit<SharedService, 'queue'>
  * when the change is stored.
  */
 export interface DurableCalls {
-  /** A message that can not be stored is refused. Throws as {@link Queue.send} does, at once. */
+  /** A message that cannot be stored is refused. Throws as {@link Queue.send} does, at once. */
   send(...args: Parameters<Queue['send']>): QueueSendResult | Promise<QueueSendResult>
   /**
    * Several messages of the queue's own topic, with nothing but a payload: they are stored

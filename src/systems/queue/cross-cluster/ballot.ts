@@ -1,6 +1,6 @@
 /**
  * A vote among clusters, by weight. It is over as soon as its outcome is certain: when those that
- * said yes have the weight that is needed, or when the rest can not add what is missing.
+ * said yes have the weight that is needed, or when the rest cannot add what is missing.
  *
  * A cluster that answers twice, and differently, is faulty: its vote no longer counts, nor does its
  * weight.

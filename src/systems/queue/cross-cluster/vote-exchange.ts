@@ -102,7 +102,7 @@ export class VoteExchange {
     // The other cluster gets no answer, and asks again.
     if (isThenable(answered))
       answered.then(undefined, (error: unknown) =>
-        this.#log.warn(`no vote, for it can not be stored: ${errorLine(error)}`),
+        this.#log.warn(`no vote, for it cannot be stored: ${errorLine(error)}`),
       )
   }
 

@@ -48,7 +48,7 @@ describe('the vote of a node', () => {
     expect(await start().answer(question('b'), 'oslo')).toBe('it has said no before')
   })
 
-  it('does not depend on another one that can not be read any more', async () => {
+  it('does not depend on another one that cannot be read any more', async () => {
     const { data, env, start } = setUp()
     await start().answer(question('a'), 'oslo')
     const { keys } = openMemoryStorage(data)

@@ -24,14 +24,14 @@ export class QueueNotFoundError extends MpregError {
   readonly code = 'queue_not_found'
 }
 
-/** The nodes with the queue can not be reached. */
+/** The nodes with the queue cannot be reached. */
 export class QueueUnreachableError extends MpregError {
   override readonly name = 'QueueUnreachableError'
   readonly code = 'queue_unreachable'
 
   constructor(queue: string, node: string, why: string) {
     super(
-      `queue ${queue} is on ${node}, which can not be asked: ${why}; mpreg explain queue ${queue} shows every node that has it`,
+      `queue ${queue} is on ${node}, which cannot be asked: ${why}; mpreg explain queue ${queue} shows every node that has it`,
     )
   }
 }
@@ -162,7 +162,7 @@ export class QueueAccess {
       if (isLocal) return run(queue)
       // The node that has the queue knows of all parts.
       if (target !== undefined) return this.askNode(target, call, { queue_name: name, ...kwargs() })
-      // A node that can not be reached keeps its part.
+      // A node that cannot be reached keeps its part.
       const parts = merging.partsOf(name).map((node) => ask(node))
       return Promise.allSettled(parts).then(() => run(queue))
     }
@@ -210,7 +210,7 @@ export class QueueAccess {
     return this.joined?.federation.directory.announced(queue) ?? []
   }
 
-  /** Why a node can not be reached; undefined: it can. */
+  /** Why a node cannot be reached; undefined: it can. */
   problemOf(nodeId: string): string | undefined {
     return nodeId === this.#deps.host.nodeId()
       ? undefined

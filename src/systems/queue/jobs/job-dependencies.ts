@@ -230,7 +230,7 @@ export class JobDependencies {
     } catch (error) {
       if (!source.isFailing && source.polls.size > 0)
         this.#log.warn(
-          `blocked jobs can not learn the outcomes of queue ${name}, which is tried again: ${errorLine(error)}`,
+          `blocked jobs cannot learn the outcomes of queue ${name}, which is tried again: ${errorLine(error)}`,
         )
       source.isFailing = true
       const nowMs = this.#env.clock.monotonic()

@@ -201,7 +201,7 @@ function weightOf(report: JobReport | undefined): number {
 }
 
 /**
- * False where the caller can not have a job: on a node of a release without jobs, or one that
+ * False where the caller cannot have a job: on a node of a release without jobs, or one that
  * refuses its cluster.
  */
 function mayHideJobs(error: unknown): boolean {

@@ -54,7 +54,7 @@ export function checkFairKey(queue: string, config: QueueConfig, options: QueueS
 }
 
 /**
- * Why a message can not go to the queue of another node; undefined: it can.
+ * Why a message cannot go to the queue of another node; undefined: it can.
  * @param entry undefined: nothing is known of the queue
  */
 export function remoteKeyProblem(

@@ -97,7 +97,7 @@ export function changesOf<Answer, Scheduled>(
 
 export interface DurableQueues
   extends QueueChanges<Promise<boolean>, Promise<QueueSchedule | undefined>> {
-  /** What can not be stored is refused. Rejects with QueueOptionError, EncodingError. */
+  /** What cannot be stored is refused. Rejects with QueueOptionError, EncodingError. */
   readonly send: SendToQueue<Promise<QueueSendResult>>
   get(name: string): DurableQueue | undefined
 }

@@ -76,7 +76,7 @@ export interface QueuesDeps {
 
 /**
  * With a storage, whatever changes queues or messages holds up the node until it is stored, and
- * throws StorageError when it can not be.
+ * throws StorageError when it cannot be.
  */
 export interface Queues {
   /**

@@ -8,7 +8,7 @@ import type { Random } from '../../../base/index.ts'
 import type { SharedQueueStore } from '../../../storage/index.ts'
 import { MpregError, type RouteShare, type RouteStrategy } from '../../../wire/index.ts'
 
-/** A topic can not be routed to a queue. */
+/** A topic cannot be routed to a queue. */
 export class QueueRouteError extends MpregError {
   override readonly name = 'QueueRouteError'
   readonly code = 'invalid_queue_route'

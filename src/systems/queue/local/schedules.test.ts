@@ -193,7 +193,7 @@ describe('a recurring message', () => {
   })
 })
 
-describe('a message of a schedule that can not be enqueued', () => {
+describe('a message of a schedule that cannot be enqueued', () => {
   it('is logged with what follows it', async () => {
     const env = createVirtualEnv({ seed: 1 })
     const lines: string[] = []

@@ -16,7 +16,7 @@ import {
   type QueueSendResult,
 } from '../../../wire/index.ts'
 
-/** A message can not be scheduled. */
+/** A message cannot be scheduled. */
 class QueueScheduleError extends MpregError {
   override readonly name = 'QueueScheduleError'
   readonly code = 'invalid_queue_schedule'
@@ -273,7 +273,7 @@ export class Schedules {
     }
   }
 
-  /** What can not be stored now is stored with the next change. */
+  /** What cannot be stored now is stored with the next change. */
   #store(queue: string, schedules: ReadonlyMap<string, StoredSchedule>): void {
     if (this.#queues.get(queue) !== schedules) return
     try {

@@ -77,7 +77,7 @@ export class Claims {
 
   /** A queue without a claim was made: on purpose, whatever other nodes have. */
   noteMade(queue: string): void {
-    // If that can not be stored, the queue is one of unknown origin after a restart.
+    // If that cannot be stored, the queue is one of unknown origin after a restart.
     if (!this.#claims.has(queue)) this.#set(queue, { id: APART }).catch(() => {})
   }
 

@@ -213,7 +213,7 @@ export class QueueTransfer {
       const request = { ...this.#about('messages'), messages: batch.map(withoutPayload) }
       const payloads = batch.map(({ message }) => message.payload)
       if ((await this.#answerTo(() => request, payloads)) !== 'done') return false
-      // What can not be written now is written later.
+      // What cannot be written now is written later.
       await this.#moves.moved(batch).catch(() => {})
     }
     return false

@@ -22,7 +22,7 @@ const dividedQueue = record({
   /** Nodes that have one each, the reporting one included. */
   nodes: listOf(text),
   /**
-   * Of these: nodes of an older release or another implementation, whose queues can not be merged.
+   * Of these: nodes of an older release or another implementation, whose queues cannot be merged.
    */
   foreign: listOf(text),
   /** Since a node noticed it. */
@@ -94,7 +94,7 @@ export const divisionRules = [
     remedy: ({ foreign }) =>
       foreign.length === 0
         ? 'Make them one queue, with all messages.'
-        : `Make them one queue, with all messages. First update ${foreign.join(', ')}: queues of that release can not be merged, or consume their messages there and delete them.`,
+        : `Make them one queue, with all messages. First update ${foreign.join(', ')}: queues of that release cannot be merged, or consume their messages there and delete them.`,
     causes: ({ cluster, name }) => [`divided:${cluster}/${name}`],
     command: ({ foreign, name, nodes }) =>
       commands.queueMerge(name, nodes.find((id) => !foreign.includes(id)) ?? ''),

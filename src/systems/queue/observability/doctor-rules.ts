@@ -120,7 +120,7 @@ const about = {
   since: ({ fault: { seconds }, now }: Case) => (seconds === undefined ? undefined : now - seconds),
   causes: consumersOf,
   effects: ({ cluster, isCause, nodes, queue }: Case) =>
-    // A queue that can not read or store its messages delivers none.
+    // A queue that cannot read or store its messages delivers none.
     isCause ? nodes.map((id) => `deliveries:${id}`) : [`consumers:${cluster}/${queue.name}`],
   command: ({ node, queue }: Case) => commands.queueInfo(queue.name, node),
 } as const

@@ -150,7 +150,7 @@ function placeText({ shared }: Queue): string {
   const failure = shared.lookFailure()
   return failure === undefined
     ? 'in PostgreSQL, and this node serves it'
-    : `in PostgreSQL, and this node can not serve it (${failure}); when last seen`
+    : `in PostgreSQL, and this node cannot serve it (${failure}); when last seen`
 }
 
 /** Undefined: no other node has the queue, as far as it is announced. */

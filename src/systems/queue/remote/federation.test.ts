@@ -361,7 +361,7 @@ describe('a subscriber on another node', () => {
     expect(queues.get('later')?.subscriptionCount).toBe(0)
   })
 
-  it('that can not be reached keeps its subscription while its node is known', async () => {
+  it('that cannot be reached keeps its subscription while its node is known', async () => {
     const { change, env, federation, linked, queue } = await served()
     linked.delete(FAR)
     queue.send('t', new RawJson('2'), 'at_least_once')

@@ -180,7 +180,7 @@ export class QueueFederation {
     )
   }
 
-  /** While nodes that have a queue can not be reached, it is not made a second time here. */
+  /** While nodes that have a queue cannot be reached, it is not made a second time here. */
   #away(name: string, targetCluster: string | undefined): readonly UnavailableQueue[] {
     const { absent, clusterId } = this.#deps
     const isOwn = targetCluster === undefined || targetCluster === clusterId
@@ -188,7 +188,7 @@ export class QueueFederation {
   }
 
   /**
-   * Why a message can not be sent to another node.
+   * Why a message cannot be sent to another node.
    * @param entry the node; undefined: none can be reached
    */
   #problemOf(
@@ -207,7 +207,7 @@ export class QueueFederation {
           ({ entry: { node_id }, problem }) => `${node_id} (${problem})`,
         ),
       ]
-      if (where.length > 0) return `Queue ${name} can not be reached: it is on ${where.join(', ')}`
+      if (where.length > 0) return `Queue ${name} cannot be reached: it is on ${where.join(', ')}`
     }
     if (cluster === undefined)
       return `Queue ${name} not found in fabric catalog; create it with queues.create() or mpreg queue create`

@@ -6,7 +6,7 @@ import { announcedFault, isFaulty } from './announced-faults.ts'
 
 /**
  * In the order of the entries, without queues whose messages are being moved to another of them.
- * @param problemOf why a node can not be reached
+ * @param problemOf why a node cannot be reached
  */
 export function listedQueues(
   entries: readonly QueueEntry[],

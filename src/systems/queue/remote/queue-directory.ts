@@ -128,7 +128,7 @@ export class QueueDirectory {
   }
 
   /**
-   * The claim of a node's queue. Undefined: the queue is in memory, is never merged, or can not be
+   * The claim of a node's queue. Undefined: the queue is in memory, is never merged, or cannot be
    * reached.
    */
   storedClaimAt(queue: string, cluster: string, node: string): string | undefined {

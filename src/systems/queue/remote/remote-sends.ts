@@ -35,7 +35,7 @@ const FAILURE_LOG_INTERVAL_MS = 10_000
 
 /** Between two looks whether nodes have failed that have not answered. */
 const LOOK_MS = 500
-/** Why a node can not be reached that does not come back by itself. */
+/** Why a node cannot be reached that does not come back by itself. */
 const DEAD: readonly string[] = ['node_departed', 'node_failed', 'node_left']
 
 const UNKNOWN =
@@ -268,7 +268,7 @@ export class RemoteSends {
     const fate = send.hasLeft ? `: ${UNKNOWN}` : ''
     this.#settle(
       send,
-      `Queue ${queue} can not be reached: it is on ${node} (${problem.text})${fate}`,
+      `Queue ${queue} cannot be reached: it is on ${node} (${problem.text})${fate}`,
     )
     return true
   }

@@ -26,7 +26,7 @@ export interface UnavailableQueuesDeps {
 
 export interface UnavailableQueue {
   readonly entry: QueueEntry
-  /** Why its node can not be reached. */
+  /** Why its node cannot be reached. */
   readonly problem: string
 }
 

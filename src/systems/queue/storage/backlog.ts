@@ -186,7 +186,7 @@ export class Backlog {
         error instanceof StorageError && error.code === 'storage_damaged' ? error : undefined
       this.#warnings.log(name, (more) =>
         log.error(
-          `queue ${name}: its messages can not be read, which is tried again: ${errorLine(error)}${more}`,
+          `queue ${name}: its messages cannot be read, which is tried again: ${errorLine(error)}${more}`,
         ),
       )
       await new Promise<void>((resolve) => env.timers.after(RETRY_MS, resolve))

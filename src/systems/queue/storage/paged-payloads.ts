@@ -104,7 +104,7 @@ export class PagedPayloads {
   }
 
   /**
-   * A message that can not be read stays in the store, and leaves the queue: those after it are
+   * A message that cannot be read stays in the store, and leaves the queue: those after it are
    * delivered all the same.
    */
   #withPayload(stored: StoredMessage, body: string | null): QueueMessage | undefined {

@@ -1,6 +1,6 @@
 /**
  * What the storage of a node has of its queues besides their messages: options, topic routes and
- * schedules. All calls block the process until it is stored, and throw StorageError when it can not
+ * schedules. All calls block the process until it is stored, and throw StorageError when it cannot
  * be.
  */
 

@@ -1,6 +1,6 @@
 /**
  * How the address of a node answers a dial, which tells apart a process that has ended, one that is
- * stopped, and a machine that can not be reached.
+ * stopped, and a machine that cannot be reached.
  */
 import type { AddressState, PeerFacts } from './node-facts.ts'
 

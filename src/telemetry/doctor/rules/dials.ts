@@ -1,4 +1,4 @@
-/** Nodes that can not get a link to each other although they should. */
+/** Nodes that cannot get a link to each other although they should. */
 
 import { commands } from '../commands.ts'
 import type { Examination, Sighting } from '../examination.ts'

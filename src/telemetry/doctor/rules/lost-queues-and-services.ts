@@ -83,7 +83,7 @@ export const queueAway = rule({
   ...common,
   subject: ({ thing: { name } }) => name,
   place: ({ thing: { cluster_id } }) => cluster_id,
-  summary: ({ thing: { name } }) => `Queue '${name}' can not be reached: no other node has it.`,
+  summary: ({ thing: { name } }) => `Queue '${name}' cannot be reached: no other node has it.`,
   subjects: ({ thing: { cluster_id, name } }) => [subjects.queue(cluster_id, name)],
   evidence: (missing) =>
     witnesses(missing).map((by) => `${by}: last announced by ${namesOf(missing)}, which is gone`),
