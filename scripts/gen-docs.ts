@@ -1,8 +1,8 @@
 /**
- * Writes the generated parts of the documentation: all of docs/reference/settings.md and
- * docs/reference/metrics.md, the log tables in docs/reference/log-scopes.md, the actions in
- * docs/reference/cli.md, the module table in docs/architecture.md, and the tools in
- * docs/reference/debug-tools.md.
+ * Writes the generated parts of the documentation: the API reference, all of
+ * docs/reference/settings.md and docs/reference/metrics.md, the log tables in
+ * docs/reference/log-scopes.md, the actions in docs/reference/cli.md, the module table in
+ * docs/architecture.md, and the tools in docs/reference/debug-tools.md.
  *
  *     node scripts/gen-docs.ts           writes the files
  *     node scripts/gen-docs.ts --check
@@ -19,11 +19,16 @@ import { problemActions } from '../src/node/management/actions/problem-actions.t
 import { silenceActions } from '../src/node/management/actions/silence-actions.ts'
 import { renderSettingsGuide } from '../src/settings/guide.ts'
 import { createLogScopes, diagnosticChannels } from '../src/telemetry/index.ts'
+import { apiPages } from './api-reference/pages.ts'
 import { layers } from './modules.ts'
 
 const docs = join(import.meta.dirname, '..', 'docs')
 
 const pages = [
+  ...Array.from(apiPages(), ([page, text]) => ({
+    file: join(docs, 'reference', page),
+    render: () => text,
+  })),
   { file: join(docs, 'reference/settings.md'), render: () => renderSettingsGuide() },
   {
     file: join(docs, 'reference/metrics.md'),
