@@ -210,7 +210,7 @@ export {
 } from './scopes.ts'
 export * from './tracing/index.ts'
 export { groupRows, mergeCells } from './work/cells.ts'
-export { bucketStartMs, countOf, quantileMs } from './work/durations.ts'
+export { bucketStartMs, quantileMs } from './work/durations.ts'
 export { errorKind, foldIds } from './work/names.ts'
 export type { WorkOrigin, WorkOrigins } from './work/origins.ts'
 export { EXAMPLE_MS_MIN, idsBelow } from './work/trace-examples.ts'
