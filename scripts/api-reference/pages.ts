@@ -131,7 +131,9 @@ function asMarkdown(doc: string): string {
       if (tag === 'example')
         return text.startsWith('```') ? text : `\`\`\`typescript\n${text}\n\`\`\``
       if (tag === 'param') return `- ${text.replace(/^\S+/, '`$&`:')}`
-      return tag === 'internal' ? '' : `- ${tag[0]?.toUpperCase()}${tag.slice(1)}: ${text.replace(/^\{(.+?)\}/, '`$1`.')}`
+      return tag === 'internal'
+        ? ''
+        : `- ${tag[0]?.toUpperCase()}${tag.slice(1)}: ${text.replace(/^\{(.+?)\}/, '`$1`.')}`
     })
     .filter(Boolean)
     .join('\n\n')
