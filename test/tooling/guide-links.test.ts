@@ -6,7 +6,7 @@ import { root } from '../../scripts/bootstrap.mjs'
 const guides = globSync(['*.md', 'docs/**/*.md', 'bench/*.md', 'examples/*.md'], { cwd: root })
 
 const textOf = (file: string) => readFileSync(path.join(root, file), 'utf8')
-const withoutCode = (page: string) => page.replace(/^```.*?^```$/gms, '')
+const withoutCode = (page: string) => page.replace(/^(`{3,}).*?^\1$/gms, '')
 
 /** Returns the anchors that GitHub generates from the headings of the page. */
 function anchorsOf(page: string): Set<string> {

@@ -40,7 +40,7 @@ describe('the package', () => {
     const targets = files
       .filter((file) => file.endsWith('.md'))
       .flatMap((page) => {
-        const text = readFileSync(path.join(root, page), 'utf8').replace(/^```.*?^```$/gms, '')
+        const text = readFileSync(path.join(root, page), 'utf8').replace(/^(`{3,}).*?^\1$/gms, '')
         const links = text.matchAll(/\]\((?!https?:)([^)#\s]+)/g)
         return Array.from(links, ([, link = '']) =>
           path.posix.join(page, '..', link).replace(/\/$/, ''),
