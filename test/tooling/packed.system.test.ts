@@ -138,7 +138,7 @@ describe('the packed package', () => {
       path.join(project.folder, 'node_modules/mpreg/dist/settings/schema.d.ts'),
       'utf8',
     )
-    expect(types).toMatch(/\/\*\* Run queues on this node\. \*\/\n +enableDefaultQueue: /)
+    expect(types).toMatch(/\/\*\* Enable queues on this node\..* \*\/\n +enableDefaultQueue: /)
   })
 
   it('is not needed by applications in the checkout, which import the sources', async () => {
