@@ -26,8 +26,7 @@ export async function runTests(tests: readonly string[], mutant?: Mutant): Promi
     ['node_modules/vitest/vitest.mjs', 'run', '--bail=1', '--maxWorkers=2', ...tests],
     {
       cwd: root,
-      // The tests' own temporary files go into the folder too, because a killed run leaves them.
-      env: { ...process.env, TMPDIR: folder, ...(mutant && plant(mutant, folder)) },
+      env: { ...process.env, ...(mutant && plant(mutant, folder)) },
       stdio: ['ignore', 'pipe', 'pipe'],
       detached: process.platform !== 'win32',
     },
