@@ -95,17 +95,22 @@ export function ChangeList({ changes }: { readonly changes: readonly ListedChang
       labels.node ? summary.replace(labels.node, '') : summary,
     ]),
   )
+  // A change that names the work, such as a deploy, must not be crowded out by later general ones.
+  const isGeneral = ({ latest }: (typeof rows)[number]) => Number(latest.subjects === undefined)
+  const kept = new Set(rows.toSorted((a, b) => isGeneral(a) - isGeneral(b)).slice(0, CHANGES_MAX))
   return (
     <Listing title="Changes" none="None in this time." heads={[['At', 'w-number'], ['What']]}>
-      {rows.slice(0, CHANGES_MAX).map(({ all, latest: { at, summary } }) => (
-        <tr key={`${at} ${summary}`}>
-          <td>{clock(at, now.value, true)}</td>
-          <td class="wrap">
-            {visible(summary)}
-            {all.length > 1 && <span class="faint">{` and ${whole(all.length - 1)} alike`}</span>}
-          </td>
-        </tr>
-      ))}
+      {rows
+        .filter((row) => kept.has(row))
+        .map(({ all, latest: { at, summary } }) => (
+          <tr key={`${at} ${summary}`}>
+            <td>{clock(at, now.value, true)}</td>
+            <td class="wrap">
+              {visible(summary)}
+              {all.length > 1 && <span class="faint">{` and ${whole(all.length - 1)} alike`}</span>}
+            </td>
+          </tr>
+        ))}
     </Listing>
   )
 }
