@@ -75,7 +75,7 @@ export * from './systems/ledger/index.ts'
 export { float, RawJson } from './wire/index.ts'
 
 /** The source of timestamps and ids. It defaults to this host's clock and random numbers. */
-type LedgerEnv = Pick<Env, 'clock' | 'random'>
+type World = Pick<Env, 'clock' | 'random'>
 
 /**
  * Creates a Merkle tree, which gives one hash for a list of byte arrays and proofs that an element
@@ -86,7 +86,7 @@ export function createMerkleTree(leaves: readonly Uint8Array[] = []): MerkleTree
   return new MerkleTree(sha256, leaves)
 }
 
-export function generateKeyPair(env?: LedgerEnv): KeyPair {
+export function generateKeyPair(env?: World): KeyPair {
   return newKeyPair(env ?? defaultEnv())
 }
 
@@ -94,7 +94,7 @@ export function generateKeyPair(env?: LedgerEnv): KeyPair {
  * Creates an unsigned transaction.
  * @throws {TransactionError} If `init` is invalid.
  */
-export function createTransaction(init: TransactionInit, env?: LedgerEnv): Transaction {
+export function createTransaction(init: TransactionInit, env?: World): Transaction {
   return newTransaction(env ?? defaultEnv(), init)
 }
 
@@ -102,7 +102,7 @@ export function createTransaction(init: TransactionInit, env?: LedgerEnv): Trans
  * Creates the first block of a chain.
  * @throws {BlockError} If `init` is invalid.
  */
-export function createGenesis(init: GenesisInit, env?: LedgerEnv): Block {
+export function createGenesis(init: GenesisInit, env?: World): Block {
   return newGenesis(env ?? defaultEnv(), init)
 }
 
@@ -110,7 +110,7 @@ export function createGenesis(init: GenesisInit, env?: LedgerEnv): Block {
  * Creates the block that follows `previous`.
  * @throws {BlockError} If `init` is invalid.
  */
-export function nextBlock(previous: Block, init: NextBlockInit, env?: LedgerEnv): Block {
+export function nextBlock(previous: Block, init: NextBlockInit, env?: World): Block {
   return newNextBlock(env ?? defaultEnv(), previous, init)
 }
 
@@ -118,7 +118,7 @@ export function nextBlock(previous: Block, init: NextBlockInit, env?: LedgerEnv)
  * Creates a chain that has only its genesis block.
  * @throws {ChainError | BlockError} If `init` is invalid.
  */
-export function createChain(init: Partial<ChainInit> = {}, env?: LedgerEnv): Chain {
+export function createChain(init: Partial<ChainInit> = {}, env?: World): Chain {
   return newChain(env ?? defaultEnv(), init)
 }
 
@@ -127,7 +127,7 @@ export function createChain(init: Partial<ChainInit> = {}, env?: LedgerEnv): Cha
  * validates all of it.
  * @throws {ChainError | BlockError} If the chain or one of its blocks is invalid.
  */
-export function decodeChain(given: unknown, rules?: ChainRules, env?: LedgerEnv): Chain {
+export function decodeChain(given: unknown, rules?: ChainRules, env?: World): Chain {
   return readChain(given, (env ?? defaultEnv()).clock.wall(), rules)
 }
 
@@ -142,11 +142,7 @@ export interface StoredLedger extends Ledger, AsyncDisposable {
  * Rejects with `ChainError` or `BlockError` if the chain is invalid, and with `StorageError` if the
  * file cannot be used.
  */
-export async function openLedger(
-  path: string,
-  chain: Chain,
-  env?: LedgerEnv,
-): Promise<StoredLedger> {
+export async function openLedger(path: string, chain: Chain, env?: World): Promise<StoredLedger> {
   const rows = await openChainFile({ path })
   try {
     const ledger = await openStoredLedger({ env: env ?? defaultEnv(), rows }, chain)
@@ -179,7 +175,7 @@ export async function verifyLedger(
  * Creates a DAO: an organisation whose members vote, and which records each step on its chain.
  * @throws {DaoError} If `init` is invalid.
  */
-export function createDao(init: DaoInit, env?: LedgerEnv): Dao {
+export function createDao(init: DaoInit, env?: World): Dao {
   return newDao(env ?? defaultEnv(), init)
 }
 
@@ -191,7 +187,7 @@ export function createDao(init: DaoInit, env?: LedgerEnv): Dao {
 export function decodeDao(
   given: unknown,
   options?: Parameters<typeof readDao>[2],
-  env?: LedgerEnv,
+  env?: World,
 ): Dao {
   return readDao(env ?? defaultEnv(), given, options)
 }
@@ -205,7 +201,7 @@ export function decodeDao(
 export function replayDao(
   chain: Chain,
   init: Parameters<typeof replayStoredDao>[2],
-  env?: LedgerEnv,
+  env?: World,
 ): Dao {
   return replayStoredDao(env ?? defaultEnv(), chain, init)
 }

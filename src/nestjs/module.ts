@@ -65,8 +65,8 @@ export class MpregModule implements OnApplicationBootstrap, OnModuleDestroy, OnA
   constructor(
     node: Node,
     discovery: DiscoveryService,
-    config: ApplicationConfig,
-    { globalGuards }: MpregModuleOptions,
+    config: ApplicationConfig = new ApplicationConfig(),
+    { globalGuards }: MpregModuleOptions = {},
   ) {
     this.#node = node
     this.#handlers = new Handlers(node, discovery, new Guards(config, globalGuards))

@@ -205,7 +205,8 @@ export function describeFunction(
     spec,
     signature: signatureOf(name, parameters, options.params !== undefined),
     raw: options.raw ?? false,
-    authorize: options.authorize,
+    // The executor always passes the arguments. They are optional for callers written for 0.3.0.
+    authorize: options.authorize as RegisteredFunction['authorize'],
     invoke: typeof target === 'function' ? invoker(target, options) : target.invoke,
     watch: undefined,
     ended: 0,

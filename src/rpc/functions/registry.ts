@@ -50,7 +50,7 @@ export interface RegisteredFunction {
   /** Whether arguments and result stay unparsed JSON if parsing would change them. */
   readonly raw: boolean
   readonly authorize:
-    | ((call: Call, args: readonly unknown[]) => boolean | Promise<boolean>)
+    | ((call: Call, args?: readonly unknown[]) => boolean | Promise<boolean>)
     | undefined
   readonly invoke: Invoke
   /**
