@@ -39,6 +39,21 @@ export function createProcessProbe(): ProcessProbe {
   const growth = new HeapGrowth()
   let cpuBefore: { readonly atMs: number; readonly usedMs: number } | undefined
 
+  let system = { rss_bytes: 0, memory_limit_bytes: totalmem() }
+
+  /**
+   * Linux reports these figures in files, which a process without free descriptors cannot open. The
+   * last reading then stands in, because the node must still be able to report that shortage.
+   */
+  function systemMemory(): typeof system {
+    try {
+      system = { rss_bytes: process.memoryUsage.rss(), memory_limit_bytes: memoryLimit() }
+    } catch {
+      // The next reading tries again.
+    }
+    return system
+  }
+
   /** Returns user plus system CPU time, converted from microseconds to milliseconds. */
   function cpuUsedMs(): number {
     const { user, system } = process.cpuUsage()
@@ -81,24 +96,22 @@ export function createProcessProbe(): ProcessProbe {
     memory: () => ({
       heap_kept_bytes: heapKept,
       heap_limit_bytes: getHeapStatistics().heap_size_limit - YOUNG_BYTES,
-      rss_bytes: process.memoryUsage.rss(),
-      memory_limit_bytes: memoryLimit(),
+      ...systemMemory(),
     }),
     read() {
-      const { rss, heapUsed } = process.memoryUsage()
+      const heap = getHeapStatistics()
       const usedMs = cpuUsedMs()
-      const limit = getHeapStatistics().heap_size_limit - YOUNG_BYTES
+      const limit = heap.heap_size_limit - YOUNG_BYTES
       const reading = {
         cpu_usage_percent: cpuPercent(usedMs),
         cpu_seconds_total: usedMs / 1000,
-        rss_bytes: rss,
-        heap_used_bytes: heapUsed,
+        ...systemMemory(),
+        heap_used_bytes: heap.used_heap_size,
         ...(heapKept !== undefined && {
           heap_kept_bytes: heapKept,
           heap_limit_bytes: limit,
           heap_left_seconds: growth.secondsUntil(limit, performance.now()),
         }),
-        memory_limit_bytes: memoryLimit(),
         event_loop_p99_ms: loop === undefined ? null : loopDelayMs(loop),
         started_at: performance.timeOrigin / 1000,
       }
