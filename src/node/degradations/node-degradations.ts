@@ -62,6 +62,8 @@ export class NodeDegradations {
   readonly #sender = new SummarySender()
   readonly #inbox = new SummaryInbox()
   #judges: Judges | undefined
+  /** The epochs of the judges' processes, which reveal a restart between two intervals. */
+  #epochs = ''
   /** The number of intervals since the judges changed. */
   #settledIntervals = 0
   #backedUpAt = 0
@@ -214,11 +216,21 @@ export class NodeDegradations {
   }
 
   #chooseJudges(now: number): Judges {
-    const judges = new Judges(this.#candidates())
-    if (judges.digest === this.#judges?.digest) return this.#judges
+    const candidates = this.#candidates()
+    const judges = new Judges(candidates)
+    const epochs = candidates
+      .filter((id) => judges.has(id))
+      .map((id) => this.#running.fabric.catalog.reportOf(id)?.epoch)
+      .sort()
+      .join()
+    const isSame = judges.digest === this.#judges?.digest
+    // A judge that restarted quickly has kept its place, but needs its baselines back.
+    if (isSame && epochs === this.#epochs) return this.#judges as Judges
     // The first choice of a new cluster moves nothing, so there is nothing to settle.
-    this.#settledIntervals = this.#handovers.isEmpty && this.#judge.isIdle ? UNSETTLED_INTERVALS : 0
+    const isFirst = this.#handovers.isEmpty && this.#judge.isIdle
+    if (!isSame) this.#settledIntervals = isFirst ? UNSETTLED_INTERVALS : 0
     this.#judges = judges
+    this.#epochs = epochs
     this.#backedUpAt = 0
     void this.#send(this.#handovers.release(judges, now))
     return judges
