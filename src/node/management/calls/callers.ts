@@ -12,7 +12,7 @@ export interface SlowestFunction {
   readonly mean_ms: number
   /** Of the time of all calls. */
   readonly share: number
-  /** Unix seconds. */
+  /** When a call last took at least half of the mean, in Unix seconds. */
   readonly last_at: number
 }
 
@@ -20,6 +20,10 @@ interface Called {
   /** By the name of the caller. */
   readonly rows: Map<string, Row>
   readonly latencies: LatencyWindow
+  /** Half of the mean when it was last read. Faster calls do not keep the mean high. */
+  slowFromMs: number
+  /** When the latest call of at least that duration ended, in Unix seconds. */
+  slowAt: number
   calls: number
   failed: number
 }
@@ -59,7 +63,9 @@ export class Callers {
     const at = this.#clock.wall() - (this.#clock.monotonic() - atMs) / 1000
     for (let index = 0; index < durationsMs.length; index++) {
       const { fun } = this.#count(functions[index] as string, callers[index] as Caller, at)
-      fun.latencies.record(durationsMs[index] as number, atMs)
+      const durationMs = durationsMs[index] as number
+      fun.latencies.record(durationMs, atMs)
+      if (durationMs >= fun.slowFromMs && at > fun.slowAt) fun.slowAt = at
     }
   }
 
@@ -67,6 +73,7 @@ export class Callers {
   ended(fun: string, caller: Caller, durationMs: number | null, isFailed: boolean): void {
     const row = this.#count(fun, caller, this.#clock.wall())
     if (durationMs !== null) row.fun.latencies.record(durationMs, this.#clock.monotonic())
+    if (durationMs !== null && durationMs >= row.fun.slowFromMs) row.fun.slowAt = row.lastAt
     if (!isFailed) return
     row.failed++
     row.fun.failed++
@@ -95,13 +102,13 @@ export class Callers {
     let total = 0
     let most = 0
     let found: SlowestFunction | undefined
-    for (const [fun, { latencies, rows }] of this.#all) {
-      const { mean = 0, sum } = latencies.recent(nowMs)
+    for (const [fun, called] of this.#all) {
+      const { mean = 0, sum } = called.latencies.recent(nowMs)
+      called.slowFromMs = mean / 2
       total += sum
       if (sum <= most) continue
       most = sum
-      const last_at = Math.max(...[...rows.values()].map(({ lastAt }) => lastAt))
-      found = { function: fun, mean_ms: mean, share: 0, last_at }
+      found = { function: fun, mean_ms: mean, share: 0, last_at: called.slowAt }
     }
     return found && { ...found, share: most / total }
   }
@@ -119,6 +126,8 @@ export class Callers {
       called = {
         rows: new Map(),
         latencies: new LatencyWindow(this.#clock.monotonic(), { slots: LATENCY_SLOTS }),
+        slowFromMs: 0,
+        slowAt: 0,
         calls: 0,
         failed: 0,
       }
