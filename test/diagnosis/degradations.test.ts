@@ -108,6 +108,54 @@ describe('the list of problems', () => {
     )
   })
 
+  it('keeps the baseline when its owner restarts between two intervals', async () => {
+    using world = await shop()
+    const { client, fabric, run } = world
+    const names = [...'abcdefghijkl']
+    let calls = 0
+    let isBroken = false
+    for (const name of names) {
+      fabric.register(3, name, () => {
+        if (isBroken && Math.floor(calls++ / names.length) % 5 === 0) throw new Error('boom')
+      })
+    }
+    const all = () => Promise.all(names.map((name) => client.call(name)))
+    await run(82, all)
+    await fabric.stop(0)
+    await fabric.start(0)
+    isBroken = true
+    await run(70, all)
+    const failing = fabric.problems(3).filter(({ summary }) => summary.includes('0 % before'))
+    expect(failing.map(({ subject }) => subject).sort()).toEqual(names)
+  })
+
+  it('stays healthy if a function has always been slow', async () => {
+    using world = await shop()
+    const { client, fabric, run, sleep } = world
+    fabric.register(0, 'report.build', () => sleep(0, 1_500))
+    await run(70, () => client.call('report.build'))
+    expect(fabric.problems(3)).toEqual([])
+  })
+
+  it('names the version that fails, and lists the rule and the alert below it', async () => {
+    using world = await shop()
+    const { client, fabric, run } = world
+    const quote = () => client.call('price.quote')
+    fabric.register(0, 'price.quote', () => 1)
+    await run(70, quote)
+    fabric.unregister(0, 'price.quote')
+    fabric.register(0, 'price.quote', () => Promise.reject(new Error('boom')), { version: '1.1.0' })
+    await run(70, quote)
+    const [first, ...others] = fabric.problems(3)
+    expect(others).toEqual([])
+    expect(first).toMatchObject({ code: 'work_failing', severity: 'critical' })
+    expect(first?.summary).toContain('price.quote 1.1.0 started on api-0')
+    expect(first?.consequences.map(({ code }) => code)).toEqual([
+      'function_failing',
+      'alert_active',
+    ])
+  })
+
   it('has one problem for a node on which everything is slow', async () => {
     using world = await shop()
     const { client, fabric, listed, run, sleep } = world

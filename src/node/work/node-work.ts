@@ -34,6 +34,8 @@ export class NodeWork {
   readonly #asking: Asking<WorkAnswers>
   #stopResources: Cancel | undefined
   #cancelComparison: Cancel | undefined
+  /** Unix seconds. */
+  #startedAt = 0
 
   constructor(running: RunningFabric, node: MonitoredNode, probe: ProcessProbe) {
     const { fabric, host, remote } = running
@@ -65,6 +67,7 @@ export class NodeWork {
       void this.#asking.ask(nodeId, 'keepSpans', ids)
     host.work.examples.keepElsewhere = keepElsewhere
     await this.#changes.start(keys)
+    this.#startedAt = host.env.clock.wall()
     this.#compareLater(COMPARE_AFTER_MS)
   }
 
@@ -105,7 +108,8 @@ export class NodeWork {
     )
     for (const { name, other, own } of differences.slice(0, DIFFERENCES_MAX)) {
       const summary = `${this.#nameOf(nodeId)} has ${name} = ${own}, while ${others} ${other}`
-      host.work.changed({ kind: 'setting', summary, labels: {} })
+      // The difference has been in effect since the start, so its harm may have begun already.
+      host.work.changed({ kind: 'setting', summary, labels: {} }, this.#startedAt)
     }
     return true
   }

@@ -4,6 +4,7 @@
  * or an edge of the call graph. Following the links leads to the deepest operation that got worse,
  * even if another node judges it.
  */
+import { CONSUMER_SILENT } from '../../wire/index.ts'
 import type { Suspicion } from '../doctor/finding.ts'
 import { affectedValues, type Degradation, type Symptom } from './degradation.ts'
 
@@ -54,7 +55,9 @@ export function causalLinks(
   context: LinkContext,
 ): Pick<Suspicion, 'causes' | 'effects'> {
   // The first effect that matches decides, and a rule knows more than another symptom does.
-  const links = [toRules, withinSubject, alongCalls, toNodes].map((of) => of(degradation, context))
+  const links = [toRules, withinSubject, alongCalls, withinProgram, toNodes].map((of) =>
+    of(degradation, context),
+  )
   return {
     causes: links.flatMap(({ causes }) => causes),
     effects: links.flatMap(({ effects }) => effects),
@@ -146,15 +149,41 @@ function alongCalls(degradation: Degradation): Links {
   }
 }
 
+/**
+ * A consumer that ends while it handles a message leaves that message unanswered and breaks its
+ * connection. The queue's finding names the message, so it explains the program's connections.
+ */
+function withinProgram(degradation: Degradation): Links {
+  const { error = '', series, symptom } = degradation
+  const isConsumerLost = series.operation === 'handle' && error.includes(CONSUMER_SILENT)
+  const programs = isConsumerLost ? affectedValues(degradation, 'program') : []
+  const isReconnecting = symptom === 'failures' || symptom === 'surged'
+  return {
+    causes: programs.map((program) => `consumer-lost:${program}`),
+    effects: when(series.kind === 'connection' && isReconnecting, `consumer-lost:${series.name}`),
+  }
+}
+
+/** Whether the finding says more than the rules about a function, which know only its node. */
+function isTraced({ change, scope }: Degradation): boolean {
+  return change !== undefined || (scope !== undefined && scope.label !== 'node')
+}
+
 /** Links to the rules that know a specific cause, or that report a mere consequence. */
-function toRules({ scope, series, symptom }: Degradation, { clusterId }: LinkContext): Links {
+function toRules(degradation: Degradation, { clusterId }: LinkContext): Links {
+  const { scope, series, symptom } = degradation
   const { kind, name, operation } = series
   const state = STATES[symptom]
   if (kind === 'call') {
     // Calls that time out only for some callers have a deadline that is too short.
     const isDeadline = symptom === 'abandoned' && scope !== undefined
+    const traced = symptom === 'abandoned' ? 'slow' : state
     return {
-      causes: [`degraded:${name}`, ...when(isDeadline, `deadline:${name}`)],
+      causes: [
+        `degraded:${name}`,
+        ...when(isDeadline, `deadline:${name}`),
+        ...when(isTraced(degradation), `traced-${traced}:${name}`),
+      ],
       effects: when(!isDeadline && state !== 'surged' && state !== 'larger', `calls:${name}`),
     }
   }

@@ -48,6 +48,8 @@ export interface Degradation {
   /** Whether it differs only from its siblings, and not from its own past. */
   readonly isStanding?: boolean
   readonly change?: WorkChange | undefined
+  /** Further changes that fit, but are less specific. */
+  readonly otherChanges?: readonly WorkChange[]
 }
 
 /** Returns the values of a label that together account for the excess, the largest first. */

@@ -14,7 +14,7 @@ const START_BEFORE_SECONDS = 15
 /** Changes of one kind must together have touched this share of the excess. */
 const TOUCHED_MIN = 0.75
 /** The most specific kind comes first. */
-const KINDS: readonly WorkChange['kind'][] = ['version', 'release', 'setting', 'action', 'start']
+const KINDS: readonly WorkChange['kind'][] = ['version', 'setting', 'release', 'action', 'start']
 /** The kind of change that can make a sibling differ for good. */
 const LASTING: Partial<Record<ScopeLabel, WorkChange['kind']>> = {
   node: 'setting',
@@ -23,12 +23,15 @@ const LASTING: Partial<Record<ScopeLabel, WorkChange['kind']>> = {
   release: 'release',
 }
 
-/** @param healthyAt The start of the last interval with work before the onset, in Unix seconds. */
-export function precedingChange(
+/**
+ * Returns the changes that fit, the most specific first. A rolling deploy counts as its first step.
+ * @param healthyAt The start of the last interval with work before the onset, in Unix seconds.
+ */
+export function precedingChanges(
   degradation: Degradation,
   changes: readonly WorkChange[],
   healthyAt: number,
-): WorkChange | undefined {
+): WorkChange[] {
   const { contributions, isStanding, scope, series, since } = degradation
   // A sibling that has always been worse may owe that to a difference of any age.
   const isRecent = ({ at, kind }: WorkChange): boolean =>
@@ -42,20 +45,25 @@ export function precedingChange(
         subjects.length === 0 ||
         subjects.some(({ kind, name }) => kind === series.kind && name === series.name),
     )
-  for (const kind of KINDS) {
+  return KINDS.flatMap((kind) => {
     // A rolling deploy reaches some nodes after the onset. Only its beginning must precede it.
     const alike = candidates
       .filter((change) => change.kind === kind)
       .filter((change) => contributions.some(({ labels }) => touches(change, labels)))
       .sort((a, b) => a.at - b.at)
     const [first] = alike
-    if (first === undefined || first.at > since + WORK_INTERVAL_SECONDS) continue
+    if (first === undefined || first.at > since + WORK_INTERVAL_SECONDS) return []
     const touched = contributions
       .filter(({ labels }) => alike.some((change) => touches(change, labels)))
       .reduce((sum, { weight }) => sum + weight, 0)
-    if (touched >= TOUCHED_MIN) return first
-  }
-  return undefined
+    if (touched < TOUCHED_MIN) return []
+    // Several settings may have changed together, and any of them may be the cause.
+    return alike.filter((one) => one === first || isAlongside(one, first))
+  })
+}
+
+function isAlongside(change: WorkChange, first: WorkChange): boolean {
+  return change.labels.node === first.labels.node && change.at - first.at < 1
 }
 
 function touches({ kind, labels: changed, subjects }: WorkChange, labels: WorkLabels): boolean {

@@ -7,7 +7,7 @@ import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
 import { explainAlarm, explainTraffic, type Lead } from './attribution.ts'
 import type { Degradation, Symptom } from './degradation.ts'
 import type { Sample } from './own-past.ts'
-import { precedingChange } from './preceding-change.ts'
+import { precedingChanges } from './preceding-change.ts'
 import { type Outlier, outliersIn } from './siblings.ts'
 import { type SavedSlices, type SeriesConditions, SlicedSeries } from './sliced-series.ts'
 import { isRequester, type Series, type Slice } from './slices.ts'
@@ -269,9 +269,11 @@ export class SeriesWatch {
       const healthyAt = this.#sliced.recent.findLast(({ at }) => at < since)?.at ?? since
       // What happened before the baseline began cannot explain a departure from it.
       const later = changes.filter(({ at }) => one.isStanding || at > this.#firstAt)
-      const change = known?.change ?? precedingChange({ ...one, since }, later, healthyAt)
+      const fitting = precedingChanges({ ...one, since }, later, healthyAt)
+      const change = known?.change ?? fitting[0]
+      const otherChanges = fitting.filter(({ summary }) => summary !== change?.summary)
       this.#open.set(symptom, { symptom, since, change })
-      return { ...one, since, change, isNew: this.#isNew }
+      return { ...one, since, change, otherChanges, isNew: this.#isNew }
     })
     const ended = [...before.values()]
       .filter(({ change, symptom }) => !this.#open.has(symptom) && change === undefined)

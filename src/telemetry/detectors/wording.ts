@@ -66,7 +66,7 @@ export function resultOf(degradation: Degradation): string {
 }
 
 export function evidenceOf(degradation: Degradation): string[] {
-  const { affected, isNested, operations, series, since } = degradation
+  const { affected, isNested, operations, otherChanges = [], series, since } = degradation
   const counted =
     operations === 0
       ? ''
@@ -78,6 +78,9 @@ export function evidenceOf(degradation: Degradation): string[] {
       return values.length === 0 ? [] : `affected ${LABEL_NOUNS[label]}: ${listed(values)}`
     }),
     ...(isNested ? ['most of the additional time is spent in nested calls'] : []),
+    ...otherChanges
+      .slice(0, NAMED_MAX)
+      .map(({ at, summary }) => `another change at ${clockTime(at)}: ${summary}`),
   ]
 }
 

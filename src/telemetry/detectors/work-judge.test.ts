@@ -1,5 +1,11 @@
 import { describe, expect, it } from 'vitest'
-import type { WorkCell, WorkChange, WorkLabels, WorkRow } from '../../wire/index.ts'
+import {
+  CONSUMER_SILENT,
+  type WorkCell,
+  type WorkChange,
+  type WorkLabels,
+  type WorkRow,
+} from '../../wire/index.ts'
 import { conclusions } from '../doctor/conclusions.ts'
 import { bucketOf } from '../work/durations.ts'
 import type { Degradation } from './degradation.ts'
@@ -141,6 +147,22 @@ describe('a change', () => {
     expect(summaryAfter(version('quote'), 0)).toContain('at 00:01 UTC: quote 2.0.0 started.')
   })
 
+  it('is the most specific one that fits, and the others are evidence', () => {
+    const bench = afterHealthyMinute()
+    const labels = { node: 'api-1' }
+    bench.changed({ kind: 'start', summary: 'api-1 started', labels })
+    bench.changed({ kind: 'release', summary: 'r2 started', labels })
+    bench.changed({ kind: 'setting', summary: 'the timeout differs', labels })
+    bench.changed({ kind: 'setting', summary: 'the limit differs', labels })
+    expect(bench.run(6, [slow])[0]).toContain('at 00:01 UTC: the timeout differs.')
+    const [suspicion] = suspicionsAbout(bench.found, NAMES).keys()
+    expect(suspicion?.evidence.slice(-3)).toEqual([
+      'another change at 00:01 UTC: the limit differs',
+      'another change at 00:01 UTC: r2 started',
+      'another change at 00:01 UTC: api-1 started',
+    ])
+  })
+
   it.each([
     ['another function', version('stock'), 0],
     ['another node', { kind: 'start', summary: 'api-2 started', labels: { node: 'api-2' } }, 0],
@@ -195,6 +217,29 @@ describe('steady traffic', () => {
     bench.now = 86_400
     bench.run(100, [healthy])
     expect(bench.run(100, [])).toEqual([])
+  })
+})
+
+describe('the broken connections of a program', () => {
+  const rows = (failures: number, example: string): WorkRow[] => [
+    { kind: 'connection', name: 'worker', labels: {}, cell: { count: 5, failures } },
+    {
+      kind: 'message',
+      name: 'images',
+      labels: { operation: 'handle', program: 'worker' },
+      cell: { ...timed(80, 30), failures, errors: { first: { count: failures, example } } },
+    },
+  ]
+  const listedWith = (error: string) => afterHealthyMinute(rows(0, '')).run(8, rows(5, error))
+
+  it('are explained by the messages that it left unanswered', () => {
+    expect(listedWith(`${CONSUMER_SILENT} (message m-666)`)).toEqual([
+      expect.stringMatching(/messages of queue 'images' at worker fail.*m-666/),
+    ])
+  })
+
+  it('are not explained by the errors of its handler', () => {
+    expect(listedWith('unknown format')).toHaveLength(2)
   })
 })
 

@@ -29,8 +29,8 @@ const TIMES_MAX = 100
 /** A fault that no other explains. */
 export interface Conclusion {
   /**
-   * As severe as the worst that it brings about, figures aside: an error rate does not make its
-   * largest part worse.
+   * The fault is as severe as its worst consequence. A threshold alert counts only if it is about
+   * the same function as the fault.
    */
   readonly fault: Suspicion
   /** The worst first. */
@@ -72,7 +72,7 @@ export function conclusions(suspicions: readonly Suspicion[]): Conclusion[] {
     .map(([key, suspicion]): Conclusion => {
       const sorted = (consequences.get(key) ?? []).sort(inOrder)
       const severity = sorted
-        .filter((one) => !isFigure(one))
+        .filter((one) => !isFigure(one) || isAboutSameFunction(one, suspicion))
         .reduce((worst, one) => worse(worst, one.severity), suspicion.severity)
       const { summary: symptom, unexplained } = suspicion
       const summary = unexplained === undefined ? symptom : `${symptom} ${unexplained}`
@@ -80,6 +80,13 @@ export function conclusions(suspicions: readonly Suspicion[]): Conclusion[] {
     })
     .filter(({ consequences: explained, fault }) => fault.minor !== true || explained.length > 0)
     .sort((a, b) => inOrder(a.fault, b.fault))
+}
+
+function isAboutSameFunction(one: Suspicion, other: Suspicion): boolean {
+  return one.subjects.some(
+    ({ id, kind }) =>
+      kind === 'function' && other.subjects.some((its) => its.kind === kind && its.id === id),
+  )
 }
 
 /** As evidence of their cause. */

@@ -397,7 +397,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
   'a latency below its last limit': {
     facts: alarmed({ severity: 'warning', metric: 'avg_latency_ms' }),
-    finds: ['info alert_active a avg_latency_ms of cluster alpha'],
+    finds: [],
   },
   'the alert on a vanished node, which another rule reports': {
     facts: alarmed({ severity: 'error', metric: 'peer_vanished' }),
@@ -410,7 +410,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
   'a critical alert, and the function that has the largest part in it': {
     facts: alarmed(ofQuote, { refusals: [refusal({ ...asked(3), reason: 'unknown' })] }),
-    finds: ['warning function_unknown a quote'],
+    finds: ['critical function_unknown a quote'],
   },
   'a critical alert, and another function that is in trouble': {
     facts: alarmed(ofQuote, {
@@ -456,10 +456,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
   'a critical alert of a node whose event loop stood still': {
     facts: [{ ...stalled(NOW - 10, 2_500), alerts: [alert({ metric: 'avg_latency_ms' })] }],
-    finds: [
-      'critical alert_active a avg_latency_ms of cluster alpha',
-      'warning event_loop_stalled a a',
-    ],
+    finds: ['warning event_loop_stalled a a'],
   },
   'a critical alert about something else than the calls that are refused': {
     facts: alarmed(
@@ -650,10 +647,7 @@ const CASES: Readonly<Record<string, Case>> = {
   'a function of another node that never ends': { facts: hanging(3, { functions: [] }), finds: [] },
   'a critical latency, and a function that never ends': {
     facts: hanging(3, { alerts: [alert({ metric: 'avg_latency_ms' })] }),
-    finds: [
-      'critical alert_active a avg_latency_ms of cluster alpha',
-      'warning function_timed_out a quote',
-    ],
+    finds: ['warning function_timed_out a quote'],
   },
   'a function that could not end because its node stood still': {
     facts: hanging(3, { process: (stalled(NOW - 10, 2_500) as NodeFacts).process }),

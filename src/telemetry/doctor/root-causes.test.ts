@@ -73,6 +73,23 @@ describe('a fault explains another one', () => {
     expect(severity('queue_full')).toBe('critical')
     expect(severity('alert_active')).toBe('warning')
   })
+
+  it('and is as severe as a figure about the same function', () => {
+    const subjects = [{ kind: 'function', id: 'quote', text: 'quote' }] as const
+    const failing = fault('work_failing', { subjects, causes: ['degraded:quote'] })
+    const effects = ['degraded:quote']
+    const rate = fault('alert_active', { severity: 'critical', subjects, effects })
+    expect(conclusions([rate, failing]).map(({ fault }) => [fault.code, fault.severity])).toEqual([
+      ['work_failing', 'critical'],
+    ])
+  })
+
+  it('in any order, if a rule accepts the finding of a detector as its cause', () => {
+    const rule = fault('function_failing', { causes: ['calls:f'], effects: ['traced-failing:f'] })
+    const traced = fault('work_failing', { causes: ['traced-failing:f'], effects: ['calls:f'] })
+    expect(explained(rule, traced)).toEqual(['work_failing > function_failing'])
+    expect(explained(traced, rule)).toEqual(['work_failing > function_failing'])
+  })
 })
 
 it('the first problem is the worst, and of these the one that began first; figures come last', () => {

@@ -11,7 +11,7 @@
  * it.
  */
 import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
-import { isDegradation, isFigure, type Period, type Suspicion } from './finding.ts'
+import { isDegradation, isFigure, type Period, type Suspicion, vagueness } from './finding.ts'
 
 /** What comes of a fault is noticed up to this much later, s: by a timer, or by another node. */
 const NOTICED_LATER_SECONDS = 2
@@ -39,7 +39,9 @@ export function causesAmong(faults: ReadonlyMap<string, Suspicion>): ReadonlyMap
           // Two that would explain each other: one of them does.
           rootOf(one, causeOf) !== key && hasActedOn(faults.get(one) as Suspicion, fault),
       )
-  for (const [key, fault] of faults) {
+  // A rule accepts a detector's finding as its cause only if that finding says more. Rules choose
+  // first, so that such a finding stays on top whichever node reported it.
+  for (const [key, fault] of [...faults].sort(([, a], [, b]) => vagueness(a) - vagueness(b))) {
     const cause = causeBy(fault.effects ?? [], key, fault)
     if (cause !== undefined) causeOf.set(key, cause)
   }

@@ -72,10 +72,13 @@ export class WorkTable implements WorkFeed {
     )
   }
 
-  /** Reports a change that happens now, at this node unless its labels name another. */
-  changed(what: Omit<WorkChange, 'at'>): void {
+  /**
+   * Reports a change at this node, unless its labels name another.
+   * @param at When it happened, in Unix seconds, if it was noticed later.
+   */
+  changed(what: Omit<WorkChange, 'at'>, at = this.#env.clock.wall()): void {
     const labels = { node: this.#nodeName(), ...what.labels }
-    const change = { ...what, at: this.#env.clock.wall(), labels }
+    const change = { ...what, at, labels }
     this.#changes.push(change)
     for (const observer of this.#changeObservers) this.#guarded(() => observer(change))
   }

@@ -19,6 +19,8 @@ export interface ProgramName {
 export const CONSUMER_STOPPED = 'its consumer stopped'
 /** The `detail` with which a node returns the messages of a client that an operator disconnects. */
 export const CONSUMER_DISCONNECTED = 'its consumer was disconnected'
+/** The `detail` of a delivery that got no answer, for example because its consumer crashed. */
+export const CONSUMER_SILENT = 'nobody acknowledged it in time'
 
 const CHARACTERS_MAX = 64
 const OF_CLIENT = /^consumer_[0-9A-Z]{26}(?:\/|$)/

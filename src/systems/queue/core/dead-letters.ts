@@ -5,6 +5,7 @@
 import { copiedText } from '../../../base/index.ts'
 import {
   CONSUMER_DISCONNECTED,
+  CONSUMER_SILENT,
   CONSUMER_STOPPED,
   type DeadLetter,
   type DeadLetterReason,
@@ -128,7 +129,7 @@ export const SUBSCRIBER_GONE = {
 } as const
 export const TIMED_OUT = {
   reason: 'Max retries exceeded',
-  detail: 'nobody acknowledged it in time',
+  detail: CONSUMER_SILENT,
 } as const
 const CONSUMER_ENDED: readonly unknown[] = [
   CONSUMER_STOPPED,

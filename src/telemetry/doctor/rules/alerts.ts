@@ -39,6 +39,8 @@ export const lastingAlerts = rule({
         .map((alert) => ({ by, alert, named: nodesNamedIn(exam, alert.message) })),
     ),
   severity: ({ alert }) => severityOf(alert),
+  // A latency that no detector or rule objects to is the usual one.
+  minor: ({ alert }) => alert.metric === 'avg_latency_ms' || undefined,
   node: ({ by }) => by.node_id,
   subject: ({ alert }) => `${alert.metric} of cluster ${alert.cluster_id}`,
   since: ({ alert }) => alert.since,
@@ -67,11 +69,12 @@ export const lastingAlerts = rule({
 })
 
 /**
- * Below its last limit, only an error rate is a fault. A function may be slow and a node busy by
- * design, and applications may call less than usual because there is less to do.
+ * No fixed limit can tell whether a function is slow by design, or whether applications call less
+ * because there is less to do. The detectors judge both against the past. A node may also be busy
+ * by design, so below the last limit only an error rate is a fault.
  */
 function severityOf({ metric, severity }: AlertFacts): Severity {
-  if (metric === 'throughput_rps') return 'info'
+  if (metric === 'throughput_rps' || metric === 'avg_latency_ms') return 'info'
   if (URGENT.has(severity)) return 'critical'
   return metric === 'error_rate_percent' ? 'warning' : 'info'
 }

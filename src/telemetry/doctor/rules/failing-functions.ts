@@ -69,6 +69,7 @@ export const failingFunctions = rule({
   effects: ({ failing: { because, name } }) => [
     ...(because === undefined ? [] : [`calls:${because}`]),
     `nested-failing:call:${name}`,
+    `traced-failing:${name}`,
   ],
 })
 
@@ -160,6 +161,7 @@ export const hangingFunctions = rule({
     `stalled:${by.node_id}`,
     `deadline:${name}`,
     `nested-slow:call:${name}`,
+    `traced-slow:${name}`,
   ],
   seenAt: ({ expired }) => expired && timesOf(expired),
 })
