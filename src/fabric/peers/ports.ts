@@ -105,8 +105,8 @@ export interface PeersOptions extends Partial<LinkTableOptions> {
 }
 
 /**
- * The initial counts of refused connections, with one key for each reason why a connection is not,
- * or is no longer, accepted as a peer's.
+ * The initial counts of refused connections. Each key is a reason for refusing a peer's connection
+ * or for dropping one that was already accepted.
  */
 export const NO_REFUSALS = {
   departed: 0,

@@ -17,7 +17,10 @@ export type Parcel = readonly [receiver: string, handover: Handover]
 export class Handovers {
   readonly #nodeId: string
   readonly #judge: WorkJudge
-  /** The baselines of subjects that other nodes own. */
+  /**
+   * Copies of baselines, which record the usual behaviour of a function, queue or other subject.
+   * Another node judges these subjects, and the copies let their baselines outlive that node.
+   */
   readonly #copies = new Map<string, SavedWatch>()
 
   constructor(nodeId: string, judge: WorkJudge) {

@@ -42,7 +42,10 @@ export class CallTimes {
     return sumOf([...this.#intervals])
   }
 
-  /** Returns the function that took the most time. Its `last_at` is when it was last that slow. */
+  /**
+   * Returns the function that took the most time in total. Its `last_at` is the latest time at
+   * which its calls averaged at least half of `mean_ms`.
+   */
   slowest(): SlowestFunction | undefined {
     const intervals = [...this.#intervals]
     const [most] = byFunction(intervals.flatMap(({ functions }) => functions))

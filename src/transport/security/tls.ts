@@ -238,8 +238,9 @@ export function watchCertificates(
     (file) => file !== undefined,
   )
   /**
-   * The fingerprint of the files in use. Files with a different fingerprint are retried on every
-   * check, because a certificate that is not valid yet soon will be.
+   * The fingerprint of the files in use. It stays unchanged if new files fail to load, so every
+   * check tries those files again. A certificate that was rejected as not yet valid is therefore
+   * loaded once it becomes valid.
    */
   let used: string | undefined
   let complaint: string | undefined

@@ -79,8 +79,8 @@ export function scanCall(text: string): CallScan | undefined {
 }
 
 /**
- * Reads a call payload that is not inside its frame. Returns undefined unless it has the usual
- * layout.
+ * Reads the payload of a call or reply on its own, without the enclosing frame. Returns undefined
+ * unless the text has exactly the members, order and spacing that this fast path expects.
  */
 export function scanCallPayload({
   text,

@@ -96,7 +96,10 @@ interface Indexed {
   readonly isApart: boolean
 }
 
-/** The methods are instance fields for the same reason as in {@link MemoryCopies}. */
+/**
+ * The methods are instance fields, so that a wrapper can reuse them and override only some: `{
+ * ...copies, keep }`.
+ */
 export class StoredCopies implements Copies {
   readonly all: Copies['all']
   readonly held: Copies['held']

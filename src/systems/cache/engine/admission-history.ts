@@ -116,7 +116,10 @@ export function createLessons() {
       if (kind < 1) return 1
       return kind >= CLASSES ? CLASSES - 1 : kind
     },
-    /** Records that an entry of a class begins to wait for its next read. */
+    /**
+     * Records that an entry begins to wait for its next read. `kind` is the entry's class, which
+     * groups entries by how often they are read (see {@link CLASSES}).
+     */
     begin(kind: number): void {
       ;(begun[kind] as number)++
     },
