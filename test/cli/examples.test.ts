@@ -8,6 +8,7 @@ import { root } from '../../scripts/bootstrap.mjs'
 import { examples } from '../../src/cli/examples.ts'
 import { createNode, type Node } from '../../src/node/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
+import { lacksProgram } from '../support/installed-programs.ts'
 import { endLeftovers, mpreg } from '../support/run-mpreg.ts'
 
 /** Commands that are skipped here because they run until stopped or have their own test. */
@@ -121,9 +122,11 @@ describe('the command-line examples', { shuffle: false }, () => {
     ).toEqual([])
   })
 
-  it.each(shown.map(([name], index) => [name, words[index] ?? []] as const))(
+  it.for(shown.map(([name], index) => [name, words[index] ?? []] as const))(
     'run as written: %s',
-    async (name, typed) => {
+    async ([name, typed], { skip }) => {
+      // Some examples run another program, which follows the `--`.
+      if (typed.includes('--') && lacksProgram(typed[typed.indexOf('--') + 1] ?? '')) skip()
       const { code, said } = await run(typed)
       const failure = MAY_FAIL.get(name)
       if (failure !== undefined && code === 1) expect(said).toMatch(failure)

@@ -7,6 +7,9 @@ import { createNode, type Node } from '../../src/node/index.ts'
 import { freePorts } from '../../src/testing/free-ports.ts'
 import { endLeftovers, mpreg, startMpreg } from '../support/run-mpreg.ts'
 
+/** A shell command that waits. The tests may not assume that `sleep` is installed. */
+const sleep = (ms: number) => `'${process.execPath}' -e 'setTimeout(() => {}, ${ms})'`
+
 let folder: string
 let port: number
 let node: Node
@@ -35,7 +38,7 @@ afterAll(async () => {
 it('mpreg lock uses the first node that answers, and lists all nodes if none does', async () => {
   const away = (await freePorts(2)).map((one) => `ws://127.0.0.1:${one}`)
   const here = `ws://127.0.0.1:${port}`
-  const words = ['lock', 'hourly', '--', 'echo', 'locked']
+  const words = ['lock', 'hourly', '--', 'sh', '-c', 'echo locked']
   expect(await startMpreg(words, { MPREG_URL: `${away[0]}, ${here}` }).finished).toMatchObject({
     code: 0,
     stdout: 'locked\n',
@@ -85,7 +88,7 @@ it('mpreg kv prints numbers as they were written', async () => {
 
 it('long-running commands continue while the node restarts', async () => {
   const end = path.join(folder, 'end')
-  const script = `echo begun; until test -e ${end}; do sleep 0.1; done; echo done`
+  const script = `echo begun; until test -e ${end}; do ${sleep(100)}; done; echo done`
   const locked = startMpreg(['lock', 'nightly', '--lease', '60', '--', 'sh', '-c', script], {
     MPREG_URL: `ws://127.0.0.1:${port}`,
   })
@@ -117,7 +120,7 @@ it('long-running commands continue while the node restarts', async () => {
 describe("mpreg lock ends its command and all of the command's child processes", () => {
   /** A script whose background process prints a line unless it is killed first. */
   const scriptIgnoring = (signal: string) =>
-    `(trap '' ${signal}; sleep 60; echo left behind) & echo begun; wait`
+    `(trap '' ${signal}; until ${sleep(60_000)}; do :; done; echo left behind) & echo begun; wait`
   const lock = (name: string, ignored: string) =>
     startMpreg(['lock', name, '--lease', '5', '--', 'sh', '-c', scriptIgnoring(ignored)], {
       MPREG_URL: `ws://127.0.0.1:${port}`,

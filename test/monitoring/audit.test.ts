@@ -137,13 +137,13 @@ describe('the audit log', () => {
     expect(await mpreg(['kv', 'delete', 'shop/limit', '--revision', '1'], env)).toMatchObject({
       code: 1,
     })
-    expect(await mpreg(['lock', 'nightly', '--', 'true'], env)).toMatchObject({ code: 0 })
+    expect(await mpreg(['lock', 'nightly', '--', 'sh', '-c', ':'], env)).toMatchObject({ code: 0 })
     expect((await textsAt(ivy)).toReversed()).toEqual([
       expect.stringMatching(/ on .+: the shared setting shop\/limit was set$/),
       expect.stringMatching(
         / on .+: the shared setting shop\/limit was not deleted: somebody else/,
       ),
-      expect.stringMatching(/^true on .+: lock nightly was taken$/),
+      expect.stringMatching(/^sh on .+: lock nightly was taken$/),
     ])
   })
 
