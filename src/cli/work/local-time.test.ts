@@ -26,3 +26,10 @@ it.each(['25:00', '3', 'noon', '', '2026-13-01 03:12'])(
 it('refuses a time that is still to come', () => {
   expect(() => timeOf('2026-03-20 03:12', now)).toThrow(/in the future/)
 })
+
+it.each(['2025-11-31 03:12', '2025-02-29 03:12', '2025-13-01 03:12'])(
+  'rejects the impossible date %s',
+  (text) => {
+    expect(() => timeOf(text)).toThrow('is not a time')
+  },
+)

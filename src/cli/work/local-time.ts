@@ -33,8 +33,11 @@ export function secondsOf(text: string): number | undefined {
 function clockTime(text: string, now: Date): number {
   const [, day, hour, minute = '', second = '00', zone] = CLOCK.exec(text) ?? []
   if (hour === undefined) return Number.NaN
-  if (day !== undefined && day !== 'yesterday')
+  if (day !== undefined && day !== 'yesterday') {
+    // `Date` would take 31 November for 1 December.
+    if (new Date(day).toJSON()?.startsWith(day) !== true) return Number.NaN
     return Date.parse(`${day}T${hour.padStart(2, '0')}:${minute}:${second}${zone ?? ''}`)
+  }
   if (zone !== undefined) return Number.NaN
   // Counting in calendar days keeps the time of day right when daylight saving time changes.
   const daysAgo = (days: number): number =>
