@@ -23,7 +23,10 @@ import { errorLine } from '../../wire/index.ts'
 import { createSpanBatches, type SpanBatch } from './span-batches.ts'
 
 export interface OtlpOptions {
-  /** Of the collector; `/v1/traces` is added unless it ends with that, or answers 404 with it. */
+  /**
+   * The URL of the collector. `/v1/traces` is appended unless the URL already ends with it, or the
+   * collector answers the longer URL with 404.
+   */
   readonly endpoint: string
   /** The fraction of operations without a trace context that start a new trace. */
   readonly sampleRatio: number

@@ -225,7 +225,7 @@ export class IncomingRequests {
     return { caller, inFlight, origin }
   }
 
-  /** Of a call from an older node, only the address of the entry node is known. */
+  /** For a call from an older node, only the address of the entry node is known. */
   #originOf(from: string, { metadata, routing_path }: FabricHeaders): WorkOrigin | undefined {
     const { origins } = this.#parts.observer
     if (origins === undefined) return undefined
