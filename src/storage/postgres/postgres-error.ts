@@ -82,3 +82,9 @@ function away(message: string): Trouble {
     text: `cannot be used now (${message}): see whether it runs, and whether ${URL_SETTING} names it`,
   }
 }
+
+/** Returns the SQLSTATE of an error of the server, also if a StorageError wraps that error. */
+export function sqlStateOf(error: unknown): unknown {
+  const cause = error instanceof StorageError ? error.cause : error
+  return (cause as { readonly code?: unknown } | undefined)?.code
+}

@@ -14,7 +14,7 @@ import { createPairTables } from './pairs.ts'
 import { sharedError } from './postgres-error.ts'
 import type { Query } from './query.ts'
 import { PostgresQueueTables } from './queues.ts'
-import { bringUpToDate } from './schema.ts'
+import { migrate } from './schema.ts'
 import type { SharedQueueState } from './shared-queue-store.ts'
 import { createWakes } from './wakes.ts'
 
@@ -124,7 +124,7 @@ export function openPostgresStorage({ cluster, node, url }: PostgresOptions): Sh
 async function prepareDatabase(pool: Pool, url: string, place: string): Promise<StorageRemark[]> {
   const client = await pool.connect()
   try {
-    await bringUpToDate(client, place)
+    await migrate(client, place)
     const remark = encryptionRemark(client, url)
     return remark === undefined ? [] : [{ level: 'warn', text: remark }]
   } finally {

@@ -21,7 +21,7 @@ const LATENESS = "interval '20 ms'"
 /** Other nodes may begin the same keys again and again. */
 const TRIES = 5
 
-/** For fair queues: see key-schema.ts. */
+/** For fair queues: see migration 4. */
 const TAKE_IN_TURN =
   'SELECT * FROM mpreg.take_in_turn($1, $2, $3, $4, $5, $6, $7, $8, $9) ORDER BY place'
 

@@ -1,0 +1,17 @@
+import { queues } from './001-queues.ts'
+import { orderKeysAndSchedules } from './002-order-keys-and-schedules.ts'
+import { longKeys } from './003-long-keys.ts'
+import { fairQueuesAndTransactions } from './004-fair-queues-and-transactions.ts'
+import { jobs } from './005-jobs.ts'
+import { replicaIdentity } from './006-replica-identity.ts'
+import type { Migration } from './migration.ts'
+
+/** Every migration, in the order of their numbers. The numbers may have gaps. */
+export const MIGRATIONS: readonly Migration[] = [
+  queues,
+  orderKeysAndSchedules,
+  longKeys,
+  fairQueuesAndTransactions,
+  jobs,
+  replicaIdentity,
+]

@@ -1,0 +1,22 @@
+/**
+ * One step of the schema. A node applies every migration that the table `mpreg.migration` does not
+ * list, in the order of their numbers and in one transaction.
+ *
+ * Nodes of earlier releases keep running on the migrated database. A migration may therefore add
+ * tables, indexes and columns that have a default, and it may replace functions and triggers. It
+ * must not remove or rename anything that a released statement uses. Every table needs a primary
+ * key, because logical replication cannot publish an update or a delete without one.
+ *
+ * A released migration never changes, so its SQL is plain text that uses no constants of the code.
+ */
+export interface Migration {
+  readonly number: number
+  readonly name: string
+  /** One or more statements, without parameters. */
+  readonly sql: string
+  /**
+   * Set only for the migrations that releases up to 0.3.0 applied without recording them. The SQL
+   * condition holds if the database already has the changes.
+   */
+  readonly presentIf?: string
+}
