@@ -7,9 +7,13 @@ import type { RawJson } from '../codec/json.ts'
 /**
  * The header that marks a message as a job. Its value is a JSON array with the results of the jobs
  * that it depended on. Being a header, it passes unchanged through nodes and storage from releases
- * that do not support jobs.
+ * that do not support jobs. If the results are too large to travel with the message, the value is
+ * `{"characters": N}`, and the consumer reads them with `queue_job_dependencies`.
  */
 export const JOB_HEADER = 'x-mpreg-job'
+
+/** Marks the message of a retried job, so that a queue with deduplication accepts it again. */
+export const JOB_RETRY_HEADER = 'x-mpreg-job-retry'
 
 /**
  * The maximum length of a job's result as JSON. Even at three bytes per character, it fits the
@@ -36,6 +40,28 @@ export type JobState = (typeof OPEN_STATES)[number] | JobEnd | 'unknown'
 export type JobEnd = 'completed' | 'failed' | 'cancelled' | 'expired' | 'removed'
 
 const OPEN_STATES = ['blocked', 'waiting', 'running'] as const
+
+/** The states that a known job can have. */
+export const JOB_STATES = [
+  ...OPEN_STATES,
+  'completed',
+  'failed',
+  'cancelled',
+  'expired',
+  'removed',
+] as const satisfies readonly JobState[]
+
+/** Returns whether a job in this state can be retried. */
+export function isRetryableJob(state: JobState): boolean {
+  return state === 'failed' || state === 'cancelled' || state === 'expired'
+}
+
+/**
+ * What a job does when one of its dependencies ends without a result: it fails, it runs all the
+ * same, or it stays blocked until that dependency is retried and completes.
+ */
+export type DependencyFailurePolicy = (typeof DEPENDENCY_FAILURE_POLICIES)[number]
+export const DEPENDENCY_FAILURE_POLICIES = ['fail', 'run', 'wait'] as const
 
 /** Returns whether a job in this state has not ended yet. */
 export function isOpenJob(state: JobState): boolean {
@@ -82,3 +108,103 @@ export interface JobsSummary {
   /** The oldest blocked jobs. */
   readonly waits: readonly Pick<JobReport, 'job_id' | 'waits_for'>[]
 }
+
+/** The filters of `queue_job_list`. A job is listed if it matches all that are given. */
+export interface JobQuery {
+  readonly state?: Exclude<JobState, 'unknown'> | undefined
+  readonly id?: string | undefined
+  /** See {@link ListedJob.key}. */
+  readonly key?: string | undefined
+  /** A part of the error with which the job ended. Case is ignored. */
+  readonly error?: string | undefined
+  /** The earliest and the latest time of submission, in Unix seconds. Both are inclusive. */
+  readonly since?: number | undefined
+  readonly until?: number | undefined
+  /** The maximum number of jobs in the page, from 1 to 500. The default is 50. */
+  readonly limit?: number | undefined
+  /** The cursor of the previous page. */
+  readonly cursor?: string | undefined
+}
+
+/** A job in a list. It has neither the payload nor the result. */
+export interface ListedJob {
+  readonly job_id: string
+  readonly state: JobState
+  /** The job's order key, or else its fair key, or else its replace key. */
+  readonly key: string | null
+  readonly trace_id: string | null
+  /** Unix seconds. A retry does not change it. */
+  readonly submitted_at: number
+  readonly ended_at: number | null
+  /** The number of deliveries since the job was submitted or last retried. */
+  readonly attempts: number
+  readonly error: string | null
+}
+
+export interface JobPage {
+  /** The most recently submitted job comes first. */
+  readonly jobs: readonly ListedJob[]
+  /** Continues the list. It is null if no further job can match. */
+  readonly cursor: string | null
+  /**
+   * True if the search stopped at its limit of examined jobs before the page was full. Older jobs
+   * may still match, and `cursor` continues the search.
+   */
+  readonly is_partial: boolean
+}
+
+/** One delivery of a job to a consumer. */
+export interface JobAttempt {
+  /** It starts at 1, and again at 1 after a retry or a redrive. */
+  readonly attempt: number
+  /** The id of the consumer. */
+  readonly worker: string
+  /** Unix seconds. */
+  readonly started_at: number
+  /** It is null while the attempt runs, and if the queue's node crashed during the attempt. */
+  readonly ended_at: number | null
+  /** It is null if the attempt succeeded or still runs. */
+  readonly error: string | null
+}
+
+/** The number of attempts that a job keeps. Older ones are dropped. */
+export const JOB_ATTEMPTS_KEPT = 50
+
+/** The answer of `queue_job_details`. */
+export interface JobDetails<Value = RawJson | null> extends ListedJob {
+  /** The latest attempts, oldest first. */
+  readonly attempt_log: readonly JobAttempt[]
+  readonly progress: readonly string[]
+  /** The jobs that wait or waited for this one. At most 1,000 are listed. */
+  readonly parents: readonly JobReference[]
+  /** The jobs in this job's `after`. */
+  readonly children: readonly JobReference[]
+  /** For a blocked job, the children that it still waits for. */
+  readonly waits_for: readonly JobReference[]
+  readonly can_retry: boolean
+  /** It is null once the job has completed or was removed, and if no data was asked for. */
+  readonly payload: Value
+  /** It is null unless the job has completed and data was asked for. */
+  readonly result: Value
+}
+
+/** How a dependency ended. `queue_job_dependencies` returns these in the order of `after`. */
+export interface DependencyOutcome<Result = RawJson | null> extends JobReference {
+  readonly state: JobState
+  readonly result: Result
+  readonly error: string | null
+}
+
+/** A job that has failed for good, as `queue_job_take_failure` hands it to one consumer. */
+export interface JobFailure<Payload = RawJson | null> {
+  readonly job_id: string
+  /** Identifies this failure, because a job can fail again after a retry. */
+  readonly receipt: string
+  readonly state: 'failed' | 'expired'
+  readonly error: string
+  readonly attempts: number
+  readonly payload: Payload
+}
+
+/** How long a consumer has a {@link JobFailure} to itself, unless it renews the lease. */
+export const JOB_FAILURE_LEASE_SECONDS = 30
