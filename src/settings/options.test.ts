@@ -16,6 +16,7 @@ describe('the options of server start', () => {
         '--cache-region',
         '--cluster-id',
         '--connect',
+        '--database-url',
         '--enable-cache',
         '--enable-cache-federation',
         '--enable-ledger',

@@ -6,6 +6,7 @@
 import { isEncryptedUrl } from '../base/index.ts'
 import { createLogScopes, type LogScopes } from '../telemetry/index.ts'
 import { checkCredentials } from './credential-rules.ts'
+import { withDatabase } from './database-rules.ts'
 import { withEnvironmentDefaults } from './environment.ts'
 import { type AnySetting, checkFields, isObject, showFields } from './kinds.ts'
 import { camelCase, keyIn, Place, snakeCase } from './report.ts'
@@ -90,7 +91,7 @@ function applyCrossRules(checked: Settings, place: Place): Settings {
   if (place.style === 'file') checkCredentialNames(checked, place)
   checkRouting(checked, place)
   return {
-    ...checked,
+    ...withDatabase(checked, place),
     federationConfig: resolveFederation(checked, place.setting('federationConfig')),
     dnsMaxTtlSeconds: Math.max(checked.dnsMinTtlSeconds, checked.dnsMaxTtlSeconds),
   }

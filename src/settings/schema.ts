@@ -46,6 +46,7 @@ import {
   areaPolicy,
   autoDiscovery,
   coordinationRight,
+  databaseUrl,
   federation,
   linkCosts,
   namespaceRule,
@@ -510,6 +511,11 @@ const queue = {
 } satisfies Fields
 
 const persistenceSettings = {
+  databaseUrl: optional(
+    databaseUrl,
+    'URL of the PostgreSQL database that identical replicas share. It turns on queues, and takes the place of `persistence_config`. An empty value counts as unset.',
+    { flag: '--database-url <url>' },
+  ),
   persistenceConfig: setting(
     persistence,
     null,

@@ -317,6 +317,15 @@ const postgresUrl = refine(secret(), (value, place) => {
   )
 })
 
+/** An empty value counts as unset, because platforms pass on variables that nobody has set. */
+export const databaseUrl: Kind<string | null, string | null> = {
+  ...nullable(postgresUrl),
+  check: (raw, place) =>
+    raw === null || (typeof raw === 'string' && raw.trim() === '')
+      ? null
+      : postgresUrl.check(raw, place),
+}
+
 /**
  * Only a bare file name is accepted, so that the file stays inside the node's own data directory.
  */
