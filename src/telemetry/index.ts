@@ -21,6 +21,7 @@ export {
   type WorkNumbers,
 } from '../wire/index.ts'
 export * from './alerts/index.ts'
+export { type ProcessCrash, suspicionsOfCrash } from './detectors/crash-suspicion.ts'
 export type { Degradation } from './detectors/degradation.ts'
 export { suspicionsAbout } from './detectors/degradation-suspicions.ts'
 export { LimitDetector } from './detectors/limits.ts'

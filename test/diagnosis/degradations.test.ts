@@ -4,7 +4,7 @@ import { type Client, connectWith } from '../../src/client/index.ts'
 import { createFabric } from '../../src/sim/index.ts'
 
 /** Three nodes named api-0 to api-2 that can run functions, and a front node with a caller. */
-async function shop() {
+async function shop(ofSecondNode = {}) {
   const fabric = await createFabric<Client>(
     { connect: connectWith },
     {
@@ -12,7 +12,10 @@ async function shop() {
       seed: 1,
       monitored: true,
       network: { codecSample: 0 },
-      settings: (index) => ({ name: index === 3 ? 'web' : `api-${index}` }),
+      settings: (index) => ({
+        name: index === 3 ? 'web' : `api-${index}`,
+        ...(index === 1 && ofSecondNode),
+      }),
     },
   )
   const client = await fabric.client(3)
@@ -135,6 +138,39 @@ describe('the list of problems', () => {
     fabric.register(0, 'report.build', () => sleep(0, 1_500))
     await run(70, () => client.call('report.build'))
     expect(fabric.problems(3)).toEqual([])
+  })
+
+  it('names a function whose answers have grown, also over a hop', async () => {
+    using world = await shop()
+    const { client, fabric, listed, run } = world
+    let size = 1_000
+    fabric.register(0, 'far.list', () => 'x'.repeat(size))
+    fabric.register(3, 'near.list', () => 'x'.repeat(size))
+    const both = () => Promise.all([client.call('far.list'), client.call('near.list')])
+    await run(70, both)
+    size = 30_000
+    await run(60, both)
+    expect(listed().sort()).toEqual([
+      expect.stringMatching(/^Answers of 'far.list' on api-0 have grown to 3\d kB each/),
+      expect.stringMatching(/^Answers of 'near.list' on web have grown to 3\d kB each/),
+    ])
+  })
+
+  it('does not blame a function for a deadline that is shorter than its usual time', async () => {
+    using world = await shop({ rpcRequestTimeoutSeconds: 1 })
+    const { client, fabric, run, sleep } = world
+    fabric.register(0, 'report.build', () => sleep(0, 1_500))
+    await run(70, () => client.call('report.build'))
+    const hasty = await fabric.client(1)
+    const codes = new Set<string>()
+    for (let second = 0; second < 60; second++) {
+      await run(1, () => Promise.all([client.call('report.build'), hasty.call('report.build')]))
+      for (const { code } of fabric.problems(3)) codes.add(code)
+    }
+    expect(codes).not.toContain('function_timed_out')
+    expect(fabric.problems(3)[0]?.summary).toMatch(
+      /against 0 % before and 0 % for other .*after 1.0 seconds/,
+    )
   })
 
   it('names the version that fails, and lists the rule and the alert below it', async () => {

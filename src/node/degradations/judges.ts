@@ -27,6 +27,10 @@ export class Judges {
     return this.#judges.length
   }
 
+  get ids(): string[] {
+    return this.#judges.map(({ id }) => id)
+  }
+
   has(nodeId: string): boolean {
     return this.#judges.some(({ id }) => id === nodeId)
   }

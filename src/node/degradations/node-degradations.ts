@@ -8,9 +8,11 @@ import type { StateStorage } from '../../storage/index.ts'
 import {
   type Degradation,
   LimitDetector,
+  type ProcessCrash,
   type Suspicion,
   suspicionOfShortage,
   suspicionsAbout,
+  suspicionsOfCrash,
   WORK_INTERVAL_SECONDS,
   WorkJudge,
 } from '../../telemetry/index.ts'
@@ -18,6 +20,7 @@ import { REPORT_FUNCTION, type WorkInterval } from '../../wire/index.ts'
 import { type Asking, createAsking } from '../management/node-queries.ts'
 import { JUDGE_LABEL, nodeName, reportIn } from '../management/nodes/node-name.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'
+import { leaveCrashNote, takeCrashNote } from './crash-note.ts'
 import { Handovers, isJudgedLocally, type Parcel } from './handovers.ts'
 import { Judges } from './judges.ts'
 import { changesAt, isHandover, isSummary, type Summary } from './messages.ts'
@@ -69,6 +72,9 @@ export class NodeDegradations {
   #backedUpAt = 0
   #shortages: readonly Suspicion[] = []
   #degradations: ReadonlyMap<Suspicion, Degradation> = new Map()
+  /** The error that ended the previous process. */
+  #crash: ProcessCrash | undefined
+  #stopNotingCrashes: Cancel | undefined
   #problems: ProblemList | undefined
   #keys: StateStorage['keys'] | undefined
   #stops: readonly Cancel[] = []
@@ -96,7 +102,19 @@ export class NodeDegradations {
 
   /** Returns what the detectors found in the latest interval. */
   suspicions(): readonly Suspicion[] {
-    return [...this.#shortages, ...this.#degradations.keys()]
+    const { host, nodeId } = this.#running
+    const crashes = suspicionsOfCrash(this.#crash, nodeId, host.env.clock.wall())
+    return [...this.#shortages, ...this.#degradations.keys(), ...crashes]
+  }
+
+  /** Reports why the previous process crashed, and lets the next one know if this one does. */
+  noteCrashes(databasePath: string): void {
+    const { env, work } = this.#running.host
+    this.#crash = takeCrashNote(databasePath)
+    this.#stopNotingCrashes = leaveCrashNote(databasePath, env)
+    if (this.#crash === undefined) return
+    const summary = `${this.#name} had crashed with an uncaught error: ${this.#crash.error}`
+    work.changed({ kind: 'start', summary, labels: {} })
   }
 
   async start(problems: ProblemList, keys: StateStorage['keys'] | undefined): Promise<void> {
@@ -138,6 +156,7 @@ export class NodeDegradations {
   stop(): void {
     for (const stop of this.#stops) stop()
     this.#stops = []
+    this.#stopNotingCrashes?.()
     this.#cancelJudging?.()
   }
 

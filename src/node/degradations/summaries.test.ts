@@ -24,6 +24,19 @@ it('says once that its work has ended, and then sends nothing', () => {
   expect(sender.divide([], judges, 20).size).toBe(0)
 })
 
+it('tells every judge of a change once, even if it has no work itself', () => {
+  const sender = new SummarySender()
+  sender.changed({ at: 0, kind: 'start', summary: 'n1 started', labels: {} })
+  expect(sender.isQuiet).toBe(true)
+  sender.changed({ at: 0, kind: 'release', summary: 'web 2 started', labels: { program: 'web' } })
+  expect(sender.isQuiet).toBe(false)
+  expect([...sender.divide([], judges, 0).values()].map((one) => one.changes.length)).toEqual(
+    Array(8).fill(2),
+  )
+  expect(sender.isQuiet).toBe(true)
+  expect(sender.divide([], judges, 10).size).toBe(0)
+})
+
 it('counts a silent node as missing, unless it has said that its work ended', () => {
   const inbox = new SummaryInbox()
   const missingAfter = (...summaries: Summary[]): string[] => {

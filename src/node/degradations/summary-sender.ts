@@ -1,4 +1,7 @@
-/** Divides a node's rows among their owners. A node without work sends nothing. */
+/**
+ * Divides a node's rows among their owners. A change goes to every judge, because it may affect
+ * work that runs on other nodes. A node without work or changes sends nothing.
+ */
 import { OTHER_WORK, type WorkChange, type WorkRow } from '../../wire/index.ts'
 import type { Judges } from './judges.ts'
 import type { Summary } from './messages.ts'
@@ -13,13 +16,16 @@ export class SummarySender {
   /** The latest change that each of those owners has been sent. */
   #told = new Map<string, WorkChange | undefined>()
   #digest = 0
+  #hasNews = false
 
   get isQuiet(): boolean {
-    return this.#expecting.size === 0
+    return this.#expecting.size === 0 && !this.#hasNews
   }
 
   changed(change: WorkChange): void {
     this.#changes = [...this.#changes, change].slice(-CHANGES_MAX)
+    // The mere start of a node matters only for the work that it does itself.
+    this.#hasNews ||= change.kind !== 'start' || change.labels.program !== undefined
   }
 
   /** Returns the contents of one interval's summaries, by the id of their receiver. */
@@ -42,6 +48,8 @@ export class SummarySender {
     const receivers = new Set([...byOwner.keys(), ...this.#expecting])
     if (folded.length === 0) this.#expecting = new Set(byOwner.keys())
     else this.#expecting = new Set([...receivers].filter((id) => judges.has(id)))
+    if (this.#hasNews) for (const id of judges.ids) receivers.add(id)
+    this.#hasNews = false
     return new Map(
       [...receivers].map((owner) => [
         owner,

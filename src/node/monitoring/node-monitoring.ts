@@ -162,6 +162,9 @@ export class NodeMonitoring {
     await this.#management.start(opened)
     await this.#work.start(this.#isStored ? opened?.keys : undefined)
     await this.degradations.start(this.problems, this.#isStored ? opened?.keys : undefined)
+    const path = opened !== undefined && 'path' in opened ? opened.path : undefined
+    if (path !== undefined && this.#running.host.machine === undefined)
+      this.degradations.noteCrashes(path)
     await this.#server?.start()
   }
 

@@ -116,6 +116,7 @@ const check = record<ProblemsAnswer>({
         many: optional(text),
         minor: optional(flag),
         unexplained: optional(text),
+        detail: optional(text),
         afterChange: optional(text),
         since: optional(number),
         refutedBy: optional(listOf(text)),

@@ -14,6 +14,9 @@ const COMMAND_LINE = 'mpreg'
 /** The close codes for an orderly close, for going away, and for a close that gave no code. */
 const ORDERLY_CODES: ReadonlySet<number> = new Set([1000, 1001, 1005])
 const NO_LABELS = {}
+/** A process that connects within this time after its connection closed has reconnected. */
+const RECONNECT_MS = 60_000
+const CLOSED_MAX = 2_000
 
 interface KnownProgram {
   /** The releases that have connected. During a rolling deploy, two of them take turns. */
@@ -26,12 +29,16 @@ export class ConnectionMeters {
   readonly #clock: Clock
   readonly #work: WorkTable
   readonly #series: WorkSeries
+  readonly #reconnections: WorkSeries
+  /** When the latest connection of each process closed, in monotonic milliseconds. */
+  readonly #closedMs = new Map<string, number>()
   readonly #programs = new Map<string, KnownProgram>()
 
   constructor(clock: Clock, work: WorkTable) {
     this.#clock = clock
     this.#work = work
     this.#series = work.series('connection')
+    this.#reconnections = work.series('connection', { operation: 'reconnect' })
   }
 
   /** Returns the origin of the work that arrives on a connection. */
@@ -43,12 +50,20 @@ export class ConnectionMeters {
   accepted(connection: Connection): void {
     if (isOfNode(connection)) return
     this.#series.meter(programOf(connection), NO_LABELS).count()
+    const process = processOf(connection)
+    const closedMs = this.#closedMs.get(process) ?? Number.NEGATIVE_INFINITY
+    this.#closedMs.delete(process)
+    if (this.#clock.monotonic() - closedMs < RECONNECT_MS)
+      this.#reconnections.meter(programOf(connection), NO_LABELS).count()
     const dialing = dialingProgram(connection.headers)
     if (dialing !== undefined && dialing.program !== COMMAND_LINE) this.#noteStart(dialing)
   }
 
   closed(connection: Connection, { code, error, reason }: CloseInfo): void {
-    if (isOfNode(connection) || (error === undefined && ORDERLY_CODES.has(code))) return
+    if (isOfNode(connection)) return
+    if (this.#closedMs.size >= CLOSED_MAX) this.#closedMs.clear()
+    this.#closedMs.set(processOf(connection), this.#clock.monotonic())
+    if (error === undefined && ORDERLY_CODES.has(code)) return
     const text =
       error === undefined ? `closed with code ${code} ${reason}`.trim() : errorLine(error)
     this.#series.meter(programOf(connection), NO_LABELS).failedLater(text)
@@ -94,8 +109,19 @@ export class ConnectionMeters {
  * Names the application behind a connection: as it calls itself, else by its credential, else by
  * its host. The port is left out, because it changes with each connection.
  */
-function programOf({ headers, identity, remote }: Connection): string {
-  return dialingProgram(headers)?.program ?? identity.name ?? remote.replace(/:\d+$/, '')
+function programOf(connection: Connection): string {
+  const { headers, identity } = connection
+  return dialingProgram(headers)?.program ?? identity.name ?? addressOf(connection)
+}
+
+/** Clients that do not name their process are told apart by their credential and address. */
+function processOf(connection: Connection): string {
+  const { host = addressOf(connection), pid } = dialingProgram(connection.headers) ?? {}
+  return JSON.stringify([programOf(connection), host, pid])
+}
+
+function addressOf({ remote }: Connection): string {
+  return remote.replace(/:\d+$/, '')
 }
 
 function isOfNode({ headers, identity }: Connection): boolean {

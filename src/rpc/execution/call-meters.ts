@@ -81,8 +81,9 @@ export class CallMeters {
   /**
    * Records the end of a call, which ran here or was forwarded. Later reports of it are ignored.
    * @param error The call's failure, or undefined if it had none.
+   * @param bytes The size of the result, where it is encoded apart from those of other calls.
    */
-  ended(call: RunningCall, nowMs: number, error: unknown): void {
+  ended(call: RunningCall, nowMs: number, error: unknown, bytes = 0): void {
     const { firstPartMs = nowMs, meter, nested, origin, startedMs } = call
     const isForwarded = call.forwardedTo !== undefined
     if (origin === undefined || (meter === undefined && !isForwarded)) return
@@ -90,7 +91,7 @@ export class CallMeters {
     const totalMs = firstPartMs - startedMs
     const nestedMs = nested?.unionMs(totalMs)
     const failure = error === undefined ? '' : failureText(error)
-    if (error === undefined) meter?.done(totalMs, nestedMs)
+    if (error === undefined) meter?.done(totalMs, nestedMs, bytes)
     else if (error instanceof NotAuthorized) this.lost(call.fun, origin, 'refused', error)
     else meter?.failed(failure, totalMs, nestedMs)
     const isInTrace =

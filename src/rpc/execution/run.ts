@@ -201,6 +201,8 @@ export abstract class Run {
   #openCalls: Set<RunningCall> | undefined
   /** When the request was answered or dropped, if it is measured, in monotonic milliseconds. */
   protected endedMs: number | undefined
+  /** The size of the encoded result, which a request with one command sets before it answers. */
+  protected resultBytes = 0
   /** Commands that have started, here or on another node. */
   #commandsStarted = 0
   /**
@@ -465,7 +467,8 @@ export abstract class Run {
 
   protected reportExpired(): void {
     const { expired } = this.host.deps
-    if (expired === undefined) return
+    // A function that has just succeeded after a longer time is not at fault, but the deadline is.
+    if (expired === undefined || (this.begun?.latestMs ?? 0) > this.limitMs) return
     const seconds = floatText(this.limitMs / 1000)
     for (const { fun } of this.unfinished()) expired(fun, seconds)
   }
@@ -511,7 +514,9 @@ export abstract class Run {
     const nowMs = this.#observer === undefined ? env.clock.monotonic() : this.host.times.end()
     this.endedMs = nowMs
     if (error !== undefined && meters !== undefined) this.#recordFailure(meters, nowMs, error)
-    else if (this.#call !== undefined) meters?.ended(this.#call, nowMs, undefined)
+    else if (this.#call !== undefined) meters?.ended(this.#call, nowMs, undefined, this.resultBytes)
+    if (error === undefined && this.begun !== undefined && this.endsWithItsCall)
+      this.begun.latestMs = this.ranMs(nowMs)
     this.#observer?.ended(this.request, this.ranMs(nowMs), nowMs, error, this.source.caller)
   }
 

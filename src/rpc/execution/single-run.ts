@@ -90,7 +90,9 @@ export class SingleRun extends OneCommandRun implements RemoteOutcome {
     try {
       if (this.begun === undefined) this.#noteFailure(value)
       else this.begun.ended++
-      this.answer(encodeSingleResult(this.request.u, cmd.name, encodeJson(value)))
+      const text = encodeJson(value)
+      this.resultBytes = text.length
+      this.answer(encodeSingleResult(this.request.u, cmd.name, text))
     } catch (error) {
       this.fail(error)
     }
@@ -149,6 +151,7 @@ export class CommandRun extends OneCommandRun {
       this.fail(error)
       return
     }
+    this.resultBytes = text.length
     this.answer('')
     const { env, remoteCommands } = this.host.deps
     const ranMs = this.ranMs(this.endedMs ?? env.clock.monotonic())

@@ -206,6 +206,7 @@ export function describeFunction(
     signature: signatureOf(name, parameters, options.params !== undefined),
     raw: options.raw ?? false,
     // The executor always passes the arguments. They are optional for callers written for 0.3.0.
+    latestMs: 0,
     authorize: options.authorize as RegisteredFunction['authorize'],
     invoke: typeof target === 'function' ? invoker(target, options) : target.invoke,
     watch: undefined,

@@ -52,6 +52,8 @@ export interface RegisteredFunction {
   readonly authorize:
     | ((call: Call, args?: readonly unknown[]) => boolean | Promise<boolean>)
     | undefined
+  /** How long the latest successful call took, if calls are measured. The executor writes it. */
+  latestMs: number
   readonly invoke: Invoke
   /**
    * Set only while the calls of this function are being counted. Counting them for all functions

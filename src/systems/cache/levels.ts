@@ -300,7 +300,8 @@ export class CacheLevels {
     const { meters } = this.#deps
     meters?.read(key)
     // A fetch records the load itself, with its duration.
-    if (reading === undefined && options !== OWN_COPIES) meters?.loads(key).count()
+    if (reading === undefined && options !== OWN_COPIES)
+      meters?.loads(key, this.#copies.departure(textOf(key))?.reason).count()
     this.counts[reading === undefined ? 'misses' : HIT_COUNTS[reading.level]]++
     return reading
   }

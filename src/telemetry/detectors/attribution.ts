@@ -6,7 +6,7 @@
 import { mergeCells } from '../work/cells.ts'
 import { bucketStartMs, mergeDurations, quantileMs } from '../work/durations.ts'
 import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
-import type { Contribution, Degradation, Levels } from './degradation.ts'
+import { type Contribution, type Degradation, dominantValue, type Levels } from './degradation.ts'
 import {
   attemptsIn,
   type Criterion,
@@ -21,7 +21,7 @@ import {
 import type { Alarm } from './own-past.ts'
 import { evidenceOfRise, shareOf } from './significance.ts'
 import type { SlicedSeries } from './sliced-series.ts'
-import { rowsIn, SCOPE_LABELS, type Scope, type Slice } from './slices.ts'
+import { rowsIn, SCOPE_LABELS, type Scope, type ScopeLabel, type Slice } from './slices.ts'
 import type { TrafficAlarm } from './traffic.ts'
 
 /** An alarm, and the slice that raised it. An alarm from a comparison of siblings has no past. */
@@ -50,7 +50,10 @@ export function explainAlarm(sliced: SlicedSeries, lead: Lead): Degradation {
   // The first interval is usually affected only in part, which would blur levels and contrasts.
   const samples = affected.length > 2 && affected[0]?.at === since ? affected.slice(1) : affected
   const rows = samples.flatMap((sample) => sample.rows)
-  const scope = scopeOf(rows, measure, criterion) ?? scopeOfLead(rows, lead)
+  // The size of a message is chosen by its sender, whichever node that is connected to.
+  const isOfSenders = measure.name === 'bytes' && sliced.series.kind !== 'call'
+  const labels = isOfSenders ? SENDERS_FIRST : SCOPE_LABELS
+  const scope = scopeOf(rows, labels, measure, criterion) ?? scopeOfLead(rows, lead)
   const count = (some: readonly JudgedRow[]) => proportionIn(some, measure, criterion.fromBucket)
 
   const scoped = samples
@@ -76,6 +79,7 @@ export function explainAlarm(sliced: SlicedSeries, lead: Lead): Degradation {
     affected: bad,
     operations: total,
     error: isSized(measure) ? undefined : commonestError(shown, measure),
+    reason: measure.name === 'loads' ? commonestReason(shown) : undefined,
     isStanding: lead.past === undefined,
     isNested: measure === TIME && past !== undefined ? isNested(shown, past) : undefined,
   }
@@ -113,6 +117,7 @@ export function explainTraffic(
 
 function scopeOf(
   rows: readonly JudgedRow[],
+  labels: readonly ScopeLabel[],
   measure: Measure,
   { fromBucket, usual }: Criterion,
 ): Scope | undefined {
@@ -120,9 +125,8 @@ function scopeOf(
   const usualShare = shareOf(usual)
   let best: Scope | undefined
   let clearest = CONTRAST_MIN
-  // A size is chosen by the sender, whichever node it is connected to.
-  for (const label of measure.name === 'bytes' ? SENDERS_FIRST : SCOPE_LABELS) {
-    for (const [value, own] of Map.groupBy(rows, ({ labels }) => labels[label])) {
+  for (const label of labels) {
+    for (const [value, own] of Map.groupBy(rows, (row) => row.labels[label])) {
       if (value === undefined) continue
       const inside = proportionIn(own, measure, fromBucket)
       const outside = { bad: all.bad - inside.bad, total: all.total - inside.total }
@@ -208,4 +212,10 @@ function commonestError(rows: readonly JudgedRow[], measure: Measure): string | 
     .filter((row) => proportionIn([row], measure, 0).bad > 0)
     .map(({ cell }) => cell)
   return Object.values(mergeCells(cells).errors ?? {})[0]?.example
+}
+
+function commonestReason(rows: readonly JudgedRow[]): string | undefined {
+  const loads = rows.reduce((sum, { cell }) => sum + (cell.loads ?? 0), 0)
+  const parts = rows.map(({ cell, labels }) => ({ labels, weight: (cell.loads ?? 0) / loads }))
+  return dominantValue(parts, 'reason')
 }

@@ -14,6 +14,8 @@ export interface LinkContext {
   readonly nodes: readonly string[]
   readonly entries: readonly string[]
   readonly similarTopic: string | undefined
+  /** Whether the traffic of the same subject has multiplied too. */
+  readonly hasSurged: boolean
 }
 
 type State = 'failing' | 'slow' | 'larger' | 'surged' | 'stopped' | 'waiting' | 'losing' | 'loading'
@@ -48,7 +50,7 @@ const EXPLAINED_BY: Readonly<Record<State, readonly State[]>> = {
 }
 
 /** The operations that follow another one on the same subject. */
-const FOLLOWING: ReadonlySet<string | undefined> = new Set(['handle', 'deliver'])
+const FOLLOWING: ReadonlySet<string | undefined> = new Set(['handle', 'deliver', 'reconnect'])
 
 export function causalLinks(
   degradation: Degradation,
@@ -76,7 +78,7 @@ function when(condition: boolean, ...links: string[]): string[] {
   return condition ? links : []
 }
 
-function subjectOf({ series }: Degradation): string {
+export function subjectOf({ series }: Degradation): string {
   return `${series.kind}:${series.name}`
 }
 
@@ -145,32 +147,49 @@ function alongCalls(degradation: Degradation): Links {
         effects: ['stopped', 'failing', 'slow', 'losing'].flatMap(toCallers),
       }
     case 'larger':
-      return { causes: [], effects: [] }
+      // A caller may pass a large answer on, and takes longer to receive it.
+      return {
+        causes: [
+          ...toCallers('nested-slow'),
+          ...when(series.kind === 'call', ...toCallers('nested-larger')),
+        ],
+        effects: [`nested-larger:${subject}`],
+      }
   }
 }
 
 /**
  * A consumer that ends while it handles a message leaves that message unanswered and breaks its
  * connection. The queue's finding names the message, so it explains the program's connections.
+ * Connections that keep breaking in turn explain why the work of their program has stopped.
  */
 function withinProgram(degradation: Degradation): Links {
   const { error = '', series, symptom } = degradation
   const isConsumerLost = series.operation === 'handle' && error.includes(CONSUMER_SILENT)
   const programs = isConsumerLost ? affectedValues(degradation, 'program') : []
-  const isReconnecting = symptom === 'failures' || symptom === 'surged'
+  const isUnsteady =
+    series.kind === 'connection' && (symptom === 'failures' || symptom === 'surged')
+  const [sole, ...others] = affectedValues(degradation, 'program')
+  const hasProgramStopped = symptom === 'stopped' && sole !== undefined && others.length === 0
   return {
-    causes: programs.map((program) => `consumer-lost:${program}`),
-    effects: when(series.kind === 'connection' && isReconnecting, `consumer-lost:${series.name}`),
+    causes: [
+      ...programs.map((program) => `consumer-lost:${program}`),
+      ...when(isUnsteady, `unsteady:${series.name}`),
+    ],
+    effects: [
+      ...when(isUnsteady, `consumer-lost:${series.name}`),
+      ...when(hasProgramStopped, `unsteady:${sole}`),
+    ],
   }
 }
 
 /** Whether the finding says more than the rules about a function, which know only its node. */
-function isTraced({ change, scope }: Degradation): boolean {
-  return change !== undefined || (scope !== undefined && scope.label !== 'node')
+function isTraced({ change, scope }: Degradation, { hasSurged }: LinkContext): boolean {
+  return hasSurged || change !== undefined || (scope !== undefined && scope.label !== 'node')
 }
 
 /** Links to the rules that know a specific cause, or that report a mere consequence. */
-function toRules(degradation: Degradation, { clusterId }: LinkContext): Links {
+function toRules(degradation: Degradation, context: LinkContext): Links {
   const { scope, series, symptom } = degradation
   const { kind, name, operation } = series
   const state = STATES[symptom]
@@ -182,13 +201,13 @@ function toRules(degradation: Degradation, { clusterId }: LinkContext): Links {
       causes: [
         `degraded:${name}`,
         ...when(isDeadline, `deadline:${name}`),
-        ...when(isTraced(degradation), `traced-${traced}:${name}`),
+        ...when(isTraced(degradation, context), `traced-${traced}:${name}`),
       ],
       effects: when(!isDeadline && state !== 'surged' && state !== 'larger', `calls:${name}`),
     }
   }
   if (kind !== 'message') return { causes: [], effects: [] }
-  const queue = `${clusterId}/${name}`
+  const queue = `${context.clusterId}/${name}`
   const isHandlerFault = operation === 'handle' && (state === 'slow' || state === 'failing')
   const isBacklog = state === 'waiting' || state === 'stopped' || symptom === 'refused'
   return {

@@ -4,10 +4,11 @@ import { commands } from '../doctor/commands.ts'
 import type { DegradationCode, Suspicion } from '../doctor/finding.ts'
 import { shellCommand } from '../doctor/shell-command.ts'
 import { subjects } from '../doctor/subjects.ts'
-import { causalLinks } from './causal-links.ts'
+import { causalLinks, subjectOf } from './causal-links.ts'
 import { affectedValues, type Degradation, type Symptom } from './degradation.ts'
 import { similarTopic } from './similar-topic.ts'
-import { changeText, evidenceOf, resultOf, summaryOf } from './wording.ts'
+import { isRequester } from './slices.ts'
+import { changeText, coincidenceOf, evidenceOf, resultOf, summaryOf } from './wording.ts'
 
 export interface FabricNames {
   readonly clusterId: string
@@ -42,7 +43,10 @@ const KINDS: Readonly<Record<Symptom, Kind>> = {
     code: 'work_waiting',
     remedy: `Find out why the work ahead of it takes longer, or add capacity. ${ACCEPT}`,
   },
-  bytes: { code: 'work_larger', remedy: `Find out what the sender has added. ${ACCEPT}` },
+  bytes: {
+    code: 'work_larger',
+    remedy: `Find out what has been added, or split the data into pages. ${ACCEPT}`,
+  },
   loads: {
     code: 'cache_missing',
     remedy: `Look for keys that differ on each read, a shorter time to live, or too little room. ${ACCEPT}`,
@@ -53,7 +57,7 @@ const KINDS: Readonly<Record<Symptom, Kind>> = {
   },
   surged: {
     code: 'work_surged',
-    remedy: `Look for a loop, or for retries without a delay, in the program that sends this. ${ACCEPT}`,
+    remedy: `Look for a loop, a request for each item of a list, or retries without a delay, where this comes from. ${ACCEPT}`,
   },
   expired: lost('Make the consumers faster, start more of them, or raise the time to live.'),
   dropped: lost('Make the receiver faster, send it less, or use a queue, which keeps messages.'),
@@ -63,12 +67,26 @@ const KINDS: Readonly<Record<Symptom, Kind>> = {
   unheard: UNHEARD,
 }
 
+/** The symptoms that can both cause a surge, through retries, and come of one. */
+const OVERLOAD: readonly Symptom[] = ['failures', 'time', 'wait', 'refused', 'abandoned']
+
+/** What else was found about the subject of a degradation. */
+interface Related {
+  /** The subscribed topic that an unheard one resembles. */
+  readonly similar: string | undefined
+  /** A loss that slowness has led to. */
+  readonly loss: Degradation | undefined
+  /** The surge that comes with a symptom of overload, or the symptom that comes with a surge. */
+  readonly coinciding: Degradation | undefined
+}
+
 /** Returns the suspicions, each with the degradation that it reports. */
 export function suspicionsAbout(
   degradations: readonly Degradation[],
   names: FabricNames,
 ): Map<Suspicion, Degradation> {
   const suspicions = new Map<Suspicion, Degradation>()
+  const bySubject = Map.groupBy(degradations, subjectOf)
   let patterns: readonly string[] | undefined
   for (const degradation of degradations) {
     const { isNew, series, symptom } = degradation
@@ -79,26 +97,36 @@ export function suspicionsAbout(
     }
     // Publishing what no program needs yet is normal.
     if (symptom === 'unheard' && similar === undefined && !isNew) continue
-    const loss =
-      symptom === 'time' ? degradations.find((one) => isLossOf(one, degradation)) : undefined
-    suspicions.set(suspicionAbout(degradation, names, similar, loss), degradation)
+    const alike = bySubject.get(subjectOf(degradation)) ?? []
+    const loss = symptom === 'time' ? alike.find(isLoss) : undefined
+    const coinciding = coincidingWith(degradation, alike)
+    suspicions.set(suspicionAbout(degradation, names, { similar, loss, coinciding }), degradation)
   }
   return suspicions
 }
 
-function isLossOf({ series, symptom }: Degradation, { series: slow }: Degradation): boolean {
-  return (
-    KINDS[symptom].code === 'work_lost' && series.kind === slow.kind && series.name === slow.name
-  )
+function isLoss({ symptom }: Degradation): boolean {
+  return KINDS[symptom].code === 'work_lost'
+}
+
+function coincidingWith(
+  { symptom }: Degradation,
+  alike: readonly Degradation[],
+): Degradation | undefined {
+  if (symptom === 'surged')
+    return OVERLOAD.flatMap((harm) => alike.filter((one) => one.symptom === harm))[0]
+  if (!OVERLOAD.includes(symptom)) return undefined
+  const surges = alike.filter((one) => one.symptom === 'surged')
+  // Of a queue or a topic, the sending side tells where the traffic comes from.
+  return surges.find(({ series }) => isRequester('program', series)) ?? surges[0]
 }
 
 function suspicionAbout(
   degradation: Degradation,
   names: FabricNames,
-  similar: string | undefined,
-  loss: Degradation | undefined,
+  { coinciding, loss, similar }: Related,
 ): Suspicion {
-  const { change, error, scope, seenAt, series, since, symptom } = degradation
+  const { change, error, reason = 'unknown', scope, seenAt, series, since, symptom } = degradation
   const { clusterId, nodeId } = names
   const { code, remedy } = KINDS[symptom]
   const idsOf = (label: 'entry' | 'node'): string[] =>
@@ -107,8 +135,13 @@ function suspicionAbout(
   const isAtNode = scope?.label === 'node' || scope?.label === 'entry'
   const blamed = isAtNode ? names.nodeIdOf(scope.value) : undefined
   const node = blamed ?? nodes[0] ?? entries[0] ?? nodeId
-  const summary = [summaryOf(degradation, similar), ...(loss ? [resultOf(loss)] : [])].join(' ')
-  const isExplained = (change ?? error ?? similar) !== undefined || code === 'topic_unheard'
+  const summary = [
+    summaryOf(degradation, similar),
+    ...(loss ? [resultOf(loss)] : []),
+    ...(coinciding ? [coincidenceOf(coinciding)] : []),
+  ].join(' ')
+  const isExplained =
+    (change ?? error ?? similar) !== undefined || code === 'topic_unheard' || reason !== 'unknown'
   const isUndone = change !== undefined && change.kind !== 'start'
   return {
     code,
@@ -132,7 +165,13 @@ function suspicionAbout(
     evidence: evidenceOf(degradation),
     remedy: isUndone ? `Undo that change, if you can. Otherwise: ${remedy}` : remedy,
     command: commandOf(degradation, node),
-    ...causalLinks(degradation, { clusterId, nodes, entries, similarTopic: similar }),
+    ...causalLinks(degradation, {
+      clusterId,
+      nodes,
+      entries,
+      similarTopic: similar,
+      hasSurged: coinciding?.symptom === 'surged',
+    }),
   }
 }
 
@@ -152,6 +191,11 @@ function subjectsOf(
     ...(kind === 'message' ? [subjects.queue(names.clusterId, name)] : []),
     ...(kind === 'publication' ? [subjects.topic(name)] : []),
     ...(similar === undefined ? [] : [subjects.topic(similar)]),
+    ...affectedValues(degradation, 'caller')
+      .filter((caller) => caller.startsWith('call:'))
+      .map((caller) => caller.slice('call:'.length))
+      .filter((caller) => caller !== name && summary.includes(`'${caller}'`))
+      .map((caller) => subjects.function(caller)),
     ...[...nodes].flatMap((node) => {
       const id = names.nodeIdOf(node)
       return id !== undefined && summary.includes(` ${node}`) ? subjects.node(id, node) : []

@@ -4,6 +4,8 @@ import type { MeasureName } from './measures.ts'
 import type { Scope, Series } from './slices.ts'
 import type { TrafficAlarm } from './traffic.ts'
 
+const DOMINANT_SHARE = 0.6
+
 export type Symptom = MeasureName | TrafficAlarm['direction']
 
 /** How much of the excess the rows with these labels account for. The weights add up to 1. */
@@ -39,6 +41,8 @@ export interface Degradation {
   readonly operations: number
   /** The most frequent error of the affected operations. */
   readonly error?: string | undefined
+  /** Why most of the missed cache entries had to be loaded, if they share a reason. */
+  readonly reason?: string | undefined
   /** Whether the additional time is spent in nested calls. Absent if own time is not measured. */
   readonly isNested?: boolean | undefined
   /** Whether the series first appeared after the fabric had been running for a while. */
@@ -67,4 +71,15 @@ export function affectedValues(
     .filter(([, weight]) => weight >= largest / 20)
     .sort(([, a], [, b]) => b - a)
     .map(([value]) => value)
+}
+
+/** Returns the value of a label that alone accounts for most of the excess, if one does. */
+export function dominantValue(
+  contributions: readonly Contribution[],
+  label: keyof WorkLabels,
+): string | undefined {
+  for (const [value, parts] of Map.groupBy(contributions, ({ labels }) => labels[label])) {
+    if (parts.reduce((sum, { weight }) => sum + weight, 0) >= DOMINANT_SHARE) return value
+  }
+  return undefined
 }

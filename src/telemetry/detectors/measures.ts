@@ -138,8 +138,9 @@ export const MEASURES: readonly Measure[] = [
   {
     ...TIMED,
     name: 'bytes',
-    histogram({ bytes, count }) {
-      if (bytes === undefined || count === 0) return undefined
+    histogram({ bytes, count, failures = 0 }) {
+      // A failed operation may have no size, so many of them would distort the mean.
+      if (bytes === undefined || count === 0 || failures > count / 4) return undefined
       const weight = Math.min(count, SIZES_PER_CELL_MAX)
       return { sum_ms: (bytes / count) * weight, buckets: [[bucketOf(bytes / count), weight]] }
     },

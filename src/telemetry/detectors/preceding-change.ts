@@ -2,7 +2,7 @@
  * Finds the change that a degradation followed. Closeness in time is not enough, because something
  * changes all the time in a large fabric. The change must also have touched the affected rows.
  */
-import type { WorkChange, WorkLabels } from '../../wire/index.ts'
+import { CONSUMER_SILENT, type WorkChange, type WorkLabels } from '../../wire/index.ts'
 import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
 import type { Degradation } from './degradation.ts'
 import type { ScopeLabel } from './slices.ts'
@@ -13,8 +13,6 @@ const BEFORE_SECONDS = 45
 const START_BEFORE_SECONDS = 15
 /** Changes of one kind must together have touched this share of the excess. */
 const TOUCHED_MIN = 0.75
-/** The most specific kind comes first. */
-const KINDS: readonly WorkChange['kind'][] = ['version', 'setting', 'release', 'action', 'start']
 /** The kind of change that can make a sibling differ for good. */
 const LASTING: Partial<Record<ScopeLabel, WorkChange['kind']>> = {
   node: 'setting',
@@ -32,34 +30,61 @@ export function precedingChanges(
   changes: readonly WorkChange[],
   healthyAt: number,
 ): WorkChange[] {
-  const { contributions, isStanding, scope, series, since } = degradation
+  const { error = '', isStanding, scope, series } = degradation
   // A sibling that has always been worse may owe that to a difference of any age.
   const isRecent = ({ at, kind }: WorkChange): boolean =>
     isStanding && scope
       ? kind === LASTING[scope.label]
       : at >= healthyAt - (kind === 'start' ? START_BEFORE_SECONDS : BEFORE_SECONDS)
-  const candidates = changes
-    .filter(isRecent)
-    .filter(
-      ({ subjects = [] }) =>
-        subjects.length === 0 ||
-        subjects.some(({ kind, name }) => kind === series.kind && name === series.name),
+  // A consumer that dies of a message is started again, so its start is a result.
+  const isResult = ({ kind, labels }: WorkChange): boolean =>
+    kind === 'start' && labels.program !== undefined && error.includes(CONSUMER_SILENT)
+  const recent = changes.filter((change) => isRecent(change) && !isResult(change))
+  const own = recent.filter(
+    ({ subjects = [] }) =>
+      subjects.length === 0 ||
+      subjects.some(({ kind, name }) => kind === series.kind && name === series.name),
+  )
+  const ofKind = (kind: WorkChange['kind']): WorkChange[] =>
+    fitting(
+      degradation,
+      own.filter((change) => change.kind === kind),
+      touches,
     )
-  return KINDS.flatMap((kind) => {
-    // A rolling deploy reaches some nodes after the onset. Only its beginning must precede it.
-    const alike = candidates
-      .filter((change) => change.kind === kind)
-      .filter((change) => contributions.some(({ labels }) => touches(change, labels)))
-      .sort((a, b) => a.at - b.at)
-    const [first] = alike
-    if (first === undefined || first.at > since + WORK_INTERVAL_SECONDS) return []
-    const touched = contributions
-      .filter(({ labels }) => alike.some((change) => touches(change, labels)))
-      .reduce((sum, { weight }) => sum + weight, 0)
-    if (touched < TOUCHED_MIN) return []
-    // Several settings may have changed together, and any of them may be the cause.
-    return alike.filter((one) => one === first || isAlongside(one, first))
-  })
+  // A new version of a caller may call more often, not at all, or with other arguments.
+  const versions = recent.filter((change) => change.kind === 'version' && !own.includes(change))
+  return [
+    ...ofKind('version'),
+    ...ofKind('setting'),
+    ...fitting(degradation, versions, touchesCaller),
+    ...ofKind('release'),
+    ...ofKind('action'),
+    ...ofKind('start'),
+  ]
+}
+
+/** Returns the first of some changes of one kind, if together they touched the affected rows. */
+function fitting(
+  { contributions, since }: Degradation,
+  changes: readonly WorkChange[],
+  touches: (change: WorkChange, labels: WorkLabels) => boolean,
+): WorkChange[] {
+  // A rolling deploy reaches some nodes after the onset. Only its beginning must precede it.
+  const alike = changes
+    .filter((change) => contributions.some(({ labels }) => touches(change, labels)))
+    .sort((a, b) => a.at - b.at)
+  const [first] = alike
+  if (first === undefined || first.at > since + WORK_INTERVAL_SECONDS) return []
+  const touched = contributions
+    .filter(({ labels }) => alike.some((change) => touches(change, labels)))
+    .reduce((sum, { weight }) => sum + weight, 0)
+  if (touched < TOUCHED_MIN) return []
+  // Several settings may have changed together, and any of them may be the cause.
+  return alike.filter((one) => one === first || isAlongside(one, first))
+}
+
+function touchesCaller({ subjects = [] }: WorkChange, { caller }: WorkLabels): boolean {
+  return subjects.some(({ kind, name }) => `${kind}:${name}` === caller)
 }
 
 function isAlongside(change: WorkChange, first: WorkChange): boolean {

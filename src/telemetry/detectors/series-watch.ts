@@ -10,8 +10,8 @@ import type { Sample } from './own-past.ts'
 import { precedingChanges } from './preceding-change.ts'
 import { type Outlier, outliersIn } from './siblings.ts'
 import { type SavedSlices, type SeriesConditions, SlicedSeries } from './sliced-series.ts'
-import { isRequester, type Series, type Slice } from './slices.ts'
-import { BURST_INTERVALS_MAX } from './traffic.ts'
+import { isReconnecting, isRequester, type Series, type Slice } from './slices.ts'
+import { BURST_INTERVALS_MAX, idlePast } from './traffic.ts'
 
 /** The time during which a symptom lasts. All times are Unix seconds. */
 export interface Episode {
@@ -51,6 +51,8 @@ const COMPARISON_INTERVALS = 30
 /** A series is new if it appears after the fabric has been watched for this many intervals. */
 const SETTLED_INTERVALS = 6
 const NESTED_DELAY_SECONDS = 50
+/** Smaller answers than this do no harm by themselves, however much they have grown. */
+const LARGE_ANSWER_BYTES = 10_000
 const NONE: readonly never[] = []
 const OWN: readonly Symptom[] = ['own_time']
 const NO_SYMPTOMS: ReadonlySet<Symptom> = new Set()
@@ -79,6 +81,14 @@ export class SeriesWatch {
     this.#past = saved?.episodes.filter(({ until }) => until !== undefined) ?? NONE
     for (const episode of saved?.episodes ?? [])
       if (episode.until === undefined) this.#open.set(episode.symptom, episode)
+  }
+
+  /** Begins to watch work that has so far been absent, although the related work was watched. */
+  static idleBeside(related: SeriesWatch, series: Series, at: number): SeriesWatch {
+    const intervals = Math.max(0, (at - related.#firstAt) / WORK_INTERVAL_SECONDS)
+    const whole = { traffic: idlePast(intervals) }
+    const nothing = { values: NONE, episodes: NONE, accepted: NONE, recent: NONE }
+    return new SeriesWatch(series, at, { ...nothing, series, intervals: 0, whole })
   }
 
   get series(): Series {
@@ -203,6 +213,9 @@ export class SeriesWatch {
     for (const lead of leads)
       if (!found.has(lead.measure.name)) found.set(lead.measure.name, explainAlarm(sliced, lead))
     for (const one of this.#explainedTraffic(traffic, at, conditions)) found.set(one.symptom, one)
+    const larger = found.get('bytes')
+    if (larger && this.series.kind === 'call' && larger.levels.now < LARGE_ANSWER_BYTES)
+      found.set('bytes', { ...larger, isMinor: true })
     if (found.has('time')) found.delete('own_time')
     if (found.has('no_subscriber') || this.#accepted.includes('unheard')) found.delete('unheard')
     return [...found.values()]
@@ -219,10 +232,20 @@ export class SeriesWatch {
         // Work that arrives in batches is meant to wait.
         if (detector.measure.name === 'wait' && !whole.traffic.isEven) detector.accept()
         const { alarm, measure } = detector
-        if (alarm !== undefined) leads.push({ measure, alarm, scope: slice.scope, past: slice })
+        if (alarm === undefined) continue
+        if (measure.name === 'bytes' && this.#mixesAnswers(slice)) continue
+        leads.push({ measure, alarm, scope: slice.scope, past: slice })
       }
     }
     return leads.sort((a, b) => b.alarm.evidence - a.alarm.evidence)
+  }
+
+  /** Whether a slice has the answers to several programs, whose mix determines their size. */
+  #mixesAnswers({ scope }: Slice): boolean {
+    const sliced = this.#sliced
+    if (this.series.kind !== 'call' || (scope && isRequester(scope.label, this.series)))
+      return false
+    return sliced.varies('program')
   }
 
   /** Names the program whose traffic changed, unless that of several programs did. */
@@ -244,8 +267,10 @@ export class SeriesWatch {
         const now = at + WORK_INTERVAL_SECONDS
         // If no program sends more than it used to, another one has joined, such as a batch job.
         const hasJoined = parts.length === 0 && this.#sliced.varies('program')
+        // Bursts of work say nothing about how a program treats its connections.
+        const isBursty = isReconnecting(this.series) ? this.hasBursts : hasBursts
         const mayBeBurst =
-          hasBursts && now - alarm.since <= BURST_INTERVALS_MAX * WORK_INTERVAL_SECONDS
+          isBursty && now - alarm.since <= BURST_INTERVALS_MAX * WORK_INTERVAL_SECONDS
         const isMinor = alarm.direction === 'surged' && (hasJoined || mayBeBurst)
         return { ...explainTraffic(this.#sliced, slice, alarm, now), isMinor }
       },

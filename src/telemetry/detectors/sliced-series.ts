@@ -49,6 +49,8 @@ const RECENT_MAX = 12
 const KEPT_SECONDS = 8 * 86_400
 /** A requester that is this much slower than the whole is judged only against its own past. */
 const SLOWER_REQUESTER_FACTOR = 1.5
+/** Traffic is turned away if less than this share of it is done. */
+const SERVED_SHARE_MIN = 0.1
 /** The amount of these operations follows from that of another one. */
 const FOLLOWING_OPERATIONS: ReadonlySet<string | undefined> = new Set(['load', 'hold'])
 
@@ -66,7 +68,7 @@ export class SlicedSeries {
 
   constructor(series: Series, at: number, saved?: SavedSlices) {
     this.series = series
-    this.whole = new Slice(undefined, at, saved?.whole)
+    this.whole = new Slice(series, undefined, at, saved?.whole)
     this.slices = [this.whole]
     this.measures = MEASURES.filter((measure) => this.whole.detectorOf(measure))
     for (const { baselines, label, value } of saved?.values.slice(0, SLICES_MAX) ?? []) {
@@ -159,13 +161,16 @@ export class SlicedSeries {
     if (typeof known === 'string') this.#add({ label, value: known }, at, saved)
     const { traffic: _traffic, ...inherited } = saved
     const { own_time: _own, time: _time, wait: _wait, ...untimed } = inherited
-    this.#add({ label, value }, at, isRequester(label, this.series) ? untimed : inherited)
+    // Each caller of a function may ask for answers of another size.
+    const { bytes: _bytes, ...unsized } = untimed
+    const ofRequester = this.series.kind === 'call' ? unsized : untimed
+    this.#add({ label, value }, at, isRequester(label, this.series) ? ofRequester : inherited)
   }
 
   #add(scope: Scope, at: number, saved: SavedSlice): void {
     const known = this.#byLabel.get(scope.label)
     const slices = typeof known === 'object' ? known : new Map<string, Slice>()
-    const slice = new Slice(scope, at, saved)
+    const slice = new Slice(this.series, scope, at, saved)
     this.#byLabel.set(scope.label, slices.set(scope.value, slice))
     this.slices.push(slice)
   }
@@ -184,8 +189,12 @@ export class SlicedSeries {
       if (label !== undefined && !(isLabelled && (label === 'program' || label === 'caller')))
         continue
       let count = 0
-      for (const { cell } of divided.get(slice) ?? []) count += attemptsIn(cell)
-      slice.traffic.observe(at, count, watchedIntervals)
+      let served = 0
+      for (const { cell } of divided.get(slice) ?? []) {
+        count += attemptsIn(cell)
+        served += cell.count
+      }
+      slice.traffic.observe(at, count, watchedIntervals, served >= count * SERVED_SHARE_MIN)
     }
   }
 

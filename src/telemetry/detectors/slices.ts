@@ -52,6 +52,11 @@ export function isRequester(label: ScopeLabel, { operation }: Series): boolean {
   )
 }
 
+/** Whether a series counts reconnections, of which a healthy program has none or a steady few. */
+export function isReconnecting({ operation }: Series): boolean {
+  return operation === 'reconnect'
+}
+
 export function rowsIn(rows: readonly JudgedRow[], scope: Scope | undefined): readonly JudgedRow[] {
   return scope === undefined
     ? rows
@@ -69,12 +74,12 @@ export class Slice {
   #intervals: number
   #operations: number
 
-  constructor(scope: Scope | undefined, at: number, saved: SavedSlice = {}) {
+  constructor(series: Series, scope: Scope | undefined, at: number, saved: SavedSlice = {}) {
     this.scope = scope
     this.lastAt = at
     this.#intervals = saved.work?.[0] ?? 0
     this.#operations = saved.work?.[1] ?? 0
-    this.traffic = new TrafficDetector(saved.traffic)
+    this.traffic = new TrafficDetector(saved.traffic, isReconnecting(series))
     for (const measure of MEASURES) {
       const baseline = saved[measure.name]
       if (baseline !== undefined) this.detectors.push(new OwnPastDetector(measure, baseline))

@@ -35,6 +35,8 @@ const STOPPED_SHARE = 0.1
 const SURGE_FACTOR = 2.2
 /** Slower traffic than this, in operations per interval, may multiply without meaning anything. */
 const SURGE_USUAL_MIN = 3
+/** Work that normally does not occur is judged as if it had this many operations per interval. */
+const IDLE_USUAL = 0.15
 /** This many operations must be missing or in excess. Chance loses as many once in e^20 times. */
 const DIFFERENCE_MIN = 20
 const PAUSE_MARGIN = 3
@@ -49,6 +51,11 @@ const FADE_FACTOR = 2 ** (-WORK_INTERVAL_SECONDS / (7 * 86_400))
 const ESTABLISHED_INTERVALS = 2_160
 const FIRST_INTERVALS = 60
 
+/** Returns the saved form of traffic that has been absent for some intervals. */
+export function idlePast(intervals: number): number[] {
+  return [Math.min(intervals, ESTABLISHED_INTERVALS)]
+}
+
 export class TrafficDetector {
   /** The number of intervals that the average has learned. */
   #intervals: number
@@ -59,7 +66,12 @@ export class TrafficDetector {
   #isEstablished = false
   #run: Run | undefined
 
-  constructor([intervals = 0, usual = 0, pause = 0, burst = 0]: readonly number[] = []) {
+  readonly #isNormallyIdle: boolean
+
+  /** @param isNormallyIdle Whether the work may stop at any time, and surge from nothing. */
+  constructor(saved: readonly number[] = [], isNormallyIdle = false) {
+    const [intervals = 0, usual = 0, pause = 0, burst = 0] = saved
+    this.#isNormallyIdle = isNormallyIdle
     this.#intervals = intervals
     this.#usual = usual
     this.#longestPause = pause
@@ -91,8 +103,10 @@ export class TrafficDetector {
   /**
    * Takes an interval for which the count is known. It must not be called for other intervals.
    * @param watchedIntervals For how long the fabric has been watched.
+   * @param isServed False if most of the work was turned away. Such traffic does not become the
+   *   usual one, because it is meant to end when the mistake behind it is corrected.
    */
-  observe(at: number, count: number, watchedIntervals: number): void {
+  observe(at: number, count: number, watchedIntervals: number, isServed = true): void {
     const needed = Math.min(ESTABLISHED_INTERVALS, (watchedIntervals - FIRST_INTERVALS) / 2)
     this.#isEstablished = this.#intervals >= Math.max(INTERVALS_MIN, needed)
     this.#longestPause *= FADE_FACTOR
@@ -100,7 +114,7 @@ export class TrafficDetector {
     const direction = this.#directionOf(count)
     if (this.#run !== undefined && this.#run.direction !== direction) this.#endRun(this.#run)
     if (direction === undefined) {
-      this.#learn(count, 1)
+      if (isServed) this.#learn(count, 1)
       return
     }
     this.#run ??= {
@@ -139,9 +153,10 @@ export class TrafficDetector {
   }
 
   #directionOf(count: number): Run['direction'] | undefined {
-    const usual = this.#usual
-    if (count <= usual * STOPPED_SHARE) return 'stopped'
-    if (!this.#isEstablished || usual < SURGE_USUAL_MIN) return undefined
+    const isIdle = this.#isNormallyIdle
+    const usual = isIdle ? Math.max(this.#usual, IDLE_USUAL) : this.#usual
+    if (!isIdle && count <= usual * STOPPED_SHARE) return 'stopped'
+    if (!this.#isEstablished || (!isIdle && usual < SURGE_USUAL_MIN)) return undefined
     // A surge that has begun continues at a lower level, so that noise does not interrupt it.
     if (this.#run?.direction === 'surged' && count >= usual * (1 + SURGE_FACTOR) * 0.5)
       return 'surged'

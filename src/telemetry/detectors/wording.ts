@@ -1,7 +1,13 @@
 /** Describes a degradation in the words of an operator. */
-import type { WorkChange, WorkKind } from '../../wire/index.ts'
+import type { MissReason, WorkChange, WorkKind } from '../../wire/index.ts'
 import { asSentence } from '../doctor/examination.ts'
-import { affectedValues, type Degradation, type Levels, type Symptom } from './degradation.ts'
+import {
+  affectedValues,
+  type Degradation,
+  dominantValue,
+  type Levels,
+  type Symptom,
+} from './degradation.ts'
 import { isRequester, type Scope, type ScopeLabel, type Series } from './slices.ts'
 
 /** Names the operations of a series in the plural, by kind and operation. */
@@ -16,6 +22,7 @@ const OPERATIONS: Readonly<Record<string, (name: string) => string>> = {
   'cache read': (name) => `reads of cache namespace '${name}'`,
   'cache load': (name) => `loads of cache namespace '${name}'`,
   connection: (name) => `connections of ${name}`,
+  'connection reconnect': (name) => `reconnections of ${name}`,
   storage: (name) => `storage operations '${name}'`,
 }
 
@@ -42,14 +49,25 @@ const CALLER_NOUNS: Partial<Record<WorkKind, string>> = {
   message: 'the handler of ',
   publication: 'a subscriber of ',
 }
+const MISS_REASONS: Readonly<Record<MissReason, string>> = {
+  deleted: 'Most of the missed entries had been deleted.',
+  evicted: 'Most of the missed entries had been evicted, because the cache is full.',
+  expired: 'Most of the missed entries had reached the end of their time to live.',
+  invalidated: 'Most of the missed entries had been invalidated.',
+  unknown: 'Most of the missed keys had not been in the cache lately.',
+}
+/** A function is a more exact source of traffic than the program that runs it. */
+const SENDER_LABELS = ['caller', 'program'] as const
 const NAMED_MAX = 3
 
 /** Says what is wrong, with numbers, and after which change. */
 export function summaryOf(degradation: Degradation, similarTopic: string | undefined): string {
-  const { change, error, symptom } = degradation
+  const { change, error, reason = '', symptom } = degradation
   const statement = capitalized(`${statementOf(degradation)}${comparisonOf(degradation)}.`)
   return [
     statement,
+    ...mainSenderOf(degradation),
+    ...(Object.hasOwn(MISS_REASONS, reason) ? [MISS_REASONS[reason as MissReason]] : []),
     ...(similarTopic === undefined ? [] : [`Did you mean '${similarTopic}'?`]),
     ...(change === undefined ? [] : [changeText(change)]),
     ...(error === undefined || symptom === 'loads' ? [] : [asSentence(`The error is: ${error}`)]),
@@ -65,6 +83,12 @@ export function resultOf(degradation: Degradation): string {
   return `As a result, ${statementOf(degradation)}.`
 }
 
+/** Says what else changed about the same subject, where either may have caused the other. */
+export function coincidenceOf(degradation: Degradation): string {
+  const statement = `Meanwhile, ${statementOf(degradation)}${comparisonOf(degradation)}.`
+  return [statement, ...mainSenderOf(degradation)].join(' ')
+}
+
 export function evidenceOf(degradation: Degradation): string[] {
   const { affected, isNested, operations, otherChanges = [], series, since } = degradation
   const counted =
@@ -73,7 +97,7 @@ export function evidenceOf(degradation: Degradation): string[] {
       : `; ${Math.round(affected)} of the latest ${Math.round(operations)} are affected`
   return [
     `${operationsOf(series)} have differed from the usual since ${clockTime(since, true)}${counted}`,
-    ...(['node', 'version', 'release', 'program', 'caller'] as const).flatMap((label) => {
+    ...(['node', 'version', 'release', 'program', 'caller', 'key'] as const).flatMap((label) => {
       const values = affectedValues(degradation, label)
       return values.length === 0 ? [] : `affected ${LABEL_NOUNS[label]}: ${listed(values)}`
     }),
@@ -106,7 +130,11 @@ function statementOf(degradation: Degradation): string {
   if (symptom === 'surged') return `${what} have risen to ${level}`
   if (symptom === 'stopped')
     return levels.now === 0 ? `${what} have stopped` : `${what} have fallen to ${level}`
-  if (symptom === 'bytes') return `${what} have grown to ${level} each`
+  if (symptom === 'bytes') {
+    const grown =
+      series.kind === 'call' ? `answers of '${series.name}'${whereOf(degradation)}` : what
+    return `${grown} have grown to ${level} each`
+  }
   const [verb, tail] = timeWords(degradation)
   return levels.beyond === undefined
     ? `${what} ${verb} ${level}${tail}`
@@ -134,14 +162,41 @@ function comparisonOf({ levels, scope, symptom }: Degradation): string {
   return comparisons.length === 0 ? '' : `, against ${comparisons.join(' and ')}`
 }
 
-/** Without a scope, the only program or node that does the work is named. */
+/**
+ * Without a scope, this names the only source of the traffic, or the only one who does the work.
+ */
 function whereOf(degradation: Degradation): string {
   const { scope, series } = degradation
   if (scope !== undefined) return ` ${scopeText(scope, series)}`
+  const isTraffic = degradation.symptom === 'surged' || degradation.symptom === 'stopped'
+  const sender = isTraffic ? soleSenderOf(degradation) : undefined
+  if (sender !== undefined) return ` ${scopeText(sender, series)}`
   const isExecuted = series.kind === 'call' || series.kind === 'storage' || series.kind === 'cache'
   const label = isExecuted ? 'node' : 'program'
   const [value, ...others] = affectedValues(degradation, label)
   return value === undefined || others.length > 0 ? '' : ` ${scopeText({ label, value }, series)}`
+}
+
+function soleSenderOf(degradation: Degradation): Scope | undefined {
+  const { contributions, series } = degradation
+  for (const label of SENDER_LABELS) {
+    const value = dominantValue(contributions, label)
+    const isSole = affectedValues(degradation, label).length === 1
+    if (value !== undefined && isSole && isRequester(label, series)) return { label, value }
+  }
+  return undefined
+}
+
+/** Names the source of most of a surge that has several, such as a program that has joined. */
+function mainSenderOf(degradation: Degradation): string[] {
+  const { contributions, scope, series, symptom } = degradation
+  if (symptom !== 'surged' || scope !== undefined || soleSenderOf(degradation)) return []
+  for (const label of SENDER_LABELS) {
+    const value = dominantValue(contributions, label)
+    if (value !== undefined && isRequester(label, series))
+      return [`Most come ${scopeText({ label, value }, series)}.`]
+  }
+  return []
 }
 
 function scopeText({ label, value }: Scope, series: Series): string {

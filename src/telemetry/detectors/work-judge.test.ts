@@ -212,11 +212,109 @@ describe('steady traffic', () => {
     )
   })
 
+  it.each(['refused', 'no_subscriber'])('does not include work that was lost as %s', (reason) => {
+    const lost = quote({ count: 0, losses: { [reason]: 80 } })
+    expect(afterHealthyMinute([lost]).run(10, [])).toEqual([])
+  })
+
   it('is not what a batch job has, which may end', () => {
     const bench = new Bench()
     bench.now = 86_400
     bench.run(100, [healthy])
     expect(bench.run(100, [])).toEqual([])
+  })
+})
+
+describe('multiplied traffic', () => {
+  const nested = (count: number) => quote(timed(count, 9), { caller: 'call:checkout' })
+
+  it('names the function that makes the calls, and its new version', () => {
+    const bench = afterHealthyMinute([nested(20)])
+    bench.changed({
+      kind: 'version',
+      summary: 'checkout 2.0.0 started',
+      subjects: [{ kind: 'call', name: 'checkout' }],
+      labels: { node: 'api-7', version: '2.0.0' },
+    })
+    expect(bench.run(5, [nested(240)])).toEqual([
+      expect.stringMatching(/^Calls of 'quote' from 'checkout' have risen .* checkout 2.0.0/),
+    ])
+  })
+
+  it('is named beside the failures that it comes with', () => {
+    expect(afterHealthyMinute().run(5, [quote({ ...timed(300, 9), failures: 200 })])).toEqual([
+      expect.stringMatching(/ fail, .* Meanwhile, calls of 'quote' from web have risen to 30 a/),
+    ])
+  })
+
+  it('names a program that has joined, if other work suffers', () => {
+    const flood = quote(timed(900, 450), { program: 'importer' })
+    expect(afterHealthyMinute().run(6, [slow, flood])).toEqual([
+      expect.stringMatching(/have risen .* Most come from importer\. Meanwhile, .* take 480 ms/),
+    ])
+  })
+})
+
+describe('the answers of a function', () => {
+  const answers = (bytes: number, program = 'web') =>
+    quote({ ...timed(80, 9), bytes: 80 * bytes }, { program })
+
+  it('are reported if they have grown large', () => {
+    expect(afterHealthyMinute([answers(2_000)]).run(5, [answers(200_000)])[0]).toMatch(
+      /^Answers of 'quote' on api-1 have grown to 2\d0 kB each/,
+    )
+    expect(afterHealthyMinute([answers(500)]).run(5, [answers(4_000)])).toEqual([])
+  })
+
+  it('may be larger for a program that has joined', () => {
+    const rows = [answers(2_000), answers(200_000, 'export'), answers(200_000, 'backup')]
+    expect(afterHealthyMinute([answers(2_000)]).run(20, rows)).toEqual([])
+  })
+})
+
+describe('a program that reconnects again and again', () => {
+  const connections = (count: number, labels: WorkLabels = {}): WorkRow => ({
+    kind: 'connection',
+    name: 'player',
+    labels,
+    cell: { count },
+  })
+  const looping = [connections(10), connections(10, { operation: 'reconnect' })]
+
+  it('is reported if it used to keep its connection, until it does so again', () => {
+    const bench = new Bench()
+    bench.run(1, [connections(1)])
+    bench.run(10 * DAY_INTERVALS, [])
+    expect(bench.run(5, looping)).toEqual([
+      expect.stringMatching(/^Reconnections of player have risen to 1 a second, against 0 a /),
+    ])
+    expect(bench.run(30, [])).toEqual([])
+  })
+
+  it('is not reported if it has always done so, nor if new processes connect', () => {
+    expect(new Bench().run(30, looping)).toEqual([])
+    const bench = new Bench()
+    bench.run(1, [connections(1)])
+    bench.run(100, [])
+    expect(bench.run(10, [connections(10)])).toEqual([])
+  })
+})
+
+describe('a cache that misses more often', () => {
+  it.each([
+    ['invalidated', 'Most of the missed entries had been invalidated.'],
+    ['unknown', 'Most of the missed keys had not been in the cache lately. The cause is unknown.'],
+  ])('says that the entries were %s', (reason, sentence) => {
+    const rows = (loads: number): WorkRow[] => [
+      { kind: 'cache', name: 'ranks', labels: { operation: 'read' }, cell: { count: 100 } },
+      {
+        kind: 'cache',
+        name: 'ranks',
+        labels: { operation: 'load', reason },
+        cell: { count: loads },
+      },
+    ]
+    expect(afterHealthyMinute(rows(1)).run(5, rows(90))[0]).toContain(`1 % before. ${sentence}`)
   })
 })
 

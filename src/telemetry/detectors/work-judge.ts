@@ -18,7 +18,7 @@ import type { Degradation } from './degradation.ts'
 import type { JudgedRow } from './measures.ts'
 import { type SavedWatch, SeriesWatch } from './series-watch.ts'
 import { evidenceNeeded } from './significance.ts'
-import type { Series } from './slices.ts'
+import { isReconnecting, type Series } from './slices.ts'
 
 export interface JudgedInterval {
   /** Unix seconds. */
@@ -36,6 +36,8 @@ const SERIES_MAX = 2_000
 const SLICES_MAX = 10_000
 /** A series without work is forgotten after this time, or after an hour if room is short. */
 const KEPT_SECONDS = 8 * 86_400
+/** A healthy program may keep one connection for months, and that is its past. */
+const CONNECTIONS_KEPT_SECONDS = 180 * 86_400
 const KEPT_WHEN_FULL_SECONDS = 3_600
 const PRUNE_INTERVALS = 60
 const CHANGES_MAX = 500
@@ -185,7 +187,12 @@ export class WorkJudge {
       this.#overflows++
       return undefined
     }
-    const watch = new SeriesWatch(series, at)
+    const related = isReconnecting(series)
+      ? this.#watches.get(seriesKey({ ...series, operation: undefined }))
+      : undefined
+    const watch = related?.intervals
+      ? SeriesWatch.idleBeside(related, series, at)
+      : new SeriesWatch(series, at)
     this.#watches.set(key, watch)
     return watch
   }
@@ -193,7 +200,8 @@ export class WorkJudge {
   #prune(now: number): void {
     const isFull = this.#watches.size >= SERIES_MAX
     for (const [key, watch] of this.#watches) {
-      const isOld = now - watch.lastAt > (isFull ? KEPT_WHEN_FULL_SECONDS : KEPT_SECONDS)
+      const kept = watch.series.kind === 'connection' ? CONNECTIONS_KEPT_SECONDS : KEPT_SECONDS
+      const isOld = now - watch.lastAt > (isFull ? KEPT_WHEN_FULL_SECONDS : kept)
       // Names that came once and never again must not keep out those that matter.
       if (isOld || (isFull && watch.intervals < 3)) this.#watches.delete(key)
       else watch.prune(now)

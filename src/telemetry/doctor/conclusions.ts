@@ -74,8 +74,8 @@ export function conclusions(suspicions: readonly Suspicion[]): Conclusion[] {
       const severity = sorted
         .filter((one) => !isFigure(one) || isAboutSameFunction(one, suspicion))
         .reduce((worst, one) => worse(worst, one.severity), suspicion.severity)
-      const { summary: symptom, unexplained } = suspicion
-      const summary = unexplained === undefined ? symptom : `${symptom} ${unexplained}`
+      const { detail, summary: symptom, unexplained } = suspicion
+      const summary = [symptom, detail, unexplained].filter(Boolean).join(' ')
       return { fault: { ...suspicion, severity, summary }, consequences: sorted }
     })
     .filter(({ consequences: explained, fault }) => fault.minor !== true || explained.length > 0)
@@ -107,6 +107,7 @@ function joined(one: Suspicion, other: Suspicion): Suspicion {
   const { acknowledged: _, acted, minor, ...said } = a
   const acknowledged = latestAcknowledgement(a.acknowledged, b.acknowledged, 0)
   return {
+    ...(b.detail !== undefined && { detail: b.detail }),
     ...said,
     evidence: [...new Set([...a.evidence, ...b.evidence])].slice(0, EVIDENCE_MAX),
     causes: union(a.causes, b.causes),

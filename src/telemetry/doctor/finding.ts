@@ -123,6 +123,8 @@ export interface Suspicion extends Finding {
   readonly minor?: boolean
   /** A sentence that is added to the summary if no other fault explains this one. */
   readonly unexplained?: string
+  /** A sentence that only this node can contribute. It is added to whichever summary is chosen. */
+  readonly detail?: string
   /** The sentence of the summary that names the change which this fault followed. */
   readonly afterChange?: string
   /** Nodes that show by any later sign of life that it is wrong, or over. */

@@ -35,7 +35,7 @@ const INCUMBENT_FACTOR = 3
 
 /** The labels whose values are chosen by applications, so that there can be any number of them. */
 const OPEN_LABELS = ['program', 'caller', 'entry', 'key'] as const
-const ALL_LABELS = ['node', 'version', 'release', ...OPEN_LABELS] as const
+const ALL_LABELS = ['node', 'version', 'release', 'reason', ...OPEN_LABELS] as const
 
 interface Candidate {
   readonly name: string

@@ -41,7 +41,12 @@ export interface WorkLabels {
   readonly entry?: string
   /** The fairness key of a message. */
   readonly key?: string
+  /** Why a cache entry had to be loaded: one of {@link MissReason}, or one of a later release. */
+  readonly reason?: string
 }
+
+/** The reason is `unknown` if the node does not remember that it ever had the entry. */
+export type MissReason = 'deleted' | 'evicted' | 'expired' | 'invalidated' | 'unknown'
 
 /** Why work was not done, although the caller may have seen no error. */
 export const LOSS_REASONS = ['expired', 'dropped', 'refused', 'abandoned', 'no_subscriber'] as const
@@ -76,6 +81,7 @@ export interface WorkCell {
   readonly total?: Durations
   /** The total time without nested calls. It is absent if no operation made a nested call. */
   readonly own?: Durations
+  /** The size of the messages, publications or answers. Text is counted in characters. */
   readonly bytes?: number
   /** The slowest operation whose trace was kept. `/timelines/{id}` shows it. */
   readonly slowest?: { readonly id: string; readonly ms: number }

@@ -109,7 +109,7 @@ export interface FetchingDeps {
   readonly env: Env
   readonly clusterId: string
   readonly nodeId: () => string
-  readonly copies: Pick<Copies, 'keep' | 'peek' | 'stamp'>
+  readonly copies: Pick<Copies, 'departure' | 'keep' | 'peek' | 'stamp'>
   /** Undefined if the node takes no measurements. */
   readonly meters?: CacheMeters | undefined
   readonly levels: Pick<Levels, 'find' | 'read' | 'write'>
@@ -359,7 +359,10 @@ export class Fetching {
   async #run(flight: Flight, text: string, order: LoadRequest): Promise<Outcome> {
     const startedMs = this.#clock.monotonic()
     const before = this.#deps.copies.peek(text)
-    const meter = this.#deps.meters?.loads(flight.key)
+    // A copy that is still there is being loaded because it is stale.
+    const reason =
+      before?.value === undefined ? this.#deps.copies.departure(text)?.reason : 'expired'
+    const meter = this.#deps.meters?.loads(flight.key, reason)
     let value: RawJson
     try {
       const { load } = order

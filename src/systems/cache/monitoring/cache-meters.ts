@@ -1,8 +1,17 @@
 /** Records the reads and loads of the cache by namespace. */
 import type { WorkMeter, WorkSeries, WorkTable } from '../../../telemetry/index.ts'
-import type { CacheKey } from '../../../wire/index.ts'
+import type { CacheKey, MissReason } from '../../../wire/index.ts'
+import type { Departure } from '../copies/copies.ts'
 
 const NO_LABELS = {}
+const MISS_LABELS: Readonly<Record<Departure['reason'] | 'unknown', { reason: MissReason }>> = {
+  deleted: { reason: 'deleted' },
+  evicted_by_count: { reason: 'evicted' },
+  evicted_by_memory: { reason: 'evicted' },
+  expired: { reason: 'expired' },
+  invalidated: { reason: 'invalidated' },
+  unknown: { reason: 'unknown' },
+}
 
 export class CacheMeters {
   readonly #reads: WorkSeries
@@ -20,9 +29,12 @@ export class CacheMeters {
     this.#reads.meter(this.#namespaceOf(key), NO_LABELS).count()
   }
 
-  /** Returns the meter for loads. A miss counts as a load, which the application then does. */
-  loads(key: CacheKey | string): WorkMeter {
-    return this.#loads.meter(this.#namespaceOf(key), NO_LABELS)
+  /**
+   * Returns the meter for loads. A miss counts as a load, which the application then does.
+   * @param reason Why the entry left the cache, if the node remembers that.
+   */
+  loads(key: CacheKey | string, reason: Departure['reason'] | undefined): WorkMeter {
+    return this.#loads.meter(this.#namespaceOf(key), MISS_LABELS[reason ?? 'unknown'])
   }
 
   #namespaceOf(key: CacheKey | string): string {

@@ -1,0 +1,38 @@
+/**
+ * Adds the error that ended a node's previous process to what other nodes say about its crashes.
+ */
+import { commands } from '../doctor/commands.ts'
+import { asSentence } from '../doctor/examination.ts'
+import type { Suspicion } from '../doctor/finding.ts'
+import { subjects } from '../doctor/subjects.ts'
+import { CRASH_RESTARTS_SECONDS } from '../doctor/thresholds.ts'
+
+export interface ProcessCrash {
+  /** Unix seconds. */
+  readonly at: number
+  readonly error: string
+}
+
+/** A single crash is no problem, so the suspicion shows only when it joins that of another node. */
+export function suspicionsOfCrash(
+  crash: ProcessCrash | undefined,
+  nodeId: string,
+  now: number,
+): Suspicion[] {
+  if (crash === undefined || now - crash.at > CRASH_RESTARTS_SECONDS) return []
+  return [
+    {
+      code: 'node_restarting',
+      severity: 'info',
+      minor: true,
+      node: nodeId,
+      subject: nodeId,
+      summary: `Node ${nodeId} has crashed.`,
+      detail: asSentence(`Its last process ended with an uncaught error: ${crash.error}`),
+      subjects: [subjects.node(nodeId)],
+      evidence: [],
+      remedy: 'Fix what the error names.',
+      command: commands.explainPeer(nodeId),
+    },
+  ]
+}
