@@ -1,5 +1,7 @@
 /** The errors that a client reports to its caller. Every class has a stable `code`. */
+
 import { markAnswered } from '../base/index.ts'
+import type { QueueRefusalCode } from '../wire/browser.ts'
 import {
   answeredError,
   CALL_INTERRUPTED,
@@ -82,6 +84,16 @@ export class TooManyPendingError extends MpregError {
 export class OperationRefusedError extends MpregError {
   override readonly name = 'OperationRefusedError'
   readonly code = 'operation_refused'
+  /** Why a queue refused a message, such as `queue_full`. Other refusals have no such code. */
+  readonly errorCode: QueueRefusalCode | undefined
+
+  constructor(
+    message?: string,
+    options?: ErrorOptions & { readonly errorCode?: QueueRefusalCode },
+  ) {
+    super(message, options)
+    this.errorCode = options?.errorCode
+  }
 }
 
 /**

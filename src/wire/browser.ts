@@ -97,5 +97,6 @@ export {
   type JobState,
 } from './systems/jobs.ts'
 export type { QueueConfig, QueueInfo, QueueSchedule, RouteStrategy } from './systems/queue.ts'
+export { type QueueRefusalCode, queueRefusal, readQueueRefusal } from './systems/queue-refusals.ts'
 export type { TraceHop } from './trace-context.ts'
 export { traceContextOf } from './trace-context.ts'

@@ -6,10 +6,12 @@
  * Batching does not change the outcome. Each message has its own answer, the messages of a queue
  * keep their order, and the client calls {@link QueueSender.flush} before any other request.
  */
+
 import { currentScope } from '../../base/index.ts'
 import { encodeJson, encodeValidated, fitsInList, RawJson } from '../../wire/browser.ts'
 import { type InternalTarget, WITHIN } from '../call-frame.ts'
-import { CommandNotFoundError, OperationRefusedError } from '../errors.ts'
+import { CommandNotFoundError } from '../errors.ts'
+import { refusedSend } from './refused-send.ts'
 import { type SqlTransaction, sendInTransaction } from './transactional-send.ts'
 
 export interface SendOptions {
@@ -84,6 +86,7 @@ interface Outbox {
 interface SendAnswer {
   readonly message_id: string
   readonly error_message: string | null
+  readonly error_code?: string
   /** The largest frame that the node reads. Only the first answer of a batch has it. */
   readonly frame_bytes_max?: number
 }
@@ -272,5 +275,5 @@ export function messageOptionsOf(options: SendOptions): Record<string, unknown> 
 
 function settle({ reject, resolve }: PendingMessage, answer: SendAnswer): void {
   if (answer.error_message === null) resolve(answer.message_id)
-  else reject(new OperationRefusedError(answer.error_message))
+  else reject(refusedSend(answer.error_message, answer.error_code))
 }

@@ -4,7 +4,9 @@
  * connection then inserts that row. The SQL statements are fixed in this file, and the node
  * supplies only values.
  */
+import { queueRefusal } from '../../wire/browser.ts'
 import { OperationRefusedError, QueueNotInDatabaseError } from '../errors.ts'
+import { refusedSend } from './refused-send.ts'
 
 /**
  * A PostgreSQL connection on which the application has begun a transaction: a `pg` client, or
@@ -21,6 +23,7 @@ interface Prepared {
   readonly queue_id: string | null
   readonly row: string | null
   readonly error_message: string | null
+  readonly error_code?: string
 }
 
 interface Inserted {
@@ -49,8 +52,8 @@ export async function sendInTransaction(
   queue: string,
   prepared: unknown,
 ): Promise<string> {
-  const { error_message: problem, queue_id: queueId, row } = prepared as Prepared
-  if (problem !== null) throw new OperationRefusedError(problem)
+  const { error_code: code, error_message: problem, queue_id: queueId, row } = prepared as Prepared
+  if (problem !== null) throw refusedSend(problem, code)
   if (queueId === null || row === null)
     throw new QueueNotInDatabaseError(queue, 'its node does not keep it in PostgreSQL')
   const isAllowed = await queryAnswer(transaction, FIND_FUNCTION, [])
@@ -65,11 +68,8 @@ export async function sendInTransaction(
     throw new QueueNotInDatabaseError(queue, 'that database has other queues only')
   const { id, outcome } = JSON.parse(answer) as Inserted
   if (outcome === 'duplicate')
-    throw new OperationRefusedError('Duplicate message within deduplication window')
-  if (outcome === 'id_taken')
-    throw new OperationRefusedError(
-      `Queue ${queue} still has a message with the id ${id}: choose another messageId`,
-    )
+    throw refusedSend(queueRefusal('duplicate_message').text, 'duplicate_message')
+  if (outcome === 'id_taken') throw refusedSend(queueRefusal(outcome, queue, id).text, outcome)
   return id
 }
 

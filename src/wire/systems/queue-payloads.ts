@@ -93,6 +93,8 @@ const queueAck = t.record({
   acknowledging_subscriber: t.text(''),
   success: t.bool(true),
   error_message: t.textOrNull,
+  /** The code of a queue's refusal. Older nodes neither send nor read it. */
+  error_code: t.omittable(t.text()),
   ack_timestamp: t.time(),
 })
 export type QueueAck = t.RecordOf<typeof queueAck>

@@ -4,6 +4,8 @@
  * Browser clients also read them, so this file imports no validators.
  */
 
+import type { QueueRefusalCode } from './queue-refusals.ts'
+
 export const QUEUE_TYPES = ['fifo', 'priority', 'delay'] as const
 export type QueueType = (typeof QUEUE_TYPES)[number]
 
@@ -55,6 +57,8 @@ export interface QueueConfig {
    * determine the order. Setting either per-key limit implies this option.
    */
   readonly fair_share?: boolean | undefined
+  /** Like `max_size`, but for each `fair_key`. If null or absent, there is no limit. */
+  readonly max_size_per_key?: number | null | undefined
   /** Like `max_in_flight`, but for each `fair_key`. If null or absent, there is no limit. */
   readonly max_in_flight_per_key?: number | null | undefined
   /** Like `max_deliveries_per_second`, but for each `fair_key`. */
@@ -72,6 +76,8 @@ export interface QueueSendResult {
   readonly delivered_to: readonly string[]
   readonly failed_deliveries: readonly string[]
   readonly error_message: string | null
+  /** Why the message was refused. It is absent on success, and in the answers of older nodes. */
+  readonly error_code?: QueueRefusalCode
   /** The time of the send, in Unix seconds. */
   readonly delivery_timestamp: number
 }

@@ -38,7 +38,7 @@ export class PushedMessages {
   }
 
   push(message: ReceivedQueueMessage, targets: readonly QueueSubscription[]): void {
-    const stored = new StoredMessage(message, 0, 0, 0, Number.POSITIVE_INFINITY)
+    const stored = new StoredMessage(message, 0, 0, 0, 0)
     stored.attempt = message.attempt
     stored.deliveredMs = this.#clock.monotonic()
     stored.required = 1

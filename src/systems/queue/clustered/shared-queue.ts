@@ -23,6 +23,7 @@ import {
   type QueueSendOptions,
   type QueueSendResult,
   type QueueStatistics,
+  queueRefusal,
   type RawJson,
   type ReceivedQueueMessage,
   type WaitingQueueMessage,
@@ -50,7 +51,7 @@ import type {
   SharedView,
   UnfinishedMessages,
 } from '../core/queue.ts'
-import { QUEUE_FULL, type QueueInit, QueueState } from '../core/queue-state.ts'
+import { type QueueInit, QueueState } from '../core/queue-state.ts'
 import type { ReceiveRequest, Receiver } from '../core/receivers.ts'
 import { checkCount } from '../core/request-checks.ts'
 import { sendResult } from '../core/send-result.ts'
@@ -102,7 +103,7 @@ export class SharedQueue implements Queue {
   /** Undefined if the node takes no measurements. */
   readonly #taken: TakenMessages | undefined
   /** Undefined: the queue does not serve keys in turn. */
-  readonly #fairShare: SharedFairShare | undefined
+  #fairShare: SharedFairShare | undefined
   /** Topic patterns, by subscription. */
   readonly #topics = new Map<string, string>()
   readonly #warnings: ReturnType<typeof logOncePer>
@@ -174,7 +175,7 @@ export class SharedQueue implements Queue {
     this.operations = new SharedOperations({
       number: init.number,
       store: init.store,
-      defaults: this.#state.defaults,
+      defaults: () => this.#state.storedDefaults,
       room: () => this.#room,
       changed: (waiting, dead) => this.#operated(waiting, dead),
       letterRow: (sent) => this.#letterRow(sent),
@@ -306,6 +307,14 @@ export class SharedQueue implements Queue {
     return this.#setPaused(false)
   }
 
+  reconfigure(config: QueueConfig): void {
+    this.#state.setConfig(config)
+    this.#fairShare = isFair(config)
+      ? new SharedFairShare(this.#store, this.number, config)
+      : undefined
+    this.serve()
+  }
+
   hold(isHeld: boolean): void {
     this.#state.isHeld = isHeld
     if (isHeld) this.#state.receivers.answerAllEmpty()
@@ -315,7 +324,7 @@ export class SharedQueue implements Queue {
   async peek(limit: number, bytesMax?: number): Promise<WaitingQueueMessage[]> {
     const found = await this.#store.peek(this.number, limit)
     const messages = found.map(({ attempts, body, readyAt }) => ({
-      ...messageIn(body, this.#state.defaults),
+      ...messageIn(body, this.#state.storedDefaults),
       attempts,
       ready_at: readyAt,
     }))
@@ -486,7 +495,8 @@ export class SharedQueue implements Queue {
     checkSharedGuarantee(this.name, guarantee)
     const options = sendOptions(this.name, given, defaults)
     const id = asked ?? env.random.ulid()
-    if (this.#state.isClosed) return sendResult(env.clock, id, 'Queue is closed', clusterIds)
+    if (this.#state.isClosed)
+      return sendResult(env.clock, id, queueRefusal('queue_closed'), clusterIds)
     const mustReplace = this.#state.mustReplace(this.#waiting, options, guarantee)
     const problem = this.#state.sendProblem(this.#waiting, { topic, payload, options }, mustReplace)
     if (problem !== undefined) return this.#state.refused(id, problem)
@@ -505,13 +515,13 @@ export class SharedQueue implements Queue {
     const { message_id: id, options } = message
     try {
       const added = await this.#store.add(this.number, this.#rowOf(message, repeatKey, mustReplace))
-      if (added.isTaken && mustReplace) return this.#state.refused(id, QUEUE_FULL)
+      if (added.isTaken && mustReplace) return this.#state.refused(id, queueRefusal('queue_full'))
       // A message that waits keeps its id; the new one gets another.
       if (added.isTaken)
         return this.#storeMessage({ ...message, message_id: env.random.ulid() }, repeatKey)
       if (!added.isNew) return this.#duplicate(id, added.id, added.isRepeated === true)
     } catch (error) {
-      return this.#state.refused(id, errorLine(error))
+      return this.#state.refused(id, queueRefusal('storage_failed', errorLine(error)))
     }
     counts.messages_sent++
     this.#waiting++
@@ -527,7 +537,7 @@ export class SharedQueue implements Queue {
     const problem = this.#state.sendProblem(this.#waiting, { topic, payload, options })
     if (problem !== undefined) {
       counts.messages_refused++
-      return { problem }
+      return { refusal: problem }
     }
     const id = asked ?? env.random.ulid()
     const message = this.#state.createMessage(id, topic, payload, 'at_least_once', options)
@@ -539,7 +549,7 @@ export class SharedQueue implements Queue {
     repeatKey: string | undefined,
     mustReplace = false,
   ): Parameters<SharedQueueStore['add']>[1] {
-    const { config, defaults } = this.#state
+    const { config, storedDefaults: defaults } = this.#state
     const { message_id: id, options, payload, topic } = message
     return {
       id,
@@ -576,7 +586,7 @@ export class SharedQueue implements Queue {
     if (knownId === id) this.#waiting++
     return hasSameKey || knownId === id
       ? sendResult(env.clock, knownId, null, clusterIds)
-      : sendResult(env.clock, id, 'Duplicate message within deduplication window', clusterIds)
+      : sendResult(env.clock, id, queueRefusal('duplicate_message'), clusterIds)
   }
 
   // --- deliver ---
@@ -646,7 +656,7 @@ export class SharedQueue implements Queue {
 
   /** @param consumer undefined: subscribers of this node */
   async #take(max: number, consumer: string | undefined): Promise<ReceivedQueueMessage[]> {
-    const { config, defaults, env } = this.#state
+    const { config, storedDefaults: defaults, env } = this.#state
     const room = (): number => config.max_in_flight - this.#inFlight - this.#asked
     while (room() <= 0 && this.#asked > 0) await this.#taking
     if (room() <= 0) {
@@ -849,9 +859,9 @@ export class SharedQueue implements Queue {
       this.number,
       limit === Number.POSITIVE_INFINITY ? null : limit,
     )
-    const letters = new DeadLetters(this.name, rows.length)
+    const letters = new DeadLetters(this.name)
     for (const [index, row] of rows.entries())
-      letters.add(letterIn(row, this.#state.defaults), index)
+      letters.add(letterIn(row, this.#state.storedDefaults), index)
     return letters
   }
 

@@ -131,6 +131,7 @@ const CONFIG_RULES: { readonly [K in keyof QueueConfig]-?: OptionRule } = {
   max_in_flight: countFrom(1),
   max_deliveries_per_second: orNull(rate),
   fair_share: flag,
+  max_size_per_key: orNull(countFrom(1)),
   max_in_flight_per_key: orNull(countFrom(1)),
   max_deliveries_per_second_per_key: orNull(rate),
 }

@@ -71,7 +71,9 @@ export class Contents {
    * @throws StorageError (by way of the promise)
    */
   whole(all: readonly StoredMessage[]): WholeMessages | Promise<WholeMessages> {
-    return this.#store?.payloads?.whole(all) ?? new Map(all.map((one) => [one, one.message]))
+    if (this.#store !== undefined && all.some(({ isPagedOut }) => isPagedOut))
+      return this.#store.payloads.whole(all)
+    return new Map(all.map((one) => [one, one.message]))
   }
 
   /** Removes a message that waits. */

@@ -25,7 +25,6 @@ export interface NumberedLetter {
 
 export class DeadLetters {
   readonly #queue: string
-  readonly #max: number
   readonly #letters = new Map<string, NumberedLetter>()
   readonly #errors = new ErrorCounts()
   /** Ids of those that an operator moves to another queue. */
@@ -33,26 +32,27 @@ export class DeadLetters {
   /** Letters that made room. */
   dropped = 0
 
-  constructor(queue: string, max: number) {
+  constructor(queue: string) {
     this.#queue = queue
-    this.#max = max
   }
 
   get size(): number {
     return this.#letters.size
   }
 
-  /** @returns the number of the one that had to go */
-  add(letter: DeadLetter, number: number): number | undefined {
+  add(letter: DeadLetter, number: number): void {
     const { message_id: id } = letter.message
     // One that came back and died again is as young as a new one.
     this.remove(id)
     this.#letters.set(id, { letter, number })
     this.#errors.add(errorOf(letter), letter.died_at)
-    if (this.#letters.size <= this.#max) return undefined
-    const [[oldest = ''] = []] = this.#letters
-    this.dropped++
-    return this.remove(oldest)
+  }
+
+  /** Drops the oldest letters until at most `max` are left, and returns their numbers. */
+  trim(max: number): number[] {
+    const oldest = [...this.#letters.keys().take(Math.max(0, this.#letters.size - max))]
+    this.dropped += oldest.length
+    return oldest.map((id) => this.remove(id) as number)
   }
 
   /** What their consumers reported, the most frequent first. */

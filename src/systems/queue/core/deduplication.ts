@@ -12,22 +12,22 @@ const FINGERPRINTS_MAX = 100_000
 
 export class Deduplication {
   readonly #clock: Pick<Clock, 'monotonic'>
-  readonly #windowMs: number
-  /** When each ends, in the order in which they were accepted, which is that of their ends. */
+  /** When the window of each fingerprint ends, in the order in which they were accepted. */
   readonly #endsMs = new Map<string, number>()
 
-  constructor(clock: Pick<Clock, 'monotonic'>, windowMs: number) {
+  constructor(clock: Pick<Clock, 'monotonic'>) {
     this.#clock = clock
-    this.#windowMs = windowMs
   }
 
   isDuplicate(fingerprint: string): boolean {
     this.#prune()
-    return this.#endsMs.has(fingerprint)
+    // After the window was shortened, an expired fingerprint can stand behind one that is not.
+    return (this.#endsMs.get(fingerprint) ?? Number.NEGATIVE_INFINITY) > this.#clock.monotonic()
   }
 
   /** @returns for how long it is remembered, ms */
-  accepted(fingerprint: string, forMs = this.#windowMs): number {
+  accepted(fingerprint: string, forMs: number): number {
+    this.#endsMs.delete(fingerprint)
     this.#endsMs.set(fingerprint, this.#clock.monotonic() + forMs)
     return forMs
   }

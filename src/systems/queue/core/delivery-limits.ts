@@ -4,7 +4,7 @@
  */
 import type { Cancel, Env } from '../../../base/index.ts'
 import { logOncePer } from '../../../telemetry/index.ts'
-import type { QueueConfig } from '../../../wire/index.ts'
+import type { QueueState } from './queue-state.ts'
 import type { RoundScheduler } from './round-scheduler.ts'
 
 /** Timers are late: so much is made up for. */
@@ -12,9 +12,8 @@ const LATENESS_MS = 20
 const LOG_INTERVAL_MS = 10_000
 
 export class DeliveryLimits {
-  readonly #queue: string
+  readonly #queue: Pick<QueueState, 'config' | 'name'>
   readonly #env: Env
-  readonly #config: QueueConfig
   readonly #rounds: RoundScheduler
   readonly #warnings: ReturnType<typeof logOncePer>
   /** Messages that consumers have and have not acknowledged. */
@@ -29,9 +28,9 @@ export class DeliveryLimits {
   #nextMs = 0
   #cancelWait: Cancel | undefined
 
-  constructor(queue: string, config: QueueConfig, env: Env, rounds: RoundScheduler) {
+  constructor(queue: Pick<QueueState, 'config' | 'env' | 'name'>, rounds: RoundScheduler) {
+    const { env } = queue
     this.#queue = queue
-    this.#config = config
     this.#env = env
     this.#rounds = rounds
     this.#warnings = logOncePer({ clock: env.clock, intervalMs: LOG_INTERVAL_MS })
@@ -40,15 +39,15 @@ export class DeliveryLimits {
   /** Whether the next delivery may happen now. If not, a round is scheduled for when it may. */
   allowsDelivery(): boolean {
     if (!this.#allowsRate()) return false
-    if (this.inFlight < this.#config.max_in_flight) return true
+    if (this.inFlight < this.#queue.config.max_in_flight) return true
     if (!this.#isAtLimit) {
       this.#isAtLimit = true
       this.pauses++
-      this.#warnings.log(this.#queue, (more) =>
+      this.#warnings.log(this.#queue.name, (more) =>
         this.#env.log
           .scope('queue')
           .warn(
-            `queue ${this.#queue} pauses: ${this.inFlight} messages wait for acknowledgement, as many as max_in_flight allows${more}`,
+            `queue ${this.#queue.name} pauses: ${this.inFlight} messages wait for acknowledgement, as many as max_in_flight allows${more}`,
           ),
       )
     }
@@ -57,14 +56,14 @@ export class DeliveryLimits {
 
   /** The same for a message that is not stored yet: it does not wait for the rate. */
   get allowsUnstored(): boolean {
-    const { max_deliveries_per_second: perSecond, max_in_flight: max } = this.#config
+    const { max_deliveries_per_second: perSecond, max_in_flight: max } = this.#queue.config
     return perSecond === null && this.inFlight < max
   }
 
   /** A message is in flight. */
   begin(): void {
     this.inFlight++
-    const { max_deliveries_per_second: perSecond } = this.#config
+    const { max_deliveries_per_second: perSecond } = this.#queue.config
     if (perSecond !== null)
       this.#nextMs =
         Math.max(this.#nextMs, this.#env.clock.monotonic() - LATENESS_MS) + 1000 / perSecond
@@ -78,12 +77,19 @@ export class DeliveryLimits {
     this.#rounds.schedule()
   }
 
+  /** Forgets the wait for a rate that no longer applies. */
+  resetRate(): void {
+    this.#cancelWait?.()
+    this.#cancelWait = undefined
+    this.#nextMs = 0
+  }
+
   close(): void {
     this.#cancelWait?.()
   }
 
   #allowsRate(): boolean {
-    if (this.#config.max_deliveries_per_second === null) return true
+    if (this.#queue.config.max_deliveries_per_second === null) return true
     const leftMs = this.#nextMs - this.#env.clock.monotonic()
     if (leftMs <= 0) return true
     this.#cancelWait ??= this.#env.timers.after(leftMs, () => {

@@ -108,7 +108,7 @@ export class DeliveryRounds {
     const receiver = receivers.first
     if (receiver?.request.takesUnstored !== true || this.isStoreAhead()) return false
     if (this.#hasSubscribers || this.#state.isStopped || !limits.allowsUnstored) return false
-    if (this.#state.fairShare !== undefined) return false
+    if (this.#pending.fairShare !== undefined) return false
     const { bytesMax } = receiver.request
     if (bytesMax !== undefined && messageBytes(message) > bytesMax) return false
     const stored = this.#lifecycle.create(message, 0, 0)
@@ -124,8 +124,10 @@ export class DeliveryRounds {
    */
   isStoreAhead(): boolean {
     if (this.#store === undefined) return false
-    if (this.#state.fairShare !== undefined) return this.#isStoreAheadOfTurns(this.#store)
+    if (this.#pending.fairShare !== undefined) return this.#isStoreAheadOfTurns(this.#store)
     const first = this.#pending.first()
+    // A payload can still be paged out from the time when the queue was fair.
+    if (first !== undefined && !this.#state.isStopped && this.#isPagedOut(first)) return true
     return (
       (first !== undefined || this.#pending.blocked < BLOCKED_MAX) &&
       this.#store.backlog.goesBefore(first)
@@ -141,7 +143,7 @@ export class DeliveryRounds {
 
   /** Whether the payload of the next message is in the store only. It is being fetched then. */
   #isPagedOut(next: StoredMessage): boolean {
-    if (next.isPagedOut) this.#store?.payloads?.pageIn(next)
+    if (next.isPagedOut) this.#store?.payloads.pageIn(next)
     return next.isPagedOut
   }
 

@@ -13,6 +13,7 @@ import {
   type QueueMessageGuarantee,
   type QueueSendOptions,
   type QueueSendResult,
+  queueRefusal,
   type RawJson,
 } from '../../../wire/index.ts'
 import { isJob } from '../jobs/job-store.ts'
@@ -28,7 +29,6 @@ import type { LocalQueueState } from './local-queue-state.ts'
 import type { MessageLifecycle } from './message-lifecycle.ts'
 import { logStep } from './message-log.ts'
 import type { PendingMessages } from './pending-messages.ts'
-import { QUEUE_FULL } from './queue-state.ts'
 import { sendResult } from './send-result.ts'
 
 /** A message that the queue accepts, with what the store has to remember of it. */
@@ -44,8 +44,7 @@ export class Enqueuer {
   readonly #replacements: Replacements
   /** Undefined: the queue is in memory only. */
   readonly #store: MessageStore | undefined
-  /** Undefined: the queue does not look for duplicates. */
-  readonly #deduplication: Deduplication | undefined
+  readonly #deduplication: Deduplication
   readonly sends: IdempotentSends
   /** The order of sending, where no store numbers the messages. */
   #nextOrder = 0
@@ -60,16 +59,14 @@ export class Enqueuer {
     replacements: Replacements,
     store: MessageStore | undefined,
   ) {
-    const { config, env } = state
+    const { env } = state
     this.#state = state
     this.#pending = pending
     this.#lifecycle = lifecycle
     this.#rounds = rounds
     this.#replacements = replacements
     this.#store = store
-    this.#deduplication = config.enable_deduplication
-      ? new Deduplication(env.clock, config.deduplication_window_seconds * 1000)
-      : undefined
+    this.#deduplication = new Deduplication(env.clock)
     this.sends = new IdempotentSends(env.timers, () => void store?.removeOldKeys())
     store?.restore(this.#deduplication, this.sends)
   }
@@ -107,10 +104,7 @@ export class Enqueuer {
     }
     // The process cannot be blocked until another message is stored that it stores meanwhile.
     if (isBlocking && this.sends.isArriving(repeatKey))
-      return this.#state.refused(
-        asked ?? env.random.ulid(),
-        'A message of this id is being stored; await that',
-      )
+      return this.#state.refused(asked ?? env.random.ulid(), queueRefusal('id_being_stored'))
     return this.sends.once(
       repeatKey,
       () => this.#send(isBlocking, topic, payload, guarantee, options, asked, repeatKey),
@@ -250,13 +244,16 @@ export class Enqueuer {
     asked?: string,
     repeatKey?: string,
   ): Accepted | QueueSendResult {
-    const { clusterIds, counts, env } = this.#state
+    const { clusterIds, config, counts, env } = this.#state
     const id = this.#freeId(asked)
-    if (this.#state.isClosed) return sendResult(env.clock, id, 'Queue is closed', clusterIds)
-    const text = this.#deduplication && fingerprintOf(topic, payload, options.headers)
-    if (text !== undefined && this.#deduplication?.isDuplicate(text) === true) {
+    if (this.#state.isClosed)
+      return sendResult(env.clock, id, queueRefusal('queue_closed'), clusterIds)
+    const text = config.enable_deduplication
+      ? fingerprintOf(topic, payload, options.headers)
+      : undefined
+    if (text !== undefined && this.#deduplication.isDuplicate(text)) {
       counts.messages_duplicate++
-      return sendResult(env.clock, id, 'Duplicate message within deduplication window', clusterIds)
+      return sendResult(env.clock, id, queueRefusal('duplicate_message'), clusterIds)
     }
     // A store decides when it adds the message.
     const mustReplace =
@@ -267,7 +264,12 @@ export class Enqueuer {
     return {
       message: this.#state.createMessage(id, topic, payload, guarantee, options),
       fingerprint:
-        text === undefined ? undefined : { text, forMs: this.#deduplication?.accepted(text) ?? 0 },
+        text === undefined
+          ? undefined
+          : {
+              text,
+              forMs: this.#deduplication.accepted(text, config.deduplication_window_seconds * 1000),
+            },
       repeatKey,
       replaceKey: options.replace_key,
       mustReplace,
@@ -363,8 +365,10 @@ export class Enqueuer {
   }
 
   #notStored({ fingerprint, message }: Accepted, error: unknown): QueueSendResult {
-    if (fingerprint !== undefined) this.#deduplication?.refused(fingerprint.text)
-    const problem = isNothingToReplace(error) ? QUEUE_FULL : errorLine(error)
+    if (fingerprint !== undefined) this.#deduplication.refused(fingerprint.text)
+    const problem = isNothingToReplace(error)
+      ? queueRefusal('queue_full')
+      : queueRefusal('storage_failed', errorLine(error))
     return this.#state.refused(message.message_id, problem)
   }
 
@@ -415,7 +419,12 @@ export class Enqueuer {
             answer.resolve(sendResult(env.clock, message.message_id, null, clusterIds))
           },
           onRefused: (error) =>
-            answer.resolve(this.#state.refused(message.message_id, errorLine(error))),
+            answer.resolve(
+              this.#state.refused(
+                message.message_id,
+                queueRefusal('storage_failed', errorLine(error)),
+              ),
+            ),
         }),
     )
     return isDelivered ? answer.promise : undefined

@@ -3,15 +3,19 @@
  * get them.
  */
 import { isThenable } from '../../../base/index.ts'
-import { errorLine, type QueueMessage, type QueueSendResult } from '../../../wire/index.ts'
+import {
+  errorLine,
+  type QueueMessage,
+  type QueueSendResult,
+  queueRefusal,
+} from '../../../wire/index.ts'
 import type { QueueState } from './queue-state.ts'
 import { sendResult } from './send-result.ts'
 
 export function deliverAtOnce(state: QueueState, message: QueueMessage): QueueSendResult {
   const { counts, env, log, name, observer, subscriptions } = state
   const { message_id: id, topic } = message
-  if (state.isPaused)
-    return state.refused(id, 'Queue is paused, and stores no fire_and_forget messages')
+  if (state.isPaused) return state.refused(id, queueRefusal('queue_paused'))
   const delivered: string[] = []
   const failed: string[] = []
   for (const { deliver, subscriberId } of subscriptions.targets(topic)) {

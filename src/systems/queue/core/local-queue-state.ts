@@ -6,8 +6,6 @@
 import { TransientMap } from '../../../base/index.ts'
 import { JobRecords } from '../jobs/job-records.ts'
 import { OUTCOME_LIMITS, type OutcomeLimits } from '../jobs/job-store.ts'
-import { FairShare } from '../keys/fair-share.ts'
-import { isFair } from '../keys/key-options.ts'
 import { ErrorCounts } from '../observability/error-counts.ts'
 import { ProgressNotes } from '../observability/progress-notes.ts'
 import { Journal, type QueuePlace } from '../storage/journal.ts'
@@ -33,8 +31,6 @@ export class LocalQueueState extends QueueState {
   readonly journal: Journal | undefined
   readonly rounds: RoundScheduler
   readonly limits: DeliveryLimits
-  /** Undefined: the queue does not serve keys in turn. */
-  readonly fairShare: FairShare | undefined
   readonly progress: ProgressNotes
   readonly jobs: JobRecords
 
@@ -52,12 +48,11 @@ export class LocalQueueState extends QueueState {
 
   constructor(init: LocalQueueInit) {
     super(init)
-    const { config, env, name, outcomeLimits: limits = OUTCOME_LIMITS, place } = init
-    this.deadLetters = new DeadLetters(name, config.dead_letters_max)
+    const { env, name, outcomeLimits: limits = OUTCOME_LIMITS, place } = init
+    this.deadLetters = new DeadLetters(name)
     this.journal = place && new Journal(env, name, place)
     this.rounds = new RoundScheduler(env.timers, place !== undefined)
-    this.limits = new DeliveryLimits(name, config, env, this.rounds)
-    this.fairShare = isFair(config) ? new FairShare(env, config, this.rounds) : undefined
+    this.limits = new DeliveryLimits(this, this.rounds)
     this.progress = new ProgressNotes(env.clock)
     this.jobs = new JobRecords({ env, name, limits, place, journal: this.journal })
   }

@@ -241,6 +241,17 @@ export class LocalQueue implements Queue {
     this.#setPaused(false)
   }
 
+  reconfigure(config: QueueConfig): void {
+    const { config: before, limits, rounds } = this.#state
+    this.#store?.keepFirstConfig()
+    this.#state.setConfig(config)
+    this.#pending.reconfigure(before)
+    this.#pending.offerUnwanted()
+    if (config.max_deliveries_per_second !== before.max_deliveries_per_second) limits.resetRate()
+    this.#store?.backlog.scheduleSweeps()
+    rounds.schedule()
+  }
+
   hold(isHeld: boolean): void {
     const { receivers, rounds } = this.#state
     this.#state.isHeld = isHeld && this.#store !== undefined
@@ -259,7 +270,7 @@ export class LocalQueue implements Queue {
   }
 
   heldByKey(): HeldByKey | undefined {
-    return hasKeyLimits(this.config) ? this.#state.fairShare?.held() : undefined
+    return hasKeyLimits(this.config) ? this.#pending.fairShare?.held() : undefined
   }
 
   get idleSeconds(): number {
@@ -318,7 +329,6 @@ export class LocalQueue implements Queue {
     this.#pending.close()
     this.#lifecycle.close()
     limits.close()
-    this.#state.fairShare?.close()
     receivers.close()
     this.#enqueuer.sends.close()
     this.#state.jobs.close()

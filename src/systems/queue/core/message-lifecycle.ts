@@ -104,9 +104,8 @@ export class MessageLifecycle {
     rank = this.#state.rankOf(message),
   ): StoredMessage {
     const nowMs = this.#state.env.clock.monotonic()
-    const { message_ttl_seconds: ttl } = this.#state.config
-    const expiresMs = ttl === null ? Number.POSITIVE_INFINITY : nowMs + (ttl - ageSeconds) * 1000
-    return new StoredMessage(message, rank, order, nowMs + delaySeconds * 1000, expiresMs)
+    const sentMs = nowMs - ageSeconds * 1000
+    return new StoredMessage(message, rank, order, nowMs + delaySeconds * 1000, sentMs)
   }
 
   // --- 2. in flight ---
@@ -164,7 +163,6 @@ export class MessageLifecycle {
     stored.failure = undefined
     this.#state.lastDeliveryMs = stored.deliveredMs
     limits.begin()
-    this.#state.fairShare?.begin(stored)
     this.#pending.begin(stored)
     this.#state.jobs.changed(stored.message)
     if (stored.early === undefined) journal?.recordDelivery(stored)
@@ -354,12 +352,11 @@ export class MessageLifecycle {
     this.#state.jobs.left(message, 'failed', stored.attempt, errorOf({ reason, detail }))
     if (config.enable_dead_letter_queue) {
       const letter = letterOf(stored, reason, detail, env.clock.wall())
-      const dropped = deadLetters.add(letter, stored.order)
+      deadLetters.add(letter, stored.order)
       journal?.recordDeadLetter(stored.order, letter)
-      if (dropped !== undefined) {
-        journal?.record(['forget', dropped])
-        this.#state.reportDroppedLetters(deadLetters.dropped)
-      }
+      const dropped = deadLetters.trim(config.dead_letters_max)
+      for (const number of dropped) journal?.record(['forget', number])
+      if (dropped.length > 0) this.#state.reportDroppedLetters(deadLetters.dropped)
     } else {
       this.#state.observer?.meters?.lost(name, 'dropped', 1)
       this.#state.droppedErrors.add(errorOf({ reason, detail }), env.clock.wall())
@@ -398,7 +395,7 @@ export class MessageLifecycle {
     stored.place = 'gone'
     this.#state.progress.delete(stored)
     this.#state.limits.end()
-    this.#state.fairShare?.end(stored)
+    this.#pending.fairShare?.end(stored)
   }
 
   close(): void {

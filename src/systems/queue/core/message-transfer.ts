@@ -164,10 +164,11 @@ export class MessageTransfer {
 
   /** @throws StorageError (by way of the promise) */
   async takeOverLetter(letter: DeadLetter): Promise<void> {
-    const { deadLetters, journal } = this.#state
+    const { config, deadLetters, journal } = this.#state
     const number = (await this.#store?.addDeadLetter(letter)) ?? -++this.#deadLettersTaken
-    const dropped = deadLetters.add(letter, number)
-    if (dropped !== undefined) journal?.record(['forget', dropped])
+    deadLetters.add(letter, number)
+    for (const dropped of deadLetters.trim(config.dead_letters_max))
+      journal?.record(['forget', dropped])
   }
 
   /**

@@ -9,6 +9,9 @@
  * A message with a lifetime expires here. One timer serves all deadlines.
  */
 import { DeadlineQueue } from '../../../base/index.ts'
+import type { QueueConfig } from '../../../wire/index.ts'
+import { FairShare } from '../keys/fair-share.ts'
+import { isFair } from '../keys/key-options.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
 import { comesBefore, MessageHeap } from './message-heap.ts'
 import { OrderKeys } from './order-keys.ts'
@@ -19,15 +22,27 @@ interface Line {
   readonly size: number
   add(stored: StoredMessage): void
   first(): StoredMessage | undefined
+  peek(count: number): StoredMessage[]
   takeFirst(): void
   noteGone(stored: StoredMessage): void
   takeAll(): StoredMessage[]
 }
 
+const ORDERING_OPTIONS = [
+  'message_ttl_seconds',
+  'fair_share',
+  'max_size_per_key',
+  'max_in_flight_per_key',
+  'max_deliveries_per_second_per_key',
+] as const
+
 export class PendingMessages {
   readonly #state: LocalQueueState
-  readonly #ready: Line
-  readonly #unwanted: Line
+  #ready: Line = new MessageHeap()
+  #unwanted: Line = new MessageHeap()
+  #fairShare: FairShare | undefined
+  /** How long a message may wait. */
+  #lifetimeMs = Number.POSITIVE_INFINITY
   readonly #keys = new OrderKeys()
   /** When delayed messages become ready, and when messages expire. */
   readonly #deadlines: DeadlineQueue<StoredMessage>
@@ -37,13 +52,51 @@ export class PendingMessages {
   constructor(state: LocalQueueState) {
     const { clock, timers } = state.env
     this.#state = state
-    this.#ready = state.fairShare?.ready ?? new MessageHeap()
-    this.#unwanted = state.fairShare?.unwanted ?? new MessageHeap()
     this.#deadlines = new DeadlineQueue({
       clock,
       timers,
       onExpire: (stored) => this.#onDeadline(stored),
     })
+    this.#setOptions()
+  }
+
+  /** Set only while the queue serves its keys in turn. */
+  get fairShare(): FairShare | undefined {
+    return this.#fairShare
+  }
+
+  /** Applies a new time to live, and new options about keys, to the messages that are here. */
+  reconfigure(before: QueueConfig): void {
+    const { config, messages } = this.#state
+    if (ORDERING_OPTIONS.every((option) => config[option] === before[option])) return
+    const inLine = [...this.#ready.takeAll(), ...this.#unwanted.takeAll()]
+    this.#setOptions()
+    for (const stored of messages.values()) {
+      const { place, readyMs } = stored
+      if (place === 'in_flight') this.#fairShare?.begin(stored)
+      else if (place === 'delayed')
+        this.#setDeadline(stored, Math.min(readyMs, this.#expiresMs(stored)))
+      else if (place === 'blocked') this.#setDeadline(stored, this.#expiresMs(stored))
+    }
+    for (const stored of inLine.sort((a, b) => a.order - b.order)) this.#addReady(stored)
+  }
+
+  #setOptions(): void {
+    const { config, env, rounds } = this.#state
+    this.#lifetimeMs = (config.message_ttl_seconds ?? Number.POSITIVE_INFINITY) * 1000
+    this.#fairShare?.close()
+    this.#fairShare = isFair(config) ? new FairShare(env, config, rounds) : undefined
+    this.#ready = this.#fairShare?.ready ?? new MessageHeap()
+    this.#unwanted = this.#fairShare?.unwanted ?? new MessageHeap()
+  }
+
+  #expiresMs({ sentMs }: StoredMessage): number {
+    return sentMs + this.#lifetimeMs
+  }
+
+  /** Returns roughly the next `count` messages of the line that `next` is in. They stay. */
+  upcoming(next: StoredMessage, count: number): StoredMessage[] {
+    return (next.place === 'unwanted' ? this.#unwanted : this.#ready).peek(count)
   }
 
   get size(): number {
@@ -67,11 +120,11 @@ export class PendingMessages {
   /** Adds a message: it is delayed, ready, or expired already. */
   add(stored: StoredMessage): void {
     const nowMs = this.#state.env.clock.monotonic()
-    if (stored.expiresMs <= nowMs) this.#expire(stored)
+    if (this.#expiresMs(stored) <= nowMs) this.#expire(stored)
     else if (stored.readyMs > nowMs) {
       stored.place = 'delayed'
       this.delayed++
-      this.#setDeadline(stored, Math.min(stored.readyMs, stored.expiresMs))
+      this.#setDeadline(stored, Math.min(stored.readyMs, this.#expiresMs(stored)))
     } else {
       this.#addReady(stored)
       this.#state.rounds.schedule()
@@ -99,7 +152,7 @@ export class PendingMessages {
   addUnwanted(stored: StoredMessage): void {
     stored.place = 'unwanted'
     this.#unwanted.add(stored)
-    this.#setDeadline(stored, stored.expiresMs)
+    this.#setDeadline(stored, this.#expiresMs(stored))
     this.end(stored)
   }
 
@@ -110,6 +163,7 @@ export class PendingMessages {
 
   /** A message is delivered: others of its key wait until it has ended. */
   begin(stored: StoredMessage): void {
+    this.#fairShare?.begin(stored)
     this.#keys.begin(stored)
   }
 
@@ -132,18 +186,18 @@ export class PendingMessages {
 
   close(): void {
     this.#deadlines.close()
+    this.#fairShare?.close()
   }
 
   #addReady(stored: StoredMessage): void {
     stored.place = 'ready'
     this.#ready.add(stored)
-    this.#setDeadline(stored, stored.expiresMs)
+    this.#setDeadline(stored, this.#expiresMs(stored))
   }
 
   #setDeadline(stored: StoredMessage, dueMs: number): void {
-    if (dueMs === Number.POSITIVE_INFINITY) return
     this.#clearDeadline(stored)
-    stored.deadline = this.#deadlines.add(stored, dueMs)
+    if (dueMs !== Number.POSITIVE_INFINITY) stored.deadline = this.#deadlines.add(stored, dueMs)
   }
 
   #clearDeadline(stored: StoredMessage): void {
@@ -154,7 +208,7 @@ export class PendingMessages {
   #onDeadline(stored: StoredMessage): void {
     stored.deadline = undefined
     const { place } = stored
-    if (place === 'delayed' && stored.expiresMs > stored.readyMs) {
+    if (place === 'delayed' && this.#expiresMs(stored) > stored.readyMs) {
       this.delayed--
       this.#addReady(stored)
       this.#state.rounds.schedule()
@@ -194,7 +248,7 @@ export class PendingMessages {
       const line = this.#firstLine(isReceiving)
       const stored = line.first()
       if (stored === undefined) return undefined
-      const isExpired = stored.expiresMs <= this.#state.env.clock.monotonic()
+      const isExpired = this.#expiresMs(stored) <= this.#state.env.clock.monotonic()
       if (!isExpired && !(this.#keys.isUsed && this.#keys.blocks(stored))) return stored
       line.takeFirst()
       if (isExpired) this.#expire(stored)

@@ -12,11 +12,13 @@ import {
   type QueueConfig,
   type QueueMessage,
   type QueueMessageGuarantee,
+  type QueueRefusal,
   type QueueSendResult,
+  queueRefusal,
   RawJson,
 } from '../../../wire/index.ts'
 import type { BlockedJob } from '../jobs/job-store.ts'
-import { isFair, unfairProblem } from '../keys/key-options.ts'
+import { isFair } from '../keys/key-options.ts'
 import { DeliveryOutcomes } from '../observability/delivery-outcomes.ts'
 import type { MessageMeters } from '../observability/message-meters.ts'
 import { newCounts } from '../observability/statistics.ts'
@@ -54,19 +56,17 @@ export interface QueueInit {
   readonly observer?: QueueObserver | undefined
 }
 
-export const QUEUE_FULL = 'Queue at maximum capacity'
-
 const DROP_LOG_INTERVAL_MS = 10_000
 
 export class QueueState {
   readonly name: string
-  readonly config: QueueConfig
+  #config: QueueConfig
   readonly env: Env
   readonly log: LogScope
   readonly observer: QueueObserver | undefined
   readonly messageBytesMax: number
-  /** Options of messages whose sender asked for none. */
-  readonly defaults: ConcreteQueueOptions
+  #defaults: ConcreteQueueOptions
+  #storedDefaults: ConcreteQueueOptions
   /** Where messages are, as answers to their senders name it. */
   readonly clusterIds: readonly string[]
 
@@ -92,16 +92,48 @@ export class QueueState {
   constructor(init: QueueInit) {
     const { clusterId, config, env, name } = init
     this.name = name
-    this.config = config
+    this.#config = config
     this.env = env
     this.log = env.log.scope('queue')
     this.observer = init.observer
     this.messageBytesMax = init.messageBytesMax ?? Number.POSITIVE_INFINITY
-    this.defaults = defaultOptions(config)
+    this.#defaults = defaultOptions(config)
+    this.#storedDefaults = this.#defaults
     this.clusterIds = clusterId === undefined ? [] : [clusterId]
     this.lastDeliveryMs = env.clock.monotonic()
     this.subscriptions = new QueueSubscriptions(`queue ${name}`, env.timers)
     this.receivers = new Receivers(env, name)
+  }
+
+  get config(): QueueConfig {
+    return this.#config
+  }
+
+  /** The options of a new message whose sender asks for none. */
+  get defaults(): ConcreteQueueOptions {
+    return this.#defaults
+  }
+
+  /**
+   * The options of a stored message that lists none. They are the defaults with which the queue was
+   * created, so that a later configuration does not change the messages that are already stored.
+   */
+  get storedDefaults(): ConcreteQueueOptions {
+    return this.#storedDefaults
+  }
+
+  setConfig(config: QueueConfig): void {
+    this.#config = config
+    const defaults = defaultOptions(config)
+    // Stored messages omit their options if these are the very object `storedDefaults`.
+    const isAsStored = JSON.stringify(defaults) === JSON.stringify(this.#storedDefaults)
+    this.#defaults = isAsStored ? this.#storedDefaults : defaults
+  }
+
+  /** Sets the configuration with which the queue was created, if it has changed since. */
+  setFirstConfig(config: QueueConfig): void {
+    this.#storedDefaults = defaultOptions(config)
+    this.setConfig(this.#config)
   }
 
   /** Higher goes first. */
@@ -135,12 +167,12 @@ export class QueueState {
    * @param waiting messages in the queue
    * @param mustReplace the message needs no room: the caller rejects it unless it replaces another
    */
-  sendProblem(waiting: number, message: Sized, mustReplace = false): string | undefined {
-    if (waiting >= this.config.max_size && !mustReplace) return QUEUE_FULL
+  sendProblem(waiting: number, message: Sized, mustReplace = false): QueueRefusal | undefined {
+    if (waiting >= this.config.max_size && !mustReplace) return queueRefusal('queue_full')
     if (message.options.fair_key !== undefined && !isFair(this.config))
-      return unfairProblem(this.name)
+      return queueRefusal('queue_not_fair', this.name)
     return exceeds(message, this.messageBytesMax)
-      ? `Message has more bytes than could leave its node again (${this.messageBytesMax})`
+      ? queueRefusal('message_too_large', this.messageBytesMax)
       : undefined
   }
 
@@ -149,7 +181,7 @@ export class QueueState {
    * @param blocked such jobs in the queue
    */
   blockProblem(blocked: number, { options, payload, topic }: BlockedJob): string | undefined {
-    if (this.isClosed) return 'Queue is closed'
+    if (this.isClosed) return queueRefusal('queue_closed').text
     const all = sendOptions(this.name, options, this.defaults)
     const problem = this.sendProblem(blocked, {
       topic,
@@ -157,7 +189,7 @@ export class QueueState {
       options: all,
     })
     if (problem !== undefined) this.counts.messages_refused++
-    return problem
+    return problem?.text
   }
 
   createMessage(
@@ -195,7 +227,7 @@ export class QueueState {
     )
   }
 
-  refused(messageId: string, why: string): QueueSendResult {
+  refused(messageId: string, why: QueueRefusal): QueueSendResult {
     this.counts.messages_refused++
     return sendResult(this.env.clock, messageId, why, this.clusterIds)
   }

@@ -10,6 +10,7 @@ import type {
   QueueConfig,
   QueueMessageGuarantee,
   QueueProgress,
+  QueueRefusal,
   QueueSendOptions,
   QueueSendResult,
   QueueStatistics,
@@ -59,7 +60,7 @@ export interface SharedView {
  * The argument of `mpreg.send_prepared` in the database, or why the queue does not accept the
  * message.
  */
-export type PreparedSend = { readonly row: string } | { readonly problem: string }
+export type PreparedSend = { readonly row: string } | { readonly refusal: QueueRefusal }
 
 /** What a node delivered to a consumer; without a name: to subscribers of the node. */
 export type QueueService = Omit<SharedService, 'queue'>
@@ -203,6 +204,14 @@ export interface Queue {
    * @returns how many
    */
   redrive(messageId?: string): number
+  /**
+   * Applies a complete, checked configuration to the running queue on this node. The caller stores
+   * the definition afterwards, and tells the other nodes. No message is lost: messages above a
+   * lowered limit stay. A message keeps the priority, timeouts and `max_retries` that it was sent
+   * with, and all other options also apply to the messages that the queue already has.
+   * @throws StorageError if the change cannot be recorded. The queue is then unchanged.
+   */
+  reconfigure(config: QueueConfig): void
   /** A paused queue takes messages and delivers none. */
   readonly isPaused: boolean
   /**

@@ -1,25 +1,28 @@
-/** What became of a send, in one form everywhere. */
+/** Builds the answer to a send. */
 import type { Clock } from '../../../base/index.ts'
-import type { QueueSendResult } from '../../../wire/index.ts'
+import { type QueueRefusal, type QueueSendResult, readQueueRefusal } from '../../../wire/index.ts'
 
 /**
- * @param error null: it succeeded
- * @param to cluster or subscribers it is about
+ * @param error The refusal, or only the text of a failure. It is null if the send succeeded.
+ * @param to The cluster or the subscribers that the message was meant for.
  */
 export function sendResult(
   clock: Pick<Clock, 'wall'>,
   messageId: string,
-  error: string | null = null,
+  error: QueueRefusal | string | null = null,
   to: readonly string[] = NOBODY,
 ): QueueSendResult {
-  return {
+  const result = {
     success: error === null,
     message_id: messageId,
     delivered_to: error === null ? to : NOBODY,
     failed_deliveries: error === null ? NOBODY : to,
-    error_message: error,
+    error_message: null,
     delivery_timestamp: clock.wall(),
   }
+  if (error === null) return result
+  const { code, text } = typeof error === 'string' ? readQueueRefusal(error) : error
+  return { ...result, error_message: text, error_code: code }
 }
 
 const NOBODY: readonly string[] = []

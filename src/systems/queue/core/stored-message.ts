@@ -58,7 +58,8 @@ export class StoredMessage implements Ordered {
   attempt = 0
   /** Monotonic ms. */
   readyMs: number
-  readonly expiresMs: number
+  /** When it was sent or redriven, in monotonic ms. Its time to live counts from then. */
+  readonly sentMs: number
   /** When it becomes ready or expires; in flight, when its visibility timeout ends. */
   deadline: DeadlineHandle<StoredMessage> | undefined
   /** Of the running attempt. */
@@ -82,18 +83,12 @@ export class StoredMessage implements Ordered {
   rejection: Rejection | undefined
   failure: { readonly reason: DeadLetterReason; readonly detail: string | null } | undefined
 
-  constructor(
-    message: QueueMessage,
-    rank: number,
-    order: number,
-    readyMs: number,
-    expiresMs: number,
-  ) {
+  constructor(message: QueueMessage, rank: number, order: number, readyMs: number, sentMs: number) {
     this.message = message
     this.rank = rank
     this.order = order
     this.readyMs = readyMs
-    this.expiresMs = expiresMs
+    this.sentMs = sentMs
   }
 
   get hasReturned(): boolean {

@@ -1,9 +1,11 @@
 /** What this cluster answers when another one asks whether a message may come to a queue here. */
+
 import { copiedText } from '../../../base/index.ts'
 import {
   errorLine,
   type QueueConsensusRequest,
   type QueueMessageGuarantee,
+  queueRefusal,
 } from '../../../wire/index.ts'
 import type { FabricHost } from '../../contract/index.ts'
 import { andThen } from '../core/and-then.ts'
@@ -61,13 +63,13 @@ export class ClusterVotes {
    */
   refusal(question: ClusterQuestion): string | undefined {
     const queue = this.#queues?.get(question.queue)
-    if (queue === undefined) return `Queue ${question.queue} does not exist`
+    if (queue === undefined) return queueRefusal('queue_not_found', question.queue).text
     const { guarantee } = question
     if (queue.shared !== undefined && (guarantee === 'broadcast' || guarantee === 'quorum')) {
       return `Queue ${question.queue} is in PostgreSQL, and gives no ${guarantee}`
     }
     if (queue.statistics().current_queue_size >= queue.config.max_size)
-      return 'Queue at maximum capacity'
+      return queueRefusal('queue_full').text
     for (const decide of this.#deciders) {
       const why = asked(decide, question)
       if (why !== undefined) return why.slice(0, REASON_CHARACTERS_MAX)

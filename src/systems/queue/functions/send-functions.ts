@@ -187,9 +187,10 @@ export function sendFunctions(
 
 /** The first answer also tells the client how large its next batches may be. */
 function answerText(results: readonly QueueSendResult[], frameBytesMax: number): RawJson {
-  const texts = results.map(({ error_message: error, message_id }, index) => {
+  const texts = results.map(({ error_code: code, error_message: error, message_id }, index) => {
+    const refusal = code === undefined ? '' : `,"error_code":"${code}"`
     const limit = index === 0 ? `,"frame_bytes_max":${frameBytesMax}` : ''
-    return `{"message_id":${quoted(message_id)},"error_message":${error === null ? null : quoted(error)}${limit}}`
+    return `{"message_id":${quoted(message_id)},"error_message":${error === null ? null : quoted(error)}${refusal}${limit}}`
   })
   return new RawJson(`[${texts.join(',')}]`)
 }

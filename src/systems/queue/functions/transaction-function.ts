@@ -54,10 +54,15 @@ export function transactionFunction(
         const checkedId = id === null ? undefined : checkMessageId(queueName, id)
         const prepared = shared.prepare(topic ?? queueName, text, options, checkedId)
         // The node does not learn whether the transaction commits.
-        meters?.sent(queueName, originOf(call), 'row' in prepared ? null : prepared.problem)
+        meters?.sent(queueName, originOf(call), 'row' in prepared ? null : prepared.refusal.text)
         return 'row' in prepared
           ? { queue_id: shared.id, row: prepared.row, error_message: null }
-          : { queue_id: shared.id, row: null, error_message: prepared.problem }
+          : {
+              queue_id: shared.id,
+              row: null,
+              error_message: prepared.refusal.text,
+              error_code: prepared.refusal.code,
+            }
       })
     },
     { raw: true },

@@ -2,7 +2,12 @@
  * Which queues take messages with a `replace_key` or a `fair_key`. A key is never accepted and then
  * ignored.
  */
-import type { QueueConfig, QueueEntry, QueueSendOptions } from '../../../wire/index.ts'
+import {
+  type QueueConfig,
+  type QueueEntry,
+  type QueueSendOptions,
+  queueRefusal,
+} from '../../../wire/index.ts'
 import { QueueOptionError } from '../core/errors.ts'
 
 const KEY_OPTIONS = ['replace_key', 'fair_key'] as const
@@ -15,7 +20,9 @@ export const HELD_KEYS_LISTED = 10
 
 /** Whether a queue serves its keys in turn. A limit for each key implies it. */
 export function isFair(config: QueueConfig): boolean {
-  return config.fair_share === true || hasKeyLimits(config)
+  return (
+    config.fair_share === true || hasKeyLimits(config) || (config.max_size_per_key ?? null) !== null
+  )
 }
 
 export function hasKeyLimits(config: QueueConfig): boolean {
@@ -32,10 +39,6 @@ export function announcedKeys(config: QueueConfig): string {
 
 export function announcesKey(entry: QueueEntry | undefined, option: KeyOption): boolean {
   return String(entry?.metadata.keys).split(',').includes(option)
-}
-
-export function unfairProblem(queue: string): string {
-  return `Queue ${queue} does not serve keys in turn: create it with fair_share, or send without fair_key`
 }
 
 /**
@@ -68,5 +71,5 @@ export function remoteKeyProblem(
   if (missing === undefined) return undefined
   return entry?.metadata.keys === undefined
     ? `Queue ${queue} does not announce that it knows ${missing}: upgrade its node, or send without that option`
-    : unfairProblem(queue)
+    : queueRefusal('queue_not_fair', queue).text
 }

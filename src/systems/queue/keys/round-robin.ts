@@ -105,7 +105,7 @@ export class RoundRobin {
    * About so many of the next messages, in the order of delivery unless a limit intervenes. They
    * stay.
    */
-  upcoming(count: number): StoredMessage[] {
+  peek(count: number): StoredMessage[] {
     const lanes = this.#rotation.values(count)
     const depth = Math.ceil(count / Math.max(1, lanes.length))
     const firsts = lanes.map(({ messages }) => messages.peek(depth))

@@ -1,4 +1,5 @@
 /** Records the sending and handling of messages in the table of measurements, for both engines. */
+
 import { type Clock, copiedText, type NestedStep } from '../../../base/index.ts'
 import {
   foldIds,
@@ -11,6 +12,7 @@ import {
   errorLine,
   programIn,
   type QueueMessage,
+  readQueueRefusal,
   type WorkLabels,
 } from '../../../wire/index.ts'
 
@@ -69,7 +71,7 @@ export class MessageMeters {
     bytes = 0,
   ): void {
     const meter = this.#send.meter(queue, origin ?? NO_LABELS)
-    if (refusal !== null && !refusal.startsWith('Duplicate message'))
+    if (refusal !== null && readQueueRefusal(refusal).code !== 'duplicate_message')
       meter.lost('refused', 1, refusal)
     else if (ms === undefined) meter.count(1, bytes)
     else meter.done(ms, 0, bytes)

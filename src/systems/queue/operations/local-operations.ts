@@ -222,13 +222,13 @@ export class LocalOperations implements MessageOperations {
 
   /** It waits again, as before. The heap it was in knows the other object as gone. */
   #putBack(reserved: StoredMessage): void {
-    const { attempt, expiresMs, isPagedOut, isSuspect, message, order, rank, readyMs } = reserved
+    const { attempt, sentMs, isPagedOut, isSuspect, message, order, rank, readyMs } = reserved
     const { env, isClosed, messages } = this.#state
     // What is stored comes back with its queue.
     if (isClosed) return
     const isTaken = messages.get(message.message_id) !== undefined
     const unique = isTaken ? { ...message, message_id: env.random.ulid() } : message
-    const stored = new StoredMessage(unique, rank, order, readyMs, expiresMs)
+    const stored = new StoredMessage(unique, rank, order, readyMs, sentMs)
     stored.attempt = attempt
     stored.isSuspect = isSuspect
     stored.isPagedOut = isPagedOut

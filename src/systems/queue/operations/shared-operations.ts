@@ -23,7 +23,8 @@ import {
 export interface SharedOperationsDeps {
   readonly number: number
   readonly store: SharedQueueStore
-  readonly defaults: ConcreteQueueOptions
+  /** Returns the options of a stored message that lists none. */
+  defaults(): ConcreteQueueOptions
   /** How many more messages may wait. */
   room(): number
   /** So many messages wait and are dead now besides those that were. */
@@ -62,7 +63,7 @@ export class SharedOperations implements MessageOperations {
 
   async lettersOf(ids: readonly string[]): Promise<readonly DeadLetter[]> {
     const { defaults, number, store } = this.#deps
-    return (await store.letters(number, null, ids)).map((row) => letterIn(row, defaults))
+    return (await store.letters(number, null, ids)).map((row) => letterIn(row, defaults()))
   }
 
   async redrive(ids: readonly string[]): Promise<number> {
@@ -101,7 +102,7 @@ export class SharedOperations implements MessageOperations {
       bodies = await store.reservedFor(number, chosen.move, RESERVED_SECONDS)
     }
     if (bodies.length === 0) bodies = await store.reserve(number, max, chosen, RESERVED_SECONDS)
-    return bodies.map((body) => messageIn(body, defaults))
+    return bodies.map((body) => messageIn(body, defaults()))
   }
 
   async settle(
@@ -118,7 +119,7 @@ export class SharedOperations implements MessageOperations {
   async reserveLetters(move: string, ids: readonly string[]): Promise<readonly DeadLetter[]> {
     const { defaults, number, store } = this.#deps
     const rows = await store.reserveLetters(number, move, ids, RESERVED_SECONDS)
-    return rows.map((row) => letterIn(row, defaults))
+    return rows.map((row) => letterIn(row, defaults()))
   }
 
   async settleLetters(

@@ -315,11 +315,11 @@ export class QueueFederation {
     }
     const key = source_cluster === clusterId ? copiedText(id) : keyOf(source_cluster, id)
     const isRepeated = queue.isRepeated(key)
-    const answer = (error: string | null): void => {
+    const answer = (error: string | null, code?: string): void => {
       if (error !== null) this.#counts.requests_refused++
       else if (isRepeated) this.#counts.requests_duplicate++
       else this.#counts.requests_enqueued++
-      this.#acknowledge(from, origin, request, error)
+      this.#acknowledge(from, origin, request, error, code)
     }
     const { dead_letter: death, delivery_guarantee: guarantee } = request
     if (death !== undefined) {
@@ -329,8 +329,8 @@ export class QueueFederation {
     }
     try {
       const result = queue.durably.send(topic, payload, guarantee, options, copiedText(id), key)
-      if ('success' in result) answer(result.error_message)
-      else void result.then(({ error_message }) => answer(error_message))
+      if ('success' in result) answer(result.error_message, result.error_code)
+      else void result.then(({ error_code, error_message }) => answer(error_message, error_code))
     } catch (refusal) {
       answer((refusal as Error).message)
     }
@@ -366,7 +366,13 @@ export class QueueFederation {
     if (!this.#passToMaker(from, message, ack.ack_token, scan)) this.#counts.late_acknowledgments++
   }
 
-  #acknowledge(from: string, origin: string, request: QueueRequest, error: string | null): void {
+  #acknowledge(
+    from: string,
+    origin: string,
+    request: QueueRequest,
+    error: string | null,
+    code?: string,
+  ): void {
     const { clusterId, env, fabric } = this.#deps
     const { ack_token: token, queue_name, request_id, source_cluster, subscriber_id } = request
     if (this.#log.debugOn)
@@ -382,6 +388,7 @@ export class QueueFederation {
       acknowledging_subscriber: subscriber_id ?? '',
       success: error === null,
       error_message: error,
+      ...(code !== undefined && { error_code: code }),
       ack_timestamp: env.clock.wall(),
     }
     const message = {

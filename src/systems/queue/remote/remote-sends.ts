@@ -5,6 +5,7 @@
  * the same id; a node of this implementation takes it once. It is given up after the message's
  * retries. A request that may have reached a stored queue is pinned to that queue (send-pins.ts).
  */
+
 import {
   type Cancel,
   type DeadlineHandle,
@@ -16,9 +17,11 @@ import type { Destination } from '../../../fabric/index.ts'
 import { logOncePer } from '../../../telemetry/index.ts'
 import {
   type QueueAck,
+  type QueueRefusal,
   type QueueRequest,
   type QueueSendResult,
   queuePayloads,
+  readQueueRefusal,
 } from '../../../wire/index.ts'
 import { sendResult } from '../core/send-result.ts'
 import type { QueueContext, QueueDirectory } from './queue-directory.ts'
@@ -133,12 +136,19 @@ export class RemoteSends {
   }
 
   /** @returns false: no send waits for it */
-  acknowledged({ ack_token, acknowledging_cluster, error_message, success }: QueueAck): boolean {
+  acknowledged({
+    ack_token,
+    acknowledging_cluster,
+    error_code,
+    error_message,
+    success,
+  }: QueueAck): boolean {
     const send = this.#pending.get(ack_token)
     if (send === undefined) return false
     this.counts.acknowledgments_received++
     this.#pins.delete(send.pinKey)
-    if (!success) this.#settle(send, error_message ?? 'refused by its queue')
+    if (!success)
+      this.#settle(send, readQueueRefusal(error_message ?? 'refused by its queue', error_code))
     else {
       const { size } = send.acknowledgedBy.add(acknowledging_cluster)
       if (size >= send.request.required_cluster_acks) this.#settle(send, null)
@@ -273,7 +283,7 @@ export class RemoteSends {
     return true
   }
 
-  #settle(send: RemoteSend, error: string | null): void {
+  #settle(send: RemoteSend, error: QueueRefusal | string | null): void {
     if (send.deadline !== undefined) this.#deadlines.remove(send.deadline)
     this.#pending.delete(send.request.ack_token as string)
     send.resolve(this.#resultOf(send.request, error))
@@ -281,14 +291,14 @@ export class RemoteSends {
 
   #resultOf(
     { queue_name, request_id, target_cluster }: QueueRequest,
-    error: string | null,
+    error: QueueRefusal | string | null,
   ): QueueSendResult {
     if (error === null) this.counts.successful_deliveries++
     else {
       this.counts.failed_deliveries++
       this.#failures.log(queue_name, (more) =>
         this.#log.warn(
-          `send failed queue=${queue_name} cluster=${target_cluster} id=${request_id} reason=${error}${more}`,
+          `send failed queue=${queue_name} cluster=${target_cluster} id=${request_id} reason=${typeof error === 'string' ? error : error.text}${more}`,
         ),
       )
     }

@@ -41,7 +41,7 @@ export class Backlog {
   /** Resolves when what is being fetched is there; undefined: nothing is. */
   fetching: Promise<void> | undefined
   #cancelAlarm: Cancel | undefined
-  readonly #cancelSweeps: Cancel | undefined
+  #cancelSweeps: Cancel | undefined
   /** What the latest fetch met, if that does not pass by itself. */
   #damage: StorageError | undefined
   /** Messages that were removed by their number, and that a fetch may still bring. */
@@ -52,7 +52,7 @@ export class Backlog {
     place: QueuePlace,
     onFetched: (message: TakenMessage) => void,
   ) {
-    const { clock, timers } = state.env
+    const { clock } = state.env
     this.#state = state
     this.#nowMs = place.nowMs
     this.#store = place.storage.queues
@@ -60,11 +60,17 @@ export class Backlog {
     this.#warnings = logOncePer({ clock, intervalMs: LOG_INTERVAL_MS })
     this.size = place.messages
     this.#next = place.messages > 0 ? { rank: Number.POSITIVE_INFINITY, id: 0 } : null
-    const { message_ttl_seconds: ttl } = state.config
-    if (ttl !== null) {
-      const intervalMs = Math.max(SWEEP_MS_MIN, (ttl * 1000) / SWEEPS)
-      this.#cancelSweeps = timers.every(intervalMs, () => void this.#removeExpired(ttl))
-    }
+    this.scheduleSweeps()
+  }
+
+  /** Removes expired messages regularly, according to the queue's current time to live. */
+  scheduleSweeps(): void {
+    const { config, env } = this.#state
+    const { message_ttl_seconds: ttl } = config
+    this.#cancelSweeps?.()
+    if (ttl === null) return
+    const intervalMs = Math.max(SWEEP_MS_MIN, (ttl * 1000) / SWEEPS)
+    this.#cancelSweeps = env.timers.every(intervalMs, () => void this.#removeExpired(ttl))
   }
 
   /** A message was stored. Unless it is kept in memory, it belongs to the backlog. */

@@ -10,7 +10,7 @@ import {
   readIntact,
   type TakenMessage,
 } from '../../../storage/index.ts'
-import type { DeadLetter, QueueMessage } from '../../../wire/index.ts'
+import type { DeadLetter, QueueConfig, QueueMessage } from '../../../wire/index.ts'
 import type { Deduplication } from '../core/deduplication.ts'
 import { type IdempotentSends, REPEAT_WINDOW_MS } from '../core/idempotent-sends.ts'
 import type { LocalQueueState } from '../core/local-queue-state.ts'
@@ -46,6 +46,8 @@ const KEY_PREFIX = 'id\n'
 const KEYS = 'queue.sender_keys'
 /** Keys of the storage: names of paused queues. */
 export const PAUSED = 'queue.paused'
+/** The storage namespace for the first configuration of each queue that has been reconfigured. */
+export const FIRST_CONFIG = 'queue.first_config'
 
 export class MessageStore {
   readonly #state: LocalQueueState
@@ -55,8 +57,7 @@ export class MessageStore {
   readonly #lifecycle: MessageLifecycle
   readonly #startedMs: number
   readonly backlog: Backlog
-  /** Undefined: the queue is not fair, and its messages in memory are whole. */
-  readonly payloads: PagedPayloads | undefined
+  readonly payloads: PagedPayloads
   /**
    * So many of the next messages may have been delivered before the node started: no more than it
    * had in memory.
@@ -75,10 +76,28 @@ export class MessageStore {
     this.#pending = pending
     this.#lifecycle = lifecycle
     this.#startedMs = place.nowMs()
-    this.#suspectsLeft = state.fairShare ? place.messages : Math.min(place.messages, IN_MEMORY_MAX)
+    this.#suspectsLeft = pending.fairShare
+      ? place.messages
+      : Math.min(place.messages, IN_MEMORY_MAX)
     this.backlog = new Backlog(state, place, (message) => this.#enqueue(message))
-    this.payloads =
-      state.fairShare && new PagedPayloads(state, place.storage.queues, pending, this.backlog)
+    this.payloads = new PagedPayloads(state, place.storage.queues, pending, this.backlog)
+    const { log, name } = state
+    const text = place.storage.now.keys.get(FIRST_CONFIG, name, 0)
+    const first =
+      text && readIntact(log, `the first options of queue ${name}`, () => JSON.parse(text))
+    if (first) state.setFirstConfig(first as QueueConfig)
+  }
+
+  /**
+   * Keeps the present configuration as the one that the queue was created with, unless an earlier
+   * one is kept already. Stored messages that list no options have its defaults.
+   * @throws StorageError
+   */
+  keepFirstConfig(): void {
+    const { config, name } = this.#state
+    const { keys } = this.#storage.now
+    if (keys.get(FIRST_CONFIG, name, 0) === undefined)
+      keys.put(FIRST_CONFIG, name, JSON.stringify(config), null)
   }
 
   get isPaused(): boolean {
@@ -123,7 +142,7 @@ export class MessageStore {
    * allows, its payload is dropped.
    */
   limitMemory({ message_id: id, payload }: QueueMessage): void {
-    if (this.payloads === undefined || this.#hasRoom(payload.text.length)) return
+    if (this.#pending.fairShare === undefined || this.#hasRoom(payload.text.length)) return
     const stored = this.#state.messages.get(id)
     if (stored !== undefined) this.payloads.pageOut(stored)
   }
@@ -135,7 +154,7 @@ export class MessageStore {
    */
   async addDeadLetter(letter: DeadLetter): Promise<number> {
     const sentMs = this.#nowMs()
-    const body = storedText(letter.message, this.#state.defaults)
+    const body = storedText(letter.message, this.#state.storedDefaults)
     // With a delay, the node has the message at once, whatever waits before it.
     const row = { body, rank: 0, sentMs, dueMs: Math.ceil(sentMs), keep: true }
     const { id } = await this.#storage.queues.add(this.#state.name, row)
@@ -162,7 +181,7 @@ export class MessageStore {
   }
 
   /** Loads what was there when the node started, besides the messages. */
-  restore(deduplication: Deduplication | undefined, sends: IdempotentSends): void {
+  restore(deduplication: Deduplication, sends: IdempotentSends): void {
     const { config, deadLetters, log, name } = this.#state
     const { keys, queues } = this.#storage.now
     for (const { body, id, letter } of queues.letters(name)) {
@@ -175,7 +194,7 @@ export class MessageStore {
     const windowMs = config.deduplication_window_seconds * 1000
     for (const { endsMs, text } of queues.fingerprints(name, this.#nowMs())) {
       if (text.startsWith(KEY_PREFIX)) sends.accepted(text.slice(KEY_PREFIX.length))
-      else deduplication?.accepted(text, Math.min(endsMs - this.#nowMs(), windowMs))
+      else deduplication.accepted(text, Math.min(endsMs - this.#nowMs(), windowMs))
     }
     for (const { key, value } of keys.list(KEYS, `${name}\n`, this.#nowMs())) {
       const found = readIntact(log, `entry ${key} of ${KEYS}`, () => JSON.parse(value) as string[])
@@ -248,13 +267,13 @@ export class MessageStore {
    *   answer with a payload that is no JSON.
    */
   #messageIn(body: string, isOld: boolean): QueueMessage {
-    const message = messageIn(body, this.#state.defaults)
+    const message = messageIn(body, this.#state.storedDefaults)
     if (isOld) JSON.parse(message.payload.text)
     return message
   }
 
   #rowOf(message: QueueMessage, keys: DuplicateKeys, isDelivered = false): NewMessage {
-    const body = storedText(message, this.#state.defaults)
+    const body = storedText(message, this.#state.storedDefaults)
     const { delay_seconds: delay } = message.options
     return { body, ...this.#placeOf(message, delay, body.length, keys, isDelivered) }
   }
@@ -271,7 +290,7 @@ export class MessageStore {
       rank: this.#state.rankOf(message),
       sentMs,
       dueMs: delaySeconds > 0 ? Math.ceil(sentMs + delaySeconds * 1000) : null,
-      keep: isDelivered || this.payloads !== undefined || this.#hasRoom(characters),
+      keep: isDelivered || this.#pending.fairShare !== undefined || this.#hasRoom(characters),
     }
     if (fingerprint === undefined && repeatKey === undefined && replaceKey === undefined)
       return place

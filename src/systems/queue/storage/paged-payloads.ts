@@ -57,9 +57,7 @@ export class PagedPayloads {
    */
   pageIn(next: StoredMessage): void {
     this.#backlog.fetchWith(async () => {
-      const { fairShare } = this.#state
-      const lanes = next.place === 'unwanted' ? fairShare?.unwanted : fairShare?.ready
-      const upcoming = new Set([next, ...(lanes?.upcoming(READ_AT_ONCE) ?? [])])
+      const upcoming = new Set([next, ...this.#pending.upcoming(next, READ_AT_ONCE)])
       const read = await this.#read([...upcoming].filter(({ isPagedOut }) => isPagedOut))
       if (this.#reads.push([...read.keys()]) > READS_KEPT)
         for (const stored of this.#reads.shift() ?? []) this.pageOut(stored)
@@ -108,7 +106,7 @@ export class PagedPayloads {
    * delivered all the same.
    */
   #withPayload(stored: StoredMessage, body: string | null): QueueMessage | undefined {
-    const { defaults, log, messages, name } = this.#state
+    const { storedDefaults: defaults, log, messages, name } = this.#state
     const what = `message ${stored.order} of queue ${name}`
     const found = body === null ? undefined : readIntact(log, what, () => messageIn(body, defaults))
     if (found !== undefined) return { ...stored.message, payload: found.payload }

@@ -10,7 +10,7 @@ import type { QueueConfig, QueueMessageGuarantee, RouteShare } from '../../../wi
 import { JOBS } from '../jobs/job-records.ts'
 import type { StoredSchedule } from '../local/schedules.ts'
 import type { TopicRoute } from '../local/topic-routes.ts'
-import { PAUSED } from './message-store.ts'
+import { FIRST_CONFIG, PAUSED } from './message-store.ts'
 
 /** Keys of the storage: topic routes by name of their queue. */
 const ROUTES = 'queue.routes'
@@ -44,7 +44,7 @@ export class QueueDefinitions {
     const removals = jobs.map(({ key }) => ['pair', JOBS, key, null] as const)
     if (removals.length > 0) this.#store.queues.change(name, removals)
     this.#store.queues.drop(name)
-    for (const namespace of [ROUTES, SHARES, SCHEDULES, PAUSED])
+    for (const namespace of [ROUTES, SHARES, SCHEDULES, PAUSED, FIRST_CONFIG])
       this.#store.keys.remove(namespace, name)
   }
 

@@ -1,0 +1,62 @@
+/**
+ * The reasons for which a queue refuses a message. Code branches on the code of a refusal, and only
+ * this file turns a code into text. Released clients match some of the texts, so those must stay.
+ */
+
+const TEXTS = {
+  queue_full: () => 'Queue at maximum capacity',
+  key_full: (key: string, limit: number) =>
+    `Queue at maximum capacity for fair_key ${JSON.stringify(key)}: max_size_per_key is ${limit}`,
+  duplicate_message: () => 'Duplicate message within deduplication window',
+  message_too_large: (bytesMax: number) =>
+    `Message has more bytes than could leave its node again (${bytesMax})`,
+  queue_not_fair: (queue: string) =>
+    `Queue ${queue} does not serve keys in turn: create it with fair_share, or send without fair_key`,
+  queue_paused: () => 'Queue is paused, and stores no fire_and_forget messages',
+  queue_closed: () => 'Queue is closed',
+  queue_not_found: (queue: string) => `Queue ${queue} does not exist`,
+  id_being_stored: () => 'A message of this id is being stored; await that',
+  id_taken: (queue: string, id: string) =>
+    `Queue ${queue} still has a message with the id ${id}: choose another messageId`,
+  node_stopping: () => 'the node is stopping',
+  /** The storage reported an error. The message may have been stored in spite of it. */
+  storage_failed: (error: string) => error,
+  /** Any other failure, such as a queue on an unreachable node. The message may have arrived. */
+  send_failed: (reason: string) => reason,
+}
+
+export type QueueRefusalCode = keyof typeof TEXTS
+
+export interface QueueRefusal {
+  readonly code: QueueRefusalCode
+  readonly text: string
+}
+
+export function queueRefusal<Code extends QueueRefusalCode>(
+  code: Code,
+  ...details: Parameters<(typeof TEXTS)[Code]>
+): QueueRefusal {
+  return { code, text: (TEXTS[code] as (...details: unknown[]) => string)(...details) }
+}
+
+/** Release 0.3.0 and Python nodes answer with these texts, and without a code. */
+const RELEASED_TEXTS: readonly (readonly [RegExp, QueueRefusalCode])[] = [
+  [/^Queue at maximum capacity$/, 'queue_full'],
+  [/^Duplicate message/, 'duplicate_message'],
+  [/^Message has more bytes/, 'message_too_large'],
+  [/^Queue .* does not serve keys in turn/, 'queue_not_fair'],
+  [/^Queue is paused/, 'queue_paused'],
+  [/^Queue is closed$/, 'queue_closed'],
+  [/^Queue .* does not exist/, 'queue_not_found'],
+  [/^the node is stopping$/, 'node_stopping'],
+]
+
+/**
+ * Reads the refusal in an answer. If the answer has no code that this release knows, the code is
+ * derived from the text.
+ */
+export function readQueueRefusal(text: string, code?: string | null): QueueRefusal {
+  if (typeof code === 'string' && Object.hasOwn(TEXTS, code))
+    return { code: code as QueueRefusalCode, text }
+  return { code: RELEASED_TEXTS.find(([form]) => form.test(text))?.[1] ?? 'send_failed', text }
+}
