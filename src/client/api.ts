@@ -143,7 +143,8 @@ export type ClientState = 'connecting' | 'connected' | 'disconnected' | 'closed'
 export interface CallOptions extends CallTarget {
   /**
    * How long to wait for the answer. Defaults to the client's `timeoutMs`. The function may still
-   * run to completion after the timeout.
+   * run to completion after the timeout. A stream, or a call with `waitFor`, may last this long
+   * even if the node's limit for requests is lower.
    */
   readonly timeoutMs?: number | undefined
   /** Aborting this signal stops waiting for the answer. */

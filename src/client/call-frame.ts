@@ -15,8 +15,22 @@ import { CALL_LABEL, encodeJson, encodePlainCall, encodeRpcRequest } from '../wi
 /** An internal option of a call, which names the function or handler that it is made in. */
 export const WITHIN = Symbol('within')
 
+/**
+ * An internal option of a call. It is true if `timeoutMs` is a default, not the caller's choice.
+ */
+export const DEFAULT_TIMEOUT = Symbol('default timeout')
+
 export interface InternalTarget extends CallTarget {
+  readonly [DEFAULT_TIMEOUT]?: boolean | undefined
   readonly [WITHIN]?: string | undefined
+}
+
+/** Returns the options for one attempt of a call, which has `timeoutMs` left. */
+export function withTimeLeft<O extends { readonly timeoutMs?: number | undefined }>(
+  options: O,
+  timeoutMs: number,
+): O {
+  return { ...options, timeoutMs, [DEFAULT_TIMEOUT]: options.timeoutMs === undefined }
 }
 
 /** Returns the `caller` label for a call that is made now, if it is made inside other work. */

@@ -26,6 +26,7 @@ import {
 } from './check-options.ts'
 import { ClientLosses } from './client-losses.ts'
 import type { ContractChecks } from './contract/checks.ts'
+import type { CallingClient } from './contract/rich-calls.ts'
 import { createClientCoordination } from './coordination.ts'
 import type { PartReceiver } from './followed-requests.ts'
 import type { MessageHeaders } from './headers.ts'
@@ -65,6 +66,7 @@ export abstract class ClientBase extends QueueClient {
     this.#tracer = options.tracer
     this.losses = new ClientLosses(env.timers, (losses) => this.reportLosses(losses))
     if (this.checks !== undefined) this.#checkPublications(this.checks)
+    this.checks?.richCalls?.extend(this as unknown as CallingClient)
   }
 
   /** Like `callWith`, and passes partial results to `receiver`. */

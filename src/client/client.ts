@@ -584,10 +584,12 @@ export class NodeClient extends ClientBase {
   }
 
   call(fun: string, ...args: unknown[]): Promise<unknown> {
+    this.valueWarnings.sampleCall(fun, args, undefined)
     return this.#calls.call('value', NO_OPTIONS, fun, args)
   }
 
   callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
+    this.valueWarnings.sampleCall(fun, args, options?.kwargs)
     return this.#calls.call('value', options, fun, args)
   }
 
@@ -640,6 +642,7 @@ export class NodeClient extends ClientBase {
     identity?: MessageIdentity,
   ): Promise<void> {
     this.flushSends()
+    this.valueWarnings.sample('an event on', topic, payload)
     return this.#publisher.publish(topic, payload, headers, identity)
   }
 

@@ -19,7 +19,13 @@ import {
   withCaller,
 } from '../wire/browser.ts'
 import type { CallOptions, ClientOptions, RequestOptions } from './api.ts'
-import { callerOf, encodeCall, NO_TARGET } from './call-frame.ts'
+import {
+  callerOf,
+  DEFAULT_TIMEOUT,
+  encodeCall,
+  type InternalTarget,
+  NO_TARGET,
+} from './call-frame.ts'
 import { checkCommands, checkFunctionName, checkOptions } from './check-options.ts'
 import { OverloadedError } from './errors.ts'
 import type { Followed, PartReceiver } from './followed-requests.ts'
@@ -133,9 +139,10 @@ export class NodeCalls {
     const plain = encodeCall(u, fun, args, options, trace)
     const caller = callerOf(options, fun)
     const { partsAhead } = receiver ?? {}
+    const isOwnLimit = hasOwnLimit(options)
     const request = { u, kind, signal, receiver }
     if (waitFor === undefined) {
-      const text = followedFrame(plain, { id, timeoutMs, partsAhead, waits: [] })
+      const text = followedFrame(plain, { id, timeoutMs, isOwnLimit, partsAhead, waits: [] })
       return inCurrentScope(fun, u, () =>
         this.#followed.run<T>({
           ...request,
@@ -147,7 +154,7 @@ export class NodeCalls {
     }
     return this.#retryAfterShutdown(timeoutMs, signal, (leftMs, waitedSeconds) => {
       const waits = [{ waitFor: withExtendedBacklog(waitFor, waitedSeconds) }]
-      const text = followedFrame(plain, { id, timeoutMs: leftMs, partsAhead, waits })
+      const text = followedFrame(plain, { id, timeoutMs: leftMs, isOwnLimit, partsAhead, waits })
       return this.#followed.run<T>({ ...request, text, timeoutMs: leftMs, plainText: undefined })
     })
   }
@@ -223,13 +230,18 @@ export class NodeCalls {
     }
     const followed = {
       u,
-      text: followedFrame(text, { id, timeoutMs, waits }),
+      text: followedFrame(text, { id, timeoutMs, isOwnLimit: hasOwnLimit(options), waits }),
       kind,
       timeoutMs,
       signal,
     }
     return this.#followed.run({ ...followed, plainText: waits.length > 0 ? undefined : text })
   }
+}
+
+/** Returns whether the caller chose the timeout of this request. */
+function hasOwnLimit(options: Pick<CallOptions, 'timeoutMs'>): boolean {
+  return options.timeoutMs !== undefined && (options as InternalTarget)[DEFAULT_TIMEOUT] !== true
 }
 
 /**

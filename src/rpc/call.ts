@@ -132,6 +132,14 @@ export interface CalledFunction {
  * The abort methods of a call, which let the node's own functions react to an abort without
  * creating an `AbortSignal`.
  */
+/**
+ * A call of a function whose contract has rich values. Code that turns the call's values into JSON
+ * before the function has returned, such as the result cache, passes them through `encodeValue`.
+ */
+export interface EncodingCall extends Call {
+  encodeValue?: (value: unknown) => unknown
+}
+
 export type Abortable = Pick<RunningCall, 'abortReason' | 'offAbort' | 'onAbort'>
 
 export class RunningCall implements Call, WorkScope {

@@ -9,6 +9,7 @@ export {
   type Abortable,
   type Call,
   type Caller,
+  type EncodingCall,
   originOf,
   RunningCall,
   unfollowed,

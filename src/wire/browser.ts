@@ -9,6 +9,7 @@ export {
   encodeJson,
   encodeValidated,
   float,
+  JSON_DEPTH_MAX,
   parseJson,
   quoted,
   RawJson,

@@ -17,6 +17,7 @@ import type { ClientLoss, CommandInit, RawJson } from '../../wire/browser.ts'
 import { RpcError } from '../../wire/browser.ts'
 import type { CallOptions, Dial, Functions, RequestOptions, Response } from '../api.ts'
 import type { CacheOptions } from '../cache/cache-api.ts'
+import { withTimeLeft } from '../call-frame.ts'
 import { checkCommands, checkFunctionName, checkName, checkOptions } from '../check-options.ts'
 import { type NodeClient, REQUEST_TIMEOUT_MS } from '../client.ts'
 import { ClientBase, type SubscribeArguments } from '../client-base.ts'
@@ -36,6 +37,7 @@ import { repetitions } from '../machine-session.ts'
 import type { CacheKind } from '../pending-request.ts'
 import type { MessageIdentity } from '../topics/publisher.ts'
 import type { Subscription } from '../topics/subscription.ts'
+import { SHARED_WARNINGS } from '../value-warnings.ts'
 import type {
   ClusterCallOptions,
   ClusterClient,
@@ -184,6 +186,7 @@ class ClusterNodesClient extends ClientBase {
         tracer,
         program: options.program,
         release: options.release,
+        ...{ [SHARED_WARNINGS]: this.valueWarnings },
       },
       onFailed: (url, error, lost) => {
         this.#endpoints.failed(url, error)
@@ -535,7 +538,7 @@ class ClusterNodesClient extends ClientBase {
     }
     try {
       return await this.#run(request, (client, timeoutMs) =>
-        send(client, { ...options, timeoutMs }),
+        send(client, withTimeLeft(options, timeoutMs)),
       )
     } catch (error) {
       if (
@@ -548,7 +551,7 @@ class ClusterNodesClient extends ClientBase {
         try {
           const target = { ...options, targetCluster: cluster }
           return await this.#run({ ...request, first: ingress }, (client, timeoutMs) =>
-            send(client, { ...target, timeoutMs }),
+            send(client, withTimeLeft(target, timeoutMs)),
           )
         } catch (other) {
           if (!(other instanceof CommandNotFoundError)) throw other
@@ -613,7 +616,7 @@ class ClusterNodesClient extends ClientBase {
       // If one function of a graph is not found, the graph's other functions may already have run.
       notFoundIsHarmless: cmds.length === 1,
     }
-    return this.#run(request, (client, timeoutMs) => send(client, { ...init, timeoutMs }))
+    return this.#run(request, (client, timeoutMs) => send(client, withTimeLeft(init, timeoutMs)))
   }
 
   async askCache<T>(

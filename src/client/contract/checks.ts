@@ -12,18 +12,21 @@ import {
   matchesTopicGlob,
   type StandardSchema,
 } from '../../base/index.ts'
-import { type Conforming, conform, encodeJson, parseJson, SchemaError } from '../../wire/browser.ts'
+import { type Conforming, conform, SchemaError } from '../../wire/browser.ts'
 import type { ConsumeOptions } from '../queue/consumer.ts'
 import type { QueuedMessage } from '../queue/queued-message.ts'
 import type { Message } from '../topics/subscription.ts'
+import type { ValueSite } from '../value-warnings.ts'
 import { InOrder } from './in-order.ts'
+import { RichCalls } from './rich-calls.ts'
 import type { ContractSchemas } from './schemas.ts'
 import { strip, stripPart } from './strip.ts'
+import { PLAIN_JSON, RICH_VALUES, type ValueForm } from './value-forms.ts'
 
 type Handler = (message: QueuedMessage) => unknown
 type Report = (part: unknown) => Promise<void>
 
-/** Removes the fields that a function's `returns` schema strips. */
+/** Removes the fields that a function's `returns` schema strips, and encodes rich values. */
 export interface ResultStripping {
   /** Returns a promise only if the schema is asynchronous. */
   strip(result: unknown): unknown
@@ -38,6 +41,9 @@ export interface ResultStripping {
 const LOG_INTERVAL_MS = 10_000
 
 export class ContractChecks {
+  /** Set only if the contract has `richValues`. */
+  readonly richCalls: RichCalls | undefined
+  readonly #form: ValueForm
   readonly #clock: Clock
   readonly #log: LogScope
   readonly #queues: ReadonlyMap<string, StandardSchema>
@@ -52,8 +58,10 @@ export class ContractChecks {
 
   constructor(
     env: Pick<Env, 'clock' | 'log'>,
-    { functions = {}, queues = {}, topics = {} }: ContractSchemas,
+    { functions = {}, queues = {}, richValues = false, topics = {} }: ContractSchemas,
   ) {
+    this.#form = richValues ? RICH_VALUES : PLAIN_JSON
+    this.richCalls = richValues ? new RichCalls(Object.keys(functions)) : undefined
     this.#functions = functions
     for (const [name, entry] of Object.entries(queues))
       if (!isStandardSchema(entry)) this.#jobResults.set(name, entry.result)
@@ -95,21 +103,43 @@ export class ContractChecks {
    * if the schema is asynchronous.
    */
   stripMessage(queue: string, payload: unknown): unknown {
-    return stripped(this.#queues.get(queue), payload)
+    const schema = this.#queues.get(queue)
+    return schema === undefined ? payload : this.#leaving(schema, payload)
   }
 
-  /** Returns undefined if the contract does not describe the result of this function. */
+  /**
+   * Returns whether the contract takes care of values that JSON would change. Without rich values
+   * it does so for events and messages, whose JSON form it validates before they are sent.
+   */
+  covers(site: ValueSite, name: string): boolean {
+    if (site === 'an event on') return this.#schemaOf(name) !== undefined
+    if (site === 'a message for queue') return this.#queues.has(name)
+    return site === 'a job result of queue' ? this.#isRichQueue(name) : this.#isRichFunction(name)
+  }
+
+  /** Returns undefined if the values of this function are plain JSON. */
+  richFormOf(fun: string): ValueForm | undefined {
+    return this.#isRichFunction(fun) ? this.#form : undefined
+  }
+
+  /** Restores a stored payload or a job's result of this queue from its JSON form. */
+  decodeFor(queue: string, json: unknown): unknown {
+    return this.#isRichQueue(queue) ? this.#form.decode(json) : json
+  }
+
+  /** Returns undefined if the results of this function leave as they are. */
   resultsOf(fun: string): ResultStripping | undefined {
     const schema = Object.hasOwn(this.#functions, fun) ? this.#functions[fun]?.returns : undefined
-    if (schema === undefined) return undefined
+    if (schema === undefined && !this.#isRichFunction(fun)) return undefined
+    const form = this.#form
     return {
-      strip: (result) => stripped(schema, result),
+      strip: (result) => this.#leaving(schema, result),
       reporting(report) {
         const order = new InOrder()
         return async (part) =>
           await order.run(
-            () => stripPart(schema, part),
-            ({ value }) => report(value),
+            () => (schema === undefined ? { value: part } : stripPart(schema, part, form)),
+            ({ value }) => report(form.encode(value)),
           )
       },
     }
@@ -127,13 +157,14 @@ export class ContractChecks {
     const invalid = new WeakSet<QueuedMessage>()
     const check: Handler = async (message) => {
       try {
-        const { value } = await conform(schema, message.payload, 'payload', `message of ${queue}`)
+        const payload = this.#form.decode(message.payload)
+        const { value } = await conform(schema, payload, 'payload', `message of ${queue}`)
         Object.assign(message, { payload: value })
       } catch (error) {
         if (error instanceof SchemaError) invalid.add(message)
         throw error
       }
-      return stripped(this.#jobResults.get(queue), await handle(message))
+      return this.#leaving(this.#jobResults.get(queue), await handle(message))
     }
     const backoff: ConsumeOptions['backoff'] = (attempt, error, message) =>
       invalid.has(message) ? false : options.backoff?.(attempt, error, message)
@@ -150,7 +181,9 @@ export class ContractChecks {
       const { headers, payload, topic } = message
       const schema = this.#schemaOf(topic)
       const check = () =>
-        schema ? conform(schema, payload, 'payload', `event on ${topic}`) : { value: payload }
+        schema
+          ? conform(schema, this.#form.decode(payload), 'payload', `event on ${topic}`)
+          : { value: payload }
       let isPassedOn = false
       const skip = (error: unknown): void => {
         // An error thrown by `receive` is rethrown, so that the subscription reports it.
@@ -189,26 +222,38 @@ export class ContractChecks {
     what: string,
     pass: (payload: unknown) => T,
   ): T | Promise<T> {
-    // Validate the JSON form, because that is what the receiver will validate. A Date, for example,
-    // arrives as a string.
+    // Validate what the receiver will validate. In plain JSON, for example, a Date arrives as a
+    // string.
+    const form = schema === undefined ? PLAIN_JSON : this.#form
     const check = (): Conforming | Promise<Conforming> => {
       if (schema === undefined) return { value: payload }
-      const json = parseJson(encodeJson(payload))
-      const finish = ({ value: output }: Conforming) => strip(schema, payload, { json, output })
+      const json = form.asReceived(payload)
+      const finish = ({ value: output }: Conforming) =>
+        strip(schema, payload, form, { json, output })
       const checked = conform(schema, json, 'payload', what)
       return isThenable(checked) ? checked.then(finish) : finish(checked)
     }
-    return this.#outgoing.run(check, ({ value }) => pass(value))
+    return this.#outgoing.run(check, ({ value }) => pass(form.encode(value)))
+  }
+
+  /** Strips and encodes a value. Returns a promise only if the schema is asynchronous. */
+  #leaving(schema: StandardSchema | undefined, value: unknown): unknown {
+    const { encode } = this.#form
+    if (schema === undefined) return encode(value)
+    const outcome = strip(schema, value, this.#form)
+    return isThenable(outcome) ? outcome.then((done) => encode(done.value)) : encode(outcome.value)
+  }
+
+  #isRichFunction(fun: string): boolean {
+    return this.#form === RICH_VALUES && Object.hasOwn(this.#functions, fun)
+  }
+
+  #isRichQueue(queue: string): boolean {
+    return this.#form === RICH_VALUES && this.#queues.has(queue)
   }
 
   #schemaOf(topic: string): StandardSchema | undefined {
     const exact = this.#topics.get(topic)
     return exact ?? this.#patterns.find(([key]) => matchesTopicGlob(key, topic))?.[1]
   }
-}
-
-function stripped(schema: StandardSchema | undefined, value: unknown): unknown {
-  if (schema === undefined) return value
-  const outcome = strip(schema, value)
-  return isThenable(outcome) ? outcome.then((done) => done.value) : outcome.value
 }

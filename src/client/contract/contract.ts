@@ -30,7 +30,7 @@ const schemas = {
   holds: (value: unknown) => Array.isArray(value) && value.every(isStandardSchema),
   wanted: 'a list with a Standard Schema for each parameter',
 }
-const { object } = optionRules
+const { flag, object } = optionRules
 
 /**
  * Gives nodes and clients their types, and has them check at run time what the compiler cannot:
@@ -40,10 +40,10 @@ const { object } = optionRules
  * - A consumer makes an invalid message a dead letter, without retries. A subscriber skips an
  *   invalid event, and logs it.
  *
- * Values travel as JSON, as their sender gave them, but without the fields that their schema
- * strips. Receivers get what the schema makes of them, with its defaults and transformations.
- * Results lose such fields too, and are never refused. Names that the contract does not have are
- * not checked.
+ * Values travel as JSON, unless `richValues` is set. They travel as their sender gave them, but
+ * without the fields that their schema strips. Receivers get what the schema makes of them, with
+ * its defaults and transformations. Results lose such fields too, and are never refused. Names that
+ * the contract does not have are not checked.
  *
  * @example
  * const shop = defineContract({
@@ -58,7 +58,12 @@ const { object } = optionRules
 export function defineContract<const S extends ContractSchemas>(
   given: S,
 ): S & Pick<Contract, 'createChecks'> {
-  checkMembers('a contract', given, { functions: object, topics: object, queues: object })
+  checkMembers('a contract', given, {
+    functions: object,
+    topics: object,
+    queues: object,
+    richValues: flag,
+  })
   const { functions = {}, queues = {}, topics = {} } = given as ContractSchemas
   for (const [name, entry] of Object.entries(functions))
     checkMembers(`function '${name}'`, entry, { params: schemas, returns: schema }, 'params')

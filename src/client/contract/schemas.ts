@@ -3,6 +3,12 @@ import type { StandardSchema } from '../../base/index.ts'
 
 export interface ContractSchemas {
   /**
+   * Whether Date, Map, Set, bigint, bytes, `undefined` and NaN arrive as they were sent, in the
+   * functions, topics and queues that this contract declares. Senders and receivers must all use
+   * the contract. Default false, which sends plain JSON.
+   */
+  readonly richValues?: boolean | undefined
+  /**
    * The schemas of each function. `params` has one schema for each parameter, in order. `returns`
    * provides the type and the documentation of the result.
    */

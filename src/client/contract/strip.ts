@@ -11,25 +11,30 @@
  *    the missing fields that it never read are stripped.
  */
 import { isThenable, type SchemaVerdict, type StandardSchema } from '../../base/index.ts'
-import { type Conforming, encodeJson, parseJson, RawJson } from '../../wire/browser.ts'
+import { type Conforming, RawJson } from '../../wire/browser.ts'
+import { PLAIN_JSON, type ValueForm } from './value-forms.ts'
 
 type Fields = Record<string, unknown>
 type Eventually<T> = T | Promise<T>
 
 /**
  * Returns a promise only if the schema is asynchronous. A value that does not fit is not refused.
- * @param known the JSON form of the value and the schema's output, if the caller has them already
+ * @param known the value as its receiver gets it and the schema's output, if the caller has them
+ *   already
  * @throws EncodingError, and whatever the schema throws
  */
 export function strip(
   schema: StandardSchema,
   value: unknown,
+  form: ValueForm = PLAIN_JSON,
   known?: { readonly json: unknown; readonly output: unknown },
 ): Eventually<Conforming> {
   if (typeof value !== 'object' || value === null) return { value }
   const validate = (input: unknown) => schema['~standard'].validate(input)
-  const json = known === undefined ? parseJson(encodeJson(value)) : known.json
-  const resultOf = (kept: unknown): Conforming => ({ value: restore(value, json, kept) })
+  const json = known === undefined ? form.asReceived(value) : known.json
+  const resultOf = (kept: unknown): Conforming => ({
+    value: form === PLAIN_JSON ? restore(value, json, kept) : kept,
+  })
 
   const stripUnread = (output: unknown): Eventually<Conforming> => {
     const reads = new WeakMap<object, Set<PropertyKey>>()
@@ -54,15 +59,19 @@ export function strip(
  * Strips a partial result. A contract has no schema for those, so a part is stripped only if it
  * fits the schema of the result, or of an item where the result is a list.
  */
-export function stripPart(schema: StandardSchema, part: unknown): Eventually<Conforming> {
+export function stripPart(
+  schema: StandardSchema,
+  part: unknown,
+  form: ValueForm = PLAIN_JSON,
+): Eventually<Conforming> {
   if (typeof part !== 'object' || part === null) return { value: part }
   const { validate } = schema['~standard']
-  const json = parseJson(encodeJson(part))
+  const json = form.asReceived(part)
   const first = ({ value }: Conforming): Conforming => ({ value: (value as unknown[])[0] })
   return then(validate(json), (whole) => {
-    if (whole.issues === undefined) return strip(schema, part, { json, output: whole.value })
+    if (whole.issues === undefined) return strip(schema, part, form, { json, output: whole.value })
     // A schema that is not for a list reads nothing of one, and so leaves the part as it is.
-    const list = strip(schema, [part])
+    const list = strip(schema, [part], form)
     return isThenable(list) ? list.then(first) : first(list)
   })
 }
@@ -80,22 +89,28 @@ function prune(
   output: unknown,
   isRemovable: (fields: Fields, key: string) => boolean,
 ): unknown {
+  if (isCollection(json)) {
+    const members = [...json]
+    const kept = prune(members, isCollection(output) ? [...output] : undefined, isRemovable)
+    return kept === members ? json : withMembers(json, kept)
+  }
   if (!isContainer(json)) return json
   const other: Fields = Object(output)
   const entries: [string, unknown][] = []
   let isChanged = false
   for (const [key, member] of Object.entries(json)) {
     const isMissing = !Array.isArray(json) && !Object.hasOwn(other, key)
-    const kept =
-      isMissing && isRemovable(json, key) ? undefined : prune(member, other[key], isRemovable)
-    if (kept !== undefined) entries.push([key, kept])
-    isChanged ||= kept !== member
+    const isRemoved = isMissing && isRemovable(json, key)
+    const kept = isRemoved ? undefined : prune(member, other[key], isRemovable)
+    if (!isRemoved) entries.push([key, kept])
+    isChanged ||= isRemoved || !Object.is(kept, member)
   }
   return isChanged ? withEntries(json, entries) : json
 }
 
 /** A view of a JSON value that notes which fields of each object are read. */
 function recording(json: unknown, reads: WeakMap<object, Set<PropertyKey>>): unknown {
+  if (isCollection(json)) return withMembers(json, recording([...json], reads))
   if (!isContainer(json)) return json
   const entries = Object.entries(json).map(
     ([key, member]) => [key, recording(member, reads)] as const,
@@ -121,9 +136,10 @@ function restore(original: unknown, json: unknown, kept: unknown): unknown {
   return withEntries(kept as Fields, entries)
 }
 
-/** Instances of classes other than Date never count as equal, since their state may be hidden. */
+/** Instances of the application's classes never count as equal: their state may be hidden. */
 function isSame(a: unknown, b: unknown): boolean {
   if (a instanceof Date && b instanceof Date) return a.getTime() === b.getTime()
+  if (isCollection(a) && isCollection(b)) return isSame([...a], [...b])
   if (!isContainer(a) || !isContainer(b)) return Object.is(a, b)
   const keys = Object.keys(a)
   return keys.length === Object.keys(b).length && keys.every((key) => isSame(a[key], b[key]))
@@ -133,6 +149,16 @@ function isContainer(value: unknown): value is Fields {
   if (typeof value !== 'object' || value === null) return false
   const prototype = Object.getPrototypeOf(value)
   return Array.isArray(value) || prototype === Object.prototype || prototype === null
+}
+
+/** Only rich values contain these. Their members are matched with a schema's output by position. */
+function isCollection(value: unknown): value is Map<unknown, unknown> | Set<unknown> {
+  return value instanceof Map || value instanceof Set
+}
+
+function withMembers(like: object, members: unknown): object {
+  const list = members as [unknown, unknown][]
+  return like instanceof Map ? new Map(list) : new Set(list)
 }
 
 function withEntries(like: Fields, entries: readonly (readonly [string, unknown])[]): object {

@@ -71,6 +71,11 @@ export interface Job<Result = unknown> extends JobId {
    */
   progress(options?: Pick<JobWaitOptions, 'signal'>): AsyncIterableIterator<string>
   /**
+   * Yields the job's status now and after each change, until the job ends. A slow reader gets the
+   * latest status and skips those in between. The loop survives reconnects.
+   */
+  watch(options?: Pick<JobWaitOptions, 'signal'>): AsyncIterableIterator<JobStatus<Result>>
+  /**
    * Cancels the job. A waiting job is removed, and a running job has the `signal` of its handler
    * aborted. The job is not delivered again, and its result is discarded.
    * @param reason The reason reported to callers that are waiting for the job.

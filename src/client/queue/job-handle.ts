@@ -2,6 +2,7 @@
 import { type Cancel, type Env, inCurrentScope, unlessAborted } from '../../base/index.ts'
 import { InvalidOptionError, isOpenJob, JOB_HEADER, type JobReport } from '../../wire/browser.ts'
 import { checkName, checkOptions } from '../check-options.ts'
+import type { ContractChecks } from '../contract/checks.ts'
 import { OperationRefusedError, RequestTimeoutError } from '../errors.ts'
 import type { Job, JobId, JobStatus, JobWaitOptions, SubmitOptions } from './job-api.ts'
 import { jobErrorOf } from './job-errors.ts'
@@ -19,9 +20,11 @@ export class Jobs {
   readonly timers: Env['timers']
   readonly call: CallForJobs
   readonly followers: JobFollowers
+  readonly checks: ContractChecks | undefined
   readonly #send: SendToQueue
 
-  constructor(env: Env, call: CallForJobs, send: SendToQueue) {
+  constructor(env: Env, call: CallForJobs, send: SendToQueue, checks?: ContractChecks) {
+    this.checks = checks
     this.#send = send
     this.timers = env.timers
     this.call = call
@@ -102,7 +105,7 @@ class JobHandle<R> implements Job<R> {
     try {
       const report = await unlessAborted(end.promise, signal)
       if (report.state !== 'completed') throw jobErrorOf(this.queue, report)
-      return report.result as R
+      return this.#statusOf(report).result as R
     } finally {
       stop()
       cancelTimer?.()
@@ -112,18 +115,39 @@ class JobHandle<R> implements Job<R> {
   async status(): Promise<JobStatus<R>> {
     const kwargs = { queue_name: this.queue, job_ids: [this.id] }
     const answer = await this.#jobs.call({ kwargs, idempotent: true }, 'queue_job_status')
-    const [{ attempts, error, progress, result, state, waits_for }] = answer as [JobReport<R>]
+    return this.#statusOf((answer as [JobReport<unknown>])[0])
+  }
+
+  #statusOf(report: JobReport<unknown>): JobStatus<R> {
+    const { attempts, error, progress, state, waits_for } = report
+    const { checks } = this.#jobs
+    const result =
+      checks === undefined ? report.result : checks.decodeFor(this.queue, report.result)
     return {
       state,
       attempts,
       progress: progress.at(-1),
-      result: state === 'completed' ? result : undefined,
+      result: state === 'completed' ? (result as R) : undefined,
       error: error ?? undefined,
       waitsFor: waits_for.map(({ job_id, queue_name }) => ({ queue: queue_name, id: job_id })),
     }
   }
 
   async *progress(options: Pick<JobWaitOptions, 'signal'> = {}): AsyncIterableIterator<string> {
+    let seen = 0
+    for await (const { progress, progress_count: count } of this.#reports(options)) {
+      // The count starts over when the queue's node restarts.
+      const unseen = count < seen ? count : count - seen
+      seen = count
+      if (unseen > 0) yield* progress.slice(-unseen)
+    }
+  }
+
+  async *watch(options: Pick<JobWaitOptions, 'signal'> = {}): AsyncIterableIterator<JobStatus<R>> {
+    for await (const report of this.#reports(options)) yield this.#statusOf(report)
+  }
+
+  async *#reports(options: Pick<JobWaitOptions, 'signal'>): AsyncGenerator<JobReport<unknown>> {
     checkOptions('progress', options)
     /** Only the latest report is kept, because it includes the most recent progress texts. */
     let latest: JobReport<unknown> | undefined
@@ -138,16 +162,13 @@ class JobHandle<R> implements Job<R> {
       changed.resolve()
     })
     try {
-      for (let seen = 0; ; ) {
+      for (;;) {
         await unlessAborted(changed.promise, options.signal)
         changed = Promise.withResolvers()
         if (failure !== undefined) throw failure.error
-        const { progress, progress_count: count, state } = latest as JobReport<unknown>
-        // The count starts over when the queue's node restarts.
-        const unseen = count < seen ? count : count - seen
-        seen = count
-        if (unseen > 0) yield* progress.slice(-unseen)
-        if (!isOpenJob(state)) return
+        const report = latest as JobReport<unknown>
+        yield report
+        if (!isOpenJob(report.state)) return
       }
     } finally {
       stop()

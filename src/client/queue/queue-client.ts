@@ -16,6 +16,7 @@ import type { CallOptions, ClientOptions } from '../api.ts'
 import { checkCallback, checkName, checkOptions } from '../check-options.ts'
 import type { ContractChecks } from '../contract/checks.ts'
 import { endedWith, sendSpan, traceHeaders } from '../traced-call.ts'
+import { SHARED_WARNINGS, ValueWarnings } from '../value-warnings.ts'
 import { BatchConsumer, type BatchHandler, type ConsumeBatchOptions } from './batch-consumer.ts'
 import { type ConsumeOptions, type Consumer, QueueConsumer } from './consumer.ts'
 import { HandlerScopes, type HandlerScopesDeps } from './handler-scopes.ts'
@@ -28,7 +29,10 @@ import type { QueuedMessage } from './queued-message.ts'
 
 type Handler<T> = (message: QueuedMessage<T>) => unknown
 
-export type ProgramOptions = Pick<ClientOptions, 'callGraph' | 'contract' | 'program' | 'tracer'>
+export type ProgramOptions = Pick<
+  ClientOptions,
+  'callGraph' | 'contract' | 'program' | 'tracer'
+> & { readonly [SHARED_WARNINGS]?: ValueWarnings }
 
 /** The longest time that `close()` waits for what the program has handed over. */
 const HAND_OVER_MS = 2_000
@@ -36,6 +40,7 @@ const HAND_OVER_MS = 2_000
 export abstract class QueueClient {
   /** The contract's validators, or undefined if the application has no contract. */
   readonly checks: ContractChecks | undefined
+  readonly valueWarnings: ValueWarnings
   readonly #env: Env
   readonly #program: ProgramName | undefined
   readonly #sender = new QueueSender((options, fun, ...args) =>
@@ -48,8 +53,15 @@ export abstract class QueueClient {
   #queues: QueueManagement | undefined
   #cachedJobs: Jobs | undefined
 
-  constructor(env: Env, { callGraph = true, contract, program, tracer }: ProgramOptions) {
+  constructor(env: Env, options: ProgramOptions) {
+    const { callGraph = true, contract, program, tracer } = options
     this.checks = contract?.createChecks(env)
+    this.valueWarnings =
+      options[SHARED_WARNINGS] ??
+      new ValueWarnings(
+        env.log.scope('client.api'),
+        (site, name) => this.checks?.covers(site, name) === true,
+      )
     this.#env = env
     this.#program = program
     this.#scopeDeps = {
@@ -75,7 +87,7 @@ export abstract class QueueClient {
     checkOptions('consume', options)
     const consumer = this.#startConsumer(
       queue,
-      new HandlerScopes(this.#scopeDeps, queue).single(handle),
+      new HandlerScopes(this.#scopeDeps, queue).single(this.valueWarnings.handling(queue, handle)),
       options,
     )
     return this.adopt(consumer, consumer.stopped)
@@ -101,6 +113,7 @@ export abstract class QueueClient {
   async send(queue: string, payload: unknown, options?: SendOptions): Promise<string> {
     checkName('the name of a queue', queue)
     if (options !== undefined) checkOptions('send', options)
+    this.valueWarnings.sample('a message for queue', queue, payload)
     const span = sendSpan(this.#scopeDeps.tracer, queue)
     if (span === undefined && currentScope() === undefined)
       return this.#send(queue, payload, options)
@@ -116,6 +129,7 @@ export abstract class QueueClient {
   async submit<R>(queue: string, payload: unknown, options: SubmitOptions = {}): Promise<Job<R>> {
     checkName('the name of a queue', queue)
     checkOptions('submit', options)
+    this.valueWarnings.sample('a message for queue', queue, payload)
     const span = sendSpan(this.#scopeDeps.tracer, queue)
     const id = await this.#asPartOfTrace(queue, span, options, async (given) => {
       const submit = (kept: unknown) => this.#jobs.submit(queue, kept, given)
@@ -152,6 +166,7 @@ export abstract class QueueClient {
       this.#env,
       (options, fun) => this.callWith(options, fun),
       this.#sendToQueue,
+      this.checks,
     )
     return this.#cachedJobs
   }

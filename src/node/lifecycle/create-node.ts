@@ -216,6 +216,7 @@ async function assemble(
 
 function withNamedSystems(node: RunningNode): Node {
   for (const [name, definition] of Object.entries<SystemDefinition>(namedSystems)) {
+    if (name in node) continue
     Object.defineProperty(node, name, { get: () => node.system(definition) })
   }
   return node as RunningNode & NamedSystems

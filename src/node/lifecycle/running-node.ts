@@ -19,11 +19,14 @@ import {
   describeFunction,
   type FunctionOptions,
   forNodes,
+  type RegisteredFunction,
   RegistrationError,
   withCheckedArguments,
   withSchemas,
 } from '../../rpc/index.ts'
 import type { Settings, SettingsFormat } from '../../settings/index.ts'
+import type { NodeCommands } from '../../systems/commands/index.ts'
+import { commandsSystem } from '../../systems/commands/system.ts'
 import type { SystemDefinition } from '../../systems/contract/index.ts'
 import { queueSystem } from '../../systems/queue/system.ts'
 import type { Log, WorkFeed } from '../../telemetry/index.ts'
@@ -59,9 +62,13 @@ import {
 } from '../presence/program-presence.ts'
 import { problemsFunction } from '../problems/problem-exchange.ts'
 import { createSelfExamination, type SelfExamination } from '../problems/self-examination.ts'
+import {
+  withIncomingArguments,
+  withInspectedResults,
+  withOutgoingResults,
+} from '../program/function-values.ts'
 import { type Anywhere, createProgramClient, finishHandlers } from '../program/program-client.ts'
 import { type NodeQueues, programQueues } from '../program/program-queues.ts'
-import { withStrippedResults } from '../program/stripped-results.ts'
 import { cpuWaitMs } from '../runtime/cpu-wait.ts'
 import { openDescriptors } from '../runtime/descriptors.ts'
 import { SOFTWARE_VERSION } from '../runtime/software-version.ts'
@@ -163,10 +170,11 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       queueMax: WORKER_QUEUE_MAX,
       log: env.log,
     })
-    this.#ownCalls = createOwnCalls(host.executor, env.random, settings.clusterId, (caller) =>
+    const ownCalls = createOwnCalls(host.executor, env.random, settings.clusterId, (caller) =>
       host.originWithin(caller),
     )
     this.#client = createProgramClient(host, init.network === undefined, init.contract)
+    this.#ownCalls = this.#client.checks?.richCalls?.calling(ownCalls) ?? ownCalls
     const queues = this.system(queueSystem)
     this.queues = queues && programQueues(queues, this.#client)
     const own = builtins(
@@ -192,7 +200,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       authorize,
     })
     for (const { name, options, run } of [...own, ...report, problems, ...host.systems.functions])
-      this.register(name, run, options)
+      this.#add(this.#describe(name, run, options ?? {}), options ?? {})
   }
 
   get url(): string {
@@ -213,6 +221,13 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     return { coordination, queues }
   }
 
+  get commands(): NodeCommands {
+    const commands = this.system(commandsSystem) as NodeCommands
+    const streamWith = this.#client.checks?.richCalls?.streaming(commands.streamWith)
+    if (streamWith === undefined) return commands
+    return { streamWith, stream: (fun, ...args) => streamWith({}, fun, ...args) } as NodeCommands
+  }
+
   get untyped(): Node {
     return this as unknown as Node
   }
@@ -221,9 +236,18 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     const { functions = {} } = this.#init.contract ?? {}
     const schemas = Object.hasOwn(functions, name) ? functions[name] : undefined
     const options = schemas === undefined ? given : withSchemas(given, schemas, target)
-    const described = describeFunction(name, this.#runnable(name, target), options, specDigest)
-    const stripped = withStrippedResults(described, this.#client.checks)
-    const fn = withCheckedArguments(this.#host.systems.wrap(stripped, options))
+    const described = this.#describe(name, target, options)
+    this.#add(withInspectedResults(described, this.#client.valueWarnings), options)
+  }
+
+  #describe(name: string, target: unknown, options: FunctionOptions): RegisteredFunction {
+    return describeFunction(name, this.#runnable(name, target), options, specDigest)
+  }
+
+  #add(described: RegisteredFunction, options: FunctionOptions): void {
+    const { checks } = this.#client
+    const wrapped = this.#host.systems.wrap(withOutgoingResults(described, checks), options)
+    const fn = withIncomingArguments(withCheckedArguments(wrapped), checks)
     const running = this.#fabric
     const conflict = running?.fabric.catalog.functionConflict(fn.name, fn.functionId)
     if (conflict !== undefined) throw new FunctionConflictError(conflict)
@@ -265,7 +289,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   }
 
   publish(topic: string, payload: unknown, headers?: Readonly<Record<string, unknown>>): number {
-    const { checks } = this.#client
+    const { checks, valueWarnings } = this.#client
+    valueWarnings.sample('an event on', topic, payload)
     if (checks === undefined) return this.#host.publications.own(topic, payload, headers)
     return this.#publishChecked(checks, topic, payload, headers)
   }
@@ -304,10 +329,11 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   }
 
   call<T>(fun: string, ...args: readonly unknown[]): Promise<T> {
-    return this.#ownCalls({}, fun, ...args) as Promise<T>
+    return this.callWith({}, fun, ...args)
   }
 
   callWith<T>(options: CallOptions, fun: string, ...args: readonly unknown[]): Promise<T> {
+    this.#client.valueWarnings.sampleCall(fun, args, options?.kwargs)
     return this.#ownCalls(options, fun, ...args) as Promise<T>
   }
 

@@ -38,6 +38,9 @@ import {
 } from './run.ts'
 import { type CommandOutcome, CommandRun, SingleRun } from './single-run.ts'
 
+/** The longest time that a caller can allow a stream or a wait: 24 days, which one timer spans. */
+const OWN_LIMIT_MS_MAX = 24 * 86_400_000
+
 export interface ExecutorDeps extends RunDeps {
   readonly registry: Registry
   readonly tracer?: Tracer | undefined
@@ -120,7 +123,8 @@ export class Executor {
     }
     const span = this.#spanOf(request)
     const answer = span === undefined ? respond : respondTraced(span, respond)
-    const limitMs = Math.min(this.#options.deadlineMs, following.timeoutMs)
+    const allowedMs = following.isOwnLimit === true ? OWN_LIMIT_MS_MAX : this.#options.deadlineMs
+    const limitMs = Math.min(allowedMs, following.timeoutMs)
     const { observer } = this.#deps
     const run = new FollowedRun(following, this.#host, request, source, answer, limitMs, observer)
     run.span = span
@@ -158,7 +162,9 @@ export class Executor {
       return () => {}
     }
     const request = bareRequest(requestId, cmd)
-    const limitMs = Math.min(remainingMs, this.#options.deadlineMs)
+    // The node that the caller is connected to decides how long a stream may last.
+    const isStream = reporter?.takesParts === true && Number.isFinite(remainingMs)
+    const limitMs = Math.min(remainingMs, isStream ? OWN_LIMIT_MS_MAX : this.#options.deadlineMs)
     const run = new CommandRun(this.#host, request, source, limitMs, outcome, span)
     if (reporter !== undefined) run.reporters = { reporterOf: () => reporter }
     run.start()

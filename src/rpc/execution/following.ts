@@ -7,8 +7,10 @@ import type { Reporters } from './run.ts'
 export interface Following extends Reporters {
   /** The waits, keyed by the names under which commands refer to the awaited values. */
   readonly waits: ReadonlyMap<string, Wait>
-  /** The timeout of the whole request. The node's own deadline also applies. */
+  /** The timeout of the whole request. */
   readonly timeoutMs: number
+  /** Whether `timeoutMs` replaces the node's own deadline. Otherwise the lower one applies. */
+  readonly isOwnLimit?: boolean | undefined
   /** Called when an awaited event arrives, and when a command starts or completes. */
   onStep?(step: FollowedStep): void
   /** Called when the request has ended, whether or not it was answered. */

@@ -3,7 +3,7 @@
  * the final result.
  */
 import { encodeJson, RawJson } from '../../wire/index.ts'
-import type { RunningCall } from '../call.ts'
+import type { EncodingCall, RunningCall } from '../call.ts'
 import type { Invoke } from './registry.ts'
 
 /**
@@ -26,6 +26,7 @@ export function yielding(invoke: Invoke): Invoke {
   return async (args, call) => {
     const steps = invoke(args, call) as AsyncGenerator | Generator
     const isFollowed = (call as RunningCall).reporter?.takesParts === true
+    const { encodeValue } = call as EncodingCall
     const list: RawJson[] = []
     let characters = 0
     try {
@@ -38,7 +39,7 @@ export function yielding(invoke: Invoke): Invoke {
           await call.report(part)
           continue
         }
-        const text = encodeJson(part)
+        const text = encodeJson(encodeValue === undefined ? part : encodeValue(part))
         characters += text.length
         if (characters > LIST_CHARACTERS_MAX) {
           throw new RangeError(

@@ -100,6 +100,7 @@ export class FollowedRequest {
     this.cancel = deps.requests.follow(request, follower.source, (text) => this.#answer(text), {
       waits: deps.waits,
       timeoutMs,
+      isOwnLimit: asked.isOwnLimit,
       reporterOf: ({ name }) => this.#reporterOf(name),
       onStep: (step) => this.#onStep(step),
       onEnd: () => {

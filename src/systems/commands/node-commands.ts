@@ -73,7 +73,7 @@ export function createNodeCommands(
       kwargs = {},
       locs = [],
       onProgress,
-      timeoutMs = Number.POSITIVE_INFINITY,
+      timeoutMs,
       waitFor = {},
       ...target
     }: FollowedCallOptions,
@@ -95,7 +95,8 @@ export function createNodeCommands(
     ])
     const text = followedFrame(rpc, {
       id,
-      timeoutMs,
+      timeoutMs: timeoutMs ?? Number.POSITIVE_INFINITY,
+      isOwnLimit: timeoutMs !== undefined,
       partsAhead: PARTS_AHEAD,
       waits: [{ waitFor }],
     })

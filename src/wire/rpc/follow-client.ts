@@ -37,6 +37,10 @@ export interface FollowInit {
   readonly id?: string | undefined
   readonly timeoutMs: number
   /**
+   * Whether the caller chose `timeoutMs` for this request, so that it replaces the node's limit.
+   */
+  readonly isOwnLimit?: boolean | undefined
+  /**
    * How many partial results the node may send ahead of what the client has consumed. If undefined,
    * the client wants no partial results.
    */
@@ -53,7 +57,7 @@ const RPC = '{"role":"rpc",'
  */
 export function followedFrame(
   rpc: string,
-  { id, partsAhead, timeoutMs, waits }: FollowInit,
+  { id, isOwnLimit, partsAhead, timeoutMs, waits }: FollowInit,
 ): string {
   const listed = waits.flatMap(({ command, waitFor }) =>
     Object.entries(waitFor).map(
@@ -73,6 +77,7 @@ export function followedFrame(
   const more = {
     ...(id !== undefined && { id }),
     ...limit,
+    ...(isOwnLimit === true && { own_limit: true }),
     ...(partsAhead !== undefined && { parts_ahead: partsAhead }),
     waits: listed,
   }

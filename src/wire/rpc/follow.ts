@@ -33,6 +33,7 @@ const followFrame = frameSchema(
     role: Type.Literal('rpc-follow'),
     id: Maybe(Name),
     timeout_ms: Maybe(Type.Number()),
+    own_limit: Maybe(Type.Boolean()),
     parts_ahead: Maybe(Type.Integer()),
     waits: Type.Optional(Type.Array(Wait, { maxItems: WAITS_MAX })),
   }),
@@ -50,6 +51,8 @@ export interface FollowRequest {
   /** The id under which other requests can wait for the result, or null if they cannot. */
   readonly id: string | null
   readonly timeoutMs: number
+  /** Whether `timeoutMs` replaces the node's limit. Only streams and waits can ask for that. */
+  readonly isOwnLimit: boolean
   readonly partsAhead: number
   readonly waits: readonly WaitRequest[]
 }
@@ -69,7 +72,7 @@ const KINDS = ['topic', 'queue', 'cache', 'request'] as const
 
 /** @throws {FrameError} If the frame is invalid. */
 export function decodeFollow(frame: Frame, text: string): FollowRequest {
-  const { id = null, parts_ahead, timeout_ms, waits = [] } = followFrame.parse(frame)
+  const { id = null, own_limit, parts_ahead, timeout_ms, waits = [] } = followFrame.parse(frame)
   const request = decodeRpcRequest({ ...frame, role: 'rpc' }, text)
   if (id !== null && !ID.test(id))
     throw new FrameError('id', 'must be one word of letters, digits, - and _')
@@ -107,6 +110,7 @@ export function decodeFollow(frame: Frame, text: string): FollowRequest {
     request,
     id,
     timeoutMs: Math.max(0, timeout_ms ?? Number.POSITIVE_INFINITY),
+    isOwnLimit: own_limit === true && (read.length > 0 || (parts_ahead ?? 0) > 0),
     partsAhead: Math.min(Math.max(0, parts_ahead ?? 0), PARTS_AHEAD_MAX),
     waits: read,
   }

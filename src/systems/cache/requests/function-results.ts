@@ -6,6 +6,7 @@
 import { type OptionRules, optionProblem, optionRules } from '../../../base/index.ts'
 import {
   type Call,
+  type EncodingCall,
   type FunctionOptions,
   type RegisteredFunction,
   RegistrationError,
@@ -61,7 +62,8 @@ export function withKeptResults(
       const data = key === undefined ? args.map(presence) : (key as Given)(...given)
       // Encode the data as JSON first, because dates, sets and maps have no properties of their own
       // to hash.
-      const { identifier, namespace } = keyFromData(name, new RawJson(encodeJson(data)))
+      const text = encodeJson((call as EncodingCall).encodeValue?.(data) ?? data)
+      const { identifier, namespace } = keyFromData(name, new RawJson(text))
       const entry = {
         namespace,
         identifier,
