@@ -1,10 +1,10 @@
 /** What a node lists when work gets worse in a way for which no rule was written. */
 import { describe, expect, it } from 'vitest'
 import { type Client, connectWith } from '../../src/client/index.ts'
-import { createFabric } from '../../src/sim/index.ts'
+import { createFabric, simUrl } from '../../src/sim/index.ts'
 
 /** Three nodes named api-0 to api-2 that can run functions, and a front node with a caller. */
-async function shop(ofSecondNode = {}) {
+async function shop(settingsOf = (_index: number) => ({})) {
   const fabric = await createFabric<Client>(
     { connect: connectWith },
     {
@@ -14,7 +14,7 @@ async function shop(ofSecondNode = {}) {
       network: { codecSample: 0 },
       settings: (index) => ({
         name: index === 3 ? 'web' : `api-${index}`,
-        ...(index === 1 && ofSecondNode),
+        ...settingsOf(index),
       }),
     },
   )
@@ -157,7 +157,7 @@ describe('the list of problems', () => {
   })
 
   it('does not blame a function for a deadline that is shorter than its usual time', async () => {
-    using world = await shop({ rpcRequestTimeoutSeconds: 1 })
+    using world = await shop((index) => (index === 1 ? { rpcRequestTimeoutSeconds: 1 } : {}))
     const { client, fabric, run, sleep } = world
     fabric.register(0, 'report.build', () => sleep(0, 1_500))
     await run(70, () => client.call('report.build'))
@@ -171,6 +171,25 @@ describe('the list of problems', () => {
     expect(fabric.problems(3)[0]?.summary).toMatch(
       /against 0 % before and 0 % for other .*after 1.0 seconds/,
     )
+  })
+
+  it('names the holder of a lock for which requests wait without a time limit', async () => {
+    using world = await shop(() => ({
+      persistenceConfig: { mode: 'memory' },
+      coordinationMembers: [0, 1, 2, 3].map(simUrl),
+    }))
+    const { client, fabric, listed, run } = world
+    const [holder, standby] = [await fabric.client(0), await fabric.client(1)]
+    await fabric.advance(10_000)
+    // A standby that waits for ever is no problem.
+    await fabric.settle(holder.coordination.lock('leader'))
+    standby.coordination.lock('leader').catch(() => {})
+    const work = async () => (await client.coordination.lock('numbers')).release()
+    await run(70, work)
+    expect(listed()).toEqual([])
+    await fabric.settle(holder.coordination.lock('numbers'))
+    await run(60, work)
+    expect(listed()).toEqual([expect.stringMatching(/^Lock 'numbers' is not released by c\d/)])
   })
 
   it('names the version that fails, and lists the rule and the alert below it', async () => {

@@ -141,6 +141,36 @@ it('records the reads and loads of the cache by namespace', async () => {
   )
 })
 
+it('records why a cache entry was missing', async () => {
+  using world = await measuredFabric(1, () => ({ enableDefaultCache: true }))
+  const { fabric } = world
+  const { cache } = await world.program('shop', 0)
+  await fabric.settle(cache.put('ranks:brief', 1, { ttlSeconds: 1 }))
+  await fabric.advance(2_000)
+  await fabric.settle(cache.get('ranks:brief'))
+  await fabric.settle(cache.put('ranks:old', 1))
+  await fabric.settle(cache.invalidate('ranks'))
+  await fabric.settle(cache.get('ranks:old'))
+  await fabric.settle(cache.get('ranks:new'))
+  const loads = (await world.rowsOf('ranks', 'reason')).filter((row) => row.operation === 'load')
+  expect(loads.map(({ reason }) => reason).sort()).toEqual(['expired', 'invalidated', 'unknown'])
+})
+
+it('counts a reconnection only if the same process has just lost a connection', async () => {
+  using world = await measuredFabric(1)
+  const { fabric } = world
+  await fabric.settle((await world.program('player', 0)).close())
+  await fabric.advance(1_000)
+  await fabric.settle((await world.program('player', 0)).close())
+  await fabric.advance(120_000)
+  await world.program('player', 0)
+  const rows = await world.rowsOf('player')
+  expect(rows.map(({ count, operation }) => [operation, count]).sort()).toEqual([
+    [undefined, 3],
+    ['reconnect', 1],
+  ])
+})
+
 describe('changes', () => {
   it('name a new release, version and setting after a restart, and nothing else', async () => {
     let deployed = { release: 'r1', rpcRequestTimeoutSeconds: 30 }

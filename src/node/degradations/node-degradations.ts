@@ -107,14 +107,10 @@ export class NodeDegradations {
     return [...this.#shortages, ...this.#degradations.keys(), ...crashes]
   }
 
-  /** Reports why the previous process crashed, and lets the next one know if this one does. */
+  /** Learns why the previous process crashed, and lets the next one know if this one does. */
   noteCrashes(databasePath: string): void {
-    const { env, work } = this.#running.host
     this.#crash = takeCrashNote(databasePath)
-    this.#stopNotingCrashes = leaveCrashNote(databasePath, env)
-    if (this.#crash === undefined) return
-    const summary = `${this.#name} had crashed with an uncaught error: ${this.#crash.error}`
-    work.changed({ kind: 'start', summary, labels: {} })
+    this.#stopNotingCrashes = leaveCrashNote(databasePath, this.#running.host.env)
   }
 
   async start(problems: ProblemList, keys: StateStorage['keys'] | undefined): Promise<void> {
@@ -128,6 +124,9 @@ export class NodeDegradations {
       work.onChange((change) => this.#sender.changed(change)),
       work.onInterval((interval) => this.#endInterval(interval)),
     ]
+    if (this.#crash === undefined) return
+    const summary = `${this.#name} had crashed with an uncaught error: ${this.#crash.error}`
+    work.changed({ kind: 'start', summary, labels: {} })
   }
 
   /**

@@ -139,6 +139,9 @@ export class NodeMonitoring {
     this.telemetry.start((event) => this.#quietAlerts.handle(event))
     const opened = storage.open()
     this.#isStored = opened?.isDurable === true
+    const path = opened !== undefined && 'path' in opened ? opened.path : undefined
+    if (path !== undefined && this.#running.host.machine === undefined)
+      this.degradations.noteCrashes(path)
     if (opened !== undefined) {
       const { alerts, notifier } = this.telemetry
       const stopKeeping = await keepAcknowledgements({ env, alerts, keys: opened.keys })
@@ -162,9 +165,6 @@ export class NodeMonitoring {
     await this.#management.start(opened)
     await this.#work.start(this.#isStored ? opened?.keys : undefined)
     await this.degradations.start(this.problems, this.#isStored ? opened?.keys : undefined)
-    const path = opened !== undefined && 'path' in opened ? opened.path : undefined
-    if (path !== undefined && this.#running.host.machine === undefined)
-      this.degradations.noteCrashes(path)
     await this.#server?.start()
   }
 

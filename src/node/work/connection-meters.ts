@@ -18,6 +18,8 @@ const NO_LABELS = {}
 const RECONNECT_MS = 60_000
 const CLOSED_MAX = 2_000
 
+type DialingProgram = NonNullable<ReturnType<typeof dialingProgram>>
+
 interface KnownProgram {
   /** The releases that have connected. During a rolling deploy, two of them take turns. */
   readonly releases: Set<string | undefined>
@@ -50,19 +52,21 @@ export class ConnectionMeters {
   accepted(connection: Connection): void {
     if (isOfNode(connection)) return
     this.#series.meter(programOf(connection), NO_LABELS).count()
-    const process = processOf(connection)
-    const closedMs = this.#closedMs.get(process) ?? Number.NEGATIVE_INFINITY
-    this.#closedMs.delete(process)
-    if (this.#clock.monotonic() - closedMs < RECONNECT_MS)
-      this.#reconnections.meter(programOf(connection), NO_LABELS).count()
     const dialing = dialingProgram(connection.headers)
-    if (dialing !== undefined && dialing.program !== COMMAND_LINE) this.#noteStart(dialing)
+    if (dialing === undefined || dialing.program === COMMAND_LINE) return
+    this.#noteStart(dialing)
+    const closedMs = this.#closedMs.get(processOf(dialing)) ?? Number.NEGATIVE_INFINITY
+    this.#closedMs.delete(processOf(dialing))
+    if (this.#clock.monotonic() - closedMs < RECONNECT_MS)
+      this.#reconnections.meter(dialing.program, NO_LABELS).count()
   }
 
   closed(connection: Connection, { code, error, reason }: CloseInfo): void {
     if (isOfNode(connection)) return
     if (this.#closedMs.size >= CLOSED_MAX) this.#closedMs.clear()
-    this.#closedMs.set(processOf(connection), this.#clock.monotonic())
+    // A browser names no process, and connects again with each page that its user opens.
+    const dialing = dialingProgram(connection.headers)
+    if (dialing !== undefined) this.#closedMs.set(processOf(dialing), this.#clock.monotonic())
     if (error === undefined && ORDERLY_CODES.has(code)) return
     const text =
       error === undefined ? `closed with code ${code} ${reason}`.trim() : errorLine(error)
@@ -75,7 +79,7 @@ export class ConnectionMeters {
     this.#series.meter(program, NO_LABELS).lost('refused', 1, reason)
   }
 
-  #noteStart(dialing: NonNullable<ReturnType<typeof dialingProgram>>): void {
+  #noteStart(dialing: DialingProgram): void {
     const { host, pid, program, release, uptimeSeconds = Number.POSITIVE_INFINITY } = dialing
     const nowMs = this.#clock.monotonic()
     const known = this.#programs.get(program) ?? this.#addProgram(program)
@@ -109,19 +113,12 @@ export class ConnectionMeters {
  * Names the application behind a connection: as it calls itself, else by its credential, else by
  * its host. The port is left out, because it changes with each connection.
  */
-function programOf(connection: Connection): string {
-  const { headers, identity } = connection
-  return dialingProgram(headers)?.program ?? identity.name ?? addressOf(connection)
+function programOf({ headers, identity, remote }: Connection): string {
+  return dialingProgram(headers)?.program ?? identity.name ?? remote.replace(/:\d+$/, '')
 }
 
-/** Clients that do not name their process are told apart by their credential and address. */
-function processOf(connection: Connection): string {
-  const { host = addressOf(connection), pid } = dialingProgram(connection.headers) ?? {}
-  return JSON.stringify([programOf(connection), host, pid])
-}
-
-function addressOf({ remote }: Connection): string {
-  return remote.replace(/:\d+$/, '')
+function processOf({ host, pid, program }: DialingProgram): string {
+  return JSON.stringify([program, host, pid])
 }
 
 function isOfNode({ headers, identity }: Connection): boolean {

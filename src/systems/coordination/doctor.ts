@@ -5,6 +5,7 @@ import {
   type Examination,
   type FactsOf,
   factsOf,
+  foldIds,
   linkBetween,
   rule,
   shellCommand,
@@ -12,7 +13,7 @@ import {
 } from '../../telemetry/index.ts'
 import { reachOf } from './default-group/doctor.ts'
 
-const { flag, listOf, number, optional, record, text } = factsOf
+const { flag, listOf, number, optional, record, text, time } = factsOf
 
 const coordinationFacts = record({
   /** Absent if no leader is known. */
@@ -35,6 +36,18 @@ const coordinationFacts = record({
   disk_ms: optional(number),
   /** Whether the node is being taken out of service. */
   leaving: optional(flag),
+  /** The locks that keep requests waiting. Only the leader knows them. */
+  blocking_locks: optional(
+    listOf(
+      record({
+        name: text,
+        program: optional(text),
+        since: time,
+        waiting: number,
+        callers: listOf(text),
+      }),
+    ),
+  ),
 })
 export type CoordinationFacts = FactsOf<typeof coordinationFacts>
 
@@ -264,5 +277,32 @@ export const raftDoctor = doctorOf(nodeFacts, [
     remedy: 'Start the members that are away first, or take this one into service again.',
     command: ({ leaving: [node = ''] }) => shellCommand('mpreg node undrain', node),
     many: 'nodes that are taken out of service would end a majority',
+  }),
+  rule({
+    code: 'lock_not_released',
+    find: (exam: Exam) =>
+      membersIn(exam).flatMap(({ blocking_locks: locks = [], cluster, node }) =>
+        locks.map((lock) => ({ ...lock, cluster, node })),
+      ),
+    severity: 'warning',
+    // A standby waits for the lock of a leader for ever, so this alone is no fault.
+    minor: true,
+    nodes: [],
+    subject: ({ name }) => name,
+    place: ({ cluster }) => cluster,
+    since: ({ since }) => since,
+    summary: ({ name, program = 'its holder' }) =>
+      `Lock '${name}' is not released by ${program}, and other requests wait for it.`,
+    subjects: [],
+    evidence: ({ node, waiting }) => [
+      `${node}: requests that have waited 10 s or more: ${waiting}`,
+    ],
+    remedy:
+      'Look for a path on which the holder skips the release, and for locks that are taken in different orders. Stopping the holder frees the lock.',
+    command: ({ name }) => shellCommand('mpreg explain lock', name),
+    causes: ({ callers, name }) => [
+      `slow:lock:${foldIds(name)}`,
+      ...callers.map((caller) => `nested-slow:${caller}`),
+    ],
   }),
 ])

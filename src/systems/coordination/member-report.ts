@@ -102,6 +102,7 @@ export class MemberReport {
       elections: leaders.filter(({ at, node }) => node !== null && at > sinceSeconds).length,
       disk_ms: diskMs,
       leaving: isLeaving,
+      blocking_locks: this.#member.lockMeters?.blocking(),
     }
   }
 

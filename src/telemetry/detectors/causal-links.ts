@@ -206,6 +206,13 @@ function toRules(degradation: Degradation, context: LinkContext): Links {
       effects: when(!isDeadline && state !== 'surged' && state !== 'larger', `calls:${name}`),
     }
   }
+  if (state === 'loading') {
+    const at = (fault: string): string[] => context.nodes.map((id) => `${fault}:${id}`)
+    return {
+      causes: at('missing'),
+      effects: when(degradation.reason === 'evicted', ...at('evicting')),
+    }
+  }
   if (kind !== 'message') return { causes: [], effects: [] }
   const queue = `${context.clusterId}/${name}`
   const isHandlerFault = operation === 'handle' && (state === 'slow' || state === 'failing')

@@ -31,25 +31,30 @@ export function precedingChanges(
   healthyAt: number,
 ): WorkChange[] {
   const { error = '', isStanding, scope, series } = degradation
+  const isConnection = series.kind === 'connection'
   // A sibling that has always been worse may owe that to a difference of any age.
   const isRecent = ({ at, kind }: WorkChange): boolean =>
     isStanding && scope
       ? kind === LASTING[scope.label]
       : at >= healthyAt - (kind === 'start' ? START_BEFORE_SECONDS : BEFORE_SECONDS)
-  // A consumer that dies of a message is started again, so its start is a result.
+  // A program that dies is started again, so its start is a result and not a cause.
+  const hasDied = isConnection || error.includes(CONSUMER_SILENT)
   const isResult = ({ kind, labels }: WorkChange): boolean =>
-    kind === 'start' && labels.program !== undefined && error.includes(CONSUMER_SILENT)
+    kind === 'start' && labels.program !== undefined && hasDied
   const recent = changes.filter((change) => isRecent(change) && !isResult(change))
   const own = recent.filter(
     ({ subjects = [] }) =>
       subjects.length === 0 ||
       subjects.some(({ kind, name }) => kind === series.kind && name === series.name),
   )
+  // The rows of connections have the program as their name, and not as a label.
+  const touchesOwn = (change: WorkChange, labels: WorkLabels): boolean =>
+    touches(change, isConnection ? { ...labels, program: series.name } : labels)
   const ofKind = (kind: WorkChange['kind']): WorkChange[] =>
     fitting(
       degradation,
       own.filter((change) => change.kind === kind),
-      touches,
+      touchesOwn,
     )
   // A new version of a caller may call more often, not at all, or with other arguments.
   const versions = recent.filter((change) => change.kind === 'version' && !own.includes(change))

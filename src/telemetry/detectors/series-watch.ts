@@ -292,8 +292,12 @@ export class SeriesWatch {
       const known = before.get(symptom)
       const since = known?.since ?? one.since
       const healthyAt = this.#sliced.recent.findLast(({ at }) => at < since)?.at ?? since
-      // What happened before the baseline began cannot explain a departure from it.
-      const later = changes.filter(({ at }) => one.isStanding || at > this.#firstAt)
+      // What happened before the baseline began cannot explain a departure from it. But work
+      // that is new, and has been wrong from its beginning, may have come with a deploy.
+      const isInborn = this.#isNew && since <= this.#firstAt
+      const later = changes.filter(
+        ({ at, kind }) => one.isStanding || at > this.#firstAt || (isInborn && kind !== 'start'),
+      )
       const fitting = precedingChanges({ ...one, since }, later, healthyAt)
       const change = known?.change ?? fitting[0]
       const otherChanges = fitting.filter(({ summary }) => summary !== change?.summary)

@@ -147,6 +147,14 @@ describe('a change', () => {
     expect(summaryAfter(version('quote'), 0)).toContain('at 00:01 UTC: quote 2.0.0 started.')
   })
 
+  it('is named if it brought new work that has failed from its first call on', () => {
+    const bench = new Bench()
+    bench.run(20, [])
+    bench.changed(version('quote'))
+    const failing = quote({ ...timed(80, 9), failures: 80 }, { version: '2.0.0' })
+    expect(bench.run(4, [failing])[0]).toContain('quote 2.0.0 started.')
+  })
+
   it('is the most specific one that fits, and the others are evidence', () => {
     const bench = afterHealthyMinute()
     const labels = { node: 'api-1' }
@@ -289,6 +297,14 @@ describe('a program that reconnects again and again', () => {
       expect.stringMatching(/^Reconnections of player have risen to 1 a second, against 0 a /),
     ])
     expect(bench.run(30, [])).toEqual([])
+  })
+
+  it('is traced to its new release', () => {
+    const bench = new Bench()
+    bench.run(1, [connections(1)])
+    bench.run(10, [])
+    bench.changed({ kind: 'release', summary: 'player 2 started', labels: { program: 'player' } })
+    expect(bench.run(5, looping)[0]).toContain('player 2 started.')
   })
 
   it('is not reported if it has always done so, nor if new processes connect', () => {

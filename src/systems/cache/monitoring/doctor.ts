@@ -142,6 +142,8 @@ export const cacheDoctor = doctorOf(
         'Find out what changed: other keys, a shorter time to live, many entries invalidated at once, or too little room.',
       command: ({ node }) => commands.cacheStats(node),
       many: 'caches have the value for fewer reads than before',
+      // The detectors' finding also names the namespace, and why its entries are missing.
+      effects: ({ node }) => [`missing:${node}`],
     }),
     rule({
       code: 'cache_evicts_unread',
@@ -155,6 +157,7 @@ export const cacheDoctor = doctorOf(
       remedy: 'Raise cache_capacity_mb, or keep only what is read again.',
       command: ({ node }) => commands.cacheStats(node),
       many: 'caches lose most entries before anybody reads them',
+      causes: ({ node }) => [`evicting:${node}`],
     }),
     rule({
       code: 'cache_hot_key',

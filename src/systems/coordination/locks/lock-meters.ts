@@ -5,7 +5,23 @@ import type { WorkLabels } from '../../../wire/index.ts'
 import { placeKey } from './leases.ts'
 import type { Locks } from './locks.ts'
 
+/** A lock that has kept a request waiting for a long time, without changing hands. */
+export interface BlockingLock {
+  readonly name: string
+  /** The application that holds it, if that is known. */
+  readonly program: string | undefined
+  /** When it was granted, in Unix seconds. */
+  readonly since: number
+  readonly waiting: number
+  /** The functions and handlers that wait for it, as `KIND:NAME`. */
+  readonly callers: readonly string[]
+}
+
+const BLOCKING_MS = 10_000
+const BLOCKING_MAX = 10
+
 interface MeasuredPlace {
+  readonly name: string
   readonly labels: WorkLabels
   /** When the lock was requested, or when it was granted, in monotonic milliseconds. */
   sinceMs: number
@@ -31,7 +47,13 @@ export class LockMeters {
   /** @param origin The text of the requester's origin, if it is known. */
   requested(name: string, holder: string, origin = ''): void {
     const labels = this.#work.origins.read(origin)
-    const place = { labels, sinceMs: this.#clock.monotonic(), isHeld: false, hasExpired: false }
+    const place = {
+      name,
+      labels,
+      sinceMs: this.#clock.monotonic(),
+      isHeld: false,
+      hasExpired: false,
+    }
     this.#places.set(placeKey(name, holder), place)
   }
 
@@ -75,6 +97,31 @@ export class LockMeters {
     } else if (place.hasExpired)
       meter.failed('the lease ended, because its holder did not renew it', ms)
     else meter.done(ms)
+  }
+
+  /**
+   * Returns the blocking locks with the most waiting requests. The table records only what has
+   * ended, so it does not show them.
+   */
+  blocking(): BlockingLock[] {
+    const nowMs = this.#clock.monotonic()
+    const lasting = this.#places.values().filter(({ sinceMs }) => nowMs - sinceMs >= BLOCKING_MS)
+    return [...Map.groupBy(lasting, ({ name }) => name)]
+      .flatMap(([name, places]) => {
+        const held = places.find(({ isHeld }) => isHeld)
+        const waiting = places.filter(({ isHeld }) => !isHeld)
+        if (held === undefined || waiting.length === 0) return []
+        const callers = new Set(waiting.flatMap(({ labels }) => labels.caller ?? []))
+        return {
+          name,
+          program: held.labels.program,
+          since: this.#clock.wall() - (nowMs - held.sinceMs) / 1000,
+          waiting: waiting.length,
+          callers: [...callers].slice(0, BLOCKING_MAX),
+        }
+      })
+      .sort((a, b) => b.waiting - a.waiting)
+      .slice(0, BLOCKING_MAX)
   }
 
   clear(): void {
