@@ -8,7 +8,7 @@ import { causalLinks, subjectOf } from './causal-links.ts'
 import { affectedValues, type Degradation, type Symptom } from './degradation.ts'
 import { similarTopic } from './similar-topic.ts'
 import { isRequester } from './slices.ts'
-import { changeText, coincidenceOf, evidenceOf, resultOf, summaryOf } from './wording.ts'
+import { changeText, coincidenceOf, evidenceOf, growthOf, resultOf, summaryOf } from './wording.ts'
 
 export interface FabricNames {
   readonly clusterId: string
@@ -25,6 +25,9 @@ interface Kind {
 }
 
 const ACCEPT = 'If this is intended, acknowledge the problem, and it becomes the usual level.'
+const UNDO = 'Undo that change, if you can. Otherwise:'
+const RETRIES =
+  'If the additional traffic consists of retries, delay or limit them, because they can keep an overload going.'
 const SLOWER: Kind = {
   code: 'work_slower',
   remedy: `Find out what this work waits for, such as a database, another service or a busy machine. ${ACCEPT}`,
@@ -142,6 +145,7 @@ function suspicionAbout(
   ].join(' ')
   const isExplained =
     (change ?? error ?? similar) !== undefined || code === 'topic_unheard' || reason !== 'unknown'
+  const surge = [degradation, coinciding].find((one) => one?.symptom === 'surged')
   const isUndone = change !== undefined && change.kind !== 'start'
   return {
     code,
@@ -162,8 +166,8 @@ function suspicionAbout(
     ...(change && { afterChange: changeText(change) }),
     ...(!isExplained && { unexplained: 'The cause is unknown.' }),
     subjects: subjectsOf(degradation, names, summary, similar),
-    evidence: evidenceOf(degradation),
-    remedy: isUndone ? `Undo that change, if you can. Otherwise: ${remedy}` : remedy,
+    evidence: [...evidenceOf(degradation), ...(surge ? growthOf(surge) : [])],
+    remedy: [...(isUndone ? [UNDO] : []), ...(coinciding ? [RETRIES] : []), remedy].join(' '),
     command: commandOf(degradation, node),
     ...causalLinks(degradation, {
       clusterId,

@@ -89,6 +89,11 @@ export function coincidenceOf(degradation: Degradation): string {
   return [statement, ...mainSenderOf(degradation)].join(' ')
 }
 
+/** States the factor of a surge, which hints at the number of attempts or of items in a loop. */
+export function growthOf({ levels: { now, usual = 0 } }: Degradation): string[] {
+  return usual === 0 ? [] : [`the traffic is ${rounded(now / usual)} times as high as before`]
+}
+
 export function evidenceOf(degradation: Degradation): string[] {
   const { affected, isNested, operations, otherChanges = [], series, since } = degradation
   const counted =
