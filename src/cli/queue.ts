@@ -4,6 +4,14 @@ import { type Command, Option } from 'commander'
 import { backOff, createRealEnv, isTransientError, memberAt, silentLog } from '../base/index.ts'
 import { type Client, ConnectionLostError, RequestTimeoutError, RpcError } from '../client-node.ts'
 import {
+  QUEUE_OPERATIONS,
+  type QueueKwargs,
+  type QueueOperationName,
+  type QueueOutput,
+  type QueueSendResult,
+  readQueueRefusal,
+} from '../wire/index.ts'
+import {
   type ConnectionFlags,
   collectPair,
   connecting,
@@ -16,7 +24,7 @@ import {
 import { collectNames, numberParser, positiveInteger } from './options/option-values.ts'
 import { type FormatFlags, formatOption, printBody, printShort } from './output/body-output.ts'
 import { indentJson } from './output/json-output.ts'
-import { listAt, numberAt, objectAt, textAt } from './output/json-value.ts'
+import { listAt, objectAt, textAt } from './output/json-value.ts'
 import { CommandFailure, UsageError } from './output/outcome.ts'
 import { queueTable, wideQueueTable } from './output/queue-table.ts'
 import { zonedTime } from './output/table.ts'
@@ -89,23 +97,18 @@ export function declareQueueCommands(queue: Command): void {
   declareQueues(queue)
   declareSend(queue)
   declareReceive(queue)
-  declareMessageList(queue, 'peek', 'messages', 10).description(
-    'Show the first waiting messages, and leave them in the queue.',
-  )
+  declareMessageList(queue, 'queue_peek', 'messages')
   declareJobs(queue)
   declareChanges(queue)
   declareSchedules(queue)
-  declareMessageList(queue, 'dead-letters', 'dead_letters', 100).description(
-    'List dead letters, oldest first, with the reason for each.',
-  )
-  onQueue(queue, 'redrive', 'Put dead letters back into their queue.')
+  declareMessageList(queue, 'queue_dead_letters', 'dead_letters')
+  commandOf(queue, 'queue_redrive')
     .option('--message <id>', 'redrive only this message')
-    .addOption(clusterOption())
     .action((name: string, flags: ClusterFlags & { readonly message?: string }) => {
       const { message } = flags
       const kwargs = { queue_name: name, message_id: message ?? null, ...clusterOf(flags) }
-      return request(flags, 'queue_redrive', kwargs, (answer) =>
-        message === undefined || (numberAt(answer, 'redriven') ?? 0) > 0
+      return request(flags, 'queue_redrive', kwargs, ({ redriven }) =>
+        message === undefined || redriven > 0
           ? undefined
           : `Queue ${name} has no dead letter ${message}, or no room for it.`,
       )
@@ -114,7 +117,7 @@ export function declareQueueCommands(queue: Command): void {
 
 function declareQueues(queue: Command): void {
   connecting(queue.command('list'))
-    .description('List the queues of all nodes that the node knows.')
+    .description(QUEUE_OPERATIONS.queue_list.summary)
     .argument('[pattern]', 'list only matching names; * and # are wildcards')
     .option('--wide', 'show the options of each queue in place of its counts, as release 0.2.0 did')
     .addOption(formatOption('table'))
@@ -130,18 +133,25 @@ function declareQueues(queue: Command): void {
         }),
     )
 
-  onQueue(
-    queue,
-    'create',
-    'Create a queue on the node, or on another one of its cluster if the node has no queues.',
-  )
-    .option(
-      '--option <name=value>',
-      'option of the queue, such as max_retries=5; repeatable',
-      collectPair,
-    )
+  commandOf(queue, 'queue_declare')
+    .addOption(queueOption())
+    .action((name: string, flags: CreateFlags) => {
+      const kwargs = { queue_name: name, config: pairs(flags.option) ?? null, ...clusterOf(flags) }
+      return request(flags, 'queue_declare', kwargs, ({ reason, status }) =>
+        status === 'deferred' ? `Not applied yet, but the node keeps trying: ${reason}` : undefined,
+      )
+    })
+
+  commandOf(queue, 'queue_update')
+    .addOption(queueOption().makeOptionMandatory())
+    .action((name: string, flags: CreateFlags) => {
+      const kwargs = { queue_name: name, config: pairs(flags.option) ?? {}, ...clusterOf(flags) }
+      return request(flags, 'queue_update', kwargs)
+    })
+
+  commandOf(queue, 'queue_create')
+    .addOption(queueOption())
     .option('--force', 'also if a node that is away has a queue of that name')
-    .addOption(clusterOption())
     .action((name: string, flags: CreateFlags) => {
       const kwargs = {
         queue_name: name,
@@ -150,20 +160,10 @@ function declareQueues(queue: Command): void {
         // Omitted unless given, because nodes of older releases do not know this argument.
         force: flags.force,
       }
-      return request(flags, 'queue_create', kwargs, (answer) => textAt(answer, 'error_message'))
+      return request(flags, 'queue_create', kwargs, (answer) => answer.error_message ?? undefined)
     })
 
-  onQueue(queue, 'delete', 'Delete a queue with all its messages.')
-    .addOption(clusterOption())
-    .action((name: string, flags: ClusterFlags) =>
-      request(flags, 'queue_delete', { queue_name: name, ...clusterOf(flags) }),
-    )
-
-  onQueue(
-    queue,
-    'info',
-    'Show the state of a queue, and how far its consumers are with their messages.',
-  )
+  commandOf(queue, 'queue_info')
     .option('--all', 'also show the whole configuration and every counter')
     .addOption(formatOption('table'))
     .action(
@@ -252,13 +252,12 @@ function declareReceive(queue: Command): void {
  */
 function declareMessageList(
   queue: Command,
-  name: string,
+  fun: 'queue_dead_letters' | 'queue_peek',
   member: string,
-  limitMax: number,
-): Command {
-  const fun = `queue_${name.replace('-', '_')}`
-  return onQueue(queue, name)
-    .option('--limit <n>', 'largest number of messages', positiveInteger, limitMax)
+): void {
+  const { limit: limited } = QUEUE_OPERATIONS[fun].input
+  commandOf(queue, fun)
+    .option('--limit <n>', 'largest number of messages', positiveInteger, limited.default)
     .addOption(formatOption('json'))
     .action(
       (
@@ -274,7 +273,8 @@ function declareMessageList(
 
 /** Declares the commands that change a whole queue. They can take a long time. */
 function declareChanges(queue: Command): void {
-  const change = (name: string, fun: string, flags: ClusterFlags): Promise<void> =>
+  const plain = ['queue_pause', 'queue_resume', 'queue_merge', 'queue_delete'] as const
+  const change = (name: string, fun: (typeof plain)[number] | 'queue_purge', flags: ClusterFlags) =>
     request(
       flags,
       fun,
@@ -283,23 +283,11 @@ function declareChanges(queue: Command): void {
       BULK_CHANGE_TIMEOUT_MS,
     )
 
-  onQueue(queue, 'pause', 'Stop deliveries. The queue goes on accepting messages.')
-    .addOption(clusterOption())
-    .action((name: string, flags: ClusterFlags) => change(name, 'queue_pause', flags))
+  for (const fun of plain)
+    commandOf(queue, fun).action((name: string, flags: ClusterFlags) => change(name, fun, flags))
 
-  onQueue(queue, 'resume', 'Let a paused queue deliver again.')
-    .addOption(clusterOption())
-    .action((name: string, flags: ClusterFlags) => change(name, 'queue_resume', flags))
-
-  connecting(queue.command('merge'))
-    .description('Merge all queues of this name on the nodes of the cluster into one.')
-    .argument('<queue>', 'name of the queues')
-    .addOption(clusterOption())
-    .action((name: string, flags: ClusterFlags) => change(name, 'queue_merge', flags))
-
-  onQueue(queue, 'purge', 'Remove all waiting messages. Messages in flight and dead letters stay.')
+  commandOf(queue, 'queue_purge')
     .option('--yes', 'do not ask for confirmation')
-    .addOption(clusterOption())
     .action(async (name: string, flags: ClusterFlags & { readonly yes?: boolean }) => {
       if (flags.yes !== true && !process.stdin.isTTY)
         throw new UsageError('Purging removes messages for good; confirm it with --yes.')
@@ -313,11 +301,7 @@ function declareChanges(queue: Command): void {
 }
 
 function declareSchedules(queue: Command): void {
-  onQueue(
-    queue,
-    'schedule',
-    'Send a message again and again, at the times of a cron expression. Replaces a schedule of the same name.',
-  )
+  commandOf(queue, 'queue_schedule')
     .argument('<schedule>', 'name of the schedule')
     .argument(
       '<cron>',
@@ -331,7 +315,6 @@ function declareSchedules(queue: Command): void {
       'option of the message, such as priority=5; repeatable',
       collectPair,
     )
-    .addOption(clusterOption())
     .action((name: string, schedule: string, cron: string, payload: string, flags: ScheduleFlags) =>
       request(flags, 'queue_schedule', {
         queue_name: name,
@@ -345,20 +328,31 @@ function declareSchedules(queue: Command): void {
       }),
     )
 
-  onQueue(queue, 'unschedule', 'End a recurring message.')
+  commandOf(queue, 'queue_unschedule')
     .argument('<schedule>', 'name of the schedule')
-    .addOption(clusterOption())
     .action((name: string, schedule: string, flags: ClusterFlags) => {
       const kwargs = { queue_name: name, schedule_name: schedule, ...clusterOf(flags) }
-      return request(flags, 'queue_unschedule', kwargs, (answer) =>
-        memberAt(answer, 'unscheduled') === true
+      return request(flags, 'queue_unschedule', kwargs, ({ unscheduled }) =>
+        unscheduled
           ? undefined
           : `Queue ${name} has no schedule ${schedule}; mpreg queue info ${name} lists those it has.`,
       )
     })
 }
 
-function onQueue(group: Command, name: string, description = ''): Command {
+/** Declares the command of an operation, with the name, description and cluster from its entry. */
+function commandOf(group: Command, fun: QueueOperationName): Command {
+  const { input, summary } = QUEUE_OPERATIONS[fun]
+  const command = onQueue(group, fun.slice('queue_'.length).replace('_', '-'), summary)
+  return 'target_cluster' in input ? command.addOption(clusterOption()) : command
+}
+
+function queueOption(): Option {
+  const description = 'option of the queue, such as max_retries=5; repeatable'
+  return new Option('--option <name=value>', description).argParser<readonly string[]>(collectPair)
+}
+
+function onQueue(group: Command, name: string, description: string): Command {
   return connecting(group.command(name))
     .description(description)
     .argument('<queue>', 'name of the queue')
@@ -427,14 +421,15 @@ async function send(
     const doubt = `It is not known whether queue ${name} has message ${id}: ${error.message}`
     throw new CommandFailure([doubt, again], { cause: error })
   })
-  const failure = textAt(JSON.parse(text), 'error_message')
-  if (failure === undefined) return show(text)
+  const { error_code: code, error_message: failure } = JSON.parse(text) as QueueSendResult
+  if (failure == null) return show(text)
   if (isForSeveral)
     return show(text, [
       `${failure}.`,
       `mpreg explain dispatch ${id} shows the answer of each cluster.`,
     ])
-  if (failure.includes('not known')) return show(text, [failure, again])
+  if (readQueueRefusal(failure, code).code === 'outcome_unknown')
+    return show(text, [failure, again])
   const { explainCommand } = await import('./output/explain-command.ts')
   show(text, [failure, `${explainCommand('queue', name)} shows why.`])
 }
@@ -472,7 +467,7 @@ async function acknowledge(
   for (const { attempt, message_id } of messages) {
     const kwargs = { queue_name: queue, message_id, subscriber_id: subscriber, attempt }
     const answer = await ask(client, 'queue_ack', kwargs)
-    if (!answer.includes('true')) late.push(message_id)
+    if (memberAt(JSON.parse(answer), 'acknowledged') !== true) late.push(message_id)
   }
   if (late.length > 0)
     throw new CommandFailure(
@@ -511,11 +506,11 @@ async function receive(
  * Calls a function on the node and prints the result.
  * @param failureIn Returns an error message if the result describes a failure.
  */
-function request(
+function request<Name extends QueueOperationName>(
   flags: ConnectionFlags,
-  fun: string,
-  kwargs: Readonly<Record<string, unknown>>,
-  failureIn: (answer: unknown) => string | undefined = () => undefined,
+  fun: Name,
+  kwargs: QueueKwargs<Name>,
+  failureIn: (answer: QueueOutput<Name>) => string | undefined = () => undefined,
   timeoutMs?: number,
 ): Promise<void> {
   return withClient(flags, async (client) => {

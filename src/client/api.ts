@@ -23,7 +23,7 @@ import type { MessageHeaders } from './headers.ts'
 import type { BatchHandler, ConsumeBatchOptions } from './queue/batch-consumer.ts'
 import type { ConsumeOptions, Consumer } from './queue/consumer.ts'
 import type { Job, SubmitOptions } from './queue/job-api.ts'
-import type { QueueManagement } from './queue/management-api.ts'
+import type { DeclaredQueue, QueueManagement, QueueOptions } from './queue/management-api.ts'
 import type { SendOptions } from './queue/queue-sender.ts'
 import type { QueuedMessage } from './queue/queued-message.ts'
 import type { MessagesOptions, ReplyOptions } from './topics/message-stream.ts'
@@ -322,6 +322,16 @@ export interface Client<F = Functions> extends Presence {
     payload: unknown,
     options?: { headers?: MessageHeaders; timeoutMs?: number },
   ): Promise<MessageOf<T>>
+  /**
+   * Creates a queue for the whole cluster, or updates it if it exists. Every replica can call this
+   * at every start. The given options are set, and the others keep their values. Unless
+   * `retryBackoffSeconds` is 0, a declared queue retries with exponential back-off and jitter.
+   *
+   * If the node that has the queue is unreachable, the status is `deferred`, and the node that
+   * received the call applies the declaration later. Rejects with `RpcError` if the name or an
+   * option is invalid.
+   */
+  declareQueue(queue: string, options?: QueueOptions): Promise<DeclaredQueue>
   /**
    * Sends a message to a queue on any node of the fabric. Resolves with the message id once the
    * queue has the message or, if the queue has storage, once the message is stored. Messages sent

@@ -118,6 +118,7 @@ export {
 export { JobResultError } from './queue/job-message.ts'
 export type {
   DeadMessage,
+  DeclaredQueue,
   ListedMessage,
   ListedQueue,
   QueueManagement,

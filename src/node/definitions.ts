@@ -57,7 +57,10 @@ export const definitions: readonly SystemDefinition[] = [
 
 /** The systems that applications access as `node.NAME`. */
 export interface NamedSystems {
-  /** The queues of this node; undefined unless `enableDefaultQueue` is set. */
+  /**
+   * The queues of this node. It is undefined until `enableDefaultQueue`, `databaseUrl` or a
+   * declaration turns them on. `node.anywhere.queues` manages the queues of all nodes.
+   */
   readonly queues: NodeQueues | undefined
   /** The cache of this node; undefined unless `enableDefaultCache` is set. */
   readonly cache: NodeCache | undefined

@@ -490,7 +490,7 @@ const cache = {
 const queue = {
   enableDefaultQueue: optional(
     boolean(),
-    'Enable queues on this node. Despite its name, this setting creates no queue.',
+    'Enable queues on this node. If the setting is left out, the first `declareQueue` enables them. If it is set to `false`, the node never has queues.',
     { flag: '--enable-queue' },
   ),
   queuePreset: setting(

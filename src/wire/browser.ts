@@ -98,6 +98,18 @@ export {
   type JobState,
 } from './systems/jobs.ts'
 export type { QueueConfig, QueueInfo, QueueSchedule, RouteStrategy } from './systems/queue.ts'
-export { type QueueRefusalCode, queueRefusal, readQueueRefusal } from './systems/queue-refusals.ts'
+export type {
+  ListedQueueMessage,
+  QueueDeclared,
+  QueueKwargs,
+  QueueOperationName,
+  QueueOutput,
+} from './systems/queue-operations.ts'
+export {
+  creationRefusalOf,
+  type QueueRefusalCode,
+  queueRefusal,
+  readQueueRefusal,
+} from './systems/queue-refusals.ts'
 export type { TraceHop } from './trace-context.ts'
 export { traceContextOf } from './trace-context.ts'

@@ -223,7 +223,7 @@ describe('explaining a function', () => {
     expect(fabric.node(0).explain.function('queue_list')).toMatchObject({
       verdict: 'unknown',
       reason:
-        "no node registers 'queue_list': start a node with --enable-queue, or set enable_default_queue (in a program: enableDefaultQueue)",
+        "no node registers 'queue_list': declare a queue first (in a program: declareQueue), or start a node with --enable-queue",
     })
   })
 

@@ -90,7 +90,7 @@ describe('discovery', () => {
         ...['rpc_describe', 'rpc_describe_local', 'rpc_list', 'rpc_report'],
       ]),
     )
-    expect(built).toHaveLength(25)
+    expect(built).toHaveLength(26)
     expect(names(await ask('catalog_query', { entry_type: 'functions' }))).toEqual(
       names(await ask('rpc_list')),
     )

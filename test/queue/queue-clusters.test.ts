@@ -119,7 +119,7 @@ describe('queues of two clusters on real sockets', () => {
     expect(await run('send', 'nowhere', '1')).toMatchObject({
       code: 1,
       stderr:
-        'Queue nowhere not found in fabric catalog; create it with queues.create() or mpreg queue create\nmpreg explain queue nowhere shows why.\n',
+        'Queue nowhere not found in fabric catalog; create it with declareQueue() or mpreg queue declare\nmpreg explain queue nowhere shows why.\n',
     })
   })
 })

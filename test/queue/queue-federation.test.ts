@@ -98,7 +98,7 @@ describe('a message for a remote queue', () => {
     expect(await fabric.settle(queues(0).sendAnywhere('nowhere', 1))).toMatchObject({
       success: false,
       error_message:
-        'Queue nowhere not found in fabric catalog; create it with queues.create() or mpreg queue create',
+        'Queue nowhere not found in fabric catalog; create it with declareQueue() or mpreg queue declare',
     })
     expect(
       await fabric.settle(queues(0).sendAnywhere('q', 1, { targetCluster: 'mars' })),

@@ -248,7 +248,7 @@ describe('a client without a queue library', () => {
     await call('queue_create', { queue_name: 'invoices' })
     await expect(call('queue_info', { queue_name: 'none' })).rejects.toMatchObject({
       details: expect.stringContaining(
-        'QueueNotFoundError: Queue none does not exist; create it with queues.create() or mpreg queue create',
+        'QueueNotFoundError: Queue none does not exist; create it with declareQueue() or mpreg queue declare',
       ),
     })
     await expect(call('queue_info', { queue_name: 'invocies' })).rejects.toMatchObject({
@@ -257,7 +257,7 @@ describe('a client without a queue library', () => {
     expect(await call('queue_send', { queue_name: 'none', payload: 1 })).toMatchObject({
       success: false,
       error_message:
-        'Queue none not found in fabric catalog; create it with queues.create() or mpreg queue create',
+        'Queue none not found in fabric catalog; create it with declareQueue() or mpreg queue declare',
     })
     await expect(
       call('queue_create', { queue_name: 'x', config: { max_size: 0 } }),

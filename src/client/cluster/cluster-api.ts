@@ -182,6 +182,7 @@ type SameAsClient<F> = Pick<
   | 'presence'
   | 'watchPresence'
   | 'publishWithReply'
+  | 'declareQueue'
   | 'send'
   | 'submit'
   | 'job'

@@ -14,7 +14,7 @@ import type { MessageHeaders } from '../headers.ts'
 import type { Batch, ConsumeBatchOptions } from '../queue/batch-consumer.ts'
 import type { ConsumeOptions, Consumer } from '../queue/consumer.ts'
 import type { Job, SubmitOptions } from '../queue/job-api.ts'
-import type { QueueManagement } from '../queue/management-api.ts'
+import type { DeclaredQueue, QueueManagement, QueueOptions } from '../queue/management-api.ts'
 import type { SendOptions } from '../queue/queue-sender.ts'
 import type { QueuedMessage } from '../queue/queued-message.ts'
 import type { MessagesOptions, ReplyOptions } from '../topics/message-stream.ts'
@@ -35,6 +35,8 @@ import type {
 
 /** The typed queue methods that clients and nodes share. They are documented on {@link Client}. */
 export interface TypedQueueMethods<A> {
+  /** See {@link Client.declareQueue}. */
+  declareQueue(queue: QueueName<A>, options?: QueueOptions): Promise<DeclaredQueue>
   /** See {@link Client.send}. */
   send<Q extends QueueName<A>>(
     queue: Q,

@@ -8,6 +8,21 @@ import type { QueueConfig, QueueInfo, QueueSchedule, RouteStrategy } from '../..
 /** The options of a queue, such as `maxRetries`. Omitted options take the node's defaults. */
 export type QueueOptions = CamelCased<QueueConfig>
 
+/** The result of declaring or updating a queue. */
+export interface DeclaredQueue {
+  /** `deferred` means that the node applies the declaration as soon as it can. */
+  readonly status: 'created' | 'updated' | 'unchanged' | 'deferred'
+  /** The options that an update changed. `from` is null for an option that was not set. */
+  readonly changes: {
+    readonly [Option in keyof QueueOptions]?: {
+      readonly from: QueueOptions[Option] | null
+      readonly to: QueueOptions[Option]
+    }
+  }
+  /** Why the declaration was deferred. It is absent for any other status. */
+  readonly reason?: string
+}
+
 /** The delivery guarantee that a queue gives for a message. */
 export type DeliveryGuarantee = 'fire_and_forget' | 'at_least_once' | 'broadcast' | 'quorum'
 
@@ -103,8 +118,11 @@ export interface QueueManagement<Queues = Record<string, unknown>> {
    * queue of this name. Rejects with `OperationRefusedError` if the node has reached its limit of
    * queues.
    * @returns False if the queue already exists. It then keeps its options.
+   * @deprecated Use `declareQueue`, which also updates the options of an existing queue.
    */
   create(queue: keyof Queues & string, options?: QueueOptions): Promise<boolean>
+  /** Changes the given options of an existing queue. Its messages and other options are kept. */
+  update(queue: keyof Queues & string, options: QueueOptions): Promise<DeclaredQueue>
   /** Removes a queue with its messages, schedules and topic routes. */
   remove(queue: keyof Queues & string): Promise<boolean>
   /**

@@ -2,80 +2,81 @@
  * Creates, inspects and controls queues by calling the `queue_*` functions of a node. The methods
  * are documented in management-api.ts.
  */
-import { snakeCased } from '../../base/index.ts'
-import { InvalidOptionError, type QueueInfo } from '../../wire/browser.ts'
+import { defined, snakeCased } from '../../base/index.ts'
+import {
+  creationRefusalOf,
+  InvalidOptionError,
+  type ListedQueueMessage,
+  type QueueDeclared,
+  type QueueKwargs,
+  type QueueOperationName,
+  type QueueOutput,
+} from '../../wire/browser.ts'
 import { checkName, checkOptions } from '../check-options.ts'
 import type { ContractChecks } from '../contract/checks.ts'
 import { OperationRefusedError } from '../errors.ts'
-import type { ListedMessage, QueueManagement } from './management-api.ts'
+import type {
+  DeclaredQueue,
+  ListedMessage,
+  QueueManagement,
+  QueueOptions,
+} from './management-api.ts'
 
-type Arguments = Readonly<Record<string, unknown>>
-type Call = (options: { readonly kwargs: Arguments }, fun: string) => Promise<unknown>
-/** Calls a `queue_*` function for one queue. */
-type Ask = <T>(fun: string, queue: string, kwargs?: Arguments) => Promise<T>
+type Call = (
+  options: { readonly kwargs: Readonly<Record<string, unknown>>; readonly idempotent?: boolean },
+  fun: string,
+) => Promise<unknown>
 
-interface WireMessage {
-  readonly message_id: string
-  readonly topic: string
-  readonly payload: unknown
-  readonly options: { readonly headers: Readonly<Record<string, string>> }
-  readonly created_at: number
+/** Calls an operation with the input and output that the table of queue operations declares. */
+type Ask = <Name extends QueueOperationName>(
+  fun: Name,
+  kwargs: QueueKwargs<Name>,
+) => Promise<QueueOutput<Name>>
+
+function asking(call: Call): Ask {
+  return async (fun, kwargs) => {
+    if ('queue_name' in kwargs) checkName('the name of a queue', kwargs.queue_name)
+    // A cluster client may repeat a declaration on another node.
+    const options = {
+      kwargs: defined(kwargs),
+      ...(fun === 'queue_declare' && { idempotent: true }),
+    }
+    return (await call(options, fun)) as never
+  }
 }
 
-interface WireDeadLetter {
-  readonly message: WireMessage
-  readonly reason: string
-  readonly detail: string | null
-  readonly attempts: number
-  readonly died_at: number
+export async function declareQueue(
+  call: Call,
+  queue_name: string,
+  options: QueueOptions = {},
+): Promise<DeclaredQueue> {
+  return declared(await asking(call)('queue_declare', { queue_name, config: configOf(options) }))
 }
-
-interface WireQueue {
-  readonly queue_name: string
-  readonly cluster_id: string
-  readonly nodes: readonly string[]
-  readonly problem: string | null
-  readonly trouble?: string | null
-}
-
-/** Every error message with which `queue_create` reports an existing queue contains this text. */
-const EXISTS = 'a queue of that name'
 
 export function createQueueManagement(call: Call, checks?: ContractChecks): QueueManagement {
-  const ask: Ask = async <T>(fun: string, queue: string, kwargs: Arguments = {}) => {
-    checkName('the name of a queue', queue)
-    return (await call({ kwargs: { queue_name: queue, ...snakeCased(kwargs) } }, fun)) as T
-  }
-  return { ...inspection(call, ask), ...control(ask), ...sources(ask, checks) }
+  const ask = asking(call)
+  return { ...inspection(ask), ...control(ask), ...sources(ask, checks) }
 }
 
-function inspection(
-  call: Call,
-  ask: Ask,
-): Pick<QueueManagement, 'deadLetters' | 'info' | 'list' | 'peek'> {
+function inspection(ask: Ask): Pick<QueueManagement, 'deadLetters' | 'info' | 'list' | 'peek'> {
   return {
     async list(pattern) {
-      const queues = (await call({ kwargs: snakeCased({ pattern }) }, 'queue_list')) as WireQueue[]
-      return queues.map((queue) => ({
+      return (await ask('queue_list', { pattern })).map((queue) => ({
         name: queue.queue_name,
         clusterId: queue.cluster_id,
         nodes: queue.nodes,
         problem: queue.problem ?? queue.trouble ?? null,
       }))
     },
-    info: (queue) => ask<QueueInfo>('queue_info', queue),
-    async peek(queue, options = {}) {
+    info: (queue_name) => ask('queue_info', { queue_name }),
+    async peek(queue_name, options = {}) {
       checkOptions('peek', options)
-      const waiting = await ask<(WireMessage & { attempts: number })[]>(
-        'queue_peek',
-        queue,
-        options,
-      )
+      const waiting = await ask('queue_peek', { queue_name, ...options })
       return waiting.map((message) => listed(message, message.attempts))
     },
-    async deadLetters(queue, options = {}) {
+    async deadLetters(queue_name, options = {}) {
       checkOptions('deadLetters', options)
-      const letters = await ask<WireDeadLetter[]>('queue_dead_letters', queue, options)
+      const letters = await ask('queue_dead_letters', { queue_name, ...options })
       return letters.map(({ attempts, detail, died_at: diedAt, message, reason }) => ({
         ...listed(message, attempts),
         reason,
@@ -88,28 +89,31 @@ function inspection(
 
 function control(
   ask: Ask,
-): Pick<QueueManagement, 'create' | 'pause' | 'purge' | 'redrive' | 'remove' | 'resume'> {
+): Pick<
+  QueueManagement,
+  'create' | 'pause' | 'purge' | 'redrive' | 'remove' | 'resume' | 'update'
+> {
   return {
-    async create(queue, options = {}) {
-      const { error_message: problem } = await ask<{ error_message: string | null }>(
-        'queue_create',
-        queue,
-        { config: snakeCased(options) },
+    async create(queue_name, options = {}) {
+      const answer = await ask('queue_create', { queue_name, config: snakeCased(options) })
+      if (creationRefusalOf(answer) !== 'too_many_queues') return answer.error_message === null
+      throw new OperationRefusedError(
+        `queue ${queue_name} was not created: ${answer.error_message}`,
       )
-      if (problem === null || problem.includes(EXISTS)) return problem === null
-      throw new OperationRefusedError(`queue ${queue} was not created: ${problem}`)
     },
-    remove: async (queue) => (await ask<{ deleted: boolean }>('queue_delete', queue)).deleted,
-    async pause(queue) {
-      await ask('queue_pause', queue)
+    update: async (queue_name, options) =>
+      declared(await ask('queue_update', { queue_name, config: configOf(options) })),
+    remove: async (queue_name) => (await ask('queue_delete', { queue_name })).deleted,
+    async pause(queue_name) {
+      await ask('queue_pause', { queue_name })
     },
-    async resume(queue) {
-      await ask('queue_resume', queue)
+    async resume(queue_name) {
+      await ask('queue_resume', { queue_name })
     },
-    purge: async (queue) => (await ask<{ purged: number }>('queue_purge', queue)).purged,
-    async redrive(queue, messageId) {
-      if (messageId !== undefined) checkName('the id of a message', messageId)
-      return (await ask<{ redriven: number }>('queue_redrive', queue, { messageId })).redriven
+    purge: async (queue_name) => (await ask('queue_purge', { queue_name })).purged,
+    async redrive(queue_name, message_id) {
+      if (message_id !== undefined) checkName('the id of a message', message_id)
+      return (await ask('queue_redrive', { queue_name, message_id })).redriven
     },
   }
 }
@@ -120,42 +124,52 @@ function sources(
   checks: ContractChecks | undefined,
 ): Pick<QueueManagement, 'routeTopic' | 'schedule' | 'unrouteTopic' | 'unschedule'> {
   return {
-    async schedule(queue, scheduleName, options) {
-      if (typeof scheduleName !== 'string')
+    async schedule(queue_name, schedule_name, options) {
+      if (typeof schedule_name !== 'string')
         throw new InvalidOptionError(
           "the name of a schedule comes before its options: schedule('reports', 'nightly', { cron: '0 2 * * *' })",
         )
       checkOptions('schedule', options)
-      const { fairKey, headers, orderKey, priority, replaceKey, ...ofSchedule } = options
-      const { due_at: dueAt } = await ask<{ due_at: number }>('queue_schedule', queue, {
-        scheduleName,
-        ...ofSchedule,
-        ...(checks && { payload: await checks.stripMessage(queue, options.payload) }),
-        options: snakeCased({ fairKey, headers, orderKey, priority, replaceKey }),
+      const { cron, payload, timeZone, topic, ...ofMessage } = options
+      const { due_at: dueAt } = await ask('queue_schedule', {
+        queue_name,
+        schedule_name,
+        cron,
+        topic,
+        time_zone: timeZone,
+        payload: checks ? await checks.stripMessage(queue_name, payload) : payload,
+        options: snakeCased(ofMessage),
       })
-      return { dueAt }
+      return { dueAt: dueAt as number }
     },
-    async unschedule(queue, scheduleName) {
-      const answer = await ask<{ unscheduled: boolean }>('queue_unschedule', queue, {
-        scheduleName,
-      })
-      return answer.unscheduled
-    },
-    async routeTopic(topicPattern, queue, options = {}) {
+    unschedule: async (queue_name, schedule_name) =>
+      (await ask('queue_unschedule', { queue_name, schedule_name })).unscheduled,
+    async routeTopic(topic_pattern, queue_name, options = {}) {
       checkOptions('routeTopic', options)
-      const kwargs = { topicPattern, ...options }
-      return (await ask<{ routed: boolean }>('queue_route_topic', queue, kwargs)).routed
+      const kwargs = { topic_pattern, queue_name, ...snakeCased(options) }
+      return (await ask('queue_route_topic', kwargs)).routed
     },
-    async unrouteTopic(topicPattern, queue) {
-      const answer = await ask<{ unrouted: boolean }>('queue_unroute_topic', queue, {
-        topicPattern,
-      })
-      return answer.unrouted
-    },
+    unrouteTopic: async (topic_pattern, queue_name) =>
+      (await ask('queue_unroute_topic', { topic_pattern, queue_name })).unrouted,
   }
 }
 
-function listed(message: WireMessage, attempts: number): ListedMessage {
+/** The node checks the options, because a newer node may know more of them than this client. */
+function configOf(options: QueueOptions): Record<string, unknown> {
+  if (typeof options !== 'object' || options === null || Array.isArray(options))
+    throw new InvalidOptionError('the options of a queue are an object, such as { maxRetries: 8 }')
+  return snakeCased(options)
+}
+
+function declared({ changes, reason, status }: QueueDeclared): DeclaredQueue {
+  const named = Object.entries(changes).map(([option, change]) => [
+    option.replace(/_([a-z])/g, (_, letter: string) => letter.toUpperCase()),
+    change,
+  ])
+  return { status, changes: Object.fromEntries(named), ...(reason !== undefined && { reason }) }
+}
+
+function listed(message: ListedQueueMessage, attempts: number): ListedMessage {
   return {
     messageId: message.message_id,
     topic: message.topic,

@@ -22,8 +22,8 @@ import { type ConsumeOptions, type Consumer, QueueConsumer } from './consumer.ts
 import { HandlerScopes, type HandlerScopesDeps } from './handler-scopes.ts'
 import type { Job, SubmitOptions } from './job-api.ts'
 import { Jobs } from './job-handle.ts'
-import { createQueueManagement } from './management.ts'
-import type { QueueManagement } from './management-api.ts'
+import { createQueueManagement, declareQueue } from './management.ts'
+import type { DeclaredQueue, QueueManagement, QueueOptions } from './management-api.ts'
 import { QueueSender, type SendOptions } from './queue-sender.ts'
 import type { QueuedMessage } from './queued-message.ts'
 
@@ -80,6 +80,10 @@ export abstract class QueueClient {
       this.checks,
     )
     return this.#queues
+  }
+
+  declareQueue(queue: string, options?: QueueOptions): Promise<DeclaredQueue> {
+    return declareQueue((given, fun) => this.callWith(given, fun), queue, options)
   }
 
   consume<T>(queue: string, handle: Handler<T>, options: ConsumeOptions = {}): Consumer {

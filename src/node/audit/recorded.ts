@@ -59,7 +59,8 @@ export function recorded(
     if (change.isPending?.(answer) !== true) {
       const { action: _, undo: _undo, ...rest } = change
       const done = change.isUnchanged?.(answer) === true ? rest : change
-      await record(call, done, change.refusalIn?.(answer), change.nodeIn?.(answer))
+      const told = { ...done, done: change.doneIn?.(answer) ?? change.done }
+      await record(call, told, change.refusalIn?.(answer), change.nodeIn?.(answer))
     }
     return answer
   }

@@ -146,6 +146,12 @@ export interface Node extends NamedSystems, Presence {
   callWith(options: CallOptions, fun: string, ...args: readonly unknown[]): Promise<unknown>
   callWith<T>(options: CallOptions, fun: string, ...args: readonly unknown[]): Promise<T>
   /**
+   * Creates or updates a queue for the whole cluster, as {@link Client.declareQueue} does. It turns
+   * this node's queues on, unless `enableDefaultQueue` is false. Before `start`, it checks the
+   * options and resolves with the status `deferred`, and `start` then applies the declaration.
+   */
+  readonly declareQueue: Client['declareQueue']
+  /**
    * Sends a message to a queue anywhere in the fabric, as {@link Client.send} does. This node needs
    * no queues of its own.
    */

@@ -27,7 +27,7 @@ import {
 import type { Settings, SettingsFormat } from '../../settings/index.ts'
 import type { NodeCommands } from '../../systems/commands/index.ts'
 import { commandsSystem } from '../../systems/commands/system.ts'
-import type { SystemDefinition } from '../../systems/contract/index.ts'
+import type { SystemDefinition, SystemFunction } from '../../systems/contract/index.ts'
 import { queueSystem } from '../../systems/queue/system.ts'
 import type { Log, WorkFeed } from '../../telemetry/index.ts'
 import {
@@ -102,7 +102,7 @@ import { type GivenSettings, SettingsInForce } from './settings-in-force.ts'
 /** The maximum number of calls that may wait for a worker thread. */
 const WORKER_QUEUE_MAX = 1000
 
-export interface NodeInit extends Omit<HostDeps, 'nodeId' | 'tracer'> {
+export interface NodeInit extends Omit<HostDeps, 'isFromWeb' | 'isGiven' | 'nodeId' | 'tracer'> {
   readonly warnings: readonly string[]
   readonly given: GivenSettings
   readonly log: Log
@@ -128,7 +128,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   readonly #ownCalls: OwnCall
   /** The client that sends and consumes messages for the application. */
   readonly #client: InProcessClient
-  readonly queues: NodeQueues | undefined
+  #queues: NodeQueues | undefined
   /** Undefined until the node has started. */
   #fabric: RunningFabric | undefined
   #examine: SelfExamination | undefined
@@ -153,7 +153,9 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.instanceId = env.random.ulid()
     const nodeId = () => this.url
     this.#tracing = createNodeTracing({ env, settings, nodeId })
-    const host = new NodeHost({ ...init, nodeId, tracer: this.#tracing.tracer })
+    const isFromWeb = (connectionId: string) => this.#web.has(connectionId)
+    const isGiven = (setting: string) => init.given.originOf([setting]) !== null
+    const host = new NodeHost({ ...init, isFromWeb, isGiven, nodeId, tracer: this.#tracing.tracer })
     this.#host = host
     this.#tokens = host.systems.of(tokensSystem).api as NodeTokens
     log.onLost(() => host.refusals.record('output', 'log', 'log'))
@@ -175,12 +177,10 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     )
     this.#client = createProgramClient(host, init.network === undefined, init.contract)
     this.#ownCalls = this.#client.checks?.richCalls?.calling(ownCalls) ?? ownCalls
-    const queues = this.system(queueSystem)
-    this.queues = queues && programQueues(queues, this.#client)
     const own = builtins(
       () => this.#running().fabric.peers.views,
       () => this.#monitoringUrl,
-      (connectionId) => this.#web.has(connectionId),
+      isFromWeb,
     )
     const authorize = forNodes(
       (connectionId) => this.#fabric?.remote.links.isConnected(connectionId) === true,
@@ -199,8 +199,19 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       examined: () => this.#monitoring?.problems.own() ?? this.#examine?.(),
       authorize,
     })
-    for (const { name, options, run } of [...own, ...report, problems, ...host.systems.functions])
-      this.#add(this.#describe(name, run, options ?? {}), options ?? {})
+    this.#addBuiltins([...own, ...report, problems, ...host.systems.functions])
+    host.systems.onTurnedOn(({ functions }) => this.#addBuiltins(functions))
+  }
+
+  #addBuiltins(functions: readonly SystemFunction[]): void {
+    for (const { name, options, run } of functions)
+      this.#add(this.#describe(name, run, options), options)
+  }
+
+  get queues(): NodeQueues | undefined {
+    const own = this.system(queueSystem)
+    this.#queues ??= own && programQueues(own, this.#client)
+    return this.#queues
   }
 
   get url(): string {
@@ -336,6 +347,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.#client.valueWarnings.sampleCall(fun, args, options?.kwargs)
     return this.#ownCalls(options, fun, ...args) as Promise<T>
   }
+
+  readonly declareQueue: Node['declareQueue'] = (...given) => this.#client.declareQueue(...given)
 
   readonly send: Node['send'] = (...given) => this.#client.send(...given)
 

@@ -80,6 +80,9 @@ export class NodeTelemetry {
     this.monitor.attach('pubsub', meters.pubsub)
     for (const [system, meter] of systems.meters)
       if (isMonitored(system)) this.monitor.attach(system, meter)
+    systems.onTurnedOn(({ meter, name }) => {
+      if (meter !== undefined && isMonitored(name)) this.monitor.attach(name, meter)
+    })
     this.monitor.attachTransport(meters.linkHealth.snapshots)
     this.performance = new PerformanceService({ env, monitor: this.monitor, probe })
     this.alerts = new Alerts(env, {

@@ -13,7 +13,14 @@ import type { QueueConfig, QueueSchedule } from '../../wire/index.ts'
  * The client methods whose names do not clash with those of the node's own queues. They find a
  * queue on whichever node has it.
  */
-export type SharedMethod = 'deadLetters' | 'pause' | 'peek' | 'purge' | 'redrive' | 'resume'
+export type SharedMethod =
+  | 'deadLetters'
+  | 'pause'
+  | 'peek'
+  | 'purge'
+  | 'redrive'
+  | 'resume'
+  | 'update'
 
 /**
  * `create`, `remove`, `list`, `info`, `unschedule`, `routeTopic` and `unrouteTopic` answer at once,
@@ -23,18 +30,23 @@ export type SharedMethod = 'deadLetters' | 'pause' | 'peek' | 'purge' | 'redrive
  * `node.send` and `node.submit`.
  */
 export interface NodeQueues extends OwnQueues, Pick<QueueManagement, SharedMethod> {
-  /** The same as `node.consume`. */
+  /** @deprecated Use `node.consume`. */
   readonly consume: Client['consume']
-  /** The same as `node.consumeBatch`. */
+  /** @deprecated Use `node.consumeBatch`. */
   readonly consumeBatch: Client['consumeBatch']
   /**
    * Creates a queue on this node. Returns false if the name is taken or the node has too many
    * queues.
    * @throws {QueueOptionError} If an option is invalid.
    * @throws {QueueNameError} If the name is invalid.
+   * @deprecated Use `node.declareQueue`. This method creates a separate queue in each process, does
+   *   not update options, and throws with PostgreSQL.
    */
   create(name: string, options?: QueueOptions): boolean
-  /** Creates a queue on this node from options with their wire names, such as `max_retries`. */
+  /**
+   * Creates a queue on this node from options with their wire names, such as `max_retries`.
+   * @deprecated Use `node.declareQueue`.
+   */
   create(name: string, config?: Partial<QueueConfig>): boolean
   /** See {@link QueueManagement.schedule}. */
   schedule(
@@ -49,7 +61,7 @@ export interface NodeQueues extends OwnQueues, Pick<QueueManagement, SharedMetho
 
 export function programQueues(own: OwnQueues, client: InProcessClient): NodeQueues {
   const anywhere = client.queues
-  const { deadLetters, pause, peek, purge, redrive, resume } = anywhere
+  const { deadLetters, pause, peek, purge, redrive, resume, update } = anywhere
   const strip = (queue: string, payload: unknown): unknown => {
     const kept = client.checks?.stripMessage(queue, payload) ?? payload
     if (kept === payload || !isThenable(kept)) return kept
@@ -83,6 +95,7 @@ export function programQueues(own: OwnQueues, client: InProcessClient): NodeQueu
     purge,
     redrive,
     resume,
+    update,
     schedule: schedule as NodeQueues['schedule'],
   }
 }

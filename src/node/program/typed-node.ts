@@ -39,7 +39,7 @@ export type TypedNode<A, On extends keyof NamedSystems = never> = NodeOf<A> & {
 interface NodeOf<A> extends Omit<Node, keyof TypedMethods<A>>, TypedMethods<A> {}
 
 interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A> {
-  /** The queues of this node; undefined unless `enableDefaultQueue` is set. */
+  /** The queues of this node. It is undefined until they are turned on. */
   readonly queues: TypedNodeQueues<A> | undefined
   /** See {@link Node.anywhere}. */
   readonly anywhere: Anywhere<SentPayloads<A>>
@@ -90,6 +90,6 @@ export interface TypedNodeQueues<A>
   extends Omit<NodeQueues, Consuming | SharedMethod | 'create' | 'schedule'>,
     Pick<TypedQueueMethods<A>, Consuming>,
     Pick<QueueManagement<SentPayloads<A>>, SharedMethod | 'schedule'> {
-  /** See {@link NodeQueues.create}. */
+  /** @deprecated Use `node.declareQueue`. */
   create(name: QueueName<A>, options?: QueueOptions): boolean
 }

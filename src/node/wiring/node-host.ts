@@ -37,6 +37,7 @@ import { createNotFoundReasons } from '../placement/not-found-reasons.ts'
 import type { NodePresence } from '../presence/node-presence.ts'
 import { presenceSystem } from '../presence/system.ts'
 import type { Machine } from '../runtime/machine.ts'
+import { createOwnCalls } from '../sessions/in-process-calls.ts'
 import { InProcessSubscriber, subscribeInProcess } from '../sessions/in-process-subscriptions.ts'
 import { Publications } from '../sessions/publications.ts'
 import type { PublishMiddleware } from '../sessions/publish-middleware.ts'
@@ -59,6 +60,10 @@ export interface HostDeps {
   readonly program: string | undefined
   /** The release of that application, from the settings or the environment. */
   readonly release: string | undefined
+  /** Returns whether a connection came through one of the application's web servers. */
+  readonly isFromWeb: (connectionId: string) => boolean
+  /** Returns whether a setting was given explicitly. */
+  readonly isGiven: (setting: string) => boolean
   /** Undefined if monitoring is disabled. */
   readonly createMeters: ((deps: MetersDeps) => Meters) | undefined
 }
@@ -201,7 +206,7 @@ export class NodeHost {
     })
     this.callMeters = work && this.#createCallMeters()
     this.executor = this.#createExecutor()
-    this.systems = this.#createSystems()
+    this.systems = this.#createSystems(deps)
     this.drain = new Drain({
       clock: env.clock,
       executor: this.executor,
@@ -334,9 +339,10 @@ export class NodeHost {
     )
   }
 
-  #createSystems(): Systems {
+  #createSystems({ isFromWeb, isGiven }: HostDeps): Systems {
     const { env, exchange, publications, settings, visibility } = this
     const machine = machineViews.get(settings)
+    const call = createOwnCalls(this.executor, env.random, settings.clusterId, () => this.ownOrigin)
     return new Systems(this.declarations.definitions, {
       env,
       settings,
@@ -348,6 +354,10 @@ export class NodeHost {
       nodeId: this.nodeId,
       exchange,
       registry: this.registry,
+      call: (fun, kwargs) => call({ kwargs }, fun),
+      turnedOn: (system) => this.systems.turnedOn(system),
+      isFromWeb,
+      isGiven,
       isBuiltin: this.declarations.builtins.isBuiltin,
       visibility,
       refusals: this.refusals,

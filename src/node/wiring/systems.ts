@@ -18,6 +18,7 @@ import type {
   Majority,
   System,
   SystemDefinition,
+  SystemFunction,
   SystemHost,
   SystemMessages,
   SystemMeter,
@@ -46,6 +47,13 @@ export interface ListedTable extends SystemTable {
   rows(isOfFabric: boolean): ReturnType<NonNullable<System['rows']>> | undefined
 }
 
+/** What a system brings to the node when it turns on. */
+interface SystemAdditions {
+  readonly name: string
+  readonly functions: readonly SystemFunction[]
+  readonly meter: SystemMeter | undefined
+}
+
 const OFF: System = { api: undefined, snapshot: () => undefined }
 
 /** The systems' combined handlers for fabric messages, frames and link events. */
@@ -57,9 +65,11 @@ export interface JoinedSystems {
 }
 
 export class Systems {
-  readonly functions: readonly NonNullable<System['functions']>[number][]
+  /** The functions that the systems have from their creation. */
+  readonly functions: readonly SystemFunction[]
   readonly roles: ReadonlyMap<unknown, NonNullable<System['roles']>[string]>
-  readonly meters: ReadonlyMap<string, SystemMeter>
+  readonly #meters = new Map<string, SystemMeter>()
+  readonly meters: ReadonlyMap<string, SystemMeter> = this.#meters
   readonly offers: SystemOffers & Pick<Offers, 'queues' | 'services'>
   /** The systems' handlers for the monitoring paths that all nodes have. */
   readonly paths: Readonly<Record<string, () => object>>
@@ -71,6 +81,9 @@ export class Systems {
   readonly #byDefinition: ReadonlyMap<SystemDefinition, System>
   /** True if the application has added its own systems to the built-in ones. */
   readonly #hasCustomSystems: boolean
+  readonly #clusterId: string
+  readonly #functionNames = new Set<string>()
+  readonly #observers = new Set<(added: SystemAdditions) => void>()
   #explanations: NonNullable<FabricPart['explanations']> = {}
 
   constructor(all: readonly SystemDefinition[], host: SystemHost) {
@@ -90,16 +103,9 @@ export class Systems {
     this.#byDefinition = new Map(running.map(({ definition, system }) => [definition, system]))
     for (const { ruledTopics } of systems)
       if (ruledTopics !== undefined) host.exchange.rule(ruledTopics)
-    const audit = () => this.#byDefinition.get(auditSystem as SystemDefinition)?.api as Audit
-    this.functions = running.flatMap(({ definition: { changes }, system: { functions = [] } }) =>
-      functions.map((fn) => recorded(fn, changes?.[fn.name], audit, host.settings.clusterId)),
-    )
+    this.#clusterId = host.settings.clusterId
+    this.functions = running.flatMap((one) => this.#adopt(one).functions)
     this.roles = new Map(systems.flatMap(({ roles = {} }) => Object.entries(roles)))
-    this.meters = new Map(
-      running.flatMap(({ definition, system: { meter } }) =>
-        meter === undefined ? [] : [[definition.name, meter] as const],
-      ),
-    )
     this.offers = {
       ...Object.assign({}, ...systems.map(({ offers }) => offers)),
       queues: () => systems.flatMap(({ offers }) => offers?.queues?.() ?? []),
@@ -108,6 +114,33 @@ export class Systems {
     this.paths = Object.assign({}, ...systems.map(({ paths }) => paths))
     this.views = running.map((one) => this.#viewOf(one))
     this.tables = running.flatMap(tablesOf)
+  }
+
+  /** Calls the observer whenever a system turns on after its creation. */
+  onTurnedOn(observer: (added: SystemAdditions) => void): void {
+    this.#observers.add(observer)
+  }
+
+  /** See {@link SystemHost.turnedOn}. */
+  turnedOn(system: object): void {
+    const running = this.#running.find((one) => one.system === system)
+    if (running === undefined) return
+    const added = this.#adopt(running)
+    for (const observer of this.#observers) observer(added)
+  }
+
+  /** Notes the meter of a system, and returns it with the functions that are new. */
+  #adopt({ definition: { changes, name }, system }: Running): SystemAdditions {
+    const audit = () => this.#byDefinition.get(auditSystem as SystemDefinition)?.api as Audit
+    const { functions = [], meter } = system
+    const added = functions.filter((fn) => !this.#functionNames.has(`${name} ${fn.name}`))
+    for (const fn of added) this.#functionNames.add(`${name} ${fn.name}`)
+    if (meter !== undefined) this.#meters.set(name, meter)
+    return {
+      name,
+      meter,
+      functions: added.map((fn) => recorded(fn, changes?.[fn.name], audit, this.#clusterId)),
+    }
   }
 
   /**
@@ -221,7 +254,9 @@ export class Systems {
       explains: definition.explains ?? [],
       isEnabled: () => system.api !== undefined,
       snapshot: () => system.snapshot(),
-      meter: system.meter,
+      get meter() {
+        return system.meter
+      },
       explain: (kind, name) => this.explain(kind, name),
       charts: chartsOf(definition),
       definition,

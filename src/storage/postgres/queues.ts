@@ -201,6 +201,13 @@ export class PostgresQueueTables {
     return this.#isOne(sql, [this.#deps.cluster, name, config])
   }
 
+  /** Replaces the options of a queue. Resolves with false if they are no longer `expected`. */
+  redefine(queue: number, expected: string, config: string): Promise<boolean> {
+    const sql =
+      'UPDATE mpreg.queue SET config = $3 WHERE number = $1 AND config = $2 RETURNING number'
+    return this.#isOne(sql, [queue, expected, config])
+  }
+
   /** Ends a queue with all it has; false when there is none. */
   drop(name: string): Promise<boolean> {
     const sql = 'DELETE FROM mpreg.queue WHERE cluster = $1 AND name = $2 RETURNING number'

@@ -269,6 +269,8 @@ export interface PeoplesChange {
    * there is nothing to undo.
    */
   isUnchanged?(answer: unknown): boolean
+  /** Returns the words to use instead of `done`, if the answer says more about the change. */
+  doneIn?(answer: unknown): string
   /** Returns the node on which the change was made, if the answer names it. */
   nodeIn?(answer: unknown): string | undefined
   /** Returns why nothing was changed, if the answer gives a reason. */

@@ -70,6 +70,17 @@ export interface SystemHost {
   readonly exchange: Exchange
   /** The functions registered on this node. */
   readonly registry: Pick<Registry, 'list'>
+  /** Returns whether a setting, named in snake_case, was given explicitly rather than defaulted. */
+  isGiven(setting: string): boolean
+  /** Calls a function as the node's own application would. */
+  call(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown>
+  /**
+   * A system calls this with itself when it has turned on after its creation. The node then
+   * registers the system's new functions and monitors its meter.
+   */
+  turnedOn(system: object): void
+  /** Returns whether a connection came through one of the application's web servers. */
+  isFromWeb?(connectionId: string): boolean
   readonly isBuiltin: BuiltinFunctions['isBuiltin']
   readonly visibility: Visibility
   readonly refusals: RefusalLedger
@@ -106,7 +117,7 @@ export interface FabricHost {
    * resolver's copy.
    */
   answeredFrom(): CatalogReader
-  readonly announcer: Pick<Announcer, 'offer' | 'withdraw'>
+  readonly announcer: Pick<Announcer, 'changed' | 'offer' | 'withdraw'>
   readonly peers: Pick<Peers, 'events' | 'links' | 'resolve' | 'statusOf' | 'views'>
   /** Dials nodes that were discovered outside the fabric, and reports the outcome for each. */
   readonly dialing: Pick<Dialing, 'explain' | 'seek'>

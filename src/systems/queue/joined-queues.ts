@@ -2,96 +2,108 @@
  * How a node takes part in the queues of the fabric: what it sends, receives and knows of other
  * nodes. It is made when the node joins.
  */
-import type { NodeStorage } from '../../storage/index.ts'
 import type { FabricHost, FabricPart, SystemHost } from '../contract/index.ts'
-import type { Queue } from './core/queue.ts'
 import { ClusterSends } from './cross-cluster/cluster-sends.ts'
 import { explainDispatch } from './cross-cluster/explain-dispatch.ts'
 import { VOTE_TOPICS } from './cross-cluster/vote-exchange.ts'
-import { roomWithin } from './local/frame-room.ts'
-import type { NodeQueues } from './local/node-queues.ts'
-import type { Claims } from './merging/claims.ts'
 import type { QueueMerging } from './merging/merging.ts'
-import { type AskNode, createNodeQuestions } from './merging/node-questions.ts'
-import type { TransferredMessages } from './merging/transferred-messages.ts'
+import { type AskNode, createNodeQuestions, EXCHANGE_FUNCTION } from './merging/node-questions.ts'
 import { explainQueue } from './observability/explain.ts'
-import type { QueueOffers } from './queue-offers.ts'
 import { QueueFederation } from './remote/federation.ts'
 import { HubLookups } from './remote/hub-lookups.ts'
 import { LostQueues } from './remote/lost-queues.ts'
-import { followingQueue } from './remote/moved-subscriptions.ts'
 import type { QueueCatalog } from './remote/queue-directory.ts'
 import { UnavailableQueues, type UnavailableReport } from './remote/unavailable-queues.ts'
+import type { ServedQueues } from './served-queues.ts'
 
 /**
  * After a link was made, until its node is asked for queues that are away: it has to announce
  * itself first.
  */
 const LEARN_MS = 500
-/** Of messages that go to the queue of another node together: links must stay free for others. */
-const MOVED_BYTES_MAX = 256 * 1024
-
-export interface JoinedQueuesInit {
-  readonly host: SystemHost
-  readonly fabric: FabricHost
-  /** Undefined: this node has no queues, and only passes on messages. */
-  readonly queues: NodeQueues | undefined
-  readonly own:
-    | {
-        readonly QueueMerging: typeof QueueMerging
-        readonly TransferredMessages: typeof TransferredMessages
-      }
-    | undefined
-  /** Undefined: this node has no queues, or shares them with others in a database. */
-  readonly claims: Claims | undefined
-  readonly offers: QueueOffers
-  /** Undefined: nothing is kept. */
-  storage(): NodeStorage | undefined
-}
+/** How long after joining a node waits for its first link, before it creates a declared queue. */
+const FIRST_LINK_MS = 3_000
+const FIRST_LINK_POLL_MS = 25
+/** The number of linked nodes that are asked for absent queues before a queue is created. */
+const ASKED_MAX = 3
 
 export class JoinedQueues {
-  readonly #init: JoinedQueuesInit
+  readonly #host: SystemHost
+  /** Returns undefined while the node's own queues are off. */
+  readonly #served: () => ServedQueues | undefined
   readonly fabric: FabricHost
   /** Queues that only hubs know; undefined: this node knows all clusters itself. */
   readonly #found: HubLookups | undefined
-  readonly #ask: AskNode
+  readonly ask: AskNode
   readonly #stopping = new AbortController()
+  readonly #joinedMs: number
   readonly absent: UnavailableQueues
   readonly federation: QueueFederation
   readonly clusters: ClusterSends
-  /** Undefined: this node has no queues, or shares them with others in a database. */
-  readonly merging: QueueMerging | undefined
   readonly lost: LostQueues
 
-  constructor(init: JoinedQueuesInit) {
-    const { claims, fabric, host, queues } = init
+  constructor(host: SystemHost, fabric: FabricHost, served: () => ServedQueues | undefined) {
     const { env, settings } = host
     const { clusterId } = settings
     const { catalog, hubs } = fabric
-    this.#init = init
+    this.#host = host
+    this.#served = served
     this.fabric = fabric
+    this.#joinedMs = env.clock.monotonic()
     this.#found = hubs?.ask && new HubLookups(env.clock, clusterId, hubs.ask)
-    this.#ask = createNodeQuestions(env, clusterId, fabric, this.#stopping.signal)
+    this.ask = createNodeQuestions(env, clusterId, fabric, this.#stopping.signal)
     this.absent = new UnavailableQueues({
       env,
       clusterId,
       fabric,
-      storage: () => (claims === undefined ? undefined : init.storage()),
+      storage: () => (served()?.claims === undefined ? undefined : served()?.storage()),
     })
-    const common = { env, clusterId, fabric, catalog: this.#catalog(), queues }
+    const common = { env, clusterId, fabric, catalog: this.#catalog() }
     this.federation = new QueueFederation({
       ...common,
+      get queues() {
+        return served()?.queues
+      },
       knowsCluster: (id) => catalog.list('nodes').some(({ cluster_id }) => cluster_id === id),
-      claim: (name) => void claims?.claim(name).catch(() => {}),
+      claim: (name) =>
+        void served()
+          ?.claims?.claim(name)
+          .catch(() => {}),
       absent: (name) => this.absent.of(name),
     })
     this.clusters = new ClusterSends({
       ...common,
+      get queues() {
+        return served()?.queues
+      },
       federation: this.federation,
-      voteKeys: () => (queues === undefined ? undefined : init.storage()?.keys),
+      voteKeys: () => served()?.storage()?.keys,
     })
-    this.merging = this.#createMerging()
     this.lost = new LostQueues(catalog)
+  }
+
+  /** Undefined while the node's queues are off, and if they are in PostgreSQL. */
+  get merging(): QueueMerging | undefined {
+    return this.#served()?.merging
+  }
+
+  /**
+   * Learns which queues the cluster has, including those whose nodes are away. A node that has just
+   * started calls this before it creates a queue, so that it rarely creates a second one.
+   */
+  async catchUp(): Promise<void> {
+    const { env, settings } = this.#host
+    if (this.#served()?.claims === undefined) return
+    const hasSeeds = settings.peers.length > 0 || settings.connect != null
+    const isEarly = () => env.clock.monotonic() - this.#joinedMs < FIRST_LINK_MS
+    while (hasSeeds && this.fabric.siblings().length === 0 && isEarly())
+      await new Promise<void>((resolve) => env.timers.after(FIRST_LINK_POLL_MS, resolve))
+    await this.fabric.synced()
+    const siblings = this.fabric.siblings()
+    const asked = this.fabric.catalog
+      .functionsNamed(EXCHANGE_FUNCTION)
+      .filter(({ node_id }) => siblings.includes(node_id))
+    await Promise.all(asked.slice(0, ASKED_MAX).map(({ node_id }) => this.#learn(node_id)))
   }
 
   /**
@@ -109,7 +121,7 @@ export class JoinedQueues {
   /** What the node calls from now on. */
   part(): FabricPart {
     const { clusters, fabric, federation, lost } = this
-    const { host, queues } = this.#init
+    const host = this.#host
     const { nodeId } = fabric
     return {
       messages: [
@@ -128,7 +140,7 @@ export class JoinedQueues {
               clusters,
               directory: federation.directory,
               foreign: host.foreign,
-              queues,
+              queues: this.#served()?.queues,
               absent: (queue) => this.absent.of(queue),
               lost: () => lost.list(host.env.clock.wall()),
             },
@@ -142,7 +154,6 @@ export class JoinedQueues {
 
   close(): void {
     this.#stopping.abort()
-    this.merging?.close()
     this.absent.close()
     this.lost.stop()
     this.clusters.close()
@@ -165,50 +176,28 @@ export class JoinedQueues {
     }
   }
 
-  #createMerging(): QueueMerging | undefined {
-    const { claims, fabric, host, offers, own, queues, storage } = this.#init
-    const moving = queues?.moving
-    if (own === undefined || moving === undefined || claims === undefined) return undefined
-    const { env, settings } = host
-    const { clusterId } = settings
-    const log = env.log.scope('queue.manager')
-    const deps = {
-      env,
-      fabric,
-      queues: moving,
-      claims,
-      ask: this.#ask,
-      announce: (queue: Queue) => offers.announce(queue),
-      follow: (queue: string) =>
-        followingQueue(queue, clusterId, this.federation.subscriptions, log),
-      bytesMax: Math.min(MOVED_BYTES_MAX, roomWithin(settings.peerMessageBytesMax)),
-    }
-    const taken = new own.TransferredMessages(env.clock, storage)
-    return new own.QueueMerging(deps, clusterId, taken, this.absent)
-  }
-
   #linked(nodeId: string, isUp: boolean): void {
     if (!isUp) {
       this.federation.linkLost(nodeId)
       return
     }
     this.federation.linkMade(nodeId)
-    if (this.#init.claims !== undefined && !this.#stopping.signal.aborted)
-      this.#init.host.env.timers.after(LEARN_MS, () => void this.#learn(nodeId).catch(() => {}))
+    if (this.#served()?.claims !== undefined && !this.#stopping.signal.aborted)
+      this.#host.env.timers.after(LEARN_MS, () => void this.#learn(nodeId).catch(() => {}))
   }
 
   /** Asks another node for queues that are away: this one may have missed some. */
   async #learn(nodeId: string): Promise<void> {
-    const { claims, offers, queues } = this.#init
+    const { claims, offers, queues } = this.#served() as ServedQueues
     const isSibling = this.fabric.siblings().includes(nodeId)
-    const report = isSibling ? await this.#ask(nodeId, { kind: 'absent' }) : undefined
+    const report = isSibling ? await this.ask(nodeId, { kind: 'absent' }) : undefined
     if (report === undefined) return
     this.absent.learn(report as UnavailableReport)
-    for (const { name } of queues?.list() ?? []) {
+    for (const { name } of queues.list()) {
       const deletedMs = this.absent.deletedMs(claims?.idOf(name) ?? '')
       if (deletedMs === undefined) continue
       await claims?.noteDeleted(name, deletedMs)
-      const queue: Queue | undefined = queues?.get(name)
+      const queue = queues.get(name)
       if (queue !== undefined) offers.announce(queue)
     }
     this.merging?.reviewAll()

@@ -12,7 +12,7 @@ const SHARED_GUARANTEES = ['fire_and_forget', 'at_least_once'] as const
 const DEGRADED_SHARE = 0.8
 
 export class QueueOffers {
-  readonly #queues: NodeQueues | undefined
+  readonly #queues: NodeQueues
   readonly #claims: Claims | undefined
   /** What is wrong with queues, as other nodes know it. */
   readonly #troubles = new Map<string, string | undefined>()
@@ -24,7 +24,7 @@ export class QueueOffers {
 
   constructor(
     { nodeScope, nodeTags }: SystemHost['settings'],
-    queues: NodeQueues | undefined,
+    queues: NodeQueues,
     claims: Claims | undefined,
   ) {
     this.#queues = queues
@@ -53,7 +53,7 @@ export class QueueOffers {
 
   /** Tells other nodes if what is wrong with a queue has changed. */
   review(queue: Queue): void {
-    const trouble = troubleOf(queue, this.#queues?.faultsOf(queue) ?? [])
+    const trouble = troubleOf(queue, this.#queues.faultsOf(queue))
     if (trouble === this.#troubles.get(queue.name)) return
     this.#troubles.set(queue.name, trouble)
     this.announce(queue)
@@ -87,7 +87,7 @@ export class QueueOffers {
   }
 
   get #all(): readonly Queue[] {
-    return this.#queues?.list() ?? []
+    return this.#queues.list()
   }
 
   #offerOf(queue: Queue) {

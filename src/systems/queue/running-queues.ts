@@ -1,8 +1,8 @@
-/** The queues of a running node, and how they join the fabric. */
+/**
+ * The queue system of a running node. Every node passes on the queue messages of others. Its own
+ * queues are turned on by the setting `enable_default_queue`, or else by the first declaration.
+ */
 
-import type { Caller } from '../../rpc/index.ts'
-import type { NodeStorage } from '../../storage/index.ts'
-import type { ResourceReading } from '../../wire/index.ts'
 import type {
   FabricHost,
   FabricPart,
@@ -12,163 +12,157 @@ import type {
   SystemMeter,
   Unfinished,
 } from '../contract/index.ts'
-import type { Queue } from './core/queue.ts'
-import type { QueueObserver } from './core/queue-state.ts'
-import type { NodeJobs } from './jobs/node-jobs.ts'
+import type { ClusterDeclaration } from './declarations/cluster-declaration.ts'
+import { CreatorChoice } from './declarations/creator-choice.ts'
+import { type DeclaringNode, declareFunction } from './declarations/declare-function.ts'
+import { StandingDeclarations } from './declarations/standing-declarations.ts'
 import { JoinedQueues } from './joined-queues.ts'
 import type { NodeQueues } from './local/node-queues.ts'
-import { Claims } from './merging/claims.ts'
-import type { ConsumerWatch } from './observability/consumer-watch.ts'
-import { factsOfQueue, queueFacts, returnedQueues } from './observability/facts.ts'
-import { faultsOf } from './observability/faults.ts'
 import type { QueueSystemSnapshot } from './observability/metrics.ts'
-import type { OwnQueues } from './own-queues.ts'
-import { QueueOffers } from './queue-offers.ts'
+import type { ServedQueues } from './served-queues.ts'
 
-let loaded: OwnQueues | undefined
+/** This key of the SQLite storage exists once a declaration has turned the node's queues on. */
+const TURNED_ON = ['queue.storage', 'turned_on'] as const
+const NO_FACTS = { queues: [], divided_queues: [], held_queues: [], returned_queues: [] }
 
-/** Loads the code of queues. A node that has some is created after it. */
-export async function loadOwnQueues(): Promise<void> {
-  loaded ??= (await import('./own-queues.ts')).ownQueues
+let loaded: typeof ServedQueues | undefined
+
+/** Loads the code of a node's own queues. */
+export async function loadOwnQueues(): Promise<typeof ServedQueues> {
+  loaded ??= (await import('./served-queues.ts')).ServedQueues
+  return loaded
 }
 
-export class RunningQueues implements System<NodeQueues, QueueSystemSnapshot> {
-  readonly #host: SystemHost
-  /** Undefined: this node has no queues, and only passes on messages. */
-  readonly #own: OwnQueues | undefined
-  readonly api: NodeQueues | undefined
-  readonly meter: (QueueObserver & SystemMeter) | undefined
-  readonly functions: readonly SystemFunction[] | undefined
-  /** The same as `api`, but its sends are not measured. They are measured where they began. */
-  readonly #queues: NodeQueues | undefined
-  readonly #offers: QueueOffers
-  /** Undefined: this node has no queues. */
-  readonly #jobs: NodeJobs | undefined
-  /** Undefined: this node has no queues, or shares them with others in a database. */
-  readonly #claims: Claims | undefined
-  /** Undefined before the start. */
+export class RunningQueues implements System<NodeQueues, QueueSystemSnapshot>, DeclaringNode {
+  readonly host: SystemHost
+  readonly standing: StandingDeclarations
+  readonly creators: CreatorChoice
+  /** Set once the node has started. */
+  fabric: FabricHost | undefined
+  readonly #declareFunctions: readonly SystemFunction[]
+  /** Undefined while the node's queues are off. */
+  #served: ServedQueues | undefined
+  #turningOn: Promise<ServedQueues> | undefined
+  /** Set by `join`. */
   #joined: JoinedQueues | undefined
-  /** Undefined before the start, and where nothing is measured. */
-  #watch: ConsumerWatch | undefined
+  #isOut = false
+  #isDrained = false
 
-  readonly offers = { queues: () => this.#offers.list() }
+  readonly offers = { queues: () => this.#served?.offers.list() ?? [] }
 
   constructor(host: SystemHost) {
-    const { env, events, settings } = host
-    const { enableDefaultQueue: hasQueues, persistenceConfig } = settings
-    const own = hasQueues ? loaded : undefined
-    const storage = () => this.#storage()
-    this.#host = host
-    this.#own = own
-    this.#claims =
-      hasQueues && persistenceConfig?.mode !== 'postgres' ? new Claims(env, storage) : undefined
-    this.meter =
-      events &&
-      own?.createQueueMeter({
-        clock: env.clock,
-        events,
-        work: host.work,
-        systemName: settings.name,
-        subscriptions: () => this.api?.totals().active_subscriptions ?? 0,
-        waiting: () => this.api?.depth() ?? 0,
-      })
-    const joined = () => this.#joined
-    const queues = own?.createNodeQueues(
-      host,
-      this.meter,
-      joined,
-      {
-        asked: (name) => this.#watch?.consumers(name) ?? [],
-        faultsOf: (queue) => faultsOf(factsOfQueue(queue, this.#watch)),
-      },
-      this.#claims,
-    )
-    const meters = this.meter?.meters
-    const origin = () => host.ownOrigin?.()
-    this.#queues = queues
-    this.api =
-      (queues && meters && own?.withSendsMeasured(queues, meters, env.clock, origin)) ?? queues
-    host.work?.addResources(() => (queues?.list() ?? []).flatMap(capacityOf))
-    this.#offers = new QueueOffers(settings, queues, this.#claims)
-    const served =
-      queues &&
-      own?.queueFunctions({
-        host,
-        queues,
-        meters,
-        joined,
-        claims: this.#claims,
-        asked: (...consumer) => this.#watch?.asked(...consumer),
-      })
-    this.functions = served?.functions
-    this.#jobs = served?.jobs
+    const { clusterId, enableDefaultQueue } = host.settings
+    this.host = host
+    this.creators = new CreatorChoice(host.env.clock, clusterId)
+    this.standing = new StandingDeclarations({
+      env: host.env,
+      clusterId,
+      declare: (name, config) => host.call('queue_declare', { queue_name: name, config }),
+    })
+    const isForbidden = !enableDefaultQueue && host.isGiven('enable_default_queue')
+    this.#declareFunctions = isForbidden ? [] : [declareFunction(this)]
+    if (enableDefaultQueue && loaded !== undefined) this.#served = new loaded(host)
+  }
+
+  get api(): NodeQueues | undefined {
+    return this.#served?.api
+  }
+
+  get meter(): SystemMeter | undefined {
+    return this.#served?.meter
+  }
+
+  get functions(): readonly SystemFunction[] {
+    return [...this.#declareFunctions, ...(this.#served?.functions ?? [])]
+  }
+
+  get isOn(): boolean {
+    return this.#served !== undefined
   }
 
   restore(): void | Promise<void> {
-    return this.#claims?.restore()
+    if (this.#served !== undefined) return this.#served.claims?.restore()
+    const isSqlite = this.host.settings.persistenceConfig?.mode === 'sqlite'
+    return isSqlite && this.#declareFunctions.length > 0 ? this.#resume() : undefined
+  }
+
+  /**
+   * Turns the queues on if an earlier run did. They are then part of the node's first announcement.
+   * Other nodes would otherwise conclude that the node has come back without them.
+   */
+  async #resume(): Promise<void> {
+    const nowMs = this.host.env.clock.wall() * 1000
+    if ((await this.host.storage()?.keys.get(...TURNED_ON, nowMs)) !== undefined)
+      await this.turnOn()
   }
 
   join(fabric: FabricHost): FabricPart {
-    const queues = this.#queues
-    const claims = this.#claims
-    queues?.restore()
-    this.#offers.connect(fabric.announcer)
-    const joined = new JoinedQueues({
-      host: this.#host,
-      fabric,
-      queues,
-      own: this.#own,
-      claims,
-      offers: this.#offers,
-      storage: () => this.#storage(),
-    })
+    this.#served?.queues.restore()
+    const joined = new JoinedQueues(this.host, fabric, () => this.#served)
     this.#joined = joined
-    queues?.observe({
-      created: (queue) => this.#offers.created(queue),
-      removed: (queue) => {
-        joined.merging?.removed(queue)
-        const isMerged = queues.moving?.has(queue) === true
-        joined.absent.noteWithdrawal(queue.name, isMerged)
-        // One that leaves needs it until its messages are gone.
-        if (!isMerged) claims?.drop(queue.name).catch(() => {})
-        this.#offers.withdraw(queue)
-      },
-    })
+    this.#served?.join(joined)
     return joined.part()
   }
 
   async start(): Promise<void> {
-    const { env, events, nodeId } = this.#host
-    const queues = this.api
-    await this.#joined?.absent.restore()
-    this.#jobs?.start()
-    if (queues === undefined || events === undefined || this.#own === undefined) return
-    this.#watch = new this.#own.ConsumerWatch({
-      clock: env.clock,
-      timers: env.timers,
-      queues: queues.list,
-      nodeId,
-      placeOf: (caller) => this.#placeOf(caller),
-      looked: (queue) => this.#offers.review(queue),
+    const joined = this.#joined as JoinedQueues
+    await joined.absent.restore()
+    this.#served?.start()
+    this.fabric = joined.fabric
+    const declaring = this.standing.start(joined.fabric)
+    if (declaring !== undefined) await declaring
+  }
+
+  async turnOn(): Promise<ClusterDeclaration> {
+    if (this.#turningOn === undefined && this.#served !== undefined) return this.#served.declaration
+    this.#turningOn ??= this.#serve().finally(() => {
+      this.#turningOn = undefined
     })
+    return (await this.#turningOn).declaration
+  }
+
+  /** Takes the node's queues through the steps of the start that the node has already passed. */
+  async #serve(): Promise<ServedQueues> {
+    const { host } = this
+    const served = new (loaded ?? (await loadOwnQueues()))(host)
+    await served.claims?.restore()
+    if (this.fabric !== undefined && served.claims !== undefined)
+      await served.storage()?.keys.put(...TURNED_ON, 'true', null)
+    if (this.#isDrained) throw new Error('the node is stopping')
+    const joined = this.#joined
+    if (joined !== undefined) served.queues.restore()
+    this.#served = served
+    if (joined !== undefined) {
+      joined.federation.serveOwnQueues()
+      served.join(joined)
+      served.offers.takeOut(this.#isOut)
+      served.start()
+      joined.fabric.announcer.changed('queues')
+      joined.fabric.announcer.changed('nodes')
+    }
+    host.turnedOn(this)
+    await joined?.absent.restore()
+    return served
   }
 
   takeOut(isOut: boolean): void {
-    this.#offers.takeOut(isOut)
+    this.#isOut = isOut
+    this.#served?.offers.takeOut(isOut)
   }
 
   unfinished(): readonly Unfinished[] {
-    return this.#offers.unfinished()
+    return this.#served?.offers.unfinished() ?? []
   }
 
   drain(): void {
-    this.#jobs?.close()
-    this.api?.close()
+    this.#isDrained = true
+    this.standing.close()
+    this.#served?.drain()
   }
 
   stop(): void {
-    this.#watch?.stop()
     this.#joined?.close()
+    this.#served?.stop()
   }
 
   status(): Readonly<Record<string, unknown>> {
@@ -184,39 +178,6 @@ export class RunningQueues implements System<NodeQueues, QueueSystemSnapshot> {
   }
 
   facts(): Readonly<Record<string, unknown>> {
-    const queues = this.api?.list() ?? []
-    return {
-      queues: queueFacts(queues, this.#watch),
-      divided_queues: this.#joined?.merging?.divided() ?? [],
-      held_queues: this.#joined?.merging?.held() ?? [],
-      returned_queues: returnedQueues(queues, this.#claims),
-    }
+    return this.#served?.facts() ?? NO_FACTS
   }
-
-  /**
-   * The node to which a consumer is connected, as far as this one knows, and the address of its
-   * machine.
-   */
-  #placeOf({ connectionId: id, remote }: Caller): { node: string; address: string } {
-    if (this.#joined?.fabric.links.isConnected(id) === true) return { node: id, address: '' }
-    return { node: this.#host.nodeId(), address: id === '' ? '' : remote.replace(/:\d+$/, '') }
-  }
-
-  #storage(): NodeStorage | undefined {
-    const storage = this.#host.storage()
-    return storage?.isDurable === true ? storage : undefined
-  }
-}
-
-function capacityOf(queue: Queue): ResourceReading[] {
-  const { config, name } = queue
-  const used = queue.statistics().current_queue_size
-  const reading = {
-    resource: 'queue_capacity',
-    name,
-    used,
-    limit: config.max_size,
-    setting: 'max_size',
-  }
-  return used === 0 ? [] : [reading]
 }

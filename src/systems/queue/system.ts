@@ -35,6 +35,7 @@ export const queueSystem: SystemDefinition<NodeQueues, QueueSystemSnapshot> = {
   actions: queueActions,
   subjects: { queue: queueSubject },
   includedRights: {
+    queue_declare: ['queue_update'],
     queue_list: ['queue_counts'],
     queue_send: ['queue_prepare_send', 'queue_send_many'],
     queue_receive: [
@@ -51,7 +52,7 @@ export const queueSystem: SystemDefinition<NodeQueues, QueueSystemSnapshot> = {
     queue_job_submit: ['queue_job_status'],
   },
   whereNone:
-    'start a node with --enable-queue, or set enable_default_queue (in a program: enableDefaultQueue)',
+    'declare a queue first (in a program: declareQueue), or start a node with --enable-queue',
   waitingFunctions: ['queue_job_status', 'queue_receive'],
   explains: [
     {

@@ -21,6 +21,9 @@ const TEXTS = {
   node_stopping: () => 'the node is stopping',
   /** The storage reported an error. The message may have been stored in spite of it. */
   storage_failed: (error: string) => error,
+  /** The message has left for the queue's node, and no answer came. */
+  outcome_unknown: (cause: string) =>
+    `${cause}: not known whether the queue has the message; sent again with the same message_id it is taken once`,
   /** Any other failure, such as a queue on an unreachable node. The message may have arrived. */
   send_failed: (reason: string) => reason,
 }
@@ -49,6 +52,7 @@ const RELEASED_TEXTS: readonly (readonly [RegExp, QueueRefusalCode])[] = [
   [/^Queue is closed$/, 'queue_closed'],
   [/^Queue .* does not exist/, 'queue_not_found'],
   [/^the node is stopping$/, 'node_stopping'],
+  [/not known whether the queue has the message/, 'outcome_unknown'],
 ]
 
 /**
@@ -59,4 +63,18 @@ export function readQueueRefusal(text: string, code?: string | null): QueueRefus
   if (typeof code === 'string' && Object.hasOwn(TEXTS, code))
     return { code: code as QueueRefusalCode, text }
   return { code: RELEASED_TEXTS.find(([form]) => form.test(text))?.[1] ?? 'send_failed', text }
+}
+
+/** Why `queue_create` created no queue. */
+export type CreationRefusal = 'queue_exists' | 'queue_node_away' | 'too_many_queues'
+
+/** Reads the refusal in an answer of `queue_create`. Returns undefined if the queue was created. */
+export function creationRefusalOf(answer: {
+  readonly error_message: string | null
+  readonly error_code?: CreationRefusal
+}): CreationRefusal | undefined {
+  const { error_code: code, error_message: text } = answer
+  if (text === null || code !== undefined) return code
+  // Releases up to 0.3.0 answer without a code.
+  return text.includes('a queue of that name') ? 'queue_exists' : 'too_many_queues'
 }

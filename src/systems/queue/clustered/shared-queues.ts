@@ -11,6 +11,7 @@ import {
   type QueueConfig,
   type QueueInfo,
   type QueueMessageGuarantee,
+  type QueueOptionChanges,
   type QueueSchedule,
   type QueueSendResult,
   RawJson,
@@ -26,17 +27,19 @@ import {
 } from '../core/config.ts'
 import { SharedQueueError } from '../core/errors.ts'
 import { sendResult } from '../core/send-result.ts'
+import { changesBetween, isUnchanged, updatedConfig } from '../declarations/option-changes.ts'
+import { checkName } from '../declarations/queue-name.ts'
 import { OUTCOME_CHARACTERS_MAX, OUTCOME_LIMITS } from '../jobs/job-store.ts'
 import { checkFairKey } from '../keys/key-options.ts'
-import { changesOf, durableQueues, EVERYTHING } from '../local/durable-queues.ts'
-import { digestOf, publicationId } from '../local/publication-key.ts'
 import {
-  checkName,
-  createQueues,
-  type OpenQueues,
-  type Queues,
-  type QueuesDeps,
-} from '../local/queues.ts'
+  type AnyQueueChanges,
+  changesOf,
+  durableQueues,
+  EVERYTHING,
+  type OptionsToSet,
+} from '../local/durable-queues.ts'
+import { digestOf, publicationId } from '../local/publication-key.ts'
+import { createQueues, type OpenQueues, type Queues, type QueuesDeps } from '../local/queues.ts'
 import {
   type ScheduleInit,
   Schedules,
@@ -78,8 +81,9 @@ class SharedQueues {
    */
   #serverOffsetMs: number
   readonly #schedules: Schedules
-  /** Schedules and routes as last applied, by queue: the text that the store has. */
+  /** Schedules, options and routes as last applied, by queue: the text that the store has. */
   readonly #appliedSchedules = new Map<string, string>()
+  readonly #appliedConfigs = new Map<string, string>()
   readonly #appliedRoutes = new Map<string, string>()
   /** Messages delivered here since the last look, by number of the queue and consumer. */
   #delivered = new Map<number, Map<string, number>>()
@@ -121,11 +125,7 @@ class SharedQueues {
   async create(name: string, given: Partial<QueueConfig> = {}): Promise<boolean> {
     checkName(name)
     const config = queueConfig(name, given, this.#config.queue)
-    if (!config.hold_without_subscribers) {
-      throw new SharedQueueError(
-        `queue ${name}: hold_without_subscribers cannot be false in PostgreSQL, where subscribers of other nodes may want a message`,
-      )
-    }
+    checkSharedConfig(name, config)
     const { length } = this.local.list()
     if (length >= this.#config.queuesMax) {
       this.#log.warn(`queue ${name} not made: there are ${length} already, as many as may be`)
@@ -138,6 +138,26 @@ class SharedQueues {
         `queue made name=${name} type=${config.queue_type} max_size=${config.max_size}`,
       )
     return isNew
+  }
+
+  /** See {@link AnyQueueChanges.update}. */
+  async update(name: string, given: OptionsToSet): Promise<QueueOptionChanges | undefined> {
+    for (;;) {
+      await this.#look()
+      const [queue, stored] = [this.#queues.get(name), this.#appliedConfigs.get(name)]
+      if (queue === undefined || stored === undefined || this.#isClosed) return undefined
+      const config = updatedConfig(name, given(queue.config), queue.config)
+      checkSharedConfig(name, config)
+      const changes = changesBetween(queue.config, config)
+      if (isUnchanged(changes)) return changes
+      // Options of a newer release, which this node does not know, stay in the database.
+      const set = Object.entries(changes).map(([option, { to }]) => [option, to])
+      const text = JSON.stringify({ ...JSON.parse(stored), ...Object.fromEntries(set) })
+      // This fails only if another node has just changed the options, so the loop makes progress.
+      if (!(await this.#store.redefine(queue.number, stored, text))) continue
+      await this.#look()
+      return changes
+    }
   }
 
   async remove(name: string): Promise<boolean> {
@@ -302,6 +322,9 @@ class SharedQueues {
     for (const state of found) {
       const { name, routes, schedules, shares } = state
       const queue = this.#queues.get(name) ?? this.#open(state)
+      if (this.#appliedConfigs.get(name) !== state.config)
+        this.local.reconfigure(queue, this.#configOf(state))
+      this.#appliedConfigs.set(name, state.config)
       queue.observed(state)
       if (this.#appliedRoutes.get(name) !== routes + shares) this.#applyRoutes(state)
       if (this.#appliedSchedules.get(name) !== schedules) this.#applySchedules(state)
@@ -310,21 +333,28 @@ class SharedQueues {
 
   #removeHere(name: string): void {
     this.#queues.delete(name)
+    this.#appliedConfigs.delete(name)
     this.#appliedRoutes.delete(name)
     this.#appliedSchedules.delete(name)
     this.#schedules.removeAll(name)
     this.local.remove(name)
   }
 
-  #open({ config: text, id, name, number }: SharedQueueState): SharedQueue {
+  #configOf({ config, name }: SharedQueueState): QueueConfig {
+    const stored = JSON.parse(config) as Record<string, unknown>
+    return storedConfig(name, stored, this.#config.queue, (problem) => this.#log.warn(problem))
+  }
+
+  #open(state: SharedQueueState): SharedQueue {
     const { clusterId, env, messageBytesMax, observer } = this.#deps
-    const given = JSON.parse(text) as Record<string, unknown>
+    const { id, name, number } = state
+    this.#appliedConfigs.set(name, state.config)
     const queue = new SharedQueue({
       env,
       name,
       number,
       id,
-      config: storedConfig(name, given, this.#config.queue, (problem) => this.#log.warn(problem)),
+      config: this.#configOf(state),
       clusterId,
       messageBytesMax,
       observer,
@@ -426,9 +456,17 @@ class SharedQueues {
   }
 }
 
-function onlyDurably(call: string): never {
+/** @throws {SharedQueueError} If the options are not possible in PostgreSQL. */
+function checkSharedConfig(name: string, config: QueueConfig): void {
+  if (config.hold_without_subscribers) return
   throw new SharedQueueError(
-    `queues are kept in PostgreSQL, and ${call}() would hold up the node for its answer: use node.queues.durable.${call}()`,
+    `queue ${name}: hold_without_subscribers cannot be false in PostgreSQL, where subscribers of other nodes may want a message`,
+  )
+}
+
+function onlyDurably(call: string, instead = `node.queues.durable.${call}()`): never {
+  throw new SharedQueueError(
+    `queues are kept in PostgreSQL, and ${call}() would hold up the node for its answer: use ${instead}`,
   )
 }
 
@@ -437,14 +475,17 @@ export function createSharedQueues(deps: SharedQueuesDeps, config: QueuesConfig)
   const queues = new SharedQueues(deps, config)
   const { local } = queues
   const submit: Queues['submit'] = (...args) => queues.submit(...args)
-  const changes = changesOf<Promise<boolean>, Promise<QueueSchedule | undefined>>(queues)
+  const changes: AnyQueueChanges = {
+    ...changesOf<Promise<boolean>, Promise<QueueSchedule | undefined>>(queues),
+    update: (...args) => queues.update(...args),
+  }
   return {
     ...local,
     moving: undefined,
     autoCreates: config.autoCreate,
-    create: () => onlyDurably('create'),
+    create: () => onlyDurably('create', 'node.declareQueue()'),
     remove: () => onlyDurably('remove'),
-    send: () => onlyDurably('send'),
+    send: () => onlyDurably('send', 'node.send()'),
     routeTopic: () => onlyDurably('routeTopic'),
     shareTopic: () => onlyDurably('shareTopic'),
     unrouteTopic: () => onlyDurably('unrouteTopic'),

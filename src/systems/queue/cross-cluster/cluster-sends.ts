@@ -120,10 +120,14 @@ export class ClusterSends {
   #decidedMs = 0
 
   constructor(deps: ClusterSendsDeps) {
-    const { env, fabric, federation, queues } = deps
+    const { env, fabric, federation } = deps
     this.#deps = deps
     this.#log = env.log.scope('fabric.queue')
-    this.#votes = new ClusterVotes(queues, fabric, new VoteHistory(env, () => deps.voteKeys()))
+    this.#votes = new ClusterVotes(
+      () => deps.queues,
+      fabric,
+      new VoteHistory(env, () => deps.voteKeys()),
+    )
     this.#exchange = new VoteExchange(deps, this.#log, federation.directory, this.#votes, (vote) =>
       this.#voted(vote),
     )

@@ -26,7 +26,7 @@ export interface ClusterQuestion {
 const REASON_CHARACTERS_MAX = 200
 
 export class ClusterVotes {
-  readonly #queues: Queues | undefined
+  readonly #queues: () => Queues | undefined
   readonly #fabric: Pick<FabricHost, 'refusalOf'>
   readonly #given: VoteHistory
   /** Programs that are asked. */
@@ -34,7 +34,7 @@ export class ClusterVotes {
   readonly counts = { votes_yes: 0, votes_no: 0 }
 
   constructor(
-    queues: Queues | undefined,
+    queues: () => Queues | undefined,
     fabric: Pick<FabricHost, 'refusalOf'>,
     given: VoteHistory,
   ) {
@@ -62,7 +62,7 @@ export class ClusterVotes {
    * @returns why not; undefined: it may
    */
   refusal(question: ClusterQuestion): string | undefined {
-    const queue = this.#queues?.get(question.queue)
+    const queue = this.#queues()?.get(question.queue)
     if (queue === undefined) return queueRefusal('queue_not_found', question.queue).text
     const { guarantee } = question
     if (queue.shared !== undefined && (guarantee === 'broadcast' || guarantee === 'quorum')) {

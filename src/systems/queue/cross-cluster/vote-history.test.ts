@@ -27,7 +27,7 @@ function setUp() {
     start(refusal?: string) {
       const { keys } = openMemoryStorage(data)
       const votes = new ClusterVotes(
-        queues as unknown as Queues,
+        () => queues as unknown as Queues,
         { refusalOf: () => undefined },
         new VoteHistory(env, () => keys),
       )

@@ -1,54 +1,67 @@
-/**
- * What people change of queues, for the record of who changed what. Creating and sending is the
- * work of programs.
- */
-import { memberAt } from '../../../base/index.ts'
+/** Describes the calls that change a queue, for the audit log. Sends are not recorded. */
 import { shellCommand, subjects } from '../../../telemetry/index.ts'
-import { RawJson } from '../../../wire/index.ts'
+import {
+  QUEUE_OPERATIONS,
+  type QueueDeclared,
+  type QueueOperation,
+  type QueueOperationName,
+  RawJson,
+} from '../../../wire/index.ts'
 import type { ChangesOf, PeoplesChange } from '../../contract/index.ts'
-import type { QUEUE_FUNCTIONS } from './function-parts.ts'
+import { changesText } from '../declarations/option-changes.ts'
 
-/**
- * @param undo a command that takes the name of the queue.
- * @param action the equal one for operators
- */
-function changed(done: string, undo?: string, action?: PeoplesChange['action']): ChangesOf {
+/** The members of the answers that matter here. */
+type Answer = Partial<QueueDeclared> & { readonly unchanged?: true }
+
+/** Replicas declare their queues at every start, so only a real change of options is recorded. */
+const ofOptions: Pick<PeoplesChange, 'doneIn' | 'isPending'> = {
+  isPending(answer) {
+    const { is_recorded: isRecorded, status } = read(answer)
+    return isRecorded === true || (status !== 'created' && status !== 'updated')
+  },
+  doneIn(answer) {
+    const { changes = {}, status } = read(answer)
+    return status === 'created' ? 'created' : `updated (${changesText(changes)})`
+  },
+}
+
+function changeOf(fun: QueueOperationName, done: string): ChangesOf {
+  const { input, undoneBy }: QueueOperation = QUEUE_OPERATIONS[fun]
+  const names = Object.keys(input)
   return (args, clusterId) => {
-    const [queue] = args as readonly [string]
-    const [cluster, isLocal] = args.slice(-2) as [string | null, boolean]
-    // A node passes it on, and has recorded it.
+    const [queue, cluster, isLocal] = ['queue_name', 'target_cluster', 'local_only'].map(
+      (name) => args[names.indexOf(name)],
+    ) as [string, string | null, boolean]
+    // The node that passed the call on records it.
     if (isLocal) return undefined
     return {
       what: `queue ${queue}`,
       done,
       subject: subjects.queue(cluster ?? clusterId, queue),
-      ...(undo !== undefined && { undo: shellCommand(undo, queue) }),
-      ...(action !== undefined && { action }),
-      nodeIn,
-      isUnchanged: (answer) => memberIn(answer, 'unchanged') === true,
+      ...(undoneBy !== undefined && {
+        undo: shellCommand(`mpreg queue ${undoneBy}`, queue),
+        action: { name: fun.slice('queue_'.length), undoneBy },
+      }),
+      ...('config' in input && ofOptions),
+      nodeIn: (answer) => read(answer).node_id ?? undefined,
+      isUnchanged: (answer) => read(answer).unchanged === true,
     }
   }
 }
 
-/** Another node may have done it, and its answer may still be text. */
-function nodeIn(answer: unknown): string | undefined {
-  const id = memberIn(answer, 'node_id')
-  return typeof id === 'string' ? id : undefined
+/** The answer of another node may still be text. */
+function read(answer: unknown): Answer {
+  return ((answer instanceof RawJson ? answer.parse() : answer) ?? {}) as Answer
 }
 
-function memberIn(answer: unknown, name: string): unknown {
-  return memberAt(answer instanceof RawJson ? answer.parse() : answer, name)
-}
-
-export const queueChanges = {
-  queue_delete: changed('deleted'),
-  queue_merge: changed('merged with those of its name at other nodes'),
-  queue_pause: changed('paused', 'mpreg queue resume', { name: 'pause', undoneBy: 'resume' }),
-  queue_purge: changed('emptied'),
-  queue_redrive: changed('given its dead letters again'),
-  queue_resume: changed('resumed', 'mpreg queue pause', { name: 'resume', undoneBy: 'pause' }),
+export const queueChanges: Readonly<Record<string, ChangesOf>> = {
+  ...Object.fromEntries(
+    Object.entries<QueueOperation>(QUEUE_OPERATIONS).flatMap(([fun, { done }]) =>
+      done === undefined ? [] : [[fun, changeOf(fun as QueueOperationName, done)]],
+    ),
+  ),
   queue_trust_cluster: ([cluster]) => ({
     what: `cluster ${cluster}`,
     done: 'trusted again with votes on messages',
   }),
-} satisfies Partial<Record<keyof typeof QUEUE_FUNCTIONS, ChangesOf>>
+}

@@ -1,59 +1,46 @@
-/**
- * Functions that change a queue as a whole: pause, resume and purge it, or redrive its dead
- * letters.
- */
+/** The functions that change a queue as a whole. */
+import type { QueueOutput } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import { andThen } from '../core/and-then.ts'
 import type { Queue } from '../core/queue.ts'
-import { optional, ownCluster } from './function-parts.ts'
-import type { QueueAccess } from './queue-access.ts'
-import { queueFunction } from './queue-function.ts'
+import { isUnchanged } from '../declarations/option-changes.ts'
+import type { Queues } from '../local/queues.ts'
+import { type QueueAccess, QueueNotFoundError } from './queue-access.ts'
+import { operationAtQueue } from './queue-operation.ts'
 
-export function controlFunctions(access: QueueAccess): SystemFunction[] {
+export function controlFunctions(
+  access: QueueAccess,
+  queues: Pick<Queues, 'changes'>,
+): SystemFunction[] {
   return [
-    queueFunction(
-      access,
-      'queue_redrive',
-      'Puts dead letters back into their queue, all of them or one.',
-      {
-        message_id: optional('str | None', 'of the one; null: all'),
-        target_cluster: ownCluster,
-      },
-      (queue, _call, messageId: string | null) =>
-        andThen(queue.durably.redrive(messageId ?? undefined), (redriven) => ({
-          redriven,
-          ...access.here(),
-        })),
+    operationAtQueue(access, 'queue_update', async ({ name }, { config }) => {
+      const changes = await queues.changes.update(name, () => config)
+      if (changes === undefined) throw new QueueNotFoundError(`Queue ${name} has been deleted`)
+      const status = isUnchanged(changes) ? ('unchanged' as const) : ('updated' as const)
+      return access.onceKnown({ status, changes, ...access.here() })
+    }),
+    operationAtQueue(access, 'queue_redrive', (queue, { message_id }) =>
+      andThen(queue.durably.redrive(message_id ?? undefined), (redriven) => ({
+        redriven,
+        ...access.here(),
+      })),
     ),
-    queueFunction(
-      access,
-      'queue_pause',
-      'Stops the deliveries of a queue, which goes on taking messages.',
-      { target_cluster: ownCluster },
-      (queue) => setPaused(access, queue, true),
-    ),
-    queueFunction(
-      access,
-      'queue_resume',
-      'Lets a paused queue deliver again.',
-      { target_cluster: ownCluster },
-      (queue) => setPaused(access, queue, false),
-    ),
-    queueFunction(
-      access,
-      'queue_purge',
-      'Removes all messages that wait in a queue. Those in flight and dead letters stay.',
-      { target_cluster: ownCluster },
-      async (queue) => ({ purged: await queue.purge(), ...access.here() }),
-    ),
+    operationAtQueue(access, 'queue_pause', (queue) => setPaused(access, queue, true)),
+    operationAtQueue(access, 'queue_resume', (queue) => setPaused(access, queue, false)),
+    operationAtQueue(access, 'queue_purge', async (queue) => ({
+      purged: await queue.purge(),
+      ...access.here(),
+    })),
   ]
 }
 
-/** The answer has `unchanged` where the queue was so before. */
-function setPaused(access: QueueAccess, queue: Queue, paused: boolean): object | Promise<object> {
-  // A queue of a drained node delivers nothing either.
+type Paused = QueueOutput<'queue_pause'>
+
+/** The answer has `unchanged` if the queue was in that state already. */
+function setPaused(access: QueueAccess, queue: Queue, paused: boolean): Paused | Promise<Paused> {
+  // `isPaused` is also true on a drained node, where no operator has paused the queue.
   const wasPaused = queue.moves?.isPaused ?? queue.isPaused
-  return andThen<void, object>(paused ? queue.pause() : queue.resume(), () => ({
+  return andThen<void, Paused>(paused ? queue.pause() : queue.resume(), () => ({
     paused,
     ...(wasPaused === paused && { unchanged: true }),
     ...access.here(),

@@ -3,26 +3,19 @@
  * `local_only` asks for a separate one.
  */
 import type { Call } from '../../../rpc/index.ts'
-import { errorLine, MpregError, type QueueConfig, type QueueEntry } from '../../../wire/index.ts'
+import {
+  type CreationRefusal,
+  errorLine,
+  type QueueConfig,
+  type QueueCreated,
+  type QueueEntry,
+} from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import { andThen } from '../core/and-then.ts'
+import { NoQueueNodeError } from '../declarations/declare-function.ts'
 import { ownerAmong, targetOf } from '../merging/ownership.ts'
-import { declare, localOnly, name, optional, ownCluster } from './function-parts.ts'
 import type { QueueAccess, QueueArguments, QueueFunctionsDeps } from './queue-access.ts'
-import { queueFunction } from './queue-function.ts'
-
-/** No node that could make a queue. */
-class NoQueueNodeError extends MpregError {
-  override readonly name = 'NoQueueNodeError'
-  readonly code = 'no_queue_node'
-}
-
-interface Created {
-  readonly created: boolean
-  readonly node_id: string
-  readonly cluster_id: string
-  readonly error_message: string | null
-}
+import { operation, operationAtQueue } from './queue-operation.ts'
 
 /**
  * How long the caller waits for messages that go to the queue of another node, ms. They arrive
@@ -31,7 +24,7 @@ interface Created {
 const MERGE_MS = 5_000
 
 /** Decides which node gets a queue, and makes those of this one. */
-class QueueCreation {
+export class QueueCreation {
   readonly #access: QueueAccess
   readonly #deps: QueueFunctionsDeps
 
@@ -49,13 +42,19 @@ class QueueCreation {
     config: Partial<QueueConfig> | null,
     isApart: boolean,
     isForced: boolean,
-  ): Promise<Created> {
+  ): Promise<QueueCreated> {
     const access = this.#access
     const other = isApart ? undefined : this.#ownerElsewhere(queue, isForced)
     if (other !== undefined) return access.onceKnown(other)
     const answer = await this.#create(queue, config, isApart)
     if (isForced) await access.joined?.merging?.force(queue)
     return this.#afterMerging(queue, await access.onceKnown(answer))
+  }
+
+  /** Creates the cluster's queue on this node. The caller has checked that no other node has it. */
+  async createHere(queue: string, config: Partial<QueueConfig>): Promise<QueueCreated> {
+    const answer = await this.#create(queue, config, false)
+    return this.#afterMerging(queue, await this.#access.onceKnown(answer))
   }
 
   /**
@@ -104,10 +103,7 @@ class QueueCreation {
   ): Promise<unknown> {
     const { target_cluster: cluster } = kwargs
     const node = this.#access.nodeWith(call.fun, cluster)
-    if (node === undefined)
-      throw new NoQueueNodeError(
-        `no node of cluster ${cluster} is known here that makes queues; start one with --enable-queue, or name a target_cluster that has some`,
-      )
+    if (node === undefined) throw new NoQueueNodeError(cluster)
     return this.#access.askNode(node, call, kwargs)
   }
 
@@ -116,12 +112,17 @@ class QueueCreation {
     return this.#access.announced(queue).filter(({ cluster_id }) => cluster_id === clusterId)
   }
 
-  #madeBy(node_id: string, error_message: string): Created {
-    return { created: false, node_id, cluster_id: this.#access.clusterId, error_message }
+  #madeBy(
+    node_id: string,
+    error_message: string,
+    error_code: CreationRefusal = 'queue_exists',
+  ): QueueCreated {
+    const cluster_id = this.#access.clusterId
+    return { created: false, node_id, cluster_id, error_message, error_code }
   }
 
   /** @param isForced a queue whose node is away does not count */
-  #ownerElsewhere(queue: string, isForced: boolean): Created | undefined {
+  #ownerElsewhere(queue: string, isForced: boolean): QueueCreated | undefined {
     const reached = this.#announcedHere(queue).filter(
       ({ node_id }) => this.#access.problemOf(node_id) === undefined,
     )
@@ -134,6 +135,7 @@ class QueueCreation {
     return this.#madeBy(
       node,
       `${node} has a queue of that name and is away: ${away.problem}. Start that node again, or make a second queue with force (mpreg queue create --force); the two become one when the node is back`,
+      'queue_node_away',
     )
   }
 
@@ -141,7 +143,7 @@ class QueueCreation {
     queue: string,
     config: Partial<QueueConfig> | null,
     isApart: boolean,
-  ): Promise<Created> {
+  ): Promise<QueueCreated> {
     const isNew = this.#deps.queues.get(queue) === undefined
     // Before it is announced.
     const claiming = isApart || !isNew ? undefined : this.#deps.claims?.claim(queue)
@@ -149,11 +151,11 @@ class QueueCreation {
     try {
       const created = await this.#deps.queues.changes.create(queue, config ?? {})
       await claiming
-      const why =
-        this.#deps.queues.get(queue) === undefined
-          ? 'this node has as many queues as it may'
-          : 'there is a queue of that name'
-      return { created, ...this.#access.here(), error_message: created ? null : why }
+      const here = this.#access.here()
+      if (created) return { created, ...here, error_message: null }
+      return this.#deps.queues.get(queue) === undefined
+        ? this.#madeBy(here.node_id, 'this node has as many queues as it may', 'too_many_queues')
+        : this.#madeBy(here.node_id, 'there is a queue of that name')
     } finally {
       if (isNew && this.#deps.queues.get(queue) === undefined)
         this.#deps.claims?.drop(queue).catch(() => {})
@@ -164,7 +166,7 @@ class QueueCreation {
    * Linked nodes know of the queue now, and this node of theirs: one may have been made at the same
    * moment.
    */
-  async #afterMerging(queue: string, answer: Created): Promise<Created> {
+  async #afterMerging(queue: string, answer: QueueCreated): Promise<QueueCreated> {
     const move = answer.created ? this.#access.joined?.merging?.review(queue) : undefined
     if (move === undefined) return answer
     const { promise: tooLate, resolve } = Promise.withResolvers<void>()
@@ -198,69 +200,33 @@ class QueueCreation {
   }
 }
 
-export function creationFunctions(access: QueueAccess, deps: QueueFunctionsDeps): SystemFunction[] {
-  const { changes } = deps.queues
-  const creation = new QueueCreation(access, deps)
+export function creationFunctions(
+  access: QueueAccess,
+  { queues: { changes } }: QueueFunctionsDeps,
+  creation: QueueCreation,
+): SystemFunction[] {
   return [
-    declare(
-      'queue_merge',
-      'Makes one queue of all that nodes of the cluster have under a name, with all messages.',
-      'dict',
-      { queue_name: name, target_cluster: ownCluster, local_only: localOnly },
-      (call: Call, queueName: string, named: string | null, isLocal: boolean) => {
-        const cluster = access.clusterFor(call, named)
-        return cluster === access.clusterId
-          ? creation.merge(call, queueName, isLocal)
-          : creation.askCluster(call, { queue_name: queueName, target_cluster: cluster })
-      },
-    ),
-    declare(
-      'queue_create',
-      'Makes a queue on this node, unless one of its cluster has a queue of that name.',
-      'dict',
-      {
-        queue_name: name,
-        config: optional('dict | None', 'options of the queue; the defaults for those left out'),
-        target_cluster: ownCluster,
-        local_only: optional(
-          'bool',
-          'a queue of this node by itself, whatever other nodes have',
-          false,
-        ),
-        force: optional('bool', 'also if a node that is away has a queue of that name', false),
-      },
-      async (
-        call: Call,
-        queueName: string,
-        config: Partial<QueueConfig> | null,
-        named: string | null,
-        isApart: boolean,
-        isForced: boolean,
-      ) => {
-        const cluster = access.clusterFor(call, named)
-        if (cluster === access.clusterId) {
-          const released = isForced ? await creation.release(call, queueName, config) : undefined
-          return released ?? creation.create(queueName, config, isApart, isForced)
-        }
-        return creation.askCluster(call, {
-          queue_name: queueName,
-          config,
-          target_cluster: cluster,
-          local_only: isApart,
-          // Nodes of older releases do not know it.
-          ...(isForced && { force: true }),
-        })
-      },
-    ),
-    queueFunction(
-      access,
-      'queue_delete',
-      'Ends a queue with all its messages.',
-      { target_cluster: ownCluster },
-      (queue) =>
-        andThen(changes.remove(queue.name), (deleted) =>
-          access.onceKnown({ deleted, ...access.here() }),
-        ),
+    operation('queue_merge', ({ local_only, queue_name, target_cluster }, call) => {
+      const cluster = access.clusterFor(call, target_cluster)
+      return cluster === access.clusterId
+        ? creation.merge(call, queue_name, local_only)
+        : creation.askCluster(call, { queue_name, target_cluster: cluster })
+    }),
+    operation('queue_create', async ({ force, ...input }, call) => {
+      const { config, local_only, queue_name } = input
+      const cluster = access.clusterFor(call, input.target_cluster)
+      if (cluster !== access.clusterId) {
+        // Nodes of older releases do not know `force`.
+        const kwargs = { ...input, target_cluster: cluster, ...(force && { force }) }
+        return creation.askCluster(call, kwargs)
+      }
+      const released = force ? await creation.release(call, queue_name, config) : undefined
+      return released ?? creation.create(queue_name, config, local_only, force)
+    }),
+    operationAtQueue(access, 'queue_delete', (queue) =>
+      andThen(changes.remove(queue.name), (deleted) =>
+        access.onceKnown({ deleted, ...access.here() }),
+      ),
     ),
   ]
 }

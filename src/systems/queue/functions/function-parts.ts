@@ -11,6 +11,7 @@ export const QUEUE_FUNCTIONS = {
   queue_counts: 'anywhere',
   queue_create: 'anywhere',
   queue_dead_letters: 'anywhere',
+  queue_declare: 'anywhere',
   queue_delete: 'anywhere',
   queue_extend: 'anywhere',
   queue_info: 'anywhere',
@@ -38,6 +39,7 @@ export const QUEUE_FUNCTIONS = {
   queue_trust_cluster: 'anywhere',
   queue_unroute_topic: 'anywhere',
   queue_unschedule: 'anywhere',
+  queue_update: 'anywhere',
 } as const satisfies Readonly<Record<string, Whereabouts>>
 
 export const name: ParameterInit = { type: 'str', doc: 'name of the queue' }

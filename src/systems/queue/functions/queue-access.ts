@@ -131,7 +131,7 @@ export class QueueAccess {
     }
     const find = () => this.joined?.federation.directory.find(queueName, cluster)
     const ask = (): Promise<unknown> => {
-      const entry = isLocal ? undefined : find()
+      const entry = isLocal ? this.#successorOf(queueName, call) : find()
       if (entry === undefined) throw this.missing(queueName, cluster, call)
       const all = { queue_name: queueName, ...kwargs(), local_only: true }
       return this.askNode(entry.node_id, call, all, entry.cluster_id)
@@ -139,6 +139,16 @@ export class QueueAccess {
     // It may have been made a moment ago.
     const known = isLocal || find() !== undefined ? undefined : this.joined?.synced(queueName)
     return known === undefined ? ask() : known.then(ask)
+  }
+
+  /**
+   * Returns where to send a call from a node that has not yet heard that the queue has moved. The
+   * queue's new node itself asks for settlements and deletions, so those must not go back to it.
+   */
+  #successorOf(queue: string, { fun }: Call): QueueEntry | undefined {
+    if (SETTLING.has(fun) || fun === 'queue_delete') return undefined
+    const node = this.joined?.merging?.successorOf(queue)
+    return this.announced(queue).find(({ node_id }) => node_id === node)
   }
 
   /**
@@ -267,7 +277,7 @@ export class QueueAccess {
     const nearest = nearestName(queueName, names, (other) => visibility.shows(other, caller))
     const hint =
       nearest === undefined
-        ? 'create it with queues.create() or mpreg queue create'
+        ? 'create it with declareQueue() or mpreg queue declare'
         : `did you mean '${nearest}'?`
     return new QueueNotFoundError(`Queue ${queueName} does not exist; ${hint}`)
   }

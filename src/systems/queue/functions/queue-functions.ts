@@ -5,12 +5,13 @@
  */
 
 import type { SystemFunction } from '../../contract/index.ts'
+import { ClusterDeclaration } from '../declarations/cluster-declaration.ts'
 import { NodeJobs } from '../jobs/node-jobs.ts'
 import { clusterFunctions } from './cluster-functions.ts'
 import { consumerFunctions } from './consumer-functions.ts'
 import { controlFunctions } from './control-functions.ts'
 import { countFunction } from './count-function.ts'
-import { creationFunctions } from './creation-functions.ts'
+import { creationFunctions, QueueCreation } from './creation-functions.ts'
 import { inspectFunctions } from './inspect-functions.ts'
 import { jobFunctions } from './job-functions.ts'
 import { mergeFunction } from './merge-function.ts'
@@ -29,12 +30,15 @@ import { transactionFunction } from './transaction-function.ts'
 export function queueFunctions(deps: QueueFunctionsDeps): {
   readonly functions: SystemFunction[]
   readonly jobs: NodeJobs
+  readonly declaration: ClusterDeclaration
 } {
   const { host, queues } = deps
   const access = new QueueAccess(deps)
   const jobs = new NodeJobs(host.env, queues, access)
+  const creation = new QueueCreation(access, deps)
+  const declaration = new ClusterDeclaration(access, deps, creation)
   const functions = [
-    ...creationFunctions(access, deps),
+    ...creationFunctions(access, deps, creation),
     ...sendFunctions(host, queues, deps.meters),
     transactionFunction(access, deps.meters),
     noteFunction(access, deps.meters),
@@ -42,12 +46,12 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
     ...jobFunctions(access, jobs, deps),
     ...inspectFunctions(access, deps),
     countFunction(access, deps),
-    ...controlFunctions(access),
+    ...controlFunctions(access, queues),
     ...topicFunctions(access, deps),
     ...scheduleFunctions(access, queues),
     ...clusterFunctions(access, queues),
     mergeFunction(access),
   ]
   const replaced = new ReplacedProcess(host, access)
-  return { functions: functions.map((fn) => replaced.awaiting(fn)), jobs }
+  return { functions: functions.map((fn) => replaced.awaiting(fn)), jobs, declaration }
 }

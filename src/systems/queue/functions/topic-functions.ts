@@ -1,11 +1,8 @@
-/** Functions that route topics to queues: publications on them are enqueued. */
-import type { Call } from '../../../rpc/index.ts'
-import type { QueueMessageGuarantee, RouteStrategy } from '../../../wire/index.ts'
+/** The functions that route topics to queues, so that publications on them are enqueued. */
 import type { SystemFunction } from '../../contract/index.ts'
 import { andThen } from '../core/and-then.ts'
-import { ROUTE_STRATEGIES } from '../local/route-sharing.ts'
-import { declare, localOnly, name, optional } from './function-parts.ts'
 import type { QueueAccess, QueueFunctionsDeps } from './queue-access.ts'
+import { operation } from './queue-operation.ts'
 
 export function topicFunctions(
   access: QueueAccess,
@@ -13,64 +10,33 @@ export function topicFunctions(
 ): SystemFunction[] {
   const { rights } = host.visibility
   return [
-    declare(
-      'queue_route_topic',
-      'From now on, publications on matching topics are enqueued.',
-      'dict',
-      {
-        topic_pattern: 'str',
-        queue_name: name,
-        delivery_guarantee: optional('str', 'of the messages', 'at_least_once'),
-        local_only: localOnly,
-        strategy: optional(
-          'str',
-          `how queues of the node share the pattern: ${ROUTE_STRATEGIES.join(', ')}`,
-          'fanout_all',
+    operation('queue_route_topic', (input, call) => {
+      const { delivery_guarantee, local_only, queue_name, topic_pattern, ...share } = input
+      rights?.demandRoute(call.caller, topic_pattern)
+      const kwargs = () => ({
+        topic_pattern,
+        delivery_guarantee,
+        // Nodes of older releases know only the default strategy.
+        ...(share.strategy !== 'fanout_all' && share),
+      })
+      return access.at(queue_name, local_only, call, kwargs, () =>
+        andThen(
+          changes.shareTopic(topic_pattern, queue_name, share, delivery_guarantee),
+          (routed) => access.onceKnown({ routed }),
         ),
-        priority: optional('int', 'for priority_weighted; the highest goes first', 0),
-        weight: optional('float', 'its share among the others', 1),
-      },
-      (
-        call: Call,
-        pattern: string,
-        queueName: string,
-        guarantee: QueueMessageGuarantee,
-        isLocal: boolean,
-        strategy: RouteStrategy,
-        priority: number,
-        weight: number,
-      ) => {
-        rights?.demandRoute(call.caller, pattern)
-        const share = { strategy, priority, weight }
-        const kwargs = () => ({
-          topic_pattern: pattern,
-          delivery_guarantee: guarantee,
-          // Nodes of older releases do not know the others.
-          ...(strategy !== 'fanout_all' && share),
-        })
-        return access.at(queueName, isLocal, call, kwargs, () =>
-          andThen(changes.shareTopic(pattern, queueName, share, guarantee), (routed) =>
-            access.onceKnown({ routed }),
+      )
+    }),
+    operation('queue_unroute_topic', ({ local_only, queue_name, topic_pattern }, call) =>
+      access.at(
+        queue_name,
+        local_only,
+        call,
+        () => ({ topic_pattern }),
+        () =>
+          andThen(changes.unrouteTopic(topic_pattern, queue_name), (unrouted) =>
+            access.onceKnown({ unrouted }),
           ),
-        )
-      },
-    ),
-    declare(
-      'queue_unroute_topic',
-      'Ends a topic route of a queue.',
-      'dict',
-      { topic_pattern: 'str', queue_name: name, local_only: localOnly },
-      (call: Call, pattern: string, queueName: string, isLocal: boolean) =>
-        access.at(
-          queueName,
-          isLocal,
-          call,
-          () => ({ topic_pattern: pattern }),
-          () =>
-            andThen(changes.unrouteTopic(pattern, queueName), (unrouted) =>
-              access.onceKnown({ unrouted }),
-            ),
-        ),
+      ),
     ),
   ]
 }

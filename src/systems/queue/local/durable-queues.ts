@@ -5,6 +5,7 @@
 import type {
   QueueConfig,
   QueueMessageGuarantee,
+  QueueOptionChanges,
   QueueSchedule,
   QueueSendOptions,
   QueueSendResult,
@@ -103,10 +104,21 @@ export interface DurableQueues
 }
 
 /** At once, or as promises. */
-export type AnyQueueChanges = QueueChanges<
-  boolean | Promise<boolean>,
-  QueueSchedule | undefined | Promise<QueueSchedule | undefined>
->
+export interface AnyQueueChanges
+  extends QueueChanges<
+    boolean | Promise<boolean>,
+    QueueSchedule | undefined | Promise<QueueSchedule | undefined>
+  > {
+  /**
+   * Changes options of a queue, and resolves with what changed, or with undefined if there is no
+   * such queue. Rejects with `QueueOptionError` if an option is invalid or cannot be changed.
+   * @param given returns the options to set. It is called again if another node changes the queue
+   *   at the same moment
+   */
+  update(name: string, given: OptionsToSet): Promise<QueueOptionChanges | undefined>
+}
+
+export type OptionsToSet = (current: QueueConfig) => Partial<QueueConfig>
 
 export function durableQueues(
   find: (name: string) => Queue | undefined,

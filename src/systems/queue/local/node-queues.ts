@@ -1,6 +1,11 @@
 /** The queues API of a node in this process: its own queues, and those of other nodes. */
 import type { SharedStorage, Storage } from '../../../storage/index.ts'
-import type { ClusterSendResult, QueueEntry, QueueSendResult } from '../../../wire/index.ts'
+import type {
+  ClusterSendResult,
+  QueueConfig,
+  QueueEntry,
+  QueueSendResult,
+} from '../../../wire/index.ts'
 import type { SystemHost } from '../../contract/index.ts'
 import { createSharedQueues } from '../clustered/shared-queues.ts'
 import { QUEUES_PRESETS } from '../core/config.ts'
@@ -9,6 +14,7 @@ import type { QueueObserver } from '../core/queue-state.ts'
 import type { ClusterSendInit } from '../cross-cluster/cluster-send-options.ts'
 import type { ClusterSends } from '../cross-cluster/cluster-sends.ts'
 import type { VoteDecider } from '../cross-cluster/cluster-votes.ts'
+import type { CreationWarnings } from '../declarations/creation-warnings.ts'
 import type { Claims } from '../merging/claims.ts'
 import type { QueueFault } from '../observability/faults.ts'
 import type { KnownConsumer } from '../observability/known-consumer.ts'
@@ -95,6 +101,7 @@ export function createNodeQueues(
   way: () => QueueWay | undefined,
   seen: Pick<NodeQueues, 'asked' | 'faultsOf'>,
   claims: Claims | undefined,
+  warnings: CreationWarnings,
 ): NodeQueues {
   const outcomes = { seconds: settings.jobOutcomeSeconds, countMax: settings.jobOutcomesMax }
   const preset = { ...QUEUES_PRESETS[settings.queuePreset], outcomes }
@@ -128,17 +135,19 @@ export function createNodeQueues(
   /**
    * Notes that this process made a queue for itself: it does not claim the name for the cluster.
    */
-  function made(name: string, isNew: boolean): boolean {
+  function made(name: string, given: Partial<QueueConfig> | undefined, isNew: boolean): boolean {
     if (isNew) claims?.noteMade(name)
+    else warnings.notCreated(own.get(name), given)
+    warnings.created(name)
     return isNew
   }
 
   return {
     ...own,
-    create: (name, config) => made(name, own.create(name, config)),
+    create: (name, config) => made(name, config, own.create(name, config)),
     durable: {
       ...own.durable,
-      create: async (name, config) => made(name, await own.durable.create(name, config)),
+      create: async (name, config) => made(name, config, await own.durable.create(name, config)),
     },
     async sendAnywhere(name, ...args) {
       const found = running()

@@ -8,10 +8,10 @@ import type { Exchange } from '../../../pubsub/index.ts'
 import type { Storage, StoredQueue } from '../../../storage/index.ts'
 import {
   encodeJson,
-  MpregError,
   type QueueConfig,
   type QueueInfo,
   type QueueMessageGuarantee,
+  type QueueOptionChanges,
   type QueueSchedule,
   type QueueSendOptions,
   type QueueSendResult,
@@ -33,6 +33,13 @@ import { LocalQueue } from '../core/local-queue.ts'
 import type { Queue } from '../core/queue.ts'
 import type { QueueObserver } from '../core/queue-state.ts'
 import { sendResult } from '../core/send-result.ts'
+import {
+  changesBetween,
+  changesText,
+  isUnchanged,
+  updatedConfig,
+} from '../declarations/option-changes.ts'
+import { checkName } from '../declarations/queue-name.ts'
 import { checkFairKey } from '../keys/key-options.ts'
 import { QueueDefinitions, type QueueSources } from '../storage/queue-definitions.ts'
 import { createStoreClock, type StoreClock } from '../storage/store-clock.ts'
@@ -41,17 +48,12 @@ import {
   changesOf,
   type DurableQueues,
   durableQueues,
+  type OptionsToSet,
   type SendToQueue,
 } from './durable-queues.ts'
 import { sendOnce } from './scheduled-once.ts'
 import { type ScheduleInit, Schedules, type SchedulesDeps } from './schedules.ts'
 import { TopicRoutes, type TopicRoutesDeps } from './topic-routes.ts'
-
-/** A name no queue can have. */
-class QueueNameError extends MpregError {
-  override readonly name = 'QueueNameError'
-  readonly code = 'invalid_queue_name'
-}
 
 export interface QueuesDeps {
   /**
@@ -95,6 +97,7 @@ export interface Queues {
   /**
    * Sends to a queue of this node.
    * @throws QueueOptionError, EncodingError
+   * @deprecated Applications use `node.send`, which works on every node and storage.
    */
   send(
     name: string,
@@ -105,14 +108,20 @@ export interface Queues {
     id?: string,
     repeatKey?: string,
   ): QueueSendResult
-  /** The same, without holding up the node: of a durable queue the answer is a promise. */
+  /**
+   * Like `send`, but a queue with storage answers with a promise. It does not submit a job.
+   * @deprecated Applications use `node.send`, or `node.submit` for a job.
+   */
   readonly submit: SendToQueue<QueueSendResult | Promise<QueueSendResult>>
   /**
    * As `create` and the others, without holding up the node: of queues that several nodes serve the
    * answer is a promise.
    */
   readonly changes: AnyQueueChanges
-  /** The same for programs, with promises only. */
+  /**
+   * The same methods for applications, with promises only.
+   * @deprecated Use `node.declareQueue`, `node.send` and `node.anywhere.queues`.
+   */
   readonly durable: DurableQueues
   /**
    * Loads the queues of earlier runs, if no call has done so before.
@@ -160,6 +169,8 @@ export interface Queues {
 /** Queues that take in those that others make. */
 export interface OpenQueues extends Queues {
   adopt(queue: Queue): void
+  /** Applies options that the database already has. */
+  reconfigure(queue: Queue, config: QueueConfig): void
 }
 
 export interface QueuesSnapshot {
@@ -178,29 +189,10 @@ export interface QueuesSnapshot {
 
 export interface QueuesObserver {
   created(queue: Queue): void
+  /** Its options have changed. */
+  updated?(queue: Queue): void
   /** It has ended, or is released: see {@link LocalQueues.release}. */
   removed(queue: Queue): void
-}
-
-/** Names appear in topics, logs and metric labels. */
-const NAME_CHARACTERS_MAX = 255
-
-/** @throws QueueNameError */
-export function checkName(name: string): void {
-  if (name.length > NAME_CHARACTERS_MAX) {
-    throw new QueueNameError(
-      `a queue's name has at most ${NAME_CHARACTERS_MAX} characters, this one has ${name.length}; choose another`,
-    )
-  }
-  if (name.trim() === '')
-    throw new QueueNameError(
-      `a queue's name is not blank, as ${JSON.stringify(name)} is; choose another`,
-    )
-  if (/\p{Cc}/u.test(name)) {
-    throw new QueueNameError(
-      `a queue's name has no control characters, as ${JSON.stringify(name)} has; choose another`,
-    )
-  }
 }
 
 export class LocalQueues {
@@ -262,6 +254,32 @@ export class LocalQueues {
     this.#open(name, config, 0)
     this.#log.info(`queue made name=${name} type=${config.queue_type} max_size=${config.max_size}`)
     return true
+  }
+
+  /** See {@link AnyQueueChanges.update}. */
+  update(name: string, given: OptionsToSet): QueueOptionChanges | undefined {
+    const queue = this.get(name)
+    if (queue === undefined) return undefined
+    const before = queue.config
+    const config = updatedConfig(name, given(before), before)
+    const changes = changesBetween(before, config)
+    if (isUnchanged(changes)) return changes
+    this.reconfigure(queue, config)
+    try {
+      this.#definitions?.add(name, config)
+    } catch (error) {
+      this.reconfigure(queue, before)
+      throw error
+    }
+    return changes
+  }
+
+  reconfigure(queue: Queue, config: QueueConfig): void {
+    const changes = changesBetween(queue.config, config)
+    if (isUnchanged(changes)) return
+    queue.reconfigure(config)
+    this.#log.info(`queue updated name=${queue.name}: ${changesText(changes)}`)
+    for (const observer of this.#observers) observer.updated?.(queue)
   }
 
   /** Adds a queue that others made. */
@@ -612,9 +630,13 @@ export function createQueues(deps: QueuesDeps, config: QueuesConfig): OpenQueues
   const queues = new LocalQueues(deps, config)
   const get = (name: string) => queues.get(name)
   const submit: Queues['submit'] = (...args) => queues.send(false, ...args)
-  const changes = changesOf<boolean, QueueSchedule | undefined>(queues)
+  const blocking = changesOf<boolean, QueueSchedule | undefined>(queues)
+  const changes: AnyQueueChanges = {
+    ...blocking,
+    update: async (...args) => queues.update(...args),
+  }
   return {
-    ...changes,
+    ...blocking,
     changes,
     get,
     submit,
@@ -624,6 +646,7 @@ export function createQueues(deps: QueuesDeps, config: QueuesConfig): OpenQueues
     moving: queues,
     restore: () => queues.restore(),
     adopt: (queue) => queues.adopt(queue),
+    reconfigure: (...args) => queues.reconfigure(...args),
     list: () => queues.list(),
     info: (name) => queues.info(name),
     totals: () => queues.totals(),

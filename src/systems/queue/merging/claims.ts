@@ -65,6 +65,11 @@ export class Claims {
     return id === APART ? undefined : id
   }
 
+  /** Whether the queue belongs to this node alone, whatever other nodes have. */
+  isApart(queue: string): boolean {
+    return this.#claims.get(queue)?.id === APART
+  }
+
   /** What is stored of a queue; undefined: it was made by an older release. */
   of(queue: string): OwnClaim | undefined {
     return this.#claims.get(queue)

@@ -36,6 +36,8 @@ type MergingDeps = QueueTransferDeps & { readonly fabric: Pick<FabricHost, 'cata
 
 /** Between two looks at all queues; most are found when they are announced. */
 const REVIEW_MS = 10_000
+/** How long other nodes may still believe that a queue is here after it has moved. */
+const FORWARDED_MS = 30_000
 
 export class QueueMerging {
   readonly #deps: MergingDeps
@@ -51,6 +53,8 @@ export class QueueMerging {
   readonly #turns = new Map<string, Promise<unknown>>()
   /** By queue of this node: since when others have one of its name, monotonic ms. */
   readonly #dividedMs = new Map<string, number>()
+  /** By name: the node to which a queue has moved lately, and when, in monotonic milliseconds. */
+  readonly #moved = new Map<string, { readonly target: string; readonly atMs: number }>()
   readonly #stopObserving: () => void
   readonly #cancelReviews: Cancel
 
@@ -82,6 +86,11 @@ export class QueueMerging {
   /** The node that has the queue instead of this one. */
   targetOf(queue: string): string | undefined {
     return this.#moves.get(queue)?.target
+  }
+
+  /** Returns the node that has taken over a queue which this node had until a moment ago. */
+  successorOf(queue: string): string | undefined {
+    return this.targetOf(queue) ?? this.#moved.get(queue)?.target
   }
 
   /** Nodes whose consumers may have messages of a queue of this node. */
@@ -142,6 +151,8 @@ export class QueueMerging {
   reviewAll(): void {
     const { env, queues } = this.#deps
     const names = new Set(queues.list().map(({ name }) => name))
+    for (const [name, { atMs }] of this.#moved)
+      if (env.clock.monotonic() - atMs > FORWARDED_MS) this.#moved.delete(name)
     for (const name of this.#dividedMs.keys()) if (!names.has(name)) this.#dividedMs.delete(name)
     for (const name of names) {
       this.review(name)
@@ -274,6 +285,9 @@ export class QueueMerging {
 
   /** A queue of this node has ended, or will once its last messages have left. */
   removed(queue: Queue): void {
+    const target = this.#deps.queues.has(queue) ? this.targetOf(queue.name) : undefined
+    if (target === undefined) this.#moved.delete(queue.name)
+    else this.#moved.set(queue.name, { target, atMs: this.#deps.env.clock.monotonic() })
     this.#parts.delete(queue.name)
     if (!this.#deps.queues.has(queue)) this.#moves.delete(queue.name)
   }

@@ -8,6 +8,7 @@ import {
   type Examination,
   linkBetween,
   rule,
+  shellCommand,
   subjects,
 } from '../../../telemetry/index.ts'
 import { programIn } from '../../../wire/index.ts'
@@ -312,7 +313,7 @@ function countsLine(nodes: readonly string[], queue: QueueFacts): string {
 function moreConsumers({ held = 0, name, waiting }: QueueFacts): string {
   if (held * 2 > waiting)
     return `Limits for each key hold ${held} of the messages, so more consumers would not help: the info of '${name}' lists the keys. Slow down their senders.`
-  return `Start more consumers of '${name}', find out why they are slow, or raise max_size of the queue.`
+  return `Start more consumers of '${name}', find out why they are slow, or raise max_size of the queue: ${shellCommand('mpreg queue update', name, ['--option', 'max_size=N'])}`
 }
 
 function waitText(count: number): string {

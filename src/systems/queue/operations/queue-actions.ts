@@ -2,10 +2,22 @@
 import { Type } from 'typebox'
 import { counted, KeyedMutex } from '../../../base/index.ts'
 import { errorKind } from '../../../telemetry/index.ts'
-import { MpregError } from '../../../wire/index.ts'
+import {
+  MpregError,
+  QUEUE_OPERATIONS,
+  type QueueConfig,
+  type QueueOperation,
+  type QueueOperationName,
+} from '../../../wire/index.ts'
 import { type ActionSubject, actionsOn } from '../../contract/index.ts'
 import { REPEAT_WINDOW_MS } from '../core/idempotent-sends.ts'
 import type { Queue } from '../core/queue.ts'
+import {
+  changesBetween,
+  changesText,
+  isUnchanged,
+  updatedConfig,
+} from '../declarations/option-changes.ts'
 import type { NodeQueues } from '../local/node-queues.ts'
 import { markOf, moveDeadLetters, moveWaiting } from './move-messages.ts'
 
@@ -53,14 +65,23 @@ export const queueSubject: ActionSubject<NodeQueues> = {
 
 const action = actionsOn<NodeQueues>('queue')
 
+/** Returns what an action shares with the function and the command of the same operation. */
+function sameAs(fun: QueueOperationName) {
+  const { done = '', permission, undoneBy }: QueueOperation = QUEUE_OPERATIONS[fun]
+  return {
+    name: fun.slice('queue_'.length),
+    done,
+    permission: permission as Exclude<typeof permission, 'read'>,
+    ...(undoneBy !== undefined && { undoneBy }),
+  }
+}
+
 export const queueActions = [
   action({
-    name: 'redrive',
+    ...sameAs('queue_redrive'),
     title: 'Send back',
     description:
       'Send dead letters back to their queue: all, selected ones, or those with a given error',
-    done: 'given its dead letters again',
-    permission: 'operate',
     input: letters,
     async preview(queues, { input, name }) {
       const found = await lettersOf(queueOf(queues, name), input)
@@ -103,13 +124,10 @@ export const queueActions = [
     },
   }),
   action({
-    name: 'pause',
+    ...sameAs('queue_pause'),
     title: 'Pause',
     description: 'Pause delivery from a queue. The queue still accepts messages',
-    done: 'paused',
-    permission: 'operate',
     offeredWhen: { member: 'paused', values: [false] },
-    undoneBy: 'resume',
     preview(queues, { name }) {
       const waiting = waitingIn(queueOf(queues, name))
       return `${name} delivers nothing until it is resumed: ${messages(waiting)} ${waiting === 1 ? 'waits' : 'wait'}`
@@ -117,18 +135,44 @@ export const queueActions = [
     run: (queues, { name }) => setPaused(queueOf(queues, name), true),
   }),
   action({
-    name: 'resume',
+    ...sameAs('queue_resume'),
     title: 'Resume',
     description: 'Let a paused queue deliver again',
-    done: 'resumed',
-    permission: 'operate',
     offeredWhen: { member: 'paused', values: [true] },
-    undoneBy: 'pause',
     preview(queues, { name }) {
       const waiting = waitingIn(queueOf(queues, name))
       return `${name} delivers again: ${messages(waiting)} ${waiting === 1 ? 'waits' : 'wait'}`
     },
     run: (queues, { name }) => setPaused(queueOf(queues, name), false),
+  }),
+  action({
+    ...sameAs('queue_update'),
+    title: 'Change an option',
+    description: 'Change one option of a queue. Its messages are kept',
+    input: {
+      option: Type.String({ description: 'Name of the option, such as max_size', minLength: 1 }),
+      value: Type.String({
+        description: 'The new value, such as 50000, true or null',
+        minLength: 1,
+      }),
+    },
+    preview(queues, { input, name }) {
+      const { config } = queueOf(queues, name)
+      const changes = changesBetween(config, updatedConfig(name, optionIn(input), config))
+      return isUnchanged(changes)
+        ? `${name} has that value already`
+        : `${name} changes ${changesText(changes)}`
+    },
+    async run(queues, { input, name }) {
+      const changes = await queues.changes.update(queueOf(queues, name).name, () => optionIn(input))
+      const change = changes?.[input.option as keyof QueueConfig]
+      if (changes === undefined || change === undefined)
+        return { status: 'unchanged' as const, summary: `queue ${name} has that value already` }
+      return {
+        summary: `queue ${name} was updated (${changesText(changes)})`,
+        undo: { action: 'update', name, input: { ...input, value: JSON.stringify(change.from) } },
+      }
+    },
   }),
   action({
     name: 'move',
@@ -228,12 +272,10 @@ export const queueActions = [
     },
   }),
   action({
-    name: 'purge',
+    ...sameAs('queue_purge'),
     title: 'Purge',
     description:
       'Delete all waiting messages of a queue. In-flight messages and dead letters are kept',
-    done: 'emptied',
-    permission: 'operate',
     confirm: true,
     preview(queues, { name }) {
       const waiting = waitingIn(queueOf(queues, name))
@@ -248,11 +290,9 @@ export const queueActions = [
     },
   }),
   action({
-    name: 'delete',
+    ...sameAs('queue_delete'),
     title: 'Delete queue',
     description: 'Delete a queue with all its messages, dead letters and schedules',
-    done: 'deleted',
-    permission: 'administer',
     confirm: true,
     preview(queues, { name }) {
       const { current_in_flight_count: inFlight, dead_letters: dead } = queueOf(
@@ -275,6 +315,15 @@ export const queueActions = [
   }),
 ]
 
+/** A value that is not JSON, such as `priority`, is taken as text. */
+function optionIn({ option, value }: { option: string; value: string }): Partial<QueueConfig> {
+  try {
+    return { [option]: JSON.parse(value) }
+  } catch {
+    return { [option]: value }
+  }
+}
+
 /** @throws NothingToChangeError */
 function queueOf(queues: NodeQueues, name: string): Queue {
   const queue = queues.get(name)
@@ -295,7 +344,7 @@ async function checkTarget(
   if (to === name) throw new NothingToChangeError(`the messages are in ${name} already`)
   if (!(await queues.isKnown(to, waitMs)))
     throw new NothingToChangeError(
-      `there is no queue ${to}: create it first with mpreg queue create ${to}`,
+      `there is no queue ${to}: create it first with mpreg queue declare ${to}`,
     )
 }
 

@@ -111,7 +111,7 @@ export class QueueFederation {
   /** Subscriptions of this node to queues of others. */
   readonly subscriptions: GlobalSubscriptions
   /** Subscriptions of other nodes to queues of this one; undefined: it has none. */
-  readonly #subscribers: RemoteSubscriptions | undefined
+  #subscribers: RemoteSubscriptions | undefined
   readonly #stopObserving: () => void
   readonly #counts = {
     deliveries_received: 0,
@@ -126,14 +126,22 @@ export class QueueFederation {
   #knownRemoteQueues: number | undefined
 
   constructor(deps: QueueFederationDeps) {
-    const { catalog, env, queues } = deps
+    const { catalog, env } = deps
     this.#deps = deps
     this.#log = env.log.scope('fabric.queue_federation')
     this.directory = new QueueDirectory(deps)
     this.#sends = new RemoteSends(deps, this.#log, this.directory)
     this.subscriptions = new GlobalSubscriptions(deps, this.#log)
-    this.#subscribers = queues && new RemoteSubscriptions(deps, this.#log, queues)
+    this.serveOwnQueues()
     this.#stopObserving = catalog.observe((change) => this.#catalogChanged(change))
+  }
+
+  /** Lets subscriptions reach the node's own queues. Call it again when they are turned on. */
+  serveOwnQueues(): void {
+    const { queues } = this.#deps
+    if (queues === undefined) return
+    this.#subscribers = new RemoteSubscriptions(this.#deps, this.#log, queues)
+    this.subscriptions.observe(queues)
   }
 
   // --- send ---
@@ -210,7 +218,7 @@ export class QueueFederation {
       if (where.length > 0) return `Queue ${name} cannot be reached: it is on ${where.join(', ')}`
     }
     if (cluster === undefined)
-      return `Queue ${name} not found in fabric catalog; create it with queues.create() or mpreg queue create`
+      return `Queue ${name} not found in fabric catalog; create it with declareQueue() or mpreg queue declare`
     if (cluster === clusterId)
       return entry === undefined ? `Queue ${name} does not exist` : undefined
     if (fabric.allowsCluster(cluster)) return undefined

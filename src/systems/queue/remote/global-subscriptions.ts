@@ -80,19 +80,24 @@ export class GlobalSubscriptions {
   readonly #log: LogScope
   /** By id. */
   readonly #all = new Map<string, GlobalSubscription>()
-  readonly #stopObserving: (() => void) | undefined
+  #stopObserving: (() => void) | undefined
   #cancelReview: Cancel | undefined
   #cancelRepeats: Cancel | undefined
 
   constructor(context: QueueContext, log: LogScope) {
     this.#context = context
     this.#log = log
-    this.#stopObserving = context.queues?.observe({
+  }
+
+  /** Attaches the subscriptions to the node's own queues, now and whenever one is created. */
+  observe(queues: NonNullable<QueueContext['queues']>): void {
+    this.#stopObserving = queues.observe({
       created: (queue) => this.#attachAll(queue),
       removed: (queue) => {
         for (const { here } of this.#all.values()) detach(here, queue)
       },
     })
+    if (this.#all.size > 0) for (const queue of queues.list()) this.#attachAll(queue)
   }
 
   get size(): number {

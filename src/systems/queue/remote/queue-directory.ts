@@ -26,7 +26,7 @@ export interface QueueContext {
     'allowsCluster' | 'flushCalls' | 'nodeId' | 'nodeProblem' | 'refusalOf' | 'router' | 'siblings'
   > & { readonly links: Pick<PeerSender, 'has' | 'isConnected'> }
   readonly catalog: QueueCatalog
-  /** Undefined: this node has none, and only passes on. */
+  /** Undefined while the node's queues are off. A declaration can turn them on at any time. */
   readonly queues: Queues | undefined
 }
 

@@ -21,6 +21,7 @@ import {
   type QueueRequest,
   type QueueSendResult,
   queuePayloads,
+  queueRefusal,
   readQueueRefusal,
 } from '../../../wire/index.ts'
 import { sendResult } from '../core/send-result.ts'
@@ -40,9 +41,6 @@ const FAILURE_LOG_INTERVAL_MS = 10_000
 const LOOK_MS = 500
 /** Why a node cannot be reached that does not come back by itself. */
 const DEAD: readonly string[] = ['node_departed', 'node_failed', 'node_left']
-
-const UNKNOWN =
-  'not known whether the queue has the message; sent again with the same message_id it is taken once'
 
 class RemoteSend {
   readonly request: QueueRequest
@@ -181,7 +179,7 @@ export class RemoteSends {
   close(): void {
     this.#cancelLook?.()
     for (const send of this.#pending.values())
-      this.#settle(send, send.hasLeft ? `the node is stopping: ${UNKNOWN}` : 'the node is stopping')
+      this.#settle(send, failureOf(send, queueRefusal('node_stopping')))
     this.#deadlines.close()
   }
 
@@ -246,7 +244,7 @@ export class RemoteSends {
     const retries = guarantee === 'fire_and_forget' ? 0 : (options.max_retries ?? 0)
     if (send.tries > retries) {
       const what = send.hasLeft
-        ? `no acknowledgment after ${send.tries} tries: ${UNKNOWN}`
+        ? queueRefusal('outcome_unknown', `no acknowledgment after ${send.tries} tries`)
         : 'fabric_queue_send_failed'
       this.#settle(send, what)
       return
@@ -275,11 +273,8 @@ export class RemoteSends {
     if (problem === undefined || !DEAD.includes(problem.code)) return false
     const next = this.#destinationOf(send).node
     if (next !== undefined && next !== node) return false
-    const fate = send.hasLeft ? `: ${UNKNOWN}` : ''
-    this.#settle(
-      send,
-      `Queue ${queue} cannot be reached: it is on ${node} (${problem.text})${fate}`,
-    )
+    const cause = `Queue ${queue} cannot be reached: it is on ${node} (${problem.text})`
+    this.#settle(send, failureOf(send, queueRefusal('send_failed', cause)))
     return true
   }
 
@@ -304,4 +299,9 @@ export class RemoteSends {
     }
     return sendResult(this.#context.env.clock, request_id, error, [target_cluster])
   }
+}
+
+/** A message that has left this node may have reached its queue in spite of the failure. */
+function failureOf({ hasLeft }: RemoteSend, refusal: QueueRefusal): QueueRefusal {
+  return hasLeft ? queueRefusal('outcome_unknown', refusal.text) : refusal
 }

@@ -1,0 +1,201 @@
+/**
+ * The parts that a node has once its queues are on. This module and its imports are loaded for the
+ * first such node of a process, so that other nodes start faster.
+ */
+import type { Caller } from '../../rpc/index.ts'
+import type { NodeStorage } from '../../storage/index.ts'
+import type { ResourceReading } from '../../wire/index.ts'
+import type { SystemFunction, SystemHost, SystemMeter } from '../contract/index.ts'
+import type { Queue } from './core/queue.ts'
+import type { QueueObserver } from './core/queue-state.ts'
+import type { ClusterDeclaration } from './declarations/cluster-declaration.ts'
+import { CreationWarnings } from './declarations/creation-warnings.ts'
+import { queueFunctions } from './functions/queue-functions.ts'
+import type { NodeJobs } from './jobs/node-jobs.ts'
+import type { JoinedQueues } from './joined-queues.ts'
+import { roomWithin } from './local/frame-room.ts'
+import { createNodeQueues, type NodeQueues } from './local/node-queues.ts'
+import { Claims } from './merging/claims.ts'
+import { QueueMerging } from './merging/merging.ts'
+import { TransferredMessages } from './merging/transferred-messages.ts'
+import { ConsumerWatch } from './observability/consumer-watch.ts'
+import { factsOfQueue, queueFacts, returnedQueues } from './observability/facts.ts'
+import { faultsOf } from './observability/faults.ts'
+import { withSendsMeasured } from './observability/measured-sends.ts'
+import { createQueueMeter } from './observability/meter.ts'
+import { QueueOffers } from './queue-offers.ts'
+import { followingQueue } from './remote/moved-subscriptions.ts'
+
+/** The most that one batch of a merge may carry, so that the link stays free for other traffic. */
+const MOVED_BYTES_MAX = 256 * 1024
+
+export class ServedQueues {
+  readonly #host: SystemHost
+  /** The queues as the node's own parts use them. Their sends are measured where they began. */
+  readonly queues: NodeQueues
+  /** The same queues as the application uses them, with its sends measured. */
+  readonly api: NodeQueues
+  /** Undefined if the node takes no measurements. */
+  readonly meter: (QueueObserver & SystemMeter) | undefined
+  readonly functions: readonly SystemFunction[]
+  readonly declaration: ClusterDeclaration
+  readonly offers: QueueOffers
+  /** Undefined if the queues are in PostgreSQL, where no two can have the same name. */
+  readonly claims: Claims | undefined
+  readonly #jobs: NodeJobs
+  readonly #warnings: CreationWarnings
+  /** Set by `join`. */
+  #joined: JoinedQueues | undefined
+  /** Set by `join`, unless the queues are in PostgreSQL. */
+  merging: QueueMerging | undefined
+  /** Set by `start`, if the node takes measurements. */
+  #watch: ConsumerWatch | undefined
+
+  constructor(host: SystemHost) {
+    const { env, events, settings, work } = host
+    const isShared = settings.persistenceConfig?.mode === 'postgres'
+    const claims = isShared ? undefined : new Claims(env, () => this.storage())
+    this.#host = host
+    this.claims = claims
+    this.#warnings = new CreationWarnings(env.log.scope('queue.manager'))
+    this.meter =
+      events &&
+      createQueueMeter({
+        clock: env.clock,
+        events,
+        work,
+        systemName: settings.name,
+        subscriptions: () => this.queues.totals().active_subscriptions,
+        waiting: () => this.queues.depth(),
+      })
+    const joined = () => this.#joined
+    const seen: Pick<NodeQueues, 'asked' | 'faultsOf'> = {
+      asked: (name) => this.#watch?.consumers(name) ?? [],
+      faultsOf: (queue) => faultsOf(factsOfQueue(queue, this.#watch)),
+    }
+    const queues = createNodeQueues(host, this.meter, joined, seen, claims, this.#warnings)
+    const meters = this.meter?.meters
+    const origin = () => host.ownOrigin?.()
+    this.queues = queues
+    this.api = meters ? withSendsMeasured(queues, meters, env.clock, origin) : queues
+    work?.addResources(() => queues.list().flatMap(capacityOf))
+    this.offers = new QueueOffers(settings, queues, claims)
+    const { declaration, functions, jobs } = queueFunctions({
+      host,
+      queues,
+      meters,
+      joined,
+      claims,
+      asked: (...consumer) => this.#watch?.asked(...consumer),
+    })
+    this.functions = functions
+    this.declaration = declaration
+    this.#jobs = jobs
+  }
+
+  /** Returns the node's storage if it survives a restart. */
+  storage(): NodeStorage | undefined {
+    const storage = this.#host.storage()
+    return storage?.isDurable === true ? storage : undefined
+  }
+
+  /** The stored queues must have been restored. */
+  join(joined: JoinedQueues): void {
+    const { claims, offers, queues } = this
+    this.#joined = joined
+    offers.connect(joined.fabric.announcer)
+    this.merging = this.#createMerging(joined)
+    this.#warnings.watch(
+      joined.fabric,
+      this.#host.settings.clusterId,
+      (name) => claims?.isApart(name) === true,
+    )
+    queues.observe({
+      created: (queue) => offers.created(queue),
+      updated: (queue) => offers.announce(queue),
+      removed: (queue) => {
+        this.merging?.removed(queue)
+        const isMerged = queues.moving?.has(queue) === true
+        joined.absent.noteWithdrawal(queue.name, isMerged)
+        // A queue that is being merged needs its claim until its last message has left.
+        if (!isMerged) claims?.drop(queue.name).catch(() => {})
+        offers.withdraw(queue)
+      },
+    })
+  }
+
+  start(): void {
+    const { env, events, nodeId } = this.#host
+    this.#jobs.start()
+    if (events === undefined) return
+    this.#watch = new ConsumerWatch({
+      clock: env.clock,
+      timers: env.timers,
+      queues: this.queues.list,
+      nodeId,
+      placeOf: (caller) => this.#placeOf(caller),
+      looked: (queue) => this.offers.review(queue),
+    })
+  }
+
+  drain(): void {
+    this.#jobs.close()
+    this.queues.close()
+  }
+
+  stop(): void {
+    this.#watch?.stop()
+    this.merging?.close()
+    this.#warnings.close()
+  }
+
+  facts(): Readonly<Record<string, unknown>> {
+    const queues = this.queues.list()
+    return {
+      queues: queueFacts(queues, this.#watch),
+      divided_queues: this.merging?.divided() ?? [],
+      held_queues: this.merging?.held() ?? [],
+      returned_queues: returnedQueues(queues, this.claims),
+    }
+  }
+
+  #createMerging(joined: JoinedQueues): QueueMerging | undefined {
+    const { claims, queues } = this
+    if (queues.moving === undefined || claims === undefined) return undefined
+    const { env, settings } = this.#host
+    const { clusterId } = settings
+    const log = env.log.scope('queue.manager')
+    const deps = {
+      env,
+      fabric: joined.fabric,
+      queues: queues.moving,
+      claims,
+      ask: joined.ask,
+      announce: (queue: Queue) => this.offers.announce(queue),
+      follow: (queue: string) =>
+        followingQueue(queue, clusterId, joined.federation.subscriptions, log),
+      bytesMax: Math.min(MOVED_BYTES_MAX, roomWithin(settings.peerMessageBytesMax)),
+    }
+    const taken = new TransferredMessages(env.clock, () => this.storage())
+    return new QueueMerging(deps, clusterId, taken, joined.absent)
+  }
+
+  /** Returns the node to which a consumer is connected, and the address of the consumer's host. */
+  #placeOf({ connectionId: id, remote }: Caller): { node: string; address: string } {
+    if (this.#joined?.fabric.links.isConnected(id) === true) return { node: id, address: '' }
+    return { node: this.#host.nodeId(), address: id === '' ? '' : remote.replace(/:\d+$/, '') }
+  }
+}
+
+function capacityOf(queue: Queue): ResourceReading[] {
+  const { config, name } = queue
+  const used = queue.statistics().current_queue_size
+  const reading = {
+    resource: 'queue_capacity',
+    name,
+    used,
+    limit: config.max_size,
+    setting: 'max_size',
+  }
+  return used === 0 ? [] : [reading]
+}
