@@ -6,6 +6,7 @@
  * of the wire format, even in code.
  */
 
+import { parsePostgresUrl } from '../base/index.ts'
 import { type NotifierConfig, NotifierConfigError, readNotifierConfig } from '../telemetry/index.ts'
 import { MANAGEMENT_ROLES } from '../wire/index.ts'
 import {
@@ -310,8 +311,7 @@ export const noSources = defaultsOf(autoDiscovery)
 
 /** The URL is treated as a secret, because it may contain a password. */
 const postgresUrl = refine(secret(), (value, place) => {
-  const url = URL.parse(value)
-  if (url !== null && /^postgres(ql)?:$/.test(url.protocol) && url.hostname !== '') return value
+  if (parsePostgresUrl(value) !== undefined) return value
   return place.badValue(
     'expected postgres://USER:PASSWORD@HOST:PORT/DATABASE, with signs such as @ in the password written as %40',
   )

@@ -47,7 +47,7 @@ export interface Journal {
  * A notice for the operator about a storage that is otherwise working. The node logs it at startup.
  */
 export interface StorageRemark {
-  readonly level: 'warn' | 'error'
+  readonly level: 'info' | 'warn' | 'error'
   readonly text: string
 }
 

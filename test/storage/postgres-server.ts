@@ -19,6 +19,8 @@ import type { Minted } from '../transport/mint-certificate.ts'
 
 export interface PostgresServer {
   readonly url: string
+  /** The directory of the server's Unix socket. */
+  readonly folder: string
   start(): Promise<void>
   /** Stops the server immediately, which breaks all connections. */
   stop(): Promise<void>
@@ -49,12 +51,15 @@ export interface PostgresServerOptions {
   readonly certificate?: Pick<Minted, 'certPem' | 'keyPem'>
   /** Lines to add to `pg_hba.conf`, before the rule that admits every client. */
   readonly rules?: readonly string[]
+  /** Settings of the server, such as `wal_level=logical`. */
+  readonly settings?: readonly string[]
 }
 
 export async function createPostgresServer({
   certificate,
   fsync = false,
   rules = [],
+  settings = [],
 }: PostgresServerOptions = {}): Promise<PostgresServer> {
   if (programs === undefined)
     throw new Error('PostgreSQL was not found: install it, or put its initdb on the PATH')
@@ -90,6 +95,7 @@ export async function createPostgresServer({
 
   return {
     url: `postgres://mpreg@127.0.0.1:${port}/postgres`,
+    folder,
     async start() {
       const options = [
         '-D',
@@ -104,6 +110,7 @@ export async function createPostgresServer({
         `fsync=${fsync ? 'on' : 'off'}`,
         '-c',
         `ssl=${certificate === undefined ? 'off' : 'on'}`,
+        ...settings.flatMap((setting) => ['-c', setting]),
       ]
       const started = spawn(join(programs, 'postgres'), options, {
         ...user,
@@ -154,13 +161,13 @@ function copyEmptyData(initdb: string, data: string, user: object): void {
 }
 
 /** Returns the ids of the `postgres` user, because PostgreSQL refuses to run as root. */
-function ordinaryUser(): { readonly uid: number; readonly gid: number } {
+export function ordinaryUser(): { readonly uid: number; readonly gid: number } {
   const id = (flag: string): number =>
     Number(execFileSync('id', [flag, 'postgres'], { encoding: 'utf8' }))
   return { uid: id('-u'), gid: id('-g') }
 }
 
-async function freePort(): Promise<number> {
+export async function freePort(): Promise<number> {
   const probe = createServer().listen(0, '127.0.0.1')
   await once(probe, 'listening')
   const address = probe.address()

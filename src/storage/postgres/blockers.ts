@@ -1,7 +1,7 @@
 /** Finds out which session's lock made a statement time out. */
 import { StorageError } from '../errors.ts'
 import type { DatabaseLock } from '../storage.ts'
-import { createPool } from './connections.ts'
+import type { Database } from './database.ts'
 
 /** One answer serves all the statements that fail within this time. */
 const ANSWER_STANDS_MS = 5_000
@@ -11,14 +11,21 @@ const PATIENCE_MS = 1_000
  * Finds the oldest transaction of another application that either blocks a session of a node, or
  * holds a lock that keeps writers out of one of the tables.
  */
-const BLOCKER = `SELECT a.pid, a.application_name AS program, a.usename::text AS user, c.relname::text AS table
+const BLOCKER = `
+  SELECT a.pid, a.application_name AS program, a.usename::text AS user, c.relname::text AS table
   FROM pg_locks l
-  JOIN pg_class c ON c.oid = l.relation AND c.relkind = 'r' AND c.relnamespace = 'mpreg'::regnamespace
+  JOIN pg_class c
+    ON c.oid = l.relation AND c.relkind = 'r' AND c.relnamespace = 'mpreg'::regnamespace
   JOIN pg_stat_activity a ON a.pid = l.pid AND a.datname = current_database()
-  WHERE l.granted AND a.application_name NOT LIKE 'mpreg %' AND (
-    l.mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')
-    OR l.pid IN (SELECT unnest(pg_blocking_pids(pid)) FROM pg_stat_activity WHERE application_name LIKE 'mpreg %'))
-  ORDER BY a.xact_start, c.relname <> 'message', c.relname LIMIT 1`
+  WHERE l.granted
+    AND a.application_name NOT LIKE 'mpreg %'
+    AND (
+      l.mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')
+      OR l.pid IN (
+        SELECT unnest(pg_blocking_pids(pid)) FROM pg_stat_activity
+        WHERE application_name LIKE 'mpreg %'))
+  ORDER BY a.xact_start, c.relname <> 'message', c.relname
+  LIMIT 1`
 
 interface Blocker {
   readonly pid: number
@@ -28,17 +35,13 @@ interface Blocker {
 }
 
 export class Blockers {
-  readonly #url: string
-  readonly #node: string
-  readonly #place: string
+  readonly #database: Database
   #latest: { readonly atMs: number; readonly blocker: Promise<Blocker | undefined> } | undefined
   /** What the latest search found. It is `lasting` if the search before found the same session. */
   #found: { readonly blocker: Blocker; readonly isLasting: boolean } | undefined
 
-  constructor(url: string, node: string, place: string) {
-    this.#url = url
-    this.#node = node
-    this.#place = place
+  constructor(database: Database) {
+    this.#database = database
   }
 
   /** Returns an error that names the lock, or undefined if the failure has another cause. */
@@ -51,7 +54,7 @@ export class Blockers {
     if (blocker === undefined) return undefined
     return new StorageError(
       'storage_unavailable',
-      `${this.#place} cannot be used now: ${lockText(blocker)}. ${remedyText(blocker)}`,
+      `${this.#database.place} cannot be used now: ${lockText(blocker)}. ${remedyText(blocker)}`,
       { cause: error },
     )
   }
@@ -83,12 +86,8 @@ export class Blockers {
 
   /** Uses a connection of its own, because the blocked statements occupy those of the pool. */
   async #find(): Promise<Blocker | undefined> {
-    const pool = await createPool(this.#url, this.#node)
-    try {
-      return (await pool.query<Blocker>(BLOCKER)).rows[0]
-    } finally {
-      await pool.end()
-    }
+    const [blocker] = await this.#database.queryApart<Blocker>(BLOCKER)
+    return blocker
   }
 }
 

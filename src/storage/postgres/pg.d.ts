@@ -17,6 +17,8 @@ declare module 'pg' {
     readonly host: string
     /** Whether the connection is encrypted, and how. */
     readonly ssl: unknown
+    /** The process id that the server, or a pooler, reported at login. */
+    readonly processID?: number | null
     /** @param isBroken it is not used again */
     release(isBroken?: boolean): void
     on(event: 'end' | 'error', listener: () => void): this
@@ -29,6 +31,8 @@ declare module 'pg' {
     readonly query_timeout?: number
     readonly keepAlive?: boolean
     readonly keepAliveInitialDelayMillis?: number
+    /** Whether a connection sends a statement while earlier ones are still unanswered. */
+    readonly pipeline?: boolean
     readonly application_name?: string
     /** Before anybody else uses the connection. */
     readonly onConnect?: (client: PoolClient) => Promise<unknown>

@@ -51,8 +51,8 @@ function troubleOfAnswer(error: Error): Trouble | undefined {
       code: 'storage_unavailable',
       text: `cannot be used now (${message}): ${URL_SETTING} must lead to the server that takes writes`,
     }
-  // 55P03: somebody else had a lock for longer than the server lets a statement wait.
-  return /^(?:08|53|55P03|57|58)/.test(code) ? away(message) : undefined
+  // 55P03: another session held a lock for longer than the server lets a statement wait.
+  return /^(?:08|40|53|55P03|57|58)/.test(code) ? away(message) : undefined
 }
 
 function troubleOfConnection(error: Error): Trouble {

@@ -3,11 +3,11 @@
  * and the queues of their cluster in common.
  */
 import { randomUUID } from 'node:crypto'
-import type { Pool } from 'pg'
 import { storageClosed } from '../errors.ts'
 import type { SharedStorage, StorageRemark } from '../storage.ts'
 import { Blockers } from './blockers.ts'
-import { CONNECTIONS_MAX, createPool, encryptionRemark } from './connections.ts'
+import { CONNECTIONS_MAX, type Connections, encryptionRemark } from './connections.ts'
+import { Database } from './database.ts'
 import { Heartbeats } from './heartbeats.ts'
 import { createLogTables } from './logs.ts'
 import { createPairTables } from './pairs.ts'
@@ -27,22 +27,20 @@ export interface PostgresOptions {
 }
 
 export function openPostgresStorage({ cluster, node, url }: PostgresOptions): SharedStorage {
-  const { host, pathname } = new URL(url)
-  const place = `PostgreSQL at ${host}${pathname}`
+  const database = new Database(url, node, () => wakes.disconnect())
+  const { place } = database
   const home = `${encodeURIComponent(cluster)}/${encodeURIComponent(node)}/`
   const owner = randomUUID()
-  let pool: Pool | undefined
   let found: readonly SharedQueueState[] = []
   let isClosed = false
   let nodeId = node
   const remarks: StorageRemark[] = []
-  const nameOf = statementNames()
-  const blockers = new Blockers(url, node, place)
+  const blockers = new Blockers(database)
 
   const ask: Query = async <Row>(sql: string, values: readonly unknown[] = []) => {
-    if (isClosed || pool === undefined) throw storageClosed()
+    if (isClosed) throw storageClosed()
     try {
-      return (await pool.query<Row>({ name: nameOf(sql), text: sql, values: [...values] })).rows
+      return await database.query<Row>(sql, values)
     } catch (error) {
       throw (await blockers.explain(error)) ?? sharedError(error, place)
     }
@@ -53,16 +51,14 @@ export function openPostgresStorage({ cluster, node, url }: PostgresOptions): Sh
   }
 
   async function open(): Promise<void> {
-    const made = await createPool(url, node)
-    pool = made
     try {
-      remarks.push(...(await prepareDatabase(made, url, place)))
+      remarks.push(...(await prepareDatabase(await database.open(), url, place)))
       await heartbeats.beat()
       found = await new PostgresQueueTables({ ...tables, query: ask }).list()
     } catch (error) {
       isClosed = true
       wakes.close()
-      await made.end()
+      await database.close()
       throw sharedError(error, place)
     }
     heartbeats.start()
@@ -70,10 +66,7 @@ export function openPostgresStorage({ cluster, node, url }: PostgresOptions): Sh
 
   const wakes = createWakes({
     owner,
-    async connect() {
-      if (pool === undefined) throw storageClosed()
-      return pool.connect()
-    },
+    connect: () => database.session(),
     notify: (channel, texts) =>
       ask('SELECT pg_notify($1, text) FROM unnest($2::text[]) AS text', [channel, texts]),
   })
@@ -98,7 +91,7 @@ export function openPostgresStorage({ cluster, node, url }: PostgresOptions): Sh
     lastingLock: () => (isClosed ? undefined : blockers.lastingLock()),
     pool: () => ({
       resource: 'database_pool',
-      used: pool === undefined ? 0 : pool.totalCount - pool.idleCount + pool.waitingCount,
+      used: database.connectionsUsed,
       limit: CONNECTIONS_MAX,
     }),
     place,
@@ -112,7 +105,7 @@ export function openPostgresStorage({ cluster, node, url }: PostgresOptions): Sh
       wakes.close()
       await heartbeats.leave()
       isClosed = true
-      await pool?.end()
+      await database.close()
     },
   }
 }
@@ -121,23 +114,23 @@ export function openPostgresStorage({ cluster, node, url }: PostgresOptions): Sh
  * Creates the tables, or brings those of an earlier release up to date.
  * @returns what the node should log
  */
-async function prepareDatabase(pool: Pool, url: string, place: string): Promise<StorageRemark[]> {
-  const client = await pool.connect()
+async function prepareDatabase(
+  connections: Connections,
+  url: string,
+  place: string,
+): Promise<StorageRemark[]> {
+  const client = await connections.connect()
   try {
     await migrate(client, place)
-    const remark = encryptionRemark(client, url)
-    return remark === undefined ? [] : [{ level: 'warn', text: remark }]
   } finally {
     client.release()
   }
-}
-
-/** The server plans a statement that has a name once for each connection. */
-function statementNames(): (sql: string) => string {
-  const names = new Map<string, string>()
-  return (sql) => {
-    const name = names.get(sql) ?? `mpreg_${names.size}`
-    names.set(sql, name)
-    return name
+  const remarks: StorageRemark[] = []
+  const unencrypted = encryptionRemark(connections.transport, url)
+  if (unencrypted !== undefined) remarks.push({ level: 'warn', text: unencrypted })
+  if (!connections.hasSessions) {
+    const text = `${place} is behind a pooler in transaction mode: this node polls for the messages that other nodes send`
+    remarks.push({ level: 'info', text })
   }
+  return remarks
 }

@@ -1,24 +1,25 @@
 /**
- * Nodes notify one another that a queue has something for consumers who wait, over `LISTEN` and
- * `NOTIFY`. One that misses it, for its connection is being replaced, finds out when it next looks
- * at its queues.
+ * Nodes notify one another with `LISTEN` and `NOTIFY` when a queue has something for waiting
+ * consumers. Notifications only shorten the wait, because every node also polls its queues. That is
+ * enough for a node whose connection is being replaced, or that cannot listen through its pooler.
  */
 import type { PoolClient } from 'pg'
 
 export interface WakesDeps {
-  /** Of this run of this node. */
+  /** The id of this run of this node. */
   readonly owner: string
   /** How long a check waits for its answer. */
   readonly checkMs?: number
-  connect(): Promise<PoolClient>
+  /** Returns undefined if connections have no session that could listen. */
+  connect(): Promise<PoolClient | undefined>
   notify(channel: string, texts: readonly string[]): Promise<unknown>
 }
 
 export type Wakes = ReturnType<typeof createWakes>
 
 /** A notification names its sender, then the numbers of queues. */
-export const CHANNEL = 'mpreg_wake'
-/** Between two messages: the server hands each to all nodes. */
+const CHANNEL = 'mpreg_wake'
+/** The shortest time between two notifications, because the server hands each to every node. */
 const INTERVAL_MS = 20
 /**
  * The server takes less than 8,000 bytes at once.
@@ -26,8 +27,8 @@ const INTERVAL_MS = 20
  */
 const QUEUES_AT_ONCE = 500
 /**
- * Firewalls forget a connection without telling its ends: then nothing is heard on it, and it never
- * breaks.
+ * A firewall can drop a connection without telling either end. Such a connection stays silent and
+ * never reports an error, so only an unanswered check reveals it.
  */
 const CHECK_MS = 5_000
 
@@ -80,6 +81,7 @@ export function createWakes({ checkMs = CHECK_MS, connect, notify, owner }: Wake
 
   async function open(): Promise<void> {
     const made = await connect()
+    if (made === undefined) return
     client = made
     made.on('error', () => drop(made))
     made.on('end', () => drop(made))
@@ -95,6 +97,10 @@ export function createWakes({ checkMs = CHECK_MS, connect, notify, owner }: Wake
 
   return {
     listen,
+    /** Stops listening to a server that is no longer in use. The next heartbeat listens again. */
+    disconnect(): void {
+      if (client !== undefined) drop(client)
+    },
     /**
      * Asks the server something on the connection that listens, and replaces it if no answer comes.
      * Never rejects.
@@ -127,9 +133,7 @@ export function createWakes({ checkMs = CHECK_MS, connect, notify, owner }: Wake
     close(): void {
       isClosed = true
       clearTimeout(timer)
-      const last = client
-      client = undefined
-      last?.release(true)
+      if (client !== undefined) drop(client)
     },
   }
 }
