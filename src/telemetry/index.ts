@@ -159,7 +159,6 @@ export {
 } from './metrics/performance-views.ts'
 export type { ProcessProbe, ProcessReading } from './metrics/process-probe.ts'
 export {
-  type CountCallers,
   createRequestTally,
   type RequestTally,
 } from './metrics/request-tally.ts'

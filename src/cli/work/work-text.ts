@@ -114,7 +114,7 @@ export function momentText(moment: ManagementAnswer<'/work/moment'>): string {
     ...section(
       'Problems',
       problems.flatMap(problemLines),
-      'None is known. Problems are kept for 24 hours.',
+      'None is known. Problems are kept for 30 days.',
     ),
     ...section(
       'Changes, then and in the 15 minutes before',

@@ -134,7 +134,7 @@ class ManagementService {
     }
     this.#routes = [
       ...sessionRoutes(context),
-      ...problemRoutes(context),
+      ...problemRoutes(context, clock.wall),
       healthRoute(context),
       ...nodeRoutes(context),
       nodeLogRoute(context),

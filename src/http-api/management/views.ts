@@ -232,7 +232,7 @@ export interface ProblemViews {
   health(): FabricHealth
   /** Returns the current problems, most severe first. */
   present(): readonly Problem[]
-  /** Returns the problems that ended in the last 24 hours, newest first. */
+  /** Returns the problems that ended in the last 30 days, newest first. */
   past(): readonly Problem[]
   find(id: string): Problem | undefined
   /** Acknowledges a problem. Returns undefined if the problem is unknown or already over. */

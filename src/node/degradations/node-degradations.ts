@@ -173,7 +173,10 @@ export class NodeDegradations {
 
     const now = clock.wall()
     const judges = this.#chooseJudges(now)
-    const shared = interval.rows.filter((row) => !isJudgedLocally(row))
+    // Forwarded calls would seem to stop whenever the node that runs them is upgraded.
+    const shared = interval.rows.filter(
+      (row) => !isJudgedLocally(row) && row.labels.operation !== 'forward',
+    )
     const from = { node_name: this.#name, sent_at: now, judges: judges.digest }
     for (const [owner, contents] of this.#sender.divide(shared, judges, now)) {
       const summary = { ...from, ...contents }

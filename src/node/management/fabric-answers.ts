@@ -3,17 +3,28 @@
  * not come in time is left out.
  */
 
+import type { Clock } from '../../base/index.ts'
 import type { ManagementViews } from '../../http-api/index.ts'
-import type { NodeDetail, NodeRow, RefusalRow, Resolution, RouteAnswer } from '../../wire/index.ts'
+import type {
+  NodeDetail,
+  NodeRow,
+  RefusalRow,
+  Resolution,
+  RouteAnswer,
+  Timeline,
+} from '../../wire/index.ts'
 import { withNestedWork } from './calls/trace-tree.ts'
 import { functionRows, topicRows } from './fabric/catalog-rows.ts'
 import { clusterEdges } from './fabric/clusters.ts'
 import { wayAlong } from './fabric/shortest-path.ts'
 import { type FabricSources, idsOf } from './fabric-sources.ts'
+import type { ChartQuestion } from './history/charts.ts'
+import { withEarlierCalls } from './history/earlier-calls.ts'
 import { resolveNode } from './nodes/find-node.ts'
 import { nodeDetail } from './nodes/node-detail.ts'
 import type { SelfAnswers } from './own-answers.ts'
 import type { SystemViews } from './system-views.ts'
+import type { FabricWork } from './work/fabric-work.ts'
 
 /** Nodes asked what they saw of one that is gone. */
 const WITNESSES_MAX = 8
@@ -157,6 +168,8 @@ export function routeAnswers(sources: FabricSources): Pick<ManagementViews, 'res
 export function historyAnswers(
   { asking, details, others, self, startedAt, table }: FabricSources,
   systems: Pick<SystemViews, 'timeline'>,
+  work: Pick<FabricWork, 'calls'>,
+  clock: Pick<Clock, 'wall'>,
 ): Pick<ManagementViews, 'call' | 'calls' | 'timeline'> {
   const { catalog } = details.fabric
 
@@ -168,6 +181,26 @@ export function historyAnswers(
     return catalog
       .queues(subject.slice(slash + 1), subject.slice(0, slash))
       .map(({ node_id }) => node_id)
+  }
+
+  async function sampled(question: ChartQuestion): Promise<Timeline | undefined> {
+    const own = self.timeline(question)
+    if (own !== undefined) return own
+    const [, kind, subject = ''] = /^(\w+):(.*)$/s.exec(question.scope) ?? []
+    const nodes = nodesWith(kind, subject)
+    for (const id of nodes) {
+      // One that is gone would keep whoever looks waiting.
+      if (table.row(id)?.status === 'unavailable') continue
+      const answer = await asking.ask(id, 'timeline', question)
+      if (answer !== undefined) return answer
+    }
+    const reported = details.reportedBy(question)
+    if (reported !== undefined) return reported
+    const isKnown =
+      kind === 'cluster'
+        ? table.rows().some((row) => row.cluster_id === subject)
+        : nodes.some((id) => table.row(id) !== undefined)
+    return isKnown ? nothingKnown(question, startedAt) : undefined
   }
 
   return {
@@ -196,23 +229,11 @@ export function historyAnswers(
 
     async timeline(question) {
       if (question.scope.startsWith('system:')) return systems.timeline(question)
-      const own = self.timeline(question)
-      if (own !== undefined) return own
-      const [, kind, subject = ''] = /^(\w+):(.*)$/s.exec(question.scope) ?? []
-      const nodes = nodesWith(kind, subject)
-      for (const id of nodes) {
-        // One that is gone would keep whoever looks waiting.
-        if (table.row(id)?.status === 'unavailable') continue
-        const answer = await asking.ask(id, 'timeline', question)
-        if (answer !== undefined) return answer
-      }
-      const reported = details.reportedBy(question)
-      if (reported !== undefined) return reported
-      const isKnown =
-        kind === 'cluster'
-          ? table.rows().some((row) => row.cluster_id === subject)
-          : nodes.some((id) => table.row(id) !== undefined)
-      return isKnown ? nothingKnown(question, startedAt) : undefined
+      const timeline = await sampled(question)
+      const { scope } = question
+      const node = scope.startsWith('node:') ? table.row(scope.slice('node:'.length)) : undefined
+      if (timeline === undefined || (scope !== 'fabric' && node === undefined)) return timeline
+      return withEarlierCalls(timeline, clock.wall(), (range) => work.calls(range, node?.name))
     },
   }
 }

@@ -133,7 +133,7 @@ export class NodeManagement {
       work: this.#work,
       ...nodeAnswers(sources),
       ...routeAnswers(sources),
-      ...historyAnswers(sources, shown),
+      ...historyAnswers(sources, shown, this.#work, clock),
       ...queueAnswers(sources, unavailable),
       ...shown.views,
       ...cluster.views,

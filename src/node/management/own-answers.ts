@@ -45,7 +45,7 @@ export function selfAnswers(
     WorkAnswers,
 ) {
   const { refusals, systems } = running.host
-  const { charts, details, queues, table, work } = records
+  const { charts, details, history, queues, table, work } = records
   const { clusterId, explain, fabric, name, nameOf, nodeId } = details
   const stories: StorySources = {
     nodeId,
@@ -107,7 +107,7 @@ export function selfAnswers(
       const explanation = explain.function(subject, wanted)
       const refused = refusals.of('call', subject)
       if (explanation.verdict === 'unknown' && refused.length === 0) return undefined
-      const callers = meters.callers.of(subject).map((row) => ({ ...row, node_id: nodeId }))
+      const callers = history.callersOf(subject).map((row) => ({ ...row, node_id: nodeId }))
       const answer = resolutionOf(kind, explanation, refusalRows(refused), callers, nameOf)
       // It answers the same question in a terminal.
       const command = commands.explainFunction(subject, wanted)

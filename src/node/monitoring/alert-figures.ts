@@ -3,7 +3,7 @@
  * ones hide the one that is slow or fails, so each figure is that of one kind of work.
  */
 import type { ClusterMeasurements, UnifiedReading } from '../../telemetry/index.ts'
-import type { CallTimes } from './call-times.ts'
+import type { FunctionWindow } from './function-window.ts'
 
 /**
  * The minimum number of operations in five minutes for their latency and error rate to be
@@ -22,7 +22,7 @@ const JUDGED_SYSTEMS = ['rpc', 'pubsub', 'queue', 'cache'] as const
 
 export interface FigureSources {
   readonly reading: UnifiedReading
-  readonly callTimes: Pick<CallTimes, 'total'>
+  readonly callTimes: Pick<FunctionWindow, 'total'>
   /**
    * The number of failures due to unauthorized callers. They are not the node's fault, and any
    * visitor with a browser can cause them.
@@ -44,20 +44,13 @@ export function alertFigures(
   }
 }
 
-/** Whether the node ran enough calls itself for the latency alert to be about those. */
-export function runsCalls(callTimes: FigureSources['callTimes']): boolean {
-  return callTimes.total().calls >= JUDGED_OPERATIONS_MIN
-}
-
 /**
  * A node that only forwards calls is judged by those, because the nodes that run them may be Python
  * nodes or have no alerts.
  */
 function callLatencyMs({ callTimes, reading: { federation } }: FigureSources): number {
-  if (runsCalls(callTimes)) {
-    const { calls, ms } = callTimes.total()
-    return ms / calls
-  }
+  const { calls, ms } = callTimes.total()
+  if (calls >= JUDGED_OPERATIONS_MIN) return ms / calls
   const forwarded = federation?.operations_last_5_minutes ?? 0
   return forwarded < JUDGED_OPERATIONS_MIN ? 0 : (federation?.average_latency_ms ?? 0)
 }

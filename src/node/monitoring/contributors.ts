@@ -10,8 +10,8 @@ import type {
   UnifiedMonitor,
 } from '../../telemetry/index.ts'
 import { type CallRow, MONITORED_SYSTEMS } from '../../wire/index.ts'
-import type { Callers } from '../management/calls/callers.ts'
 import { SLOW_MS } from '../management/calls/recent-calls.ts'
+import type { FunctionWindow } from './function-window.ts'
 import type { Meters } from './meters.ts'
 
 export interface Contributor {
@@ -26,7 +26,7 @@ export interface Contributor {
 export interface ContributorDeps {
   readonly meters: Pick<Meters, 'calls' | 'failed'>
   /** The times of the calls that the latency alert is judged by. */
-  readonly times: Pick<Callers, 'slowest'>
+  readonly times: Pick<FunctionWindow, 'slowest'>
   readonly refusals: Pick<RefusalLedger, 'of'>
   readonly monitor: Pick<UnifiedMonitor, 'metrics'>
   /**

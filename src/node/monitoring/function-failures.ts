@@ -6,7 +6,7 @@ import type { Clock } from '../../base/index.ts'
 import type { Caller, RegisteredFunction } from '../../rpc/index.ts'
 import { createFailureWatch } from '../../telemetry/index.ts'
 import { errorLine, RPC_CODES, RpcError } from '../../wire/index.ts'
-import { callerName } from '../management/calls/callers.ts'
+import { callerName } from '../management/calls/caller-name.ts'
 
 export type FunctionFailures = ReturnType<typeof createFunctionFailures>
 

@@ -21,6 +21,6 @@ export function hangingAmong(
   return meters?.hangs.look(
     functions.filter(({ name }) => !isBuiltin(name)),
     executor.openCalls(REQUESTS_MAX),
-    (name) => meters.callers.p95Of(name),
+    (name) => meters.functions.p95Of(name),
   )
 }

@@ -33,11 +33,11 @@ import {
   RpcError,
   type RpcRequest,
 } from '../../wire/index.ts'
-import { Callers } from '../management/calls/callers.ts'
 import { type CallNotes, createCallNotes, SLOW_MS } from '../management/calls/recent-calls.ts'
 import { ConnectionMeters } from '../work/connection-meters.ts'
 import { measuredStorage } from '../work/measured-storage.ts'
 import { createFunctionFailures, type FunctionFailures } from './function-failures.ts'
+import { FunctionWindow } from './function-window.ts'
 import { createLinkHealth, type LinkHealth } from './link-health.ts'
 
 export interface MetersDeps {
@@ -70,6 +70,8 @@ export class Meters implements RequestObserver {
   readonly failed: FailureCounts
   /** Requests in the last five minutes that the caller was not authorized to make. */
   readonly forbidden: SlidingWindow
+  /** The calls of each function, as the table of measurements reports them. */
+  readonly functions: FunctionWindow
   /** Functions of this node that throw. */
   readonly failures: FunctionFailures
   /** Functions of this node whose calls hang. */
@@ -84,9 +86,8 @@ export class Meters implements RequestObserver {
   readonly measuredStorage: (storage: NodeStorage) => NodeStorage
   readonly #waitingFunctions: ReadonlySet<string>
   readonly #clusterId: Settings['clusterId']
-  readonly #callers: Callers
   /** Accumulates successful calls and records them in batches. */
-  readonly #tally: RequestTally<Caller>
+  readonly #tally: RequestTally
 
   constructor({ connections, env, settings, subscribers, waitingFunctions, work }: MetersDeps) {
     this.#waitingFunctions = waitingFunctions
@@ -108,10 +109,7 @@ export class Meters implements RequestObserver {
       activeConnections: connections,
       settle: () => this.#tally.settle(),
     })
-    this.#callers = new Callers(clock)
-    this.#tally = createRequestTally(this.rpc, this.events, (...called) =>
-      this.#callers.countAll(...called),
-    )
+    this.#tally = createRequestTally(this.rpc, this.events)
     this.pubsub = createSystemMeter(clock, {
       system: 'pubsub',
       systemName: name,
@@ -120,6 +118,7 @@ export class Meters implements RequestObserver {
     this.calls = createCallNotes(clock)
     this.failed = createFailureCounts(clock)
     this.forbidden = new SlidingWindow(clock, { windowMs: 5 * 60_000, buckets: 30 })
+    this.functions = new FunctionWindow(clock)
     this.failures = createFunctionFailures(clock)
     this.hangs = new HangWatch(clock)
     this.federationDecisions = federationConfig.emitFederationMetrics ? {} : undefined
@@ -129,12 +128,6 @@ export class Meters implements RequestObserver {
   tookLong(fun: string, durationMs: number): void {
     this.calls.noteLong(fun, durationMs)
     this.hangs.took(fun, durationMs)
-  }
-
-  /** Who called which function, including the calls that were still batched. */
-  get callers(): Callers {
-    this.#tally.settle()
-    return this.#callers
   }
 
   /** Records that one dependency level of a request's commands has finished. */
@@ -170,14 +163,12 @@ export class Meters implements RequestObserver {
       for (const command of cmds) this.hangs.took(command.fun, durationMs)
     }
     if (!isFailed && !hasWaited && this.events.leavesOut(nowMs)) {
-      this.#tally.add(durationMs, nowMs, fun, caller)
+      this.#tally.add(durationMs, nowMs)
       return
     }
     this.#tally.settle()
-    const measuredMs = hasWaited ? null : durationMs
-    this.rpc.record(measuredMs, !isFailed, nowMs)
+    this.rpc.record(hasWaited ? null : durationMs, !isFailed, nowMs)
     if (error instanceof RpcError && error.rpcCode === RPC_CODES.forbidden) this.forbidden.record()
-    this.#callers.ended(fun, caller, measuredMs, isFailed)
     const failure = isFailed ? errorLine(error) : undefined
     this.events.answered(u, 'rpc', fun, durationMs, nowMs, failure)
   }

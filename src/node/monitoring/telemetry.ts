@@ -20,8 +20,7 @@ import { MONITORED_SYSTEMS, type MonitoredSystem } from '../../wire/index.ts'
 import { AnnouncedReports } from '../management/nodes/announced-reports.ts'
 import { nodeName } from '../management/nodes/node-name.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'
-import { alertFigures, runsCalls } from './alert-figures.ts'
-import { CallTimes } from './call-times.ts'
+import { alertFigures } from './alert-figures.ts'
 import { type Contributor, contributorTo } from './contributors.ts'
 import type { Meters } from './meters.ts'
 import { watchVanishedPeers } from './vanished-peers.ts'
@@ -60,7 +59,6 @@ export class NodeTelemetry {
   readonly notifier: Notifier
   readonly #running: RunningFabric
   readonly #meters: Meters
-  readonly #callTimes: CallTimes
   readonly #deaths = { total: 0, at: 0 }
   readonly #stops: Cancel[] = []
 
@@ -69,7 +67,6 @@ export class NodeTelemetry {
     const { clusterId } = settings
     this.#running = running
     this.#meters = meters
-    this.#callTimes = new CallTimes(env.clock)
     this.monitor = new UnifiedMonitor({
       env,
       events: meters.events,
@@ -105,7 +102,7 @@ export class NodeTelemetry {
   contributorTo(metric: AlertMetric): Contributor | undefined {
     return contributorTo(metric, {
       deaths: this.#deaths,
-      times: runsCalls(this.#callTimes) ? this.#callTimes : this.#meters.callers,
+      times: this.#meters.functions,
       meters: this.#meters,
       monitor: this.monitor,
       refusals: this.#running.host.refusals,
@@ -125,7 +122,7 @@ export class NodeTelemetry {
     const { alerts, monitor, performance } = this
     const { membership } = fabric
     this.#stops.push(watchVanishedPeers({ env: host.env, membership, alerts, clusterOf, nameOf }))
-    const callTimes = this.#callTimes
+    const callTimes = this.#meters.functions
     this.#stops.push(host.work.onInterval((interval) => callTimes.add(interval)))
     performance.onMeasured((measured) => {
       const forbidden = this.#meters.forbidden.total()

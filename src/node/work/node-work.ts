@@ -66,6 +66,7 @@ export class NodeWork {
     const keepElsewhere = (nodeId: string, ids: readonly string[]): void =>
       void this.#asking.ask(nodeId, 'keepSpans', ids)
     host.work.examples.keepElsewhere = keepElsewhere
+    host.callMeters?.relyOn((nodeId) => this.#reports.of(nodeId)?.measuresWork === true)
     await this.#changes.start(keys)
     this.#startedAt = host.env.clock.wall()
     this.#compareLater(COMPARE_AFTER_MS)

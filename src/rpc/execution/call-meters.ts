@@ -1,4 +1,7 @@
-/** Records calls in the table of measurements: where they run, or where they are refused. */
+/**
+ * Records calls in the table of measurements: where they run, or where they are refused. If the node
+ * that runs a call has no table, the node that forwarded the call records it.
+ */
 import {
   type Clock,
   closeScope,
@@ -45,14 +48,22 @@ export class CallMeters {
   readonly #table: WorkTable
   readonly #options: CallMetersOptions
   readonly #requests: WorkSeries
+  readonly #forwards: WorkSeries
   readonly #versions = new Map<string, WorkSeries>()
   /** Null for a function that is not measured. */
   readonly #functions = new WeakMap<RegisteredFunction, MeasuredFunction | null>()
+  #hasTable: (nodeId: string) => boolean = () => true
 
   constructor(table: WorkTable, options: CallMetersOptions) {
     this.#table = table
     this.#options = options
     this.#requests = table.series('call', { operation: 'request', release: undefined })
+    this.#forwards = table.series('call', { operation: 'forward', release: undefined })
+  }
+
+  /** Sets how to tell whether another node records the calls that it runs. */
+  relyOn(hasTable: (nodeId: string) => boolean): void {
+    this.#hasTable = hasTable
   }
 
   /** Returns the origin of a request, also if it came without a connection of this node. */
@@ -84,15 +95,17 @@ export class CallMeters {
    * @param bytes The size of the result, where it is encoded apart from those of other calls.
    */
   ended(call: RunningCall, nowMs: number, error: unknown, bytes = 0): void {
-    const { firstPartMs = nowMs, meter, nested, origin, startedMs } = call
-    const isForwarded = call.forwardedTo !== undefined
-    if (origin === undefined || (meter === undefined && !isForwarded)) return
+    const { firstPartMs = nowMs, forwardedTo, fun, nested, origin, startedMs } = call
+    if (origin === undefined || (call.meter === undefined && forwardedTo === undefined)) return
+    if (forwardedTo !== undefined && !this.#hasTable(forwardedTo) && this.#options.isMeasured(fun))
+      call.meter ??= this.#forwards.meter(fun, origin)
+    const { meter } = call
     closeScope(call)
     const totalMs = firstPartMs - startedMs
     const nestedMs = nested?.unionMs(totalMs)
     const failure = error === undefined ? '' : failureText(error)
     if (error === undefined) meter?.done(totalMs, nestedMs, bytes)
-    else if (error instanceof NotAuthorized) this.lost(call.fun, origin, 'refused', error)
+    else if (error instanceof NotAuthorized) this.lost(fun, origin, 'refused', error)
     else meter?.failed(failure, totalMs, nestedMs)
     const isInTrace =
       (nested !== undefined || origin.caller !== undefined) &&

@@ -18,8 +18,7 @@ function measured(env: ReturnType<typeof createVirtualEnv>, isTallied: boolean) 
     meter,
     ended(durationMs: number) {
       const nowMs = env.clock.monotonic()
-      if (tally !== undefined && events.leavesOut(nowMs))
-        tally.add(durationMs, nowMs, 'echo', undefined)
+      if (tally !== undefined && events.leavesOut(nowMs)) tally.add(durationMs, nowMs)
       else {
         settle()
         meter.record(durationMs, true, nowMs)

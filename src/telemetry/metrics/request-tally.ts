@@ -6,13 +6,9 @@
 import type { EventLog } from './event-log.ts'
 import type { SystemMeter } from './system-meter.ts'
 
-export interface RequestTally<Who = unknown> {
-  /**
-   * @param nowMs monotonic, when it ended
-   * @param fun the function that was called
-   * @param who called it
-   */
-  add(durationMs: number, nowMs: number, fun: string, who: Who): void
+export interface RequestTally {
+  /** @param nowMs The monotonic time at which the request ended. */
+  add(durationMs: number, nowMs: number): void
   /**
    * Passes on what was collected. Call it before a measurement is read, and before later events are
    * reported.
@@ -20,30 +16,15 @@ export interface RequestTally<Who = unknown> {
   settle(): void
 }
 
-/**
- * Counts who called what. The lists are used again: only as many of their first elements are meant
- * as there are durations.
- * @param atMs monotonic
- */
-export type CountCallers<Who> = (
-  functions: readonly string[],
-  callers: readonly Who[],
-  durationsMs: Float64Array,
-  atMs: number,
-) => void
-
 const WAITING_MAX = 256
 /** What waits ended within one of these stretches: windows move by whole ones. */
 const STRETCH_MS = 1_000
 
-export function createRequestTally<Who = unknown>(
+export function createRequestTally(
   meter: Pick<SystemMeter, 'recordAll'>,
   events: Pick<EventLog, 'leftOut'>,
-  countCallers?: CountCallers<Who>,
-): RequestTally<Who> {
+): RequestTally {
   const durations = new Float64Array(WAITING_MAX)
-  const functions: string[] = []
-  const callers: Who[] = []
   let waiting = 0
   let stretchEndMs = Number.NEGATIVE_INFINITY
 
@@ -51,20 +32,17 @@ export function createRequestTally<Who = unknown>(
     if (waiting === 0) return
     const collected = durations.subarray(0, waiting)
     const atMs = stretchEndMs - STRETCH_MS
-    countCallers?.(functions, callers, collected, atMs)
     waiting = 0
     meter.recordAll(collected, atMs)
     events.leftOut(collected, atMs)
   }
 
   return {
-    add(durationMs, nowMs, fun, who) {
+    add(durationMs, nowMs) {
       if (nowMs >= stretchEndMs) {
         settle()
         stretchEndMs = (Math.floor(nowMs / STRETCH_MS) + 1) * STRETCH_MS
       }
-      functions[waiting] = fun
-      callers[waiting] = who
       durations[waiting++] = durationMs
       if (waiting === WAITING_MAX) settle()
     },

@@ -317,7 +317,7 @@ describe('the problems of a fabric', () => {
     expect(book.health().known_since).toBe(stored[0]?.since)
   })
 
-  it('are remembered for a day, in bounded numbers', async () => {
+  it('are remembered for 30 days, in bounded numbers', async () => {
     const { book, env, holds } = setUp()
     for (let time = 0; time < 1_100; time++) {
       book.update([gone(`n${time}`)])
@@ -325,6 +325,9 @@ describe('the problems of a fabric', () => {
     }
     await holds(5)
     expect(book.past()).toHaveLength(1_000)
+    await env.advance(29 * 86_400_000)
+    book.update([])
+    expect(book.past()).not.toEqual([])
     await env.advance(86_400_000)
     await holds(5)
     expect(book.past()).toEqual([])

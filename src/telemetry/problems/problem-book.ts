@@ -1,6 +1,6 @@
 /**
  * The problems of a fabric: each fault once, from when it was first seen until it is over, and what
- * was wrong in the last 24 hours.
+ * was wrong in the last 30 days.
  *
  *     const book = new ProblemBook(env)
  *     book.update(suspicions)      // every few seconds, all that hold at present
@@ -49,8 +49,8 @@ interface Entry {
   reported: { readonly state: string; readonly words: string; readonly atMs: number } | undefined
 }
 
-/** How long what is over is kept, s. */
-export const PROBLEMS_KEPT_SECONDS = 86_400
+/** Problems that have ended are kept for as long as the measurements that show them. */
+export const PROBLEMS_KEPT_SECONDS = 30 * 86_400
 /**
  * A problem that is back within this time, s, had not ended: refused calls count as present for as
  * long.

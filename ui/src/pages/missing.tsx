@@ -25,7 +25,7 @@ const WHY: Readonly<
     'All queues',
   ],
   problem: [
-    'It was over more than 24 hours ago, or the node asked has restarted since.',
+    'It was over more than 30 days ago, or the node asked has restarted since.',
     '/problems',
     'All problems',
   ],

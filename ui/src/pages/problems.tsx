@@ -11,15 +11,17 @@ import { ProblemList } from '../parts/problem.tsx'
 import { Silences } from '../parts/silences.tsx'
 import { clock, counted, whole } from '../words.ts'
 
+const KEPT_SECONDS = 30 * 86_400
 const STATES = { now: 'Now', acknowledged: 'Acknowledged', over: 'Over' } as const
 const NONE: Readonly<Record<string, string>> = {
   now: 'Nothing else is wrong.',
-  over: 'Nothing was wrong in the last 24 hours, as far as the node asked knows.',
+  over: 'Nothing was wrong in the last 30 days, as far as the node asked knows.',
   acknowledged: 'Nothing is acknowledged.',
 }
 
 export function Problems() {
-  const past = useAnswer('/problems', { query: { state: 'over', limit: 1000 } }, 10_000).value
+  const query = { state: 'over', last: KEPT_SECONDS, limit: 1000 }
+  const past = useAnswer('/problems', { query }, 10_000).value
   const state = parameter('state') ?? 'now'
   // Show a loading message, because an empty list would suggest that everything is fine.
   if (health.value === undefined)

@@ -10,8 +10,9 @@ import { plainly, problemPage } from './links.tsx'
 const DAY_SECONDS = 86_400
 const HOUR_SECONDS = 3_600
 
-export function Lanes({ problems }: { readonly problems: readonly Problem[] }) {
+export function Lanes({ problems: known }: { readonly problems: readonly Problem[] }) {
   const end = now.value
+  const problems = known.filter(({ until }) => (until ?? end) > end - DAY_SECONDS)
   if (problems.length === 0) return null
   // Start the axis near the first problem. On a full-day axis, the problems of the last hour would
   // be mere hairlines at the end.

@@ -38,6 +38,7 @@ const KINDS: Readonly<Record<WorkKind, readonly [title: string, ...splits: WorkS
 }
 
 const OPERATIONS: Readonly<Record<string, string>> = {
+  forward: 'Forwarded to nodes without measurements',
   send: 'Sent',
   handle: 'Handled',
   publish: 'Published',

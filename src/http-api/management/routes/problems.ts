@@ -11,19 +11,16 @@ import {
   type ManagementRoute,
   queryWords,
 } from '../route.ts'
+import { RANGE_QUERY, rangeOf } from './range.ts'
 
+const DAY_SECONDS = 86_400
 const NOTE_MAX = 500
 const STATES = ['now', 'over', 'acknowledged'] as const
 
-export function problemRoutes({
-  views: { problems, silences },
-}: ManagementContext): ManagementRoute[] {
-  const unknown = (id: string): RequestRefusal =>
-    new RequestRefusal(
-      404,
-      `there is no problem ${JSON.stringify(id)}, and was none in the last 24 hours`,
-    )
-
+export function problemRoutes(
+  { views: { problems, silences } }: ManagementContext,
+  now: () => number,
+): ManagementRoute[] {
   async function changed(
     request: ManagementRequest,
     change: typeof problems.acknowledge,
@@ -48,8 +45,9 @@ export function problemRoutes({
         'How the fabric is, and what is wrong with it: causes, each with what it brings about, the worst first',
       permission: 'read',
       query: {
-        state: `${STATES.join(', ')}; without it those that last. over: those that ended in the last 24 hours, the latest first`,
+        state: `${STATES.join(', ')}; without it those that last. over: those that ended in the last 24 hours, or that lasted into the given range, the latest first`,
         severity: `${PROBLEM_SEVERITIES.join(', ')}; repeated: any of them`,
+        ...RANGE_QUERY,
         ...PAGE_QUERY,
       },
       answer: managementAnswers['/problems'],
@@ -60,7 +58,7 @@ export function problemRoutes({
           (severities.length === 0 || severities.includes(severity)) &&
           (state !== 'acknowledged' || acknowledged !== null)
         problems.refresh()
-        const found = (state === 'over' ? problems.past() : problems.present()).filter(isWanted)
+        const found = (state === 'over' ? within(problems.past(), rangeOf(request, DAY_SECONDS, now)) : problems.present()).filter(isWanted)
         const { page, rows } = pageOf(
           request,
           found,
@@ -111,6 +109,15 @@ export function problemRoutes({
       reply: () => ({ silences: silences() }),
     },
   ]
+}
+
+function within(past: readonly Problem[], { since, until }: ReturnType<typeof rangeOf>): Problem[] {
+  return past.filter((one) => one.since <= until && (one.until ?? until) >= since)
+}
+
+function unknown(id: string): RequestRefusal {
+  const text = `there is no problem ${JSON.stringify(id)}, and was none in the last 30 days`
+  return new RequestRefusal(404, text)
 }
 
 /**

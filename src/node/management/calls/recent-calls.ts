@@ -14,7 +14,7 @@ import {
   type RpcErrorObject,
   type RpcRequest,
 } from '../../../wire/index.ts'
-import { callerName } from './callers.ts'
+import { callerName } from './caller-name.ts'
 
 export type CallNotes = ReturnType<typeof createCallNotes>
 

@@ -1,5 +1,5 @@
 /**
- * How much is called and published: what came to this node, by function and by pattern of topics.
+ * How much this node's functions are called, and how much is published to each pattern of topics.
  */
 
 import { createCountRates, isFailing } from '../../../telemetry/index.ts'
@@ -27,7 +27,6 @@ export function createWorkRates({ host, nodeId }: RunningFabric, meters: Meters)
   const { declarations, exchange, refusals } = host
   const { clock } = host.env
   const { isBuiltin } = declarations.builtins
-  const calls = createCountRates(clock)
   const messages = createCountRates(clock)
 
   /**
@@ -49,22 +48,15 @@ export function createWorkRates({ host, nodeId }: RunningFabric, meters: Meters)
   return {
     /** Call it every few seconds. */
     look() {
-      calls.look(meters.callers.totals())
       messages.look(messagesByPattern())
     },
-    /** Those that were called, or asked for in vain, within the hour. */
+    /**
+     * Returns the functions that ran here recently, or that failed or were refused within the hour.
+     */
     functions(): readonly FunctionNumbers[] {
       const found = new Map<string, FunctionNumbers>()
-      for (const [name, rate = 0, failed = 0] of calls.rates()) {
-        if (isBuiltin(name)) continue
-        found.set(name, {
-          name,
-          calls_per_second: rate,
-          failed_per_second: failed,
-          p95_ms: meters.callers.p95Of(name),
-          refused: 0,
-        })
-      }
+      for (const rates of meters.functions.rates())
+        found.set(rates.name, { ...rates, p95_ms: meters.functions.p95Of(rates.name), refused: 0 })
       for (const { count, kind, last_at, subject: name } of refusals.list()) {
         if (kind !== 'call' || isBuiltin(name) || clock.wall() - last_at >= HOUR_SECONDS) continue
         const known = found.get(name) ?? idle(name)

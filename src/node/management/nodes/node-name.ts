@@ -32,6 +32,8 @@ export function reportIn(labels: readonly string[]): {
   readonly name?: string
   readonly version?: string
   readonly isDrained: boolean
+  /** Whether the node records the calls that it runs in a table of measurements. */
+  readonly measuresWork: boolean
 } {
   const after = (start: string): string | undefined =>
     labels.find((label) => label.startsWith(start))?.slice(start.length)
@@ -40,6 +42,7 @@ export function reportIn(labels: readonly string[]): {
     ...(name !== undefined && { name }),
     ...(version !== undefined && { version }),
     isDrained: labels.includes(DRAINED_LABEL),
+    measuresWork: labels.includes(JUDGE_LABEL),
   }
 }
 

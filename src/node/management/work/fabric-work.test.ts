@@ -3,6 +3,7 @@ import { createVirtualEnv } from '../../../base/index.ts'
 import type { StateStorage } from '../../../storage/index.ts'
 import { WorkTable } from '../../../telemetry/index.ts'
 import type { NodeRow, Problem } from '../../../wire/index.ts'
+import { withEarlierCalls } from '../history/earlier-calls.ts'
 import type { Asking } from '../node-queries.ts'
 import { FabricWork } from './fabric-work.ts'
 import { OwnWork, type WorkAnswers } from './own-work.ts'
@@ -42,6 +43,7 @@ function fabric() {
     return {
       table,
       work,
+      history,
       /** Runs ten calls a second. */
       async serve(seconds: number, version: string, ms: number) {
         const meter = table.meter('call', 'quote', { version, caller: 'call:checkout' })
@@ -174,5 +176,44 @@ describe('the work of a fabric', () => {
     expect(await kinds(web, true)).toEqual(['action', 'release'])
     expect(await kinds(web, false)).toEqual(['release'])
     expect(await kinds(foreign, true)).toEqual(['release'])
+  })
+})
+
+describe('the history of measurements', () => {
+  it("fills the overview's charts for the time before the node restarted", async () => {
+    const { env, start } = fabric()
+    const disk: Disk = new Map()
+    const before = await start('api-1', { disk })
+    await before.serve(600, '1.0.0', 8)
+    await before.stop()
+    const { work } = await start('api-1', { disk })
+    const restartedAt = env.clock.wall()
+    await env.advance(60_000)
+    const sampled = {
+      scope: 'fabric',
+      known_since: restartedAt,
+      step_seconds: 60,
+      times: [-900, -300, -120, 60].map((seconds) => restartedAt + seconds),
+      series: { calls_per_second: [null, null, null, 3], messages_waiting: [null, null, null, 7] },
+    }
+    const chart = await withEarlierCalls(sampled, env.clock.wall(), (range) => work.calls(range))
+    expect(chart.series).toEqual({ ...sampled.series, calls_per_second: [null, 10, 10, 3] })
+    expect(chart.known_since).toBeLessThan(restartedAt - 500)
+  })
+
+  it("lists a function's callers of the last hour, with their failed and refused calls", async () => {
+    const { env, start } = fabric()
+    const { history, table } = await start('api-1')
+    const shop = { program: 'shop' }
+    table.meter('call', 'quote', shop).done(1)
+    await env.advance(600_000)
+    table.meter('call', 'quote', shop).failed('down')
+    table.meter('call', 'quote', { ...shop, operation: 'request' }).lost('refused')
+    table.meter('call', 'quote', { ...shop, operation: 'request' }).lost('abandoned')
+    table.meter('call', 'quote.all', { program: 'report' }).done(1)
+    await env.advance(10_000)
+    expect(history.callersOf('quote')).toMatchObject([{ caller: 'shop', calls: 3, failed: 2 }])
+    await env.advance(3_600_000)
+    expect(history.callersOf('quote')).toEqual([])
   })
 })

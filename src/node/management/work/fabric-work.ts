@@ -91,6 +91,11 @@ export class FabricWork implements WorkViews {
     }
   }
 
+  /** Returns the calls of the fabric, or those of the node with this name, step by step. */
+  calls(range: TimeRange, node?: string): Promise<SteppedWork> {
+    return this.#steps({ kind: 'call', node }, range)
+  }
+
   async graph(range: TimeRange) {
     const query = { ...this.#aligned(range), labels: ['caller', 'program'] as const }
     const { rows, seconds, ...coverage } = await this.#totals(query)

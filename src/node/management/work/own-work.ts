@@ -7,11 +7,12 @@
  */
 import { BoundedQueue, type Cancel, type Env } from '../../../base/index.ts'
 import type { StateStorage } from '../../../storage/index.ts'
-import type { WorkTable } from '../../../telemetry/index.ts'
+import { WORK_INTERVAL_SECONDS, type WorkTable } from '../../../telemetry/index.ts'
 import type { WorkChange, WorkInterval } from '../../../wire/index.ts'
+import { callersIn } from './caller-rows.ts'
 import { type Encoding, unpackRows } from './packed-rows.ts'
 import { CHANGES_KEPT_SECONDS, CHANGES_MAX, StoredHistory } from './stored-history.ts'
-import { type Period, WorkHistory } from './work-history.ts'
+import { floorTo, type Period, WorkHistory } from './work-history.ts'
 import { type SeriesQuery, stepsOf, totalsOf, type WorkQuery } from './work-query.ts'
 import { WorkTotals } from './work-totals.ts'
 
@@ -78,6 +79,14 @@ export class OwnWork {
   /** The interval that ended last. */
   get latest(): WorkInterval | undefined {
     return this.#latest
+  }
+
+  /** Returns who called a function in the last hour. The latest minutes have the finest steps. */
+  callersOf(fun: string): ReturnType<typeof callersIn> {
+    const now = this.#env.clock.wall()
+    const border = floorTo(now - 120, 60)
+    const earlier = this.#history.cover(now - 3_600, border, 60)
+    return callersIn([...earlier, ...this.#history.cover(border, now, WORK_INTERVAL_SECONDS)], fun)
   }
 
   /** Rejects with `StorageError` if the stored history cannot be read. */
