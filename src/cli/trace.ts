@@ -1,32 +1,55 @@
 /** `mpreg trace` makes a real call and shows what each node on its path did. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import type { RpcError, TracedCall } from '../client/index.ts'
 import { type CallFlags, callable, callOptions, value, withClient } from './client.ts'
+import { positiveSeconds } from './options/option-values.ts'
 import { compactWord, type FormatFlags, formatOption } from './output/body-output.ts'
 import { indentJson } from './output/json-output.ts'
 import { printable } from './output/lines.ts'
 import { CommandFailure } from './output/outcome.ts'
 import { rpcFailureLines } from './output/rpc-failure.ts'
 import { type Cell, colors, tableText } from './output/table.ts'
+import { type CallSpan, waterfallOf, waterfallText } from './trace-jobs.ts'
 import { type TimelineRow, timelineOf } from './trace-timeline.ts'
+
+interface TraceFlags extends CallFlags, FormatFlags {
+  readonly jobs?: number
+}
 
 export function declareTraceCommands(trace: Command): void {
   callable(trace.command('call'))
     .description(
       'Call a function, and show what each node did for it and how long that took. Needs no collector.',
     )
-    .addOption(formatOption('table'))
-    .action(
-      (fun: string, words: string[], { format = 'table', ...flags }: CallFlags & FormatFlags) =>
-        withClient(flags, async (client) => {
-          const call = await client.callTraced(callOptions(flags), fun, ...words.map(value))
-          const rows = timelineOf(call.trace)
-          const texts = { json: jsonText, compact: compactText, table: timelineText }
-          process.stdout.write(`${texts[format](call, rows)}\n`)
-          if (call.error !== undefined)
-            throw new CommandFailure(rpcFailureLines(call.error), { cause: call.error })
-        }),
+    .option(
+      '--jobs <seconds>',
+      'wait this long, then also show the jobs that the call submitted; needs the monitoring service',
+      positiveSeconds,
     )
+    .addOption(formatOption('table'))
+    .action((fun: string, words: string[], flags: TraceFlags) =>
+      withClient(flags, async (client) => {
+        const call = await client.callTraced(callOptions(flags), fun, ...words.map(value))
+        await printTrace(call, flags)
+        if (call.error !== undefined)
+          throw new CommandFailure(rpcFailureLines(call.error), { cause: call.error })
+      }),
+    )
+}
+
+async function printTrace(call: TracedCall, flags: TraceFlags): Promise<void> {
+  const { format = 'table', jobs } = flags
+  const rows = timelineOf(call.trace)
+  const print = (text: string) => process.stdout.write(`${text}\n`)
+  if (format !== 'json') print(format === 'table' ? timelineText(call, rows) : compactText(rows))
+  const waterfall =
+    jobs === undefined
+      ? undefined
+      : await sleep(jobs * 1000).then(() => waterfallOf(call.trace, flags))
+  if (format === 'json') print(jsonText(call, rows, waterfall))
+  else if (waterfall !== undefined)
+    print(format === 'table' ? waterfallText(waterfall) : compactWaterfall(waterfall))
 }
 
 const HEAD = ['hop', 'node', 'event', 'offset ms', 'took ms', 'network ms']
@@ -82,7 +105,7 @@ function shown(ms: number | null): string {
   return ms === null ? '-' : ms.toFixed(2)
 }
 
-function compactText(_call: TracedCall, rows: readonly TimelineRow[]): string {
+function compactText(rows: readonly TimelineRow[]): string {
   return rows
     .map((row) => {
       const { error, hop, network_ms, node, offset_ms, took_ms } = row
@@ -92,15 +115,26 @@ function compactText(_call: TracedCall, rows: readonly TimelineRow[]): string {
     .join('\n')
 }
 
+function compactWaterfall(spans: readonly CallSpan[]): string {
+  return spans
+    .map(({ depth, duration_ms, error, name, node_name }) => {
+      const line = `depth=${depth} node=${compactWord(node_name)} work=${compactWord(name)} took_ms=${shown(duration_ms)}`
+      return error === '' ? line : `${line} error=${compactWord(error)}`
+    })
+    .join('\n')
+}
+
 function jsonText(
   { error, result, trace, traceId }: TracedCall,
   timeline: readonly TimelineRow[],
+  waterfall: readonly CallSpan[] | undefined,
 ): string {
   const head = JSON.stringify({
     trace_id: traceId,
     error: error === undefined ? null : errorOf(error),
     timeline,
     trace,
+    waterfall,
   })
   return indentJson(`${head.slice(0, -1)},"result":${result?.text ?? 'null'}}`)
 }

@@ -157,8 +157,12 @@ function messaging(destination: string, operation: 'send' | 'process') {
  * Returns the message headers that carry the trace context, so that subscribers also learn which
  * trace a message belongs to.
  */
-export function traceHeaders({ traceparent, tracestate }: TraceContext): MessageHeaders {
-  return { traceparent, ...(tracestate !== undefined && { tracestate }) }
+export function traceHeaders({ baggage, traceparent, tracestate }: TraceContext): MessageHeaders {
+  return {
+    traceparent,
+    ...(tracestate !== undefined && { tracestate }),
+    ...(baggage !== undefined && { baggage }),
+  }
 }
 
 /** Ends the span when the promise settles, and returns a promise with the same outcome. */

@@ -4,9 +4,19 @@
  */
 import * as api from '@opentelemetry/api'
 import type { Clock, Tracer } from '../base/index.ts'
-import { createOpenTelemetryRecorder, createTracer } from '../telemetry/index.ts'
+import {
+  createBaggageCarrier,
+  createOpenTelemetryRecorder,
+  createTracer,
+} from '../telemetry/index.ts'
 
 export function createClientTracer(clock: Clock): Tracer {
   const recorder = createOpenTelemetryRecorder({ api, tracer: api.trace.getTracer('mpreg') })
-  return createTracer({ clock, node: () => 'client', recorder: () => recorder })
+  const carrier = createBaggageCarrier(api)
+  return createTracer({
+    clock,
+    node: () => 'client',
+    recorder: () => recorder,
+    carrier: () => carrier,
+  })
 }

@@ -43,7 +43,7 @@ export {
 } from './forwarding/placement.ts'
 export * from './forwarding/remote-caller.ts'
 export type { TenantProofs } from './forwarding/tenant-metadata.ts'
-export { type FunctionNames, resolveAliases } from './functions/aliases.ts'
+export { type FunctionNames, resolveAlias, resolveAliases } from './functions/aliases.ts'
 export * from './functions/builtin-functions.ts'
 export * from './functions/declare-function.ts'
 export * from './functions/function.ts'

@@ -850,6 +850,11 @@ const tracing = {
     'URL of the trace collector (OTLP over HTTP), such as `http://127.0.0.1:4318`. With null, the node uses the OpenTelemetry SDK of the application, if there is one.',
     { flag: '--otlp <url>' },
   ),
+  otlpFromEnvironment: setting(
+    boolean(),
+    false,
+    'Without `otlp_endpoint`, send spans to the collector that `OTEL_EXPORTER_OTLP_TRACES_ENDPOINT` or `OTEL_EXPORTER_OTLP_ENDPOINT` names.',
+  ),
   tracingSampleRatio: setting(
     number({ min: 0, max: 1 }),
     1,

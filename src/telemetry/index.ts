@@ -133,7 +133,6 @@ export { EventLog } from './metrics/event-log.ts'
 export { createFailureCounts, type FailureCounts } from './metrics/failure-counts.ts'
 export { FederationLinks } from './metrics/federation-links.ts'
 export { HeapGrowth } from './metrics/heap-growth.ts'
-export { LatencyWindow } from './metrics/latency-window.ts'
 export {
   counter,
   counterBy,

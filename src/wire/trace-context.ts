@@ -1,6 +1,6 @@
 /**
- * The trace context in frames. It consists of the W3C fields `traceparent` and `tracestate` and, if
- * requested, `trace_hops`, which holds the reports of the nodes visited so far.
+ * The trace context in frames. It consists of the W3C fields `traceparent`, `tracestate` and
+ * `baggage` and, if requested, `trace_hops`, which holds the reports of the nodes visited so far.
  *
  * Between nodes, these fields are members of `headers.metadata`, which every implementation
  * forwards unchanged. In a client's request they are members of the frame, where unknown members
@@ -47,6 +47,8 @@ const TRACEPARENT_CHARACTERS_MAX = 128
  * implementations to propagate.
  */
 const TRACESTATE_CHARACTERS_MAX = 512
+/** The W3C specification asks implementations to propagate baggage of up to this length. */
+const BAGGAGE_CHARACTERS_MAX = 8_192
 /**
  * The maximum total length of the hop reports, which take a few hundred characters per hop. Beyond
  * this limit the reports are dropped, but the message is not.
@@ -60,9 +62,10 @@ const HOPS_CHARACTERS_MAX = 64 * 1024
 export function traceContextOf(members: {
   readonly traceparent?: unknown
   readonly tracestate?: unknown
+  readonly baggage?: unknown
   readonly trace_hops?: unknown
 }): TraceContext | undefined {
-  const { traceparent, tracestate, trace_hops: hops } = members
+  const { baggage, traceparent, tracestate, trace_hops: hops } = members
   if (
     traceparent === undefined ||
     typeof traceparent !== 'string' ||
@@ -72,13 +75,15 @@ export function traceContextOf(members: {
   if (!TRACEPARENT.test(traceparent)) return undefined
   return {
     traceparent,
-    tracestate: typeof tracestate === 'string' && isStateText(tracestate) ? tracestate : undefined,
+    tracestate: headerText(tracestate, TRACESTATE_CHARACTERS_MAX),
+    baggage: headerText(baggage, BAGGAGE_CHARACTERS_MAX),
     hops: hopsText(hops),
   }
 }
 
-function isStateText(text: string): boolean {
-  return text.length > 0 && text.length <= TRACESTATE_CHARACTERS_MAX && /^[ -~]+$/.test(text)
+function headerText(value: unknown, charactersMax: number): string | undefined {
+  const isValid = typeof value === 'string' && value.length <= charactersMax
+  return isValid && /^[ -~]+$/.test(value) ? value : undefined
 }
 
 /**
@@ -127,10 +132,15 @@ function membersOf(metadata: RawJson): { readonly trace_hops?: unknown } {
  */
 export function withTraceContext(
   metadata: RawJson,
-  { hops, traceparent, tracestate }: TraceContext,
+  { baggage, hops, traceparent, tracestate }: TraceContext,
 ): RawJson {
   const state = tracestate === undefined ? undefined : JSON.stringify(tracestate)
-  return withMembers(metadata, { [PARENT]: `"${traceparent}"`, tracestate: state, [HOPS]: hops })
+  return withMembers(metadata, {
+    [PARENT]: `"${traceparent}"`,
+    tracestate: state,
+    baggage: baggage && JSON.stringify(baggage),
+    [HOPS]: hops,
+  })
 }
 
 /** Builds the metadata of a response, which contains only the hop reports. */
@@ -139,9 +149,10 @@ export function metadataOfHops(hops: string): RawJson {
 }
 
 /** Returns the trace members of a request frame as JSON text, each preceded by a comma. */
-export function traceMembers({ hops, traceparent, tracestate }: TraceContext): string {
+export function traceMembers({ baggage, hops, traceparent, tracestate }: TraceContext): string {
   const state = tracestate === undefined ? '' : `,"tracestate":${JSON.stringify(tracestate)}`
-  return `,"traceparent":"${traceparent}"${state}${hops === undefined ? '' : ',"trace_hops":true'}`
+  const carried = baggage === undefined ? '' : `,"baggage":${JSON.stringify(baggage)}`
+  return `,"traceparent":"${traceparent}"${state}${carried}${hops === undefined ? '' : ',"trace_hops":true'}`
 }
 
 /** Adds to a response the reports of all nodes that worked on the request. */

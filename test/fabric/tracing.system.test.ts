@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, describe, expect, it } from 'vitest'
 import { connect } from '../../src/client-node.ts'
 import { createNode, type Node, type SettingsInput } from '../../src/node/index.ts'
@@ -314,6 +315,40 @@ describe('a collector that is unreachable or rejects spans', () => {
 })
 
 describe('mpreg trace call', () => {
+  it('shows the jobs that a function submitted, here or on another node', async () => {
+    const nodes: Node[] = []
+    for (const index of [0, 1]) {
+      const peers = nodes.map(({ url }) => url)
+      const node = await createNode({
+        host: '127.0.0.1',
+        port: 0,
+        peers,
+        enableDefaultQueue: true,
+        logLevel: 'CRITICAL',
+      })
+      open.push({ [Symbol.asyncDispose]: () => node.stop() })
+      nodes.push(node)
+      node.register(`order.${index}`, async () => void (await node.submit(`mails${index}`, 1)))
+      // A handler that takes less than 5 ms does not report its calls.
+      node.register(`render.${index}`, () => sleep(10))
+      await node.start()
+      await node.call('queue_create', `mails${index}`, {})
+      node.consume(`mails${index}`, () => node.call(`render.${index}`))
+      const [first] = nodes as [Node]
+      await knows(first, `order.${index}`)
+      const words = ['trace', 'call', `order.${index}`, '--jobs', '1', '--url', first.url]
+      // On a busy machine, a job may not have run within the second.
+      await expect
+        .poll(() => mpreg(words), { timeout: 15_000 })
+        .toMatchObject({
+          stderr: '',
+          stdout: expect.stringMatching(
+            new RegExp(`· send to queue mails${index}.*· · · render`, 's'),
+          ),
+        })
+    }
+  })
+
   it('prints each step of a call with its node and duration, without a collector', async () => {
     const { chain } = await sinkAndChain({ otlpEndpoint: null })
     const [first] = chain.nodes as [Node]

@@ -41,6 +41,16 @@ describe('a dotted name of the Python client', () => {
       await expect(client.call(name)).rejects.toThrow(`no node registers '${name}'`)
   })
 
+  it('is explained as the function that it reaches', async () => {
+    const { explain } = (await twoNodes()).fabric.node(0)
+    expect(explain.function('app.far')).toMatchObject({
+      name: 'far',
+      verdict: 'runs_there',
+      reason: expect.stringContaining("'app.far' is an alias of 'far'"),
+    })
+    expect(explain.function('app.who')).toMatchObject({ name: 'app.who', verdict: 'runs_there' })
+  })
+
   it('is no alias if another node registers it, even after that node has left', async () => {
     const { client, fabric } = await twoNodes()
     expect(await client.call('app.who')).toBe('dotted')

@@ -11,6 +11,8 @@
 export interface TraceContext {
   readonly traceparent: string
   readonly tracestate: string | undefined
+  /** The application's W3C baggage, which nodes pass on without reading it. */
+  readonly baggage?: string | undefined
   /**
    * The reports of what each node did, as a JSON array. Each node adds its own report to the reply.
    * Undefined if no reports were requested.

@@ -7,7 +7,7 @@
 
 import type { ReplicaRating } from '../../base/index.ts'
 import { parseConstraint } from '../../base/index.ts'
-import type { Selector, WeighedEndpoint } from '../../rpc/index.ts'
+import { resolveAlias, type Selector, type WeighedEndpoint } from '../../rpc/index.ts'
 import {
   commands,
   duration,
@@ -39,6 +39,17 @@ export function explainFunction(
   running: RunningFabric,
   name: string,
   question: FunctionQuestion = {},
+): Explanation {
+  const target = resolveAlias(name, running.host.functionNames)
+  const explanation = explainPlacement(running, target, question)
+  if (target === name) return explanation
+  return { ...explanation, reason: `'${name}' is an alias of '${target}'; ${explanation.reason}` }
+}
+
+function explainPlacement(
+  running: RunningFabric,
+  name: string,
+  question: FunctionQuestion,
 ): Explanation {
   const selector = selectorOf(name, question)
   if (typeof selector === 'string') return unanswered(name, 'invalid_constraint', selector)

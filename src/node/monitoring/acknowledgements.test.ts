@@ -18,6 +18,7 @@ describe('an acknowledged alert', () => {
     const data = createMemoryData()
     return {
       env,
+      stored: () => openMemoryStorage(data).keys.page('alerts.acknowledged', '', 10, 0),
       async start() {
         const alerts = new Alerts(env, { thresholds })
         await keepAcknowledgements({ env, alerts, keys: openMemoryStorage(data).keys })
@@ -48,6 +49,18 @@ describe('an acknowledged alert', () => {
     await last.measure(0.5)
     expect(await last.measure(2)).toEqual([WARNING])
     expect(await (await start()).measure(2)).toEqual([WARNING])
+  })
+
+  it('is not stored if it stands for a problem, because the problem is stored', async () => {
+    const { start, stored } = createNode()
+    const { alerts, measure } = await start()
+    const alert_id = 'problem:queue_full-1:warning'
+    const about = { metric_name: 'queue_full', cluster_id: 'eu', node_id: null, message: 'full' }
+    alerts.raise({ alert_id, severity: 'warning', ...about })
+    await measure(2)
+    for (const id of [alert_id, WARNING]) alerts.acknowledge(id, 'ada')
+    await measure(2)
+    expect(await stored()).toMatchObject([{ key: WARNING }])
   })
 
   it('is active again if it got worse in the meantime, or if its cause was absent for a long time', async () => {

@@ -1,9 +1,16 @@
 /**
- * Preserves alert acknowledgements across restarts. Each is stored for as long as its alert lasts.
+ * Preserves the acknowledgements of threshold alerts across restarts, for as long as each alert
+ * lasts. The alert of a problem takes its acknowledgement from the problem, which is stored with
+ * it.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 import { intactEntries, type StateStorage } from '../../storage/index.ts'
-import type { Acknowledged, AlertEvent, Alerts } from '../../telemetry/index.ts'
+import {
+  type Acknowledged,
+  type AlertEvent,
+  type Alerts,
+  problemOfAlert,
+} from '../../telemetry/index.ts'
 
 export interface AcknowledgementsDeps {
   readonly env: Pick<Env, 'clock' | 'log' | 'timers'>
@@ -50,6 +57,7 @@ export async function keepAcknowledgements({
       metric_name,
       severity,
     } = alert
+    if (problemOfAlert(id) !== undefined) return
     if (type === 'acknowledged') {
       earlier.delete(id)
       const acknowledged: Acknowledged = {

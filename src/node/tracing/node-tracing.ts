@@ -6,11 +6,14 @@
 import { type Env, isOpenTelemetryRegistered } from '../../base/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import {
+  type BaggageCarrier,
+  createBaggageCarrier,
   createOpenTelemetryRecorder,
   createTracer,
   type SpanRecorder,
 } from '../../telemetry/index.ts'
 import { SOFTWARE_VERSION } from '../runtime/software-version.ts'
+import { chooseExport } from './export-choice.ts'
 import type { Otlp } from './otlp.ts'
 
 export interface NodeTracingDeps {
@@ -22,7 +25,9 @@ export interface NodeTracingDeps {
 export type NodeTracing = ReturnType<typeof createNodeTracing>
 
 export function createNodeTracing({ env, nodeId, settings }: NodeTracingDeps) {
+  const choice = chooseExport(settings, process.env)
   let recorder: SpanRecorder | undefined
+  let carrier: BaggageCarrier | undefined
   let otlp: Otlp | undefined
   let loading: Promise<void> | undefined
 
@@ -30,7 +35,8 @@ export function createNodeTracing({ env, nodeId, settings }: NodeTracingDeps) {
     const { createOtlp } = await import('./otlp.ts')
     otlp = createOtlp(env, {
       endpoint,
-      sampleRatio: settings.tracingSampleRatio,
+      isExact: choice.isExact,
+      sampleRatio: choice.sampleRatio,
       clusterId: settings.clusterId,
       nodeName: settings.name,
       nodeId: nodeId(),
@@ -38,11 +44,13 @@ export function createNodeTracing({ env, nodeId, settings }: NodeTracingDeps) {
       environment: process.env,
     })
     recorder = otlp.recorder
+    carrier = otlp.carrier
   }
 
   /** Connects to the application's OpenTelemetry SDK. */
   async function join(): Promise<void> {
     const api = await import('@opentelemetry/api')
+    carrier = createBaggageCarrier(api)
     recorder = createOpenTelemetryRecorder({
       api,
       tracer: api.trace.getTracer('mpreg', SOFTWARE_VERSION),
@@ -54,16 +62,22 @@ export function createNodeTracing({ env, nodeId, settings }: NodeTracingDeps) {
    * because the API is still loading.
    */
   function look(): SpanRecorder | undefined {
-    if (recorder === undefined && settings.otlpEndpoint === null && isOpenTelemetryRegistered())
+    if (recorder === undefined && choice.endpoint === undefined && isOpenTelemetryRegistered())
       loading ??= join()
     return recorder
   }
 
   return {
-    tracer: createTracer({ clock: env.clock, node: nodeId, recorder: look }),
+    tracer: createTracer({
+      clock: env.clock,
+      node: nodeId,
+      recorder: look,
+      carrier: () => carrier,
+    }),
     /** Returns undefined if there is nothing to wait for. */
     start() {
-      if (settings.otlpEndpoint !== null) return openCollector(settings.otlpEndpoint)
+      for (const warning of choice.warnings) env.log.scope('core.tracing').warn(warning)
+      if (choice.endpoint !== undefined) return openCollector(choice.endpoint)
       look()
       return loading
     },

@@ -14,6 +14,7 @@ import {
 import { JsonTraceSerializer, TraceExporterMetricsHelper } from '@opentelemetry/otlp-transformer'
 import type { Env } from '../../base/index.ts'
 import {
+  createBaggageCarrier,
   createOtlpRecorder,
   createSampling,
   logOncePer,
@@ -28,6 +29,8 @@ export interface OtlpOptions {
    * collector answers the longer URL with 404.
    */
   readonly endpoint: string
+  /** Whether to use the URL as it is. */
+  readonly isExact: boolean
   /** The fraction of operations without a trace context that start a new trace. */
   readonly sampleRatio: number
   /**
@@ -73,7 +76,7 @@ export function createOtlp({ clock, log, random, timers }: Env, options: OtlpOpt
   let lastError: string | null = null
   const scope = log.scope('core.tracing')
   const warnings = logOncePer({ clock, intervalMs: WARNING_INTERVAL_MS })
-  const url = tracesUrl(options.endpoint)
+  const url = options.isExact ? new URL(options.endpoint) : tracesUrl(options.endpoint)
   const shown = `${url.origin}${url.pathname}`
   const exportBatch = createFallingBack(url, new URL(options.endpoint))
 
@@ -115,6 +118,7 @@ export function createOtlp({ clock, log, random, timers }: Env, options: OtlpOpt
       samples: createSampling(random, sampleRatio),
       onEnd: batches.add,
     }),
+    carrier: createBaggageCarrier(api),
     snapshot: (): OtlpSnapshot => ({ ...counts, last_error: lastError }),
     /** Sends the remaining spans, waiting only briefly. */
     async stop() {

@@ -33,7 +33,8 @@ const BODY_BYTES_MAX = 1024 * 1024
 const CALLS_MAX = 1_000
 const COMMAND = 'call'
 const PREFLIGHT_HEADERS = {
-  'Access-Control-Allow-Headers': 'Authorization, Content-Type, X-API-Key, traceparent, tracestate',
+  'Access-Control-Allow-Headers':
+    'Authorization, Content-Type, X-API-Key, traceparent, tracestate, baggage',
   'Access-Control-Max-Age': 600,
 }
 
@@ -153,12 +154,13 @@ export class Gateway {
    * @throws {FrameError} If the frame is invalid.
    */
   #requestOf(fun: string, argumentsText: string, { headers }: IncomingMessage): RpcRequest {
-    const { traceparent, tracestate } = headers
+    const { baggage, traceparent, tracestate } = headers
     const head = JSON.stringify({
       role: 'rpc',
       u: this.#host.env.random.ulid(),
       traceparent,
       tracestate,
+      baggage,
     })
     const member = argumentsText.startsWith('[') ? 'args' : 'kwargs'
     const command = `{"name":"${COMMAND}","fun":${JSON.stringify(fun)},"${member}":${argumentsText}}`

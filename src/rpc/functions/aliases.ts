@@ -34,10 +34,16 @@ const BUILTINS: ReadonlyMap<string, string> = new Map([
 export function resolveAliases(request: RpcRequest, names: FunctionNames): RpcRequest {
   if (!request.cmds.some(mayBeAlias)) return request
   const cmds = request.cmds.map((cmd) => {
-    const fun = targetOf(cmd.fun, names)
-    return fun === undefined || names.has(cmd.fun) ? cmd : { ...cmd, fun }
+    const fun = resolveAlias(cmd.fun, names)
+    return fun === cmd.fun ? cmd : { ...cmd, fun }
   })
   return { ...request, cmds }
+}
+
+/** Returns the name of the function that a client reaches by calling this name. */
+export function resolveAlias(name: string, names: FunctionNames): string {
+  const target = targetOf(name, names)
+  return target === undefined || names.has(name) ? name : target
 }
 
 function mayBeAlias({ fun }: Command): boolean {

@@ -1,6 +1,12 @@
 /** Where spans are recorded, to the tracer: OpenTelemetry, or whatever else knows traces. */
 import type { SpanInit, TraceContext } from '../../base/index.ts'
 
+/** Reads and sets the baggage of the application's context. */
+export interface BaggageCarrier {
+  active(): string | undefined
+  within<T>(baggage: string, work: () => T): T
+}
+
 export interface SpanRecorder {
   /** Whether a trace begins with work that has no context. */
   samples(): boolean

@@ -16,7 +16,7 @@ import type {
   TraceSpan,
 } from '../../base/index.ts'
 import { isSampled, type TraceHop } from '../../wire/index.ts'
-import type { RecordedSpan, SpanRecorder } from './recorder.ts'
+import type { BaggageCarrier, RecordedSpan, SpanRecorder } from './recorder.ts'
 import { createSpanClock } from './span-clock.ts'
 
 export interface TracerDeps {
@@ -25,18 +25,27 @@ export interface TracerDeps {
   readonly node: () => string
   /** Asked for each request; undefined: spans are not recorded. */
   readonly recorder: () => SpanRecorder | undefined
+  /** Without a carrier, baggage is only passed on. */
+  readonly carrier?: () => BaggageCarrier | undefined
 }
 
 const UNFINISHED = 'not finished'
 
-export function createTracer({ clock, node, recorder }: TracerDeps): Tracer {
+export function createTracer({
+  carrier = () => undefined,
+  clock,
+  node,
+  recorder,
+}: TracerDeps): Tracer {
   const now = createSpanClock(clock)
-  const deps = { clock, node, now, recorder }
+  const deps = { carrier, clock, node, now, recorder }
   return {
     begins: () => recorder()?.samples() === true,
     start(context, init) {
       const mayRecord = context === undefined || isSampled(context)
-      if (!mayRecord && context.hops === undefined) return new UnrecordedSpan(context, recorder)
+      if (!mayRecord && context.hops === undefined) return new UnrecordedSpan(context, deps)
+      const baggage =
+        context === undefined && init.isDetached !== true ? carrier()?.active() : context?.baggage
       const startedAt = now()
       const span = mayRecord ? recorder()?.start(context, nameOf(init), init, startedAt) : undefined
       const recorded = span?.isRecording === true ? span : undefined
@@ -44,8 +53,13 @@ export function createTracer({ clock, node, recorder }: TracerDeps): Tracer {
         return (
           span &&
           new UnrecordedSpan(
-            { traceparent: span.traceparent, tracestate: span.tracestate, hops: undefined },
-            recorder,
+            {
+              traceparent: span.traceparent,
+              tracestate: span.tracestate,
+              baggage,
+              hops: undefined,
+            },
+            deps,
           )
         )
       }
@@ -54,7 +68,7 @@ export function createTracer({ clock, node, recorder }: TracerDeps): Tracer {
         init,
         recorded ?? (context as TraceContext),
         recorded,
-        context?.hops,
+        { baggage, hops: context?.hops },
         startedAt,
       )
     },
@@ -80,11 +94,11 @@ export function createTracer({ clock, node, recorder }: TracerDeps): Tracer {
  */
 class UnrecordedSpan implements TraceSpan {
   readonly context: TraceContext
-  readonly #recorder: TracerDeps['recorder']
+  readonly #deps: SpanDeps
 
-  constructor(context: TraceContext, recorder: TracerDeps['recorder']) {
+  constructor(context: TraceContext, deps: SpanDeps) {
     this.context = context
-    this.#recorder = recorder
+    this.#deps = deps
   }
 
   child(): TraceSpan {
@@ -92,8 +106,9 @@ class UnrecordedSpan implements TraceSpan {
   }
 
   within<T>(work: () => T): T {
-    const recorder = this.#recorder()
-    return recorder === undefined ? work() : recorder.within(this.context, work)
+    const recorder = this.#deps.recorder()
+    const run = withBaggage(this.#deps, this.context.baggage, work)
+    return recorder === undefined ? run() : recorder.within(this.context, run)
   }
 
   set(): void {}
@@ -102,7 +117,13 @@ class UnrecordedSpan implements TraceSpan {
   end(): void {}
 }
 
-interface SpanDeps extends Pick<TracerDeps, 'clock' | 'node' | 'recorder'> {
+function withBaggage<T>(deps: SpanDeps, baggage: string | undefined, work: () => T): () => T {
+  if (baggage === undefined) return work
+  const carrier = deps.carrier()
+  return carrier === undefined ? work : () => carrier.within(baggage, work)
+}
+
+interface SpanDeps extends Required<TracerDeps> {
   readonly now: () => number
 }
 
@@ -113,6 +134,7 @@ class Span implements TraceSpan {
   readonly #recorded: RecordedSpan | undefined
   /** Reports of those before; undefined: reports are not asked for. */
   readonly #before: string | undefined
+  readonly #baggage: string | undefined
   readonly #startedAt: number
   readonly #startedMs: number
   #attributes: SpanAttributes | undefined
@@ -126,14 +148,15 @@ class Span implements TraceSpan {
     init: SpanInit,
     place: Pick<TraceContext, 'traceparent' | 'tracestate'>,
     recorded: RecordedSpan | undefined,
-    before: string | undefined,
+    inherited: Pick<TraceContext, 'baggage' | 'hops'>,
     startedAt: number,
   ) {
     this.#deps = deps
     this.#init = init
     this.#place = place
     this.#recorded = recorded
-    this.#before = before
+    this.#before = inherited.hops
+    this.#baggage = inherited.baggage
     this.#startedAt = startedAt
     this.#startedMs = deps.clock.monotonic()
     this.#attributes = init.attributes
@@ -143,6 +166,7 @@ class Span implements TraceSpan {
     return {
       traceparent: this.#place.traceparent,
       tracestate: this.#place.tracestate,
+      baggage: this.#baggage,
       hops: this.#reports ?? this.#before,
     }
   }
@@ -156,7 +180,7 @@ class Span implements TraceSpan {
       init,
       recorded ?? this.#place,
       recorded,
-      this.#before === undefined ? undefined : '[]',
+      { baggage: this.#baggage, hops: this.#before === undefined ? undefined : '[]' },
       startedAt,
     )
     if (this.#before !== undefined) {
@@ -167,9 +191,10 @@ class Span implements TraceSpan {
   }
 
   within<T>(work: () => T): T {
-    if (this.#recorded !== undefined) return this.#recorded.within(work)
+    const run = withBaggage(this.#deps, this.#baggage, work)
+    if (this.#recorded !== undefined) return this.#recorded.within(run)
     const recorder = this.#deps.recorder()
-    return recorder === undefined ? work() : recorder.within(this.#place, work)
+    return recorder === undefined ? run() : recorder.within(this.#place, run)
   }
 
   set(attributes: SpanAttributes): void {

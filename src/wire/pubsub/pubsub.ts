@@ -96,12 +96,16 @@ export function decodePublish(parsed: unknown, text: string): { u: string; messa
 /** The message, with the trace context from its headers. */
 export function tracedMessage(
   message: Message,
-  headers: { readonly traceparent?: unknown; readonly tracestate?: unknown } = {},
+  headers: {
+    readonly traceparent?: unknown
+    readonly tracestate?: unknown
+    readonly baggage?: unknown
+  } = {},
 ): Message {
-  const { traceparent, tracestate } = headers
+  const { baggage, traceparent, tracestate } = headers
   return traceparent === undefined
     ? message
-    : { ...message, trace: traceContextOf({ traceparent, tracestate }) }
+    : { ...message, trace: traceContextOf({ traceparent, tracestate, baggage }) }
 }
 
 interface MessageFrame {

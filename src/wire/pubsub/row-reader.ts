@@ -152,8 +152,8 @@ export class RowReader {
     message.publisher = this.#publisher as string
     let end = this.#afterId
     if (headersText !== NO_HEADERS_TEXT) {
-      const { traceparent, tracestate } = row[5] as Readonly<Record<string, unknown>>
-      message.trace = traceContextOf({ traceparent, tracestate })
+      const { baggage, traceparent, tracestate } = row[5] as Readonly<Record<string, unknown>>
+      message.trace = traceContextOf({ traceparent, tracestate, baggage })
       end = afterId(message.publisher, headersText)
     }
     const text = copiedText(`${this.#beforePayload}${payloadText}${this.#beforeId}${idText}${end}`)

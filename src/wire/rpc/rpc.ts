@@ -86,6 +86,7 @@ export const rpcRequestFrame = frameSchema(
     // never fail a request.
     traceparent: Type.Optional(Type.Unknown()),
     tracestate: Type.Optional(Type.Unknown()),
+    baggage: Type.Optional(Type.Unknown()),
     trace_hops: Type.Optional(Type.Unknown()),
   }),
 )

@@ -58,7 +58,11 @@ export function problemRoutes(
           (severities.length === 0 || severities.includes(severity)) &&
           (state !== 'acknowledged' || acknowledged !== null)
         problems.refresh()
-        const found = (state === 'over' ? within(problems.past(), rangeOf(request, DAY_SECONDS, now)) : problems.present()).filter(isWanted)
+        const found = (
+          state === 'over'
+            ? within(problems.past(), rangeOf(request, DAY_SECONDS, now))
+            : problems.present()
+        ).filter(isWanted)
         const { page, rows } = pageOf(
           request,
           found,

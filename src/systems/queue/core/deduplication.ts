@@ -52,7 +52,7 @@ export function fingerprintOf(
   headers: Readonly<Record<string, string>>,
 ): string {
   // Each send of a traced application has another trace context, which makes no other message.
-  const { traceparent: _parent, tracestate: _state, ...content } = headers
+  const { traceparent: _parent, tracestate: _state, baggage: _baggage, ...content } = headers
   return createHash('blake2s256')
     .update(canonicalJson([topic, payload, content]))
     .digest('base64')
