@@ -222,9 +222,8 @@ export function historyAnswers(
         const answers = await asking.askAll(idsOf(others()), 'spans', ids)
         return [...self.spans(ids), ...answers.flatMap(({ answer }) => answer)]
       }
-      const nameOf = (nodeId: string) => table.row(nodeId)?.name ?? nodeId
       const story = self.story(id) ?? (await asking.askAll(idsOf(others()), 'story', id))[0]?.answer
-      return withNestedWork({ spans, nameOf }, id, story)
+      return withNestedWork({ spans, nameOf: details.nameOf }, id, story)
     },
 
     async timeline(question) {

@@ -60,8 +60,10 @@ export class NodeRecords {
     this.#problems = problems
     this.history = new OwnWork(env, host.work, clusterId, host.machine ? 'plain' : 'deflate')
     this.#vitals = ownVitals(telemetry, this.history, systems.meters, clock.wall())
-    this.table = this.#createTable(name, node.version)
-    const nameOf = (id: string): string => this.table.row(id)?.name ?? nodeName(undefined, id)
+    const announced = new AnnouncedReports(fabric.catalog)
+    this.table = this.#createTable(name, node.version, announced)
+    const nameOf = (id: string): string =>
+      this.table.row(id)?.name ?? nodeName(announced.lastOf(id)?.name, id)
     const { api } = systems.of(queueSystem)
     this.queues = new QueueNumbers({ clock, nodeId, clusterId, queues: api, nameOf })
     this.work = createWorkRates(running, meters)
@@ -141,10 +143,9 @@ export class NodeRecords {
     }
   }
 
-  #createTable(name: string, version: string): NodeTable {
+  #createTable(name: string, version: string, announced: AnnouncedReports): NodeTable {
     const { fabric, host, nodeId } = this.#running
     const { clock } = host.env
-    const announced = new AnnouncedReports(fabric.catalog)
     return new NodeTable({
       clock,
       nodeId,

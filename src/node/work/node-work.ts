@@ -66,7 +66,8 @@ export class NodeWork {
     const keepElsewhere = (nodeId: string, ids: readonly string[]): void =>
       void this.#asking.ask(nodeId, 'keepSpans', ids)
     host.work.examples.keepElsewhere = keepElsewhere
-    host.callMeters?.relyOn((nodeId) => this.#reports.of(nodeId)?.measuresWork === true)
+    // A call fails after its node has left, so that node must still be known.
+    host.callMeters?.relyOn((nodeId) => this.#reports.lastOf(nodeId)?.measuresWork === true)
     await this.#changes.start(keys)
     this.#startedAt = host.env.clock.wall()
     this.#compareLater(COMPARE_AFTER_MS)

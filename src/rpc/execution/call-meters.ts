@@ -1,6 +1,6 @@
 /**
- * Records calls in the table of measurements: where they run, or where they are refused. If the node
- * that runs a call has no table, the node that forwarded the call records it.
+ * Records calls in the table of measurements: where they run, or where they are refused. If the
+ * node that runs a call has no table, the node that forwarded the call records it.
  */
 import {
   type Clock,

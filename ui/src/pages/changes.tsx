@@ -95,7 +95,7 @@ function AllChanges() {
                     <Sentence text={one.text} subjects={one.subjects} />
                     <Reason>{one.reason}</Reason>
                     {all.length > 1 && (
-                      <span class="faint">{` And ${whole(all.length - 1)} alike.`}</span>
+                      <span class="faint">{` ${one.text.endsWith('.') ? 'And' : 'and'} ${whole(all.length - 1)} alike`}</span>
                     )}
                     <div class="below">
                       {one.actor !== null && `By ${named(one.actor)}. `}

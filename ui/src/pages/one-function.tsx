@@ -185,7 +185,7 @@ function programsOf(rows: readonly CallerRow[]): readonly Program[] {
     some.reduce((total, row) => total + pick(row), 0)
   return [...Map.groupBy(rows, (row) => machineOf(row.caller))].map(([caller, some]) => ({
     caller,
-    connections: some.length,
+    connections: new Set(some.map((row) => row.caller)).size,
     calls: sum(some, (row) => row.calls),
     failed: sum(some, (row) => row.failed),
     last_at: Math.max(...some.map((row) => row.last_at)),

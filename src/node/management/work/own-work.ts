@@ -85,8 +85,8 @@ export class OwnWork {
   callersOf(fun: string): ReturnType<typeof callersIn> {
     const now = this.#env.clock.wall()
     const border = floorTo(now - 120, 60)
-    const earlier = this.#history.cover(now - 3_600, border, 60)
-    return callersIn([...earlier, ...this.#history.cover(border, now, WORK_INTERVAL_SECONDS)], fun)
+    const earlier = this.#cover(now - 3_600, border, 60)
+    return callersIn([...earlier, ...this.#cover(border, now, WORK_INTERVAL_SECONDS)], fun)
   }
 
   /** Rejects with `StorageError` if the stored history cannot be read. */
