@@ -26,6 +26,13 @@ export function PublishedTopics() {
   )
 }
 
+const IN_BYTES: ReadonlySet<string> = new Set(['heap', 'memory', 'send_buffer', 'cache_bytes'])
+
+function amountOf(resource: string, value: number): string {
+  if (!IN_BYTES.has(resource)) return whole(value)
+  return value < 1e6 ? `${whole(value / 1e3)} kB` : `${whole(value / 1e6)} MB`
+}
+
 /** @param node The name of the node. */
 export function Resources({ node }: { readonly node: string }) {
   const { answer } = useAnswer('/work/resources', {}, WORK_EVERY_MS).value
@@ -52,8 +59,8 @@ export function Resources({ node }: { readonly node: string }) {
             </span>
             {`${whole((100 * used) / limit)} %`}
           </td>
-          <td class="num p2">{whole(used)}</td>
-          <td class="num p2">{whole(limit)}</td>
+          <td class="num p2">{amountOf(resource, used)}</td>
+          <td class="num p2">{amountOf(resource, limit)}</td>
           <td class="why quiet p2">{named(setting)}</td>
         </tr>
       ))}
