@@ -192,6 +192,33 @@ describe('the list of problems', () => {
     expect(listed()).toEqual([expect.stringMatching(/^Lock 'numbers' is not released by c\d/)])
   })
 
+  it('lists an overload that retries keep going without a gap, and names their source', async () => {
+    using world = await shop()
+    const { client, fabric, listed, run, sleep } = world
+    let serviceMs = 140
+    let waiting = 0
+    let line = Promise.resolve()
+    fabric.register(0, 'pay', async () => {
+      if (waiting >= 20) throw new Error('the vendor is busy')
+      waiting++
+      line = line.then(() => sleep(0, serviceMs))
+      await line
+      waiting--
+    })
+    const once = () => client.callWith({ timeoutMs: 1_000 }, 'pay')
+    const pay = () => once().catch(once).catch(once).catch(once)
+    await run(90, pay)
+    serviceMs = 1_200
+    await run(5, pay)
+    serviceMs = 140
+    await run(15, pay)
+    for (let second = 20; second < 90; second++) {
+      await run(1, pay)
+      expect(listed(), `after ${second} s`).toHaveLength(1)
+    }
+    expect(listed()).toEqual([expect.stringMatching(/'pay' from c\S+ have risen to/)])
+  })
+
   it('names the version that fails, and lists the rule and the alert below it', async () => {
     using world = await shop()
     const { client, fabric, run } = world

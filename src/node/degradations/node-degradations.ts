@@ -127,6 +127,7 @@ export class NodeDegradations {
     if (this.#crash === undefined) return
     const summary = `${this.#name} had crashed with an uncaught error: ${this.#crash.error}`
     work.changed({ kind: 'start', summary, labels: {} })
+    problems.refresh()
   }
 
   /**

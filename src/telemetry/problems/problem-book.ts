@@ -12,7 +12,13 @@
 import { type Cancel, copiedText, type Env } from '../../base/index.ts'
 import type { FabricHealth, Problem, Silence } from '../../wire/index.ts'
 import { type Conclusion, conclusions } from '../doctor/conclusions.ts'
-import { isDegradation, SEVERITIES, type Suspicion, vagueness } from '../doctor/finding.ts'
+import {
+  isDegradation,
+  isFigure,
+  SEVERITIES,
+  type Suspicion,
+  vagueness,
+} from '../doctor/finding.ts'
 import { verdictOf } from '../metrics/verdict.ts'
 import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
 import { crowded } from './crowds.ts'
@@ -344,8 +350,10 @@ export class ProblemBook {
    * A figure looks back for minutes. Nothing has failed since its cause ended, so it is over, too.
    * A node that was cut off brings along what failed there meanwhile.
    */
-  #isAftermath(fault: Suspicion): boolean {
+  #isAftermath({ consequences, fault }: Conclusion): boolean {
     if (vagueness(fault) === 0) return false
+    // A former consequence may turn out to be the cause of a problem that has not ended.
+    if (consequences.some((one) => !isFigure(one) && this.#present.has(faultId(one)))) return false
     // A degradation that was a problem before its supposed cause does not end with that cause.
     const id = faultId(fault)
     if (isDegradation(fault) && (this.#present.has(id) || this.#explained.has(id))) return false
@@ -370,7 +378,7 @@ export class ProblemBook {
       for (const id of refutedBy) this.#missed.set(id, now)
     for (const known of [this.#figures, this.#missed])
       for (const [key, at] of known) if (now - at > FLICKER_SECONDS) known.delete(key)
-    return found.filter(({ fault }) => !this.#isAftermath(fault)).slice(0, PRESENT_MAX)
+    return found.filter((one) => !this.#isAftermath(one)).slice(0, PRESENT_MAX)
   }
 
   #entryAt(id: string): Entry | undefined {

@@ -277,6 +277,8 @@ const failure = record({
   error: text,
   /** The function that it called, and whose failure it passes on. */
   because: optional(text),
+  /** The lower share of failures that counts while the function is already reported. */
+  share_min: optional(number),
   since: time,
   last_at: time,
 })

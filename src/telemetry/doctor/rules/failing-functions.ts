@@ -32,12 +32,13 @@ export function isFailing(
     callers_failed: callersFailed,
     failed,
     last_at: lastAt,
+    share_min: shareMin = FAILING_SHARE,
   }: FailureFacts,
   now: number,
 ): boolean {
   return (
     failed >= ASKED_TIMES &&
-    failed >= calls * FAILING_SHARE &&
+    failed >= calls * shareMin &&
     callersFailed >= callers * FAILING_SHARE &&
     !(callsSince >= WORKING_CALLS && now - lastAt >= WORKING_SECONDS)
   )

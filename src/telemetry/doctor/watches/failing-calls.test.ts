@@ -52,6 +52,21 @@ describe('a function that throws', () => {
     expect(watch.lastErrors()).toMatchObject([['pay', { text: 'Error: no 129' }]])
   })
 
+  it.each([
+    [0.25, 'is not reported for each unlucky run'],
+    [0.48, 'stays reported'],
+  ])('in a share of %d of its calls %s', async (share) => {
+    const { call, env, isWell } = setUp()
+    let changes = 0
+    let wasWell = true
+    for (let second = 0; second < 1_800; second++) {
+      await call(1, env.random.next() >= share)
+      if (isWell() !== wasWell) changes++
+      wasWell = isWell()
+    }
+    expect(changes).toBeLessThan(15)
+  })
+
   it('is well where it works for all but one caller', async () => {
     const { call, isWell } = setUp()
     for (let round = 0; round < 10; round++) {

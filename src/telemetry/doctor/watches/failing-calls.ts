@@ -5,7 +5,8 @@
  */
 import { type Clock, copiedText } from '../../../base/index.ts'
 import type { FailureFacts } from '../facts/node-facts.ts'
-import { FAILING_SHARE, RECENT_SECONDS } from '../thresholds.ts'
+import { isFailing } from '../rules/failing-functions.ts'
+import { ASKED_TIMES, FAILING_SHARE, RECENT_SECONDS } from '../thresholds.ts'
 
 export interface LastError {
   readonly text: string
@@ -38,8 +39,15 @@ interface Failing {
   lastMs: number
   /** Calls since the last failure. */
   callsSince: number
+  /** Whether the function was last reported as failing, with enough failures to be certain. */
+  isLasting: boolean
 }
 
+/** A function that is reported stays so down to this share, so that its problem does not flap. */
+const STILL_FAILING_SHARE = 0.35
+/** If this share of the earlier calls failed too, a few failures in a row are no news. */
+const UNLUCKY_SHARE = 0.1
+const CERTAIN_FAILURES = 15
 const SLOT_MS = 5_000
 const KEPT_MS = 3_600_000
 const FUNCTIONS_MAX = 200
@@ -84,6 +92,7 @@ export function createFailureWatch(clock: Pick<Clock, 'monotonic' | 'wall'>) {
         lastAt: 0,
         lastMs: Number.NEGATIVE_INFINITY,
         callsSince: 0,
+        isLasting: false,
       }
       const slot = slotOf(failing, nowMs)
       // This call began before anybody counted.
@@ -103,26 +112,11 @@ export function createFailureWatch(clock: Pick<Clock, 'monotonic' | 'wall'>) {
       const nowMs = clock.monotonic()
       const now = clock.wall()
       return [...functions].flatMap(([name, failing]): FailureFacts[] => {
-        const { callsSince, failure, lastAt } = failing
-        const slots = failingSince(recent(failing, nowMs))
-        const [first] = slots
-        if (first === undefined) return []
-        const { calls, failed } = totalOf(slots)
-        const callers = [...byCaller(slots).values()]
-        return [
-          {
-            name,
-            calls: Math.max(calls, failed),
-            failed,
-            calls_since: callsSince,
-            callers: callers.length,
-            callers_failed: callers.filter((one) => one.failed >= one.calls * FAILING_SHARE).length,
-            error: failure.error,
-            ...(failure.because !== undefined && { because: failure.because }),
-            since: now - (nowMs - first.atMs) / 1000,
-            last_at: lastAt,
-          },
-        ]
+        const shares = failing.isLasting ? [FAILING_SHARE, STILL_FAILING_SHARE] : [FAILING_SHARE]
+        const found = shares.flatMap((share) => factsAbout(name, failing, share, nowMs, now))
+        const reported = found.find((one) => isFailing(one, now))
+        failing.isLasting = reported !== undefined && reported.failed >= CERTAIN_FAILURES
+        return reported === undefined ? found.slice(0, 1) : [reported]
       })
     },
     /** By function, of the last hour. */
@@ -135,6 +129,41 @@ export function createFailureWatch(clock: Pick<Clock, 'monotonic' | 'wall'>) {
   }
 }
 
+function factsAbout(
+  name: string,
+  failing: Failing,
+  share: number,
+  nowMs: number,
+  now: number,
+): FailureFacts[] {
+  const { callsSince, failure, lastAt } = failing
+  const kept = recent(failing, nowMs)
+  const slots = failingSince(kept, share)
+  const [first] = slots
+  if (first === undefined) return []
+  const { calls, failed } = totalOf(slots)
+  // A function that keeps failing for a smaller share of its calls has unlucky runs now and then.
+  const earlier = totalOf(kept.slice(0, -slots.length))
+  const isUsual = earlier.failed >= Math.max(ASKED_TIMES, earlier.calls * UNLUCKY_SHARE)
+  if (isUsual && failed < CERTAIN_FAILURES) return []
+  const callers = [...byCaller(slots).values()]
+  return [
+    {
+      name,
+      calls: Math.max(calls, failed),
+      failed,
+      calls_since: callsSince,
+      callers: callers.length,
+      callers_failed: callers.filter((one) => one.failed >= one.calls * share).length,
+      error: failure.error,
+      ...(failure.because !== undefined && { because: failure.because }),
+      ...(share !== FAILING_SHARE && { share_min: share }),
+      since: now - (nowMs - first.atMs) / 1000,
+      last_at: lastAt,
+    },
+  ]
+}
+
 function recent({ slots }: Failing, nowMs: number): Slot[] {
   return slots.filter(({ atMs }) => nowMs - atMs <= RECENT_SECONDS * 1000)
 }
@@ -143,7 +172,7 @@ function recent({ slots }: Failing, nowMs: number): Slot[] {
  * The longest time until now in which that share of the calls failed: what was well before says
  * nothing about now. None: it is well.
  */
-function failingSince(slots: readonly Slot[]): readonly Slot[] {
+function failingSince(slots: readonly Slot[], share: number): readonly Slot[] {
   let calls = 0
   let failed = 0
   let from = slots.length
@@ -151,7 +180,7 @@ function failingSince(slots: readonly Slot[]): readonly Slot[] {
     const slot = slots[index] as Slot
     calls += slot.calls
     failed += slot.failed
-    if (slot.failed > 0 && failed >= calls * FAILING_SHARE) from = index
+    if (slot.failed > 0 && failed >= calls * share) from = index
   }
   return slots.slice(from)
 }
