@@ -56,6 +56,7 @@ export { type CamelCase, type CamelCased, snakeCase, snakeCased } from './text/s
 export * from './text/web-origin.ts'
 export * from './thenable.ts'
 export * from './thrown.ts'
+export { backoffMs } from './time/backoff.ts'
 export * from './time/coarse-timer.ts'
 export * from './time/deadline-queue.ts'
 export * from './time/long-polls.ts'

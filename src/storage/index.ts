@@ -32,6 +32,7 @@ export type {
   SharedMessage,
   SharedOutcome,
   SharedQueueState,
+  SharedReplaced,
   SharedSchedule,
   SharedService,
 } from './postgres/shared-queue-store.ts'

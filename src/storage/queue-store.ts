@@ -100,10 +100,12 @@ export interface Replaceable {
   /** The node's own identifier for the message. */
   readonly name: string
   /**
-   * If true and there is no {@link Added.previous} message, the store adds nothing and throws
-   * `nothingToReplace()`.
+   * If true, the store adds nothing and throws `nothingToReplace()`, unless the latest message with
+   * the key has no recorded delivery attempt.
    */
   readonly mustReplace?: boolean
+  /** Set for a redriven message, which takes the key only if no other message has it. */
+  readonly replacesNone?: boolean
 }
 
 export interface Added {
@@ -114,10 +116,7 @@ export interface Added {
    * {@link QueueStore.take}.
    */
   readonly isKept: boolean
-  /**
-   * The latest message with the same replace key, if it still exists and has no recorded delivery
-   * attempt.
-   */
+  /** The latest message with the same replace key, if it still exists. */
   readonly previous?: PreviousMessage | undefined
 }
 

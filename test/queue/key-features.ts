@@ -40,7 +40,7 @@ export async function queueAt([here, there]: readonly [Node, Node], config: obje
 
 /** @param nodes Returns two nodes that have the queues, or the same node twice. */
 export function keyFeatures(nodes: () => readonly [Node, Node]): void {
-  it('replaces the message that waits, and neither one in flight nor one that comes back', async () => {
+  it('replaces the message that waits, and gives the one in flight no further attempt', async () => {
     const { ask, payloads, receive, send } = await queueAt(nodes())
     await send('taken', { replaceKey: 'a' })
     const [taken] = await receive()
@@ -48,9 +48,9 @@ export function keyFeatures(nodes: () => readonly [Node, Node]): void {
     await send('other', { replaceKey: 'b' })
     await ask('queue_nack', { message_id: taken?.message_id })
     await send('new', { replaceKey: 'a' })
-    expect(await payloads()).toEqual(['taken', 'other', 'new'])
+    expect(await payloads()).toEqual(['other', 'new'])
     expect(await ask('queue_info', {}, nodes()[0])).toMatchObject({
-      statistics: { messages_replaced: 1, current_queue_size: 0 },
+      statistics: { messages_replaced: 2, current_queue_size: 0 },
     })
   })
 
@@ -86,14 +86,14 @@ export function keyFeatures(nodes: () => readonly [Node, Node]): void {
     await ended
   })
 
-  it('lets no dead letter that is put back replace a newer message', async () => {
+  it('replaces a dead letter, so that a redrive cannot run it after its successor', async () => {
     const { ask, payloads, receive, send } = await queueAt(nodes())
     await send('dead', { replaceKey: 'a' })
     await ask('queue_nack', { message_id: (await receive())[0]?.message_id, requeue: false })
     await send('newer', { replaceKey: 'a' })
     await ask('queue_redrive')
     await send('other', { replaceKey: 'b' })
-    expect(await payloads()).toEqual(['newer', 'dead', 'other'])
+    expect(await payloads()).toEqual(['newer', 'other'])
   })
 
   it('serves keys in turn, however many messages one of them has sent before', async () => {

@@ -355,7 +355,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
         new SharedOperations({
           number: queue,
           store: ada.shared,
-          defaults: {} as never,
+          defaults: () => ({}) as never,
           room: () => 9,
           changed() {},
           letterRow: () => ({}) as never,

@@ -1,7 +1,9 @@
 /**
  * Retry helpers for waits that must survive a node restart, a leader change or a lost connection.
  */
+
 import type { Env } from '../env.ts'
+import { backoffMs } from './backoff.ts'
 
 /** The codes of errors that may not recur on a retry. */
 const TRANSIENT: ReadonlySet<unknown> = new Set([
@@ -56,10 +58,14 @@ export function backOff(
   failures: number,
   signal?: AbortSignal,
 ): Promise<void> {
-  const ms = Math.min(PAUSE_MAX_MS, PAUSE_INITIAL_MS * 2 ** Math.min(failures - 1, 10))
+  const ms = backoffMs(
+    { initialMs: PAUSE_INITIAL_MS, maxMs: PAUSE_MAX_MS },
+    failures,
+    random.next(),
+  )
   let cancel = (): void => {}
   const over = new Promise<void>((resolve) => {
-    cancel = timers.after(ms * (0.5 + random.next() / 2), resolve)
+    cancel = timers.after(ms, resolve)
   })
   return unlessAborted(over, signal).finally(() => cancel())
 }

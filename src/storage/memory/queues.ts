@@ -190,20 +190,29 @@ export class MemoryQueues implements QueueStore {
           0)
     const id = idAfter(this.#lastId, sentMs)
     this.#lastId = id
-    const previous = replaceable && this.#replace(of, replaceable.key)
-    if (previous === undefined && replaceable?.mustReplace === true) throw nothingToReplace()
-    of.messages.set(id, { id, rank, body, attempt: 0, dueMs, isTaken: isKept, replaceable })
+    const before =
+      replaceable && of.messages.values().find((one) => one.replaceable?.key === replaceable.key)
+    if (replaceable?.mustReplace === true && before?.attempt !== 0) throw nothingToReplace()
+    const takesKey = before === undefined || replaceable?.replacesNone !== true
+    const previous = takesKey && before !== undefined ? this.#replace(of, before) : undefined
+    of.messages.set(id, {
+      id,
+      rank,
+      body,
+      attempt: 0,
+      dueMs,
+      isTaken: isKept,
+      replaceable: takesKey ? replaceable : undefined,
+    })
     for (const one of [fingerprint, repeatKey]) if (one !== undefined) of.fingerprints.push(one)
     return previous === undefined ? { id, isKept } : { id, isKept, previous }
   }
 
-  #replace({ messages }: QueueState, key: string): PreviousMessage | undefined {
-    const before = messages.values().find(({ replaceable }) => replaceable?.key === key)
-    if (before?.replaceable === undefined) return undefined
-    const { attempt, id, isTaken, replaceable } = before
+  #replace({ messages }: QueueState, before: Message): PreviousMessage {
+    const { id, isTaken } = before
+    const { name } = before.replaceable as Replaceable
     before.replaceable = undefined
-    if (attempt > 0) return undefined
     if (!isTaken) messages.delete(id)
-    return { id, name: replaceable.name, isRemoved: !isTaken }
+    return { id, name, isRemoved: !isTaken }
   }
 }

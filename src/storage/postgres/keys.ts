@@ -27,11 +27,34 @@ export const idsOfKeys = (
 ): string => `SELECT m.id FROM ${keys} k, LATERAL (
   SELECT id FROM mpreg.message WHERE queue + 0 = k.queue AND replace_key = k.replace_key AND ${REPLACEABLE} ORDER BY -id OFFSET ${kept}) m`
 
-const REPLACED = 'RETURNING queue, name AS id'
-const SENT_KEYS =
-  '(SELECT DISTINCT * FROM unnest($1::integer[], $2::text[]) AS s (queue, replace_key))'
-const ALL_SUPERSEDED = `SELECT id FROM (SELECT id, row_number() OVER (PARTITION BY queue + 0, replace_key ORDER BY -id) AS place FROM mpreg.message
-  WHERE ${REPLACEABLE}) m WHERE place > 1 LIMIT ${AT_ONCE}`
+/** Selects the messages that have a successor, or had one while they were in flight. */
+const supersededAmong = (messages: string): string => `
+  SELECT id FROM (
+    SELECT m.id, m.is_replaced, row_number() OVER (
+      PARTITION BY m.queue + 0, m.replace_key ORDER BY coalesce(m.first_id, m.id) DESC) AS place
+    FROM ${messages}) versions
+  WHERE place > 1 OR is_replaced`
+
+/**
+ * Deletes the selected messages. One that is in flight is marked, and deleted after its attempt.
+ */
+const superseding = (ids: string): string => `
+  WITH old AS MATERIALIZED (
+    SELECT id, consumers IS NOT NULL AND died IS NULL AS is_in_flight FROM mpreg.message
+    WHERE id = ANY (ARRAY(${ids})) FOR UPDATE SKIP LOCKED),
+  marked AS (
+    UPDATE mpreg.message SET is_replaced = true
+    WHERE id = ANY (ARRAY(SELECT id FROM old WHERE is_in_flight)) AND NOT is_replaced)
+  DELETE FROM mpreg.message WHERE id = ANY (ARRAY(SELECT id FROM old WHERE NOT is_in_flight))
+  RETURNING queue, name AS id, died IS NOT NULL AS "wasDead"`
+
+const SUPERSEDE_ALL = superseding(
+  `${supersededAmong('mpreg.message m WHERE m.replace_key IS NOT NULL')} LIMIT ${AT_ONCE}`,
+)
+const SUPERSEDE_KEYS = superseding(
+  supersededAmong(`(SELECT DISTINCT * FROM unnest($1::integer[], $2::text[])) AS k (queue, key),
+    LATERAL (SELECT * FROM mpreg.message WHERE queue + 0 = k.queue AND replace_key = k.key OFFSET 0) m`),
+)
 
 /**
  * Senders of one key that run at the same time do not see each other's message. Each calls this
@@ -43,9 +66,28 @@ export function removeSuperseded(
   query: Query,
   sent?: { readonly queues: readonly number[]; readonly keys: readonly string[] },
 ): Promise<readonly SharedReplaced[]> {
-  if (sent === undefined) return query<SharedReplaced>(`${removing(ALL_SUPERSEDED)} ${REPLACED}`)
-  const sql = `${removing(idsOfKeys(SENT_KEYS, 1))} ${REPLACED}`
-  return query<SharedReplaced>(sql, [sent.queues, sent.keys])
+  if (sent === undefined) return query<SharedReplaced>(SUPERSEDE_ALL)
+  return query<SharedReplaced>(SUPERSEDE_KEYS, [sent.queues, sent.keys])
+}
+
+/** Counts the waiting messages of each key, delayed ones included. It stops counting at `max`. */
+export async function waitingByKey(
+  query: Query,
+  queue: number,
+  keys: readonly string[],
+  max: number,
+): Promise<ReadonlyMap<string, number>> {
+  const rows = await query<{ key: string; count: number }>(
+    `SELECT k.key, (SELECT count(*) FROM (
+       SELECT FROM mpreg.message WHERE queue + 0 = $1 AND fair_key = k.key AND ${IN_LANE}
+       UNION ALL
+       SELECT FROM mpreg.message
+       WHERE queue + 0 = $1 AND fair_key = k.key AND due IS NOT NULL AND consumers IS NULL
+       LIMIT $3) waiting) AS count
+     FROM unnest($2::text[]) AS k (key)`,
+    [queue, keys, max],
+  )
+  return new Map(rows.map(({ count, key }) => [key, count]))
 }
 
 /**

@@ -13,7 +13,7 @@ import { createAdds } from './adds.ts'
 import { createChoices } from './choices.ts'
 import { gathered } from './gather.ts'
 import { PostgresJobTables } from './jobs.ts'
-import { adoptKeyless, heldKeys, removeSuperseded } from './keys.ts'
+import { adoptKeyless, heldKeys, removeSuperseded, waitingByKey } from './keys.ts'
 import type { Query } from './query.ts'
 import type {
   Claim,
@@ -47,8 +47,12 @@ const FORGOTTEN_AT_ONCE = 100_000
 const SETTLED_AT_ONCE = 1_000
 /** Who was served is counted by parts of the hour that is shown. */
 const SERVED_SECONDS = 600
-/** $1 queue, $2 message, $3 attempt, $4 consumer, $5 owner */
-const CLAIMED = `m.queue = $1 AND m.name = $2 AND m.consumers IS NOT NULL AND m.died IS NULL AND ($3::integer IS NULL OR m.attempt = $3)
+/**
+ * Matches a message whose consumer still has time, even if no poll has ended a late delivery yet.
+ * `coalesce` keeps the planner from searching by deadline instead of by name. The parameters are $1
+ * queue, $2 message, $3 attempt, $4 consumer and $5 owner.
+ */
+const CLAIMED = `m.queue = $1 AND m.name = $2 AND m.consumers IS NOT NULL AND coalesce(m.due > now(), false) AND ($3::integer IS NULL OR m.attempt = $3)
   AND CASE WHEN $4::text IS NULL THEN m.consumers = '{}' AND m.owner = $5::text ELSE $4 = ANY (m.consumers) END`
 /**
  * Stands where consumers do, for messages that an operator moves. Of a dead letter it is the
@@ -77,9 +81,9 @@ const failing = (chosen: string): string => `
   failed AS (UPDATE mpreg.message m SET owner = NULL, died = CASE WHEN f.dies THEN now() END, reason = CASE WHEN f.dies THEN f.reason END,
     detail = CASE WHEN f.dies THEN f.detail END, consumers = CASE WHEN f.dies THEN f.consumers END,
     due = CASE WHEN NOT f.dies AND f.wait > 0 THEN now() + f.wait * interval '1 s' END
-    FROM f WHERE m.id = f.id AND f.deliveries_max > 0 RETURNING m.queue, m.name, f.dies)
-  SELECT queue, name AS id, dies AS "isDead", false AS "isCancelled" FROM failed
-  UNION ALL SELECT queue, name, false, true FROM cancelled`
+    FROM f WHERE m.id = f.id AND f.deliveries_max > 0 RETURNING m.queue, m.name, f.dies, m.replace_key)
+  SELECT queue, name AS id, dies AS "isDead", false AS "isCancelled", replace_key AS "replaceKey" FROM failed
+  UNION ALL SELECT queue, name, false, true, NULL FROM cancelled`
 
 /**
  * Messages whose time is over, of each queue.
@@ -88,6 +92,12 @@ const failing = (chosen: string): string => `
 const overdue = (which: string): string => `mpreg.queue q CROSS JOIN LATERAL (
   SELECT id, attempt, deliveries_max, consumers FROM mpreg.message WHERE queue = q.number AND due <= now() AND ${which}
   LIMIT ${AT_ONCE} FOR UPDATE SKIP LOCKED) m`
+
+/** A message whose delivery has ended without an acknowledgement. */
+interface LeftFlight {
+  readonly queue: number
+  readonly replaceKey: string | null
+}
 
 export interface QueueTablesDeps {
   readonly query: Query
@@ -139,7 +149,7 @@ export class PostgresQueueTables {
         const removed = await this.#deps.query<SharedRemoved & { place: number }>(
           `DELETE FROM mpreg.message m
          USING unnest($1::integer[], $2::text[], $3::integer[], $4::text[]) WITH ORDINALITY AS c (queue, name, attempt, consumer, place)
-         WHERE m.queue = c.queue AND m.name = c.name AND m.consumers IS NOT NULL AND m.died IS NULL AND (c.attempt IS NULL OR m.attempt = c.attempt)
+         WHERE m.queue = c.queue AND m.name = c.name AND m.consumers IS NOT NULL AND coalesce(m.due > now(), false) AND (c.attempt IS NULL OR m.attempt = c.attempt)
            AND CASE WHEN c.consumer IS NULL THEN m.consumers = '{}' AND m.owner = $5::text ELSE c.consumer = ANY (m.consumers) END
          RETURNING place, m.key IS NOT NULL AS "hasKey",
            1000 * extract(epoch FROM now() - m.due + CASE WHEN m.consumers = '{}' THEN m.pushed_for ELSE m.pulled_for END * interval '1 s')::float8 AS ms`,
@@ -167,6 +177,27 @@ export class PostgresQueueTables {
     return adoptKeyless(this.#deps.query, queue)
   }
 
+  /** See {@link waitingByKey}. */
+  waitingByKey(
+    queue: number,
+    keys: readonly string[],
+    max: number,
+  ): Promise<ReadonlyMap<string, number>> {
+    return waitingByKey(this.#deps.query, queue, keys, max)
+  }
+
+  /** Returns the ids of the recent messages that have these fingerprints or repeat keys. */
+  async knownSends(queue: number, texts: readonly string[]): Promise<ReadonlyMap<string, string>> {
+    if (texts.length === 0) return new Map()
+    const rows = await this.#deps.query<{ text: string; message: string }>(
+      `SELECT f.text, f.message FROM unnest($2::text[]) AS k (text), LATERAL (
+         SELECT * FROM mpreg.fingerprint WHERE queue = $1 AND text = k.text LIMIT 1) f
+       WHERE f.ends > now()`,
+      [queue, texts],
+    )
+    return new Map(rows.map(({ message, text }) => [text, message]))
+  }
+
   /** See {@link heldKeys}. */
   heldKeys(queue: number, limits: SharedKeyLimits, max: number): Promise<readonly SharedHeldKey[]> {
     return heldKeys(this.#deps.query, queue, limits, max)
@@ -178,9 +209,8 @@ export class PostgresQueueTables {
    */
   async list(queue?: number): Promise<readonly SharedQueueState[]> {
     const found = await this.#deps.query<SharedQueueState>(
-      `SELECT number, id::text AS id, name, config, paused AS "isPaused", routes::text AS routes, shares::text AS shares, taken AS "inFlight", delayed,
-           delayed + (SELECT count(*) FROM (SELECT FROM mpreg.message WHERE queue = q.number AND ${WAITING}
-             LIMIT (q.config::json->>'max_size')::bigint) counted) AS waiting,
+      `SELECT number, id::text AS id, name, config, first_config AS "firstConfig", paused AS "isPaused", routes::text AS routes, shares::text AS shares, taken AS "inFlight", delayed,
+           delayed + (SELECT count(*) FROM mpreg.message WHERE queue = q.number AND ${WAITING}) AS waiting,
            (SELECT count(*) FROM mpreg.message WHERE queue = q.number AND died IS NOT NULL) AS dead,
            (SELECT coalesce(json_agg(json_build_object('name', s.name, 'dueMs', due, 'body', body) ORDER BY s.name), '[]')::text
              FROM mpreg.schedule s WHERE queue = q.number) AS schedules,
@@ -283,12 +313,23 @@ export class PostgresQueueTables {
   }
 
   /** As {@link giveBack}, for a consumer. Returns false if it no longer has the message. */
-  release(queue: number, claim: Claim): Promise<boolean> {
-    return this.#isOne(
+  async release(queue: number, claim: Claim): Promise<boolean> {
+    const released = await this.#deps.query<LeftFlight>(
       `UPDATE mpreg.message m SET attempt = attempt - 1, owner = NULL, consumers = NULL, due = NULL
-         WHERE ${CLAIMED} AND m.deliveries_max > 0 RETURNING m.id`,
+         WHERE ${CLAIMED} AND m.deliveries_max > 0 RETURNING m.queue, m.replace_key AS "replaceKey"`,
       this.#claimValues(claim, queue),
     )
+    await this.#removeReplaced(released)
+    return released.length === 1
+  }
+
+  /** Removes those of the messages that were replaced in flight. If it fails, a poll does it. */
+  async #removeReplaced(left: readonly LeftFlight[]): Promise<void> {
+    const keyed = left.filter(({ replaceKey }) => replaceKey !== null)
+    if (keyed.length === 0) return
+    const queues = keyed.map(({ queue }) => queue)
+    const keys = keyed.map(({ replaceKey }) => replaceKey as string)
+    this.#onReplaced(await removeSuperseded(this.#deps.query, { queues, keys }).catch(() => []))
   }
 
   /** The message is done with. Undefined: the consumer has it no more. */
@@ -347,7 +388,7 @@ export class PostgresQueueTables {
     { consumers, delaySeconds, detail, reason, requeue }: SharedFailure,
   ): Promise<SharedOutcome | undefined> {
     const values = [requeue, reason, storableText(detail), consumers ?? null, delaySeconds ?? null]
-    const [failed] = await this.#deps.query<SharedOutcome>(
+    const failed = await this.#deps.query<SharedOutcome & LeftFlight>(
       failing(
         `SELECT m.id, m.deliveries_max, NOT $6::boolean OR m.attempt >= m.deliveries_max AS dies, $7::text AS reason, $8::text AS detail,
              coalesce($9::text[], m.consumers) AS consumers, coalesce($10::float8, ${BACKOFF}) AS wait
@@ -355,7 +396,8 @@ export class PostgresQueueTables {
       ),
       [...this.#claimValues(claim, queue), ...values],
     )
-    return failed
+    await this.#removeReplaced(failed)
+    return failed.map(({ replaceKey: _, ...outcome }) => outcome)[0]
   }
 
   /** Ends delays that are over, and deliveries that nobody acknowledged in time. */
@@ -363,7 +405,7 @@ export class PostgresQueueTables {
     // First, so that none of them becomes ready.
     this.#onReplaced(await removeSuperseded(this.#deps.query))
     const [failed, ready] = await Promise.all([
-      this.#deps.query<SharedOutcome>(
+      this.#deps.query<SharedOutcome & LeftFlight>(
         failing(
           `SELECT m.id, m.deliveries_max, m.attempt >= m.deliveries_max AS dies, 'Max retries exceeded' AS reason, 'nobody acknowledged it in time' AS detail,
                m.consumers, ${BACKOFF} AS wait FROM ${overdue('consumers IS NOT NULL')}`,
@@ -373,6 +415,7 @@ export class PostgresQueueTables {
         `UPDATE mpreg.message SET due = NULL WHERE id IN (SELECT m.id FROM ${overdue('consumers IS NULL')}) RETURNING queue`,
       ),
     ])
+    await this.#removeReplaced(failed)
     return { failed, ready: [...new Set(ready.map(({ queue }) => queue))] }
   }
 
@@ -381,8 +424,11 @@ export class PostgresQueueTables {
    * @returns how many
    */
   async expire(queue: number, lifetimeSeconds: number): Promise<number> {
-    const sql = `DELETE FROM mpreg.message WHERE id IN (SELECT id FROM mpreg.message WHERE queue = $1 AND ${WAITING}
-        AND sent <= now() - $2::float8 * interval '1 s' LIMIT ${AT_ONCE} FOR UPDATE SKIP LOCKED) RETURNING id`
+    const sql = `DELETE FROM mpreg.message WHERE id = ANY (ARRAY(
+      SELECT id FROM mpreg.message
+      WHERE queue = $1 AND (${WAITING} OR due IS NOT NULL AND consumers IS NULL)
+        AND sent <= now() - $2::float8 * interval '1 s'
+      LIMIT ${AT_ONCE} FOR UPDATE SKIP LOCKED)) RETURNING id`
     return (await this.#deps.query(sql, [queue, lifetimeSeconds])).length
   }
 
@@ -585,7 +631,7 @@ export class PostgresQueueTables {
   }
 
   /**
-   * Dead letters become messages again, as if newly sent, but replace none.
+   * Dead letters become messages again, as if newly sent. They replace no other message.
    * @param messageIds undefined: all.
    * @returns how many
    */
@@ -594,11 +640,19 @@ export class PostgresQueueTables {
     max: number,
     messageIds: readonly string[] | undefined,
   ): Promise<number> {
-    const sql = `WITH back AS (SELECT id FROM mpreg.message WHERE queue = $1 AND ${FREE_LETTER} AND ($3::text[] IS NULL OR name = ANY ($3))
-          ORDER BY died, id LIMIT $2 FOR UPDATE SKIP LOCKED)
-        UPDATE mpreg.message m SET id = nextval('mpreg.message_id_seq'), sent = now(), attempt = 0, died = NULL, reason = NULL, detail = NULL, consumers = NULL,
-          replace_key = NULL
-        FROM back WHERE m.id = back.id RETURNING m.id`
+    const sql = `
+      WITH chosen AS MATERIALIZED (
+        SELECT id FROM mpreg.message
+        WHERE queue = $1 AND ${FREE_LETTER} AND NOT is_replaced
+          AND ($3::text[] IS NULL OR name = ANY ($3))
+        ORDER BY died, id LIMIT $2 FOR UPDATE SKIP LOCKED),
+      back AS MATERIALIZED (SELECT id, nextval('mpreg.message_id_seq') AS new_id FROM chosen)
+      UPDATE mpreg.message m
+      SET id = back.new_id, first_id = coalesce(m.first_id, m.id), sent = now(), attempt = 0,
+          died = NULL, reason = NULL, detail = NULL, consumers = NULL,
+          rank = CASE (SELECT config::json->>'queue_type' FROM mpreg.queue WHERE number = $1)
+            WHEN 'priority' THEN coalesce(mpreg.message_option(m.body, 'priority'), 0) ELSE 0 END
+      FROM back WHERE m.id = back.id RETURNING m.id`
     return (await this.#deps.query(sql, [queue, max, messageIds ?? null])).length
   }
 

@@ -10,6 +10,8 @@ export interface SharedQueueState {
   readonly id: string
   readonly name: string
   readonly config: string
+  /** The configuration with which the queue was created, or null if it has never changed. */
+  readonly firstConfig: string | null
   readonly isPaused: boolean
   /** JSON: guarantees by topic pattern. */
   readonly routes: string
@@ -17,7 +19,7 @@ export interface SharedQueueState {
   readonly shares: string
   /** JSON: a list of {@link SharedSchedule}. */
   readonly schedules: string
-  /** Delayed ones included. No more are counted than the queue may have: a full one is full. */
+  /** This includes the delayed messages. */
   readonly waiting: number
   readonly delayed: number
   readonly inFlight: number
@@ -73,6 +75,8 @@ export interface SharedAdded {
 
 /** A message that was removed for a newer one with its key. */
 export interface SharedReplaced {
+  /** Whether it was a dead letter. Otherwise it was waiting. */
+  readonly wasDead?: boolean
   readonly queue: number
   readonly id: string
 }

@@ -381,7 +381,7 @@ export class SqliteQueueTables implements QueueStore {
 
   #replace(of: Served, newId: number, replaceable: Replaceable): PreviousMessage | undefined {
     const before = this.#replaceKeys.exchange(of.number, newId, replaceable)
-    if (before === undefined || before.attempt > 0) return undefined
+    if (before === undefined) return undefined
     const { due, id, isHeld, name, rank } = before
     const unread = of.unread.get(rank)
     const isUnread = unread !== undefined && id > unread.afterId && id <= unread.lastId

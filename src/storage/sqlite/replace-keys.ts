@@ -57,8 +57,13 @@ export class ReplaceKeys {
    * Makes a message the latest one for its key.
    * @returns The message that was the latest before, if any.
    */
-  exchange(queue: number, id: number, { key, name }: Replaceable): KeyedMessage | undefined {
+  exchange(
+    queue: number,
+    id: number,
+    { key, name, replacesNone }: Replaceable,
+  ): KeyedMessage | undefined {
     const before = this.#sql.latest.get(queue, key) as KeyedMessage | undefined
+    if (before !== undefined && replacesNone === true) return undefined
     this.#sql.set.run(id, queue, key, name)
     this.#isUsed = true
     return before

@@ -4,6 +4,7 @@ import { longKeys } from './003-long-keys.ts'
 import { fairQueuesAndTransactions } from './004-fair-queues-and-transactions.ts'
 import { jobs } from './005-jobs.ts'
 import { replicaIdentity } from './006-replica-identity.ts'
+import { queueChanges } from './030-queue-changes.ts'
 import type { Migration } from './migration.ts'
 
 /** Every migration, in the order of their numbers. The numbers may have gaps. */
@@ -14,4 +15,5 @@ export const MIGRATIONS: readonly Migration[] = [
   fairQueuesAndTransactions,
   jobs,
   replicaIdentity,
+  queueChanges,
 ]

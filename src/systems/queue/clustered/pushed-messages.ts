@@ -22,6 +22,12 @@ export interface PushOutcomes {
   fail(stored: StoredMessage): Promise<boolean>
 }
 
+/**
+ * A node ends the deliveries to its own subscribers itself. Other nodes do so only after this extra
+ * time.
+ */
+export const PUSH_GRACE_SECONDS = 5
+
 export class PushedMessages {
   readonly #clock: Pick<Clock, 'monotonic'>
   readonly #outcomes: PushOutcomes

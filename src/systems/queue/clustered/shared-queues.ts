@@ -46,7 +46,8 @@ import {
   type SchedulesDeps,
   type StoredSchedule,
 } from '../local/schedules.ts'
-import { checkSharedGuarantee, SharedQueue } from './shared-queue.ts'
+import { checkSharedGuarantee } from './shared-intake.ts'
+import { SharedQueue } from './shared-queue.ts'
 
 export interface SharedQueuesDeps extends Omit<QueuesDeps, 'sharing' | 'storage'> {
   storage(): SharedStorage
@@ -240,9 +241,9 @@ class SharedQueues {
     const { found, identify, shared } = storage()
     identify(nodeId())
     this.#apply(found)
-    shared.onWake((number) => this.#numbered(number)?.serve())
+    shared.onWake((number) => this.#numbered(number)?.engine.dispatch())
     shared.onReplaced((replaced) => {
-      for (const { id, queue } of replaced) this.#numbered(queue)?.replaced(id)
+      for (const one of replaced) this.#numbered(one.queue)?.engine.replaced(one)
     })
     this.#cancels.add(env.timers.every(SERVED_MS, () => void this.#reportDeliveries()))
     this.#cancels.add(env.timers.every(TIDY_MS, () => void shared.tidy().catch(() => {})))
@@ -267,11 +268,12 @@ class SharedQueues {
     const startedMs = clock.monotonic()
     try {
       const { failed, ready } = await this.#store.tend()
-      for (const outcome of failed) this.#numbered(outcome.queue)?.timedOut(outcome)
-      for (const queue of ready) this.#numbered(queue)?.changed()
+      for (const outcome of failed)
+        void this.#numbered(outcome.queue)?.engine.settlements.timedOut(outcome)
+      for (const queue of ready) this.#numbered(queue)?.engine.wakeUps.wakeAllNodes()
       await this.#look()
     } catch (error) {
-      for (const queue of this.#queues.values()) queue.lookFailed(errorLine(error))
+      for (const queue of this.#queues.values()) queue.engine.pollFailed(errorLine(error))
       this.#warnings.log('', (more) =>
         this.#log.warn(
           `queues cannot be looked at, which is tried again: ${errorLine(error)}${more}`,
@@ -325,7 +327,7 @@ class SharedQueues {
       if (this.#appliedConfigs.get(name) !== state.config)
         this.local.reconfigure(queue, this.#configOf(state))
       this.#appliedConfigs.set(name, state.config)
-      queue.observed(state)
+      void queue.engine.polled(state)
       if (this.#appliedRoutes.get(name) !== routes + shares) this.#applyRoutes(state)
       if (this.#appliedSchedules.get(name) !== schedules) this.#applySchedules(state)
     }
@@ -448,7 +450,7 @@ class SharedQueues {
     try {
       const services = Map.groupBy(await this.#store.served(deliveries), ({ queue }) => queue)
       for (const queue of this.#queues.values())
-        queue.noteServices(services.get(queue.number) ?? [])
+        queue.engine.noteServices(services.get(queue.number) ?? [])
     } catch {
       for (const { consumer, queue, taken } of deliveries)
         this.#countDelivered(queue, consumer, taken)

@@ -3,7 +3,6 @@
  * counts at once; of a durable queue, the consumer gets its answer when the outcome is stored.
  */
 import type { Cancel } from '../../../base/index.ts'
-import { checkExtension, checkProgress } from './config.ts'
 import { GIVEN_BACK } from './dead-letters.ts'
 import type { EarlyDelivery } from './early-delivery.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
@@ -123,7 +122,6 @@ export class Acknowledgements {
   }
 
   extend(messageId: string, subscriberId: string, { attempt, seconds }: Extension): boolean {
-    if (seconds !== undefined) checkExtension(this.#state.name, seconds)
     const stored = this.#find(messageId, subscriberId, attempt)
     if (stored === undefined) return false
     this.#lifecycle.extend(stored, seconds === undefined ? stored.timeoutMs : seconds * 1000)
@@ -131,7 +129,6 @@ export class Acknowledgements {
   }
 
   noteProgress(messageId: string, subscriberId: string, text: string, attempt?: number): boolean {
-    checkProgress(this.#state.name, text)
     const stored = this.#find(messageId, subscriberId, attempt)
     if (stored === undefined) return false
     this.#state.progress.set(stored, subscriberId, text)

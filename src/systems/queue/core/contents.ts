@@ -50,7 +50,7 @@ export class Contents {
   /** False too for a message whose delivery is being recorded, and for one that is gone. */
   isWaiting(stored: StoredMessage): boolean {
     const { place } = stored
-    return place !== 'in_flight' && place !== 'gone' && stored !== this.#state.beingRecorded
+    return place !== 'in_flight' && place !== 'gone' && place !== 'recording'
   }
 
   /**
@@ -78,11 +78,11 @@ export class Contents {
 
   /** Removes a message that waits. */
   remove(stored: StoredMessage): void {
-    const { isTransferring, jobs, journal, messages } = this.#state
+    const { gate, jobs, journal, messages } = this.#state
     this.#pending.remove(stored)
     messages.delete(stored.message.message_id)
     journal?.record(['remove', stored.order])
-    if (isTransferring) jobs.transferred(stored.message)
+    if (gate.is('transferring')) jobs.transferred(stored.message)
     else jobs.left(stored.message, 'removed', stored.attempt)
   }
 
@@ -126,7 +126,6 @@ export class Contents {
       this.#state.jobs.tidy()
       await this.#state.journal?.written()
     }
-    this.#state.log.info(`queue purged name=${this.#state.name} messages=${removed}`)
     return removed
   }
 

@@ -29,8 +29,8 @@ export class DeadLetters {
   readonly #errors = new ErrorCounts()
   /** Ids of those that an operator moves to another queue. */
   readonly #reserved = new Set<string>()
-  /** Letters that made room. */
-  dropped = 0
+  /** The ids of the letters that have a `replace_key`, by that key. */
+  readonly #byReplaceKey = new Map<string, Set<string>>()
 
   constructor(queue: string) {
     this.#queue = queue
@@ -46,12 +46,18 @@ export class DeadLetters {
     this.remove(id)
     this.#letters.set(id, { letter, number })
     this.#errors.add(errorOf(letter), letter.died_at)
+    const { replace_key: key } = letter.message.options
+    if (key !== undefined)
+      this.#byReplaceKey.set(key, (this.#byReplaceKey.get(key) ?? new Set()).add(id))
+  }
+
+  idsWithReplaceKey(key: string): string[] {
+    return [...(this.#byReplaceKey.get(key) ?? [])]
   }
 
   /** Drops the oldest letters until at most `max` are left, and returns their numbers. */
   trim(max: number): number[] {
     const oldest = [...this.#letters.keys().take(Math.max(0, this.#letters.size - max))]
-    this.dropped += oldest.length
     return oldest.map((id) => this.remove(id) as number)
   }
 
@@ -99,6 +105,9 @@ export class DeadLetters {
     this.#letters.delete(id)
     this.#reserved.delete(id)
     this.#errors.remove(errorOf(known.letter))
+    const { replace_key: key } = known.letter.message.options
+    const sameKey = key === undefined ? undefined : this.#byReplaceKey.get(key)
+    if (sameKey?.delete(id) === true && sameKey.size === 0) this.#byReplaceKey.delete(key as string)
     return known.number
   }
 

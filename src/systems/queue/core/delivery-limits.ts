@@ -12,14 +12,12 @@ const LATENESS_MS = 20
 const LOG_INTERVAL_MS = 10_000
 
 export class DeliveryLimits {
-  readonly #queue: Pick<QueueState, 'config' | 'name'>
+  readonly #queue: Pick<QueueState, 'config' | 'name' | 'tally'>
   readonly #env: Env
   readonly #rounds: RoundScheduler
   readonly #warnings: ReturnType<typeof logOncePer>
   /** Messages that consumers have and have not acknowledged. */
-  inFlight = 0
-  /** How often deliveries stopped because too many messages were in flight. */
-  pauses = 0
+  #inFlight = 0
   #isAtLimit = false
   /**
    * Monotonic ms: when the rate allows the next delivery. Deliveries are spread evenly, and none is
@@ -28,7 +26,10 @@ export class DeliveryLimits {
   #nextMs = 0
   #cancelWait: Cancel | undefined
 
-  constructor(queue: Pick<QueueState, 'config' | 'env' | 'name'>, rounds: RoundScheduler) {
+  constructor(
+    queue: Pick<QueueState, 'config' | 'env' | 'name' | 'tally'>,
+    rounds: RoundScheduler,
+  ) {
     const { env } = queue
     this.#queue = queue
     this.#env = env
@@ -36,18 +37,22 @@ export class DeliveryLimits {
     this.#warnings = logOncePer({ clock: env.clock, intervalMs: LOG_INTERVAL_MS })
   }
 
+  get inFlight(): number {
+    return this.#inFlight
+  }
+
   /** Whether the next delivery may happen now. If not, a round is scheduled for when it may. */
   allowsDelivery(): boolean {
     if (!this.#allowsRate()) return false
-    if (this.inFlight < this.#queue.config.max_in_flight) return true
+    if (this.#inFlight < this.#queue.config.max_in_flight) return true
     if (!this.#isAtLimit) {
       this.#isAtLimit = true
-      this.pauses++
+      this.#queue.tally.reachedInFlightLimit()
       this.#warnings.log(this.#queue.name, (more) =>
         this.#env.log
           .scope('queue')
           .warn(
-            `queue ${this.#queue.name} pauses: ${this.inFlight} messages wait for acknowledgement, as many as max_in_flight allows${more}`,
+            `queue ${this.#queue.name} pauses: ${this.#inFlight} messages wait for acknowledgement, as many as max_in_flight allows${more}`,
           ),
       )
     }
@@ -57,12 +62,12 @@ export class DeliveryLimits {
   /** The same for a message that is not stored yet: it does not wait for the rate. */
   get allowsUnstored(): boolean {
     const { max_deliveries_per_second: perSecond, max_in_flight: max } = this.#queue.config
-    return perSecond === null && this.inFlight < max
+    return perSecond === null && this.#inFlight < max
   }
 
   /** A message is in flight. */
   begin(): void {
-    this.inFlight++
+    this.#inFlight++
     const { max_deliveries_per_second: perSecond } = this.#queue.config
     if (perSecond !== null)
       this.#nextMs =
@@ -71,7 +76,7 @@ export class DeliveryLimits {
 
   /** A message is no longer in flight. */
   end(): void {
-    this.inFlight--
+    this.#inFlight--
     if (!this.#isAtLimit) return
     this.#isAtLimit = false
     this.#rounds.schedule()

@@ -107,7 +107,7 @@ export class DeliveryRounds {
     const { limits, messages, receivers } = this.#state
     const receiver = receivers.first
     if (receiver?.request.takesUnstored !== true || this.isStoreAhead()) return false
-    if (this.#hasSubscribers || this.#state.isStopped || !limits.allowsUnstored) return false
+    if (this.#hasSubscribers || !this.#state.gate.isOpen || !limits.allowsUnstored) return false
     if (this.#pending.fairShare !== undefined) return false
     const { bytesMax } = receiver.request
     if (bytesMax !== undefined && messageBytes(message) > bytesMax) return false
@@ -127,7 +127,7 @@ export class DeliveryRounds {
     if (this.#pending.fairShare !== undefined) return this.#isStoreAheadOfTurns(this.#store)
     const first = this.#pending.first()
     // A payload can still be paged out from the time when the queue was fair.
-    if (first !== undefined && !this.#state.isStopped && this.#isPagedOut(first)) return true
+    if (first !== undefined && this.#state.gate.isOpen && this.#isPagedOut(first)) return true
     return (
       (first !== undefined || this.#pending.blocked < BLOCKED_MAX) &&
       this.#store.backlog.goesBefore(first)
@@ -137,7 +137,7 @@ export class DeliveryRounds {
   /** In a fair queue any stored message that is ready may go first. */
   #isStoreAheadOfTurns({ backlog }: MessageStore): boolean {
     if (backlog.goesBefore(undefined)) return true
-    const first = this.#state.isStopped ? undefined : this.#pending.first()
+    const first = this.#state.gate.isOpen ? this.#pending.first() : undefined
     return first !== undefined && this.#isPagedOut(first)
   }
 
@@ -157,7 +157,7 @@ export class DeliveryRounds {
 
   /** False also when nothing is ready. */
   #canDeliver(): boolean {
-    if (this.#state.isStopped || this.isStoreAhead()) return false
+    if (!this.#state.gate.isOpen || this.isStoreAhead()) return false
     return this.#pending.hasReady && this.#state.limits.allowsDelivery()
   }
 
@@ -177,14 +177,15 @@ export class DeliveryRounds {
    * have been delivered.
    */
   #recordBeforeDelivery(stored: StoredMessage): void {
-    const { journal } = this.#state
-    this.#state.beingRecorded = stored
+    const { gate, journal } = this.#state
+    gate.stop('recording')
+    stored.place = 'recording'
     journal?.record(['note', stored.order, stored.attempt + 1, null])
     const release = (): void => {
-      this.#state.beingRecorded = undefined
+      gate.lift('recording')
       stored.isSuspect = false
       if (this.#state.isClosed) return
-      this.#pending.add(stored)
+      this.#lifecycle.waitAgain(stored)
       this.#state.rounds.schedule()
     }
     void journal?.written().then(release, release)

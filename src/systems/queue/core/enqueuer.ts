@@ -1,42 +1,30 @@
 /**
- * Accepts messages into a queue: new ones, dead letters that are redriven, and those of another
- * queue that moves here. A durable queue stores a message first and enqueues it when that is done.
- * Only a consumer that waits for it gets it meanwhile (early-delivery.ts).
+ * Adds messages to a local queue: newly admitted ones, dead letters that are redriven, and those of
+ * another queue that moves here. A durable queue stores a message first and enqueues it when that
+ * is done. Only a consumer that waits for it gets it meanwhile (early-delivery.ts).
  */
 
 import { type Added, isNothingToReplace, type Outcome } from '../../../storage/index.ts'
 import {
-  type ConcreteQueueOptions,
   type DeadLetter,
   errorLine,
   type QueueMessage,
-  type QueueMessageGuarantee,
-  type QueueSendOptions,
   type QueueSendResult,
   queueRefusal,
-  type RawJson,
 } from '../../../wire/index.ts'
 import { isJob } from '../jobs/job-store.ts'
+import { orderKeyIn } from '../keys/key-options.ts'
 import type { Replacements } from '../keys/replacements.ts'
-import type { DuplicateKeys, MessageStore } from '../storage/message-store.ts'
-import { sendOptions } from './config.ts'
-import { Deduplication, fingerprintOf } from './deduplication.ts'
+import type { MessageStore } from '../storage/message-store.ts'
+import type { Contents } from './contents.ts'
 import type { DeliveryRounds } from './delivery-rounds.ts'
 import { EarlyDelivery } from './early-delivery.ts'
-import { deliverAtOnce } from './fire-and-forget.ts'
-import { IdempotentSends } from './idempotent-sends.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
 import type { MessageLifecycle } from './message-lifecycle.ts'
-import { logStep } from './message-log.ts'
 import type { PendingMessages } from './pending-messages.ts'
-import { sendResult } from './send-result.ts'
+import type { Admitted, Intake, LookedUp, MaybePromise } from './queue-engine.ts'
 
-/** A message that the queue accepts, with what the store has to remember of it. */
-interface Accepted extends DuplicateKeys {
-  readonly message: QueueMessage
-}
-
-export class Enqueuer {
+export class Enqueuer implements Intake {
   readonly #state: LocalQueueState
   readonly #pending: PendingMessages
   readonly #lifecycle: MessageLifecycle
@@ -44,12 +32,10 @@ export class Enqueuer {
   readonly #replacements: Replacements
   /** Undefined: the queue is in memory only. */
   readonly #store: MessageStore | undefined
-  readonly #deduplication: Deduplication
-  readonly sends: IdempotentSends
+  readonly #contents: Contents
+  readonly recognisesSends = false
   /** The order of sending, where no store numbers the messages. */
   #nextOrder = 0
-  /** Messages on their way to the store. */
-  #arriving = 0
 
   constructor(
     state: LocalQueueState,
@@ -57,73 +43,79 @@ export class Enqueuer {
     lifecycle: MessageLifecycle,
     rounds: DeliveryRounds,
     replacements: Replacements,
+    contents: Contents,
     store: MessageStore | undefined,
   ) {
-    const { env } = state
     this.#state = state
     this.#pending = pending
     this.#lifecycle = lifecycle
     this.#rounds = rounds
     this.#replacements = replacements
     this.#store = store
-    this.#deduplication = new Deduplication(env.clock)
-    this.sends = new IdempotentSends(env.timers, () => void store?.removeOldKeys())
-    store?.restore(this.#deduplication, this.sends)
+    this.#contents = contents
   }
 
-  /** Messages that wait, wherever they are. */
   get waiting(): number {
-    return this.#pending.size + (this.#store?.backlog.size ?? 0) + this.#arriving
+    return this.#pending.size + (this.#store?.backlog.size ?? 0)
   }
 
-  /**
-   * @param isBlocking a durable queue blocks the process until the message is stored; otherwise it
-   *   answers with a promise
-   * @param asked id of the message; undefined: a new one
-   * @param repeatKey under which the sender may repeat the message.
-   * @throws QueueOptionError
-   */
-  send(
-    isBlocking: boolean,
-    topic: string,
-    payload: RawJson,
-    guarantee: QueueMessageGuarantee,
-    given: QueueSendOptions,
-    asked: string | undefined,
-    repeatKey: string | undefined,
-  ): QueueSendResult | Promise<QueueSendResult> {
-    const { defaults, env, name } = this.#state
-    const options = sendOptions(name, given, defaults)
-    if (repeatKey === undefined)
-      return this.#send(isBlocking, topic, payload, guarantee, options, asked)
-    if (this.#store === undefined) {
-      if (this.sends.has(repeatKey)) return this.#repeated(asked)
-      const answer = this.#send(isBlocking, topic, payload, guarantee, options, asked)
-      if ((answer as QueueSendResult).success) this.sends.accepted(repeatKey)
-      return answer
-    }
-    // The process cannot be blocked until another message is stored that it stores meanwhile.
-    if (isBlocking && this.sends.isArriving(repeatKey))
-      return this.#state.refused(asked ?? env.random.ulid(), queueRefusal('id_being_stored'))
-    return this.sends.once(
-      repeatKey,
-      () => this.#send(isBlocking, topic, payload, guarantee, options, asked, repeatKey),
-      () => this.#repeated(asked),
+  /** The number of waiting messages, including those that are being stored. */
+  get backlogSize(): number {
+    return this.waiting + this.#state.arrivals.size
+  }
+
+  /** After a restart, the keys of the stored messages are known once those have been fetched. */
+  waitingOf(fairKey: string): number | undefined {
+    return this.#store?.backlog.hasReady === true
+      ? undefined
+      : this.#pending.fairShare?.waitingOf(fairKey)
+  }
+
+  async lookUp(): Promise<readonly LookedUp[]> {
+    while (this.#pending.fairShare !== undefined && (await this.#contents.fetchMore()));
+    return []
+  }
+
+  mayReplace(replaceKey: string): boolean {
+    // The store decides about a message that is not in memory.
+    return this.#replacements.isUndelivered(replaceKey) ?? this.#store !== undefined
+  }
+
+  /** A message that is already here keeps its id, and the new one gets another. */
+  freeId(asked: string | undefined): string {
+    const { deadLetters, env, messages } = this.#state
+    const isFree =
+      asked !== undefined &&
+      messages.get(asked) === undefined &&
+      deadLetters.get(asked) === undefined
+    return isFree ? asked : env.random.ulid()
+  }
+
+  add(admitted: Admitted): MaybePromise<QueueSendResult> {
+    const store = this.#store
+    if (store === undefined) return this.addNow(admitted)
+    return (
+      (this.#isFirst(admitted) && this.#deliverWhileStoring(store, admitted)) ||
+      this.#storeAndEnqueue(store, admitted)
     )
   }
 
-  /**
-   * Sends messages of the queue's own topic with nothing but a payload. A durable queue stores them
-   * together, and each is accepted or refused by itself.
-   */
-  sendAll(
-    payloads: readonly RawJson[],
-  ): readonly QueueSendResult[] | Promise<readonly QueueSendResult[]> {
-    if (this.#store !== undefined) return this.#storeTogether(this.#store, payloads)
-    return payloads.map((payload) => {
-      const outcome = this.#check(payload)
-      return isAccepted(outcome) ? this.#enqueue(outcome.message, undefined) : outcome
-    })
+  /** Blocks the process until the message is stored. */
+  addNow(admitted: Admitted): QueueSendResult {
+    let result: QueueSendResult | undefined
+    try {
+      const added = this.#store?.addNow(admitted.message, admitted)
+      result = this.#enqueue(admitted.message, added)
+      if (this.#replacePredecessors(admitted, added)) this.#state.journal?.writeNow()
+      return result
+    } catch (error) {
+      return result ?? this.#notStored(admitted, error)
+    }
+  }
+
+  addAll(admitted: readonly Admitted[]): MaybePromise<readonly QueueSendResult[]> {
+    if (this.#store !== undefined) return this.#storeTogether(this.#store, admitted)
+    return admitted.map(({ message }) => this.#enqueue(message, undefined))
   }
 
   /**
@@ -134,27 +126,27 @@ export class Enqueuer {
   async takeOver(all: readonly QueueMessage[]): Promise<void> {
     // A sender that got no answer from the other queue has repeated its message here.
     const messages = all
-      .filter(({ message_id }) => !this.sends.isAcceptedHere(message_id))
+      .filter(({ message_id }) => !this.#state.sends.isAcceptedHere(message_id))
       .map((message) => ({
         repeatKey: message.message_id,
-        message: { ...message, message_id: this.#freeId(message.message_id) },
+        message: { ...message, message_id: this.freeId(message.message_id) },
       }))
     if (this.#store === undefined) {
       for (const { message, repeatKey } of messages) {
-        this.sends.accepted(repeatKey)
+        this.#state.sends.accepted(repeatKey)
         this.#enqueue(message, undefined)
       }
       return
     }
-    this.#arriving += messages.length
+    for (const arrival of messages) this.#state.arrivals.begin(arrival)
     const outcomes = await this.#store.addAll(messages.map((one) => [one.message, one]))
-    this.#arriving -= messages.length
+    for (const arrival of messages) this.#state.arrivals.end(arrival)
     let problem: unknown
     for (const [index, { message, repeatKey }] of messages.entries()) {
       const outcome = outcomes[index] as Outcome<Added>
       if ('error' in outcome) problem = outcome.error
       else {
-        this.sends.accepted(repeatKey)
+        this.#state.sends.accepted(repeatKey)
         this.#enqueue(message, outcome.value)
       }
     }
@@ -167,19 +159,16 @@ export class Enqueuer {
    * @throws StorageError
    */
   redriveNow(messageId: string | undefined): number {
-    const { counts, deadLetters } = this.#state
+    const { deadLetters } = this.#state
     let redriven = 0
     for (const letter of this.#deadLettersFor(messageId)) {
       const { message } = letter
       const number = deadLetters.remove(message.message_id) ?? 0
-      if (this.#store === undefined) {
-        counts.messages_redriven++
-        this.#enter(message, undefined, 0)
-        redriven++
-        continue
-      }
       try {
-        if (this.#requeue(message, this.#store.redriveNow(number, message))) redriven++
+        const added = this.#store?.redriveNow(number, message)
+        if (this.#store !== undefined && added === undefined) continue
+        this.#requeue(message, added)
+        redriven++
       } catch (error) {
         deadLetters.add(letter, number)
         throw error
@@ -201,100 +190,16 @@ export class Enqueuer {
 
   // --- new messages ---
 
-  #send(
-    isBlocking: boolean,
-    topic: string,
-    payload: RawJson,
-    guarantee: QueueMessageGuarantee,
-    options: ConcreteQueueOptions,
-    asked?: string,
-    repeatKey?: string,
-  ): QueueSendResult | Promise<QueueSendResult> {
-    const outcome = this.#check(payload, topic, guarantee, options, asked, repeatKey)
-    if (!isAccepted(outcome)) return outcome
-    const { message } = outcome
-    if (guarantee === 'fire_and_forget') return deliverAtOnce(this.#state, message)
-    const store = this.#store
-    if (store === undefined) {
-      const result = this.#enqueue(message, undefined)
-      if (outcome.replaceKey !== undefined) this.#replacements.enqueued(outcome.replaceKey, message)
-      return result
-    }
-    if (!isBlocking)
-      return (
-        (this.#isFirst(outcome) && this.#deliverWhileStoring(store, outcome)) ||
-        this.#storeAndEnqueue(store, outcome)
-      )
-    return this.#storeNowAndEnqueue(store, outcome)
-  }
-
-  /** The answer to a sender that repeats an accepted message. */
-  #repeated(asked: string | undefined): QueueSendResult {
-    const { clusterIds, counts, env } = this.#state
-    counts.messages_duplicate++
-    return sendResult(env.clock, asked ?? env.random.ulid(), null, clusterIds)
-  }
-
-  /** @returns the message, or why it is not accepted */
-  #check(
-    payload: RawJson,
-    topic = this.#state.name,
-    guarantee: QueueMessageGuarantee = 'at_least_once',
-    options = this.#state.defaults,
-    asked?: string,
-    repeatKey?: string,
-  ): Accepted | QueueSendResult {
-    const { clusterIds, config, counts, env } = this.#state
-    const id = this.#freeId(asked)
-    if (this.#state.isClosed)
-      return sendResult(env.clock, id, queueRefusal('queue_closed'), clusterIds)
-    const text = config.enable_deduplication
-      ? fingerprintOf(topic, payload, options.headers)
-      : undefined
-    if (text !== undefined && this.#deduplication.isDuplicate(text)) {
-      counts.messages_duplicate++
-      return sendResult(env.clock, id, queueRefusal('duplicate_message'), clusterIds)
-    }
-    // A store decides when it adds the message.
-    const mustReplace =
-      this.#state.mustReplace(this.waiting, options, guarantee) &&
-      (this.#store !== undefined || this.#replacements.has(options.replace_key as string))
-    const problem = this.#state.sendProblem(this.waiting, { topic, payload, options }, mustReplace)
-    if (problem !== undefined) return this.#state.refused(id, problem)
-    return {
-      message: this.#state.createMessage(id, topic, payload, guarantee, options),
-      fingerprint:
-        text === undefined
-          ? undefined
-          : {
-              text,
-              forMs: this.#deduplication.accepted(text, config.deduplication_window_seconds * 1000),
-            },
-      repeatKey,
-      replaceKey: options.replace_key,
-      mustReplace,
-    }
-  }
-
-  /** A message that is already here keeps its id; the new one gets another. */
-  #freeId(asked: string | undefined): string {
-    const { deadLetters, env, messages } = this.#state
-    const isFree =
-      asked !== undefined &&
-      messages.get(asked) === undefined &&
-      deadLetters.get(asked) === undefined
-    return isFree ? asked : env.random.ulid()
-  }
-
-  /** @param added to the store; undefined: the queue is in memory only */
+  /** @param added The answer of the store, if the queue has one. */
   #enqueue(message: QueueMessage, added: Added | undefined): QueueSendResult {
-    const { clusterIds, counts, env, name, observer } = this.#state
-    const { delay_seconds: delay } = message.options
-    counts.messages_sent++
-    observer?.sent(name, message)
-    logStep(this.#state, 'accepted', message.message_id)
-    this.#enter(message, added, delay)
-    return sendResult(env.clock, message.message_id, null, clusterIds)
+    const result = this.#state.accepted(message)
+    this.#enter(message, added, message.options.delay_seconds)
+    return result
+  }
+
+  /** Returns whether the journal has changes that the sender should wait for. */
+  #replacePredecessors({ message, replaceKey }: Admitted, added: Added | undefined): boolean {
+    return replaceKey !== undefined && this.#replacements.replaceWith(replaceKey, message, added)
   }
 
   /** An accepted message begins to wait: in memory, or in the store only. */
@@ -314,73 +219,59 @@ export class Enqueuer {
 
   // --- storing ---
 
-  async #storeAndEnqueue(store: MessageStore, accepted: Accepted): Promise<QueueSendResult> {
-    const { message } = accepted
-    this.#arriving++
+  async #storeAndEnqueue(store: MessageStore, admitted: Admitted): Promise<QueueSendResult> {
+    const { arrivals, journal } = this.#state
+    const { message, replaceKey } = admitted
+    arrivals.begin(admitted)
+    if (replaceKey !== undefined) this.#replacements.countArriving(replaceKey, 1)
+    let added: Added
     try {
-      const added = await store.add(message, accepted)
-      this.#arriving--
-      const result = this.#enqueue(message, added)
-      // The journal retries a removal that fails, and the new message is stored in any case.
-      if (this.#replacements.stored(added)) await this.#state.journal?.written().catch(() => {})
-      return result
+      added = await store.add(message, admitted)
     } catch (error) {
-      this.#arriving--
-      return this.#notStored(accepted, error)
+      return this.#notStored(admitted, error)
+    } finally {
+      arrivals.end(admitted)
+      if (replaceKey !== undefined) this.#replacements.countArriving(replaceKey, -1)
     }
-  }
-
-  #storeNowAndEnqueue(store: MessageStore, accepted: Accepted): QueueSendResult {
-    let result: QueueSendResult | undefined
-    try {
-      const added = store.addNow(accepted.message, accepted)
-      result = this.#enqueue(accepted.message, added)
-      if (this.#replacements.stored(added)) this.#state.journal?.writeNow()
-      return result
-    } catch (error) {
-      return result ?? this.#notStored(accepted, error)
-    }
+    const result = this.#enqueue(message, added)
+    // The journal retries a removal that fails, and the new message is stored in any case.
+    if (this.#replacePredecessors(admitted, added)) await journal?.written().catch(() => {})
+    return result
   }
 
   async #storeTogether(
     store: MessageStore,
-    payloads: readonly RawJson[],
+    admitted: readonly Admitted[],
   ): Promise<readonly QueueSendResult[]> {
-    const outcomes = payloads.map((payload) => {
-      const outcome = this.#check(payload)
-      if (isAccepted(outcome)) this.#arriving++
-      return outcome
-    })
-    const accepted = outcomes.filter(isAccepted)
-    const added = await store.addAll(accepted.map((one) => [one.message, one]))
-    this.#arriving -= accepted.length
-    let at = 0
-    return outcomes.map((outcome) => {
-      if (!isAccepted(outcome)) return outcome
-      const answer = added[at++] as Outcome<Added>
-      return 'error' in answer
-        ? this.#notStored(outcome, answer.error)
-        : this.#enqueue(outcome.message, answer.value)
+    const { arrivals } = this.#state
+    for (const one of admitted) arrivals.begin(one)
+    const outcomes = await store.addAll(admitted.map((one) => [one.message, one]))
+    return admitted.map((one, index) => {
+      const outcome = outcomes[index] as Outcome<Added>
+      arrivals.end(one)
+      return 'error' in outcome
+        ? this.#notStored(one, outcome.error)
+        : this.#enqueue(one.message, outcome.value)
     })
   }
 
-  #notStored({ fingerprint, message }: Accepted, error: unknown): QueueSendResult {
-    if (fingerprint !== undefined) this.#deduplication.refused(fingerprint.text)
-    const problem = isNothingToReplace(error)
-      ? queueRefusal('queue_full')
-      : queueRefusal('storage_failed', errorLine(error))
-    return this.#state.refused(message.message_id, problem)
+  #notStored({ message, noRoom }: Admitted, error: unknown): QueueSendResult {
+    const refusal = isNothingToReplace(error) ? noRoom : undefined
+    return this.#state.refused(
+      message.message_id,
+      refusal ?? queueRefusal('storage_failed', errorLine(error)),
+    )
   }
 
   /** No message is before it, and nothing has to be remembered of it when it has been consumed. */
-  #isFirst({ fingerprint, message }: Accepted): boolean {
+  #isFirst({ fingerprint, message }: Admitted): boolean {
     const { options } = message
     return (
       fingerprint === undefined &&
       !isJob(message) &&
       options.delay_seconds === 0 &&
-      (options.order_key ?? null) === null &&
-      this.waiting === 0
+      orderKeyIn(options) === undefined &&
+      this.backlogSize === 0
     )
   }
 
@@ -392,16 +283,16 @@ export class Enqueuer {
    */
   #deliverWhileStoring(
     store: MessageStore,
-    accepted: Accepted,
+    admitted: Admitted,
   ): Promise<QueueSendResult> | undefined {
-    const { message, repeatKey } = accepted
-    const { clusterIds, counts, env, journal, name, observer } = this.#state
+    const { message, repeatKey } = admitted
+    const { journal } = this.#state
     const answer = Promise.withResolvers<QueueSendResult>()
     const isDelivered = this.#rounds.deliverEarly(
       message,
       (stored) =>
         new EarlyDelivery({
-          adding: store.add(message, accepted, true),
+          adding: store.addDelivered(message, admitted),
           isKnownOnceStored: repeatKey !== undefined,
           onStored(id) {
             stored.order = id
@@ -413,18 +304,8 @@ export class Enqueuer {
             journal?.record(['remove', id])
             return journal?.writtenSoon()
           },
-          onAccepted() {
-            counts.messages_sent++
-            observer?.sent(name, message)
-            answer.resolve(sendResult(env.clock, message.message_id, null, clusterIds))
-          },
-          onRefused: (error) =>
-            answer.resolve(
-              this.#state.refused(
-                message.message_id,
-                queueRefusal('storage_failed', errorLine(error)),
-              ),
-            ),
+          onAccepted: () => answer.resolve(this.#state.accepted(message)),
+          onRefused: (error) => answer.resolve(this.#notStored(admitted, error)),
         }),
     )
     return isDelivered ? answer.promise : undefined
@@ -432,40 +313,38 @@ export class Enqueuer {
 
   // --- dead letters ---
 
-  /** As many as there is room for. */
+  /** Returns as many as there is room for, without those that are about to be replaced. */
   #deadLettersFor(messageId: string | undefined): DeadLetter[] {
     const { config, deadLetters, isClosed } = this.#state
-    const room = isClosed ? 0 : Math.max(0, config.max_size - this.waiting)
-    if (messageId === undefined) return deadLetters.first(room).map(({ letter }) => letter)
-    const letter =
-      room === 0 || deadLetters.isReserved(messageId) ? undefined : deadLetters.get(messageId)
-    return letter === undefined ? [] : [letter]
+    const room = isClosed ? 0 : Math.max(0, config.max_size - this.backlogSize)
+    const isFree = messageId !== undefined && room > 0 && !deadLetters.isReserved(messageId)
+    const letters =
+      messageId === undefined
+        ? deadLetters.first(room).map(({ letter }) => letter)
+        : [isFree ? deadLetters.get(messageId) : undefined].filter((letter) => letter !== undefined)
+    return letters.filter(({ message }) => !this.#replacements.hasArrivingSuccessor(message))
   }
 
   async #redrive(store: MessageStore, letter: DeadLetter): Promise<boolean> {
-    const { deadLetters } = this.#state
+    const { arrivals, deadLetters } = this.#state
     const { message } = letter
     const number = deadLetters.remove(message.message_id) ?? 0
-    this.#arriving++
+    arrivals.begin(letter)
     try {
-      return this.#requeue(message, await store.redrive(number, message))
+      const added = await store.redrive(number, message)
+      if (added !== undefined) this.#requeue(message, added)
+      return added !== undefined
     } catch (error) {
       deadLetters.add(letter, number)
       throw error
     } finally {
-      this.#arriving--
+      arrivals.end(letter)
     }
   }
 
-  /** @param added to the store again; undefined: it had the letter no more */
-  #requeue(message: QueueMessage, added: Added | undefined): boolean {
-    if (added === undefined) return false
-    this.#state.counts.messages_redriven++
+  #requeue(message: QueueMessage, added: Added | undefined): void {
+    this.#state.tally.redriven(1)
     this.#enter(message, added, 0)
-    return true
+    this.#replacements.redriven(message)
   }
-}
-
-function isAccepted(outcome: Accepted | QueueSendResult): outcome is Accepted {
-  return 'message' in outcome
 }

@@ -3,19 +3,13 @@
  * get them.
  */
 import { isThenable } from '../../../base/index.ts'
-import {
-  errorLine,
-  type QueueMessage,
-  type QueueSendResult,
-  queueRefusal,
-} from '../../../wire/index.ts'
+import { errorLine, type QueueMessage, type QueueSendResult } from '../../../wire/index.ts'
 import type { QueueState } from './queue-state.ts'
 import { sendResult } from './send-result.ts'
 
 export function deliverAtOnce(state: QueueState, message: QueueMessage): QueueSendResult {
-  const { counts, env, log, name, observer, subscriptions } = state
+  const { env, log, name, subscriptions, tally } = state
   const { message_id: id, topic } = message
-  if (state.isPaused) return state.refused(id, queueRefusal('queue_paused'))
   const delivered: string[] = []
   const failed: string[] = []
   for (const { deliver, subscriberId } of subscriptions.targets(topic)) {
@@ -30,9 +24,6 @@ export function deliverAtOnce(state: QueueState, message: QueueMessage): QueueSe
       failed.push(`${subscriberId}: ${errorLine(error)}`)
     }
   }
-  counts.messages_received += delivered.length
-  if (delivered.length > 0) counts.messages_acknowledged++
-  else observer?.meters?.lost(name, 'dropped', 1)
-  observer?.sent(name, message)
+  tally.deliveredAtOnce(message, delivered.length)
   return { ...sendResult(env.clock, id, null, delivered), failed_deliveries: failed }
 }

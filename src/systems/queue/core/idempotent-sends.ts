@@ -18,8 +18,7 @@ const KEYS_MAX = 50_000
 
 export class IdempotentSends {
   readonly #timers: Env['timers']
-  /** Called now and then while there are keys: the time of some may be over. */
-  readonly #onForget: () => void
+  #onForget: (() => void) | undefined
   #younger = new Set<string>()
   #elder = new Set<string>()
   /** Answers to messages that are being stored. */
@@ -31,9 +30,13 @@ export class IdempotentSends {
   #acceptedElsewhere = new Set<string>()
   #cancelForgetting: Cancel | undefined
 
-  constructor(timers: Env['timers'], onForget: () => void) {
+  constructor(timers: Env['timers']) {
     this.#timers = timers
-    this.#onForget = onForget
+  }
+
+  /** Sets the listener that is called whenever a generation of keys has been forgotten. */
+  onForget(listener: () => void): void {
+    this.#onForget = listener
   }
 
   /** Whether a message was accepted under this key, or is being stored. */
@@ -41,22 +44,13 @@ export class IdempotentSends {
     return this.isAcceptedHere(key) || this.#acceptedElsewhere.has(key) || this.#arriving.has(key)
   }
 
-  /** Whether a message of this key is being stored. */
-  isArriving(key: string): boolean {
-    return this.#arriving.has(key)
+  /** Returns the answer that the message of this key will get, if it is being stored. */
+  arriving(key: string): Promise<QueueSendResult> | undefined {
+    return this.#arriving.get(key)
   }
 
-  /**
-   * Sends a message, unless one was accepted under its key. While the first one is being stored, a
-   * repetition waits for its answer. What was refused may be sent again.
-   * @param answerRepeated makes the answer to a repetition
-   */
-  once(key: string, send: () => Answer, answerRepeated: () => QueueSendResult): Answer {
-    if (this.isAcceptedHere(key) || this.#acceptedElsewhere.has(key)) return answerRepeated()
-    const first = this.#arriving.get(key)
-    if (first !== undefined)
-      return first.then((answer) => (answer.success ? answerRepeated() : answer))
-    const answer = send()
+  /** Remembers the key if the answer is a success. A refused message may be sent again. */
+  remember(key: string, answer: Answer): Answer {
     if (!isThenable(answer)) {
       if ((answer as QueueSendResult).success) this.accepted(key)
       return answer
@@ -107,6 +101,6 @@ export class IdempotentSends {
     this.#younger = new Set()
     this.#cancelAging =
       this.#elder.size === 0 ? undefined : this.#timers.after(REPEAT_WINDOW_MS, () => this.#age())
-    this.#onForget()
+    this.#onForget?.()
   }
 }

@@ -6,7 +6,6 @@
 import { TransientMap } from '../../../base/index.ts'
 import { JobRecords } from '../jobs/job-records.ts'
 import { OUTCOME_LIMITS, type OutcomeLimits } from '../jobs/job-store.ts'
-import { ErrorCounts } from '../observability/error-counts.ts'
 import { ProgressNotes } from '../observability/progress-notes.ts'
 import { Journal, type QueuePlace } from '../storage/journal.ts'
 import { DeadLetters } from './dead-letters.ts'
@@ -25,8 +24,6 @@ export class LocalQueueState extends QueueState {
   /** All messages that wait in memory or are in flight, by id. */
   readonly messages = new TransientMap<StoredMessage>()
   readonly deadLetters: DeadLetters
-  /** Errors of messages that were dropped because the queue keeps no dead letters. */
-  readonly droppedErrors = new ErrorCounts()
   /** Undefined: the queue is in memory only. */
   readonly journal: Journal | undefined
   readonly rounds: RoundScheduler
@@ -34,12 +31,6 @@ export class LocalQueueState extends QueueState {
   readonly progress: ProgressNotes
   readonly jobs: JobRecords
 
-  /** Messages are being moved to the queue of another node, and none is delivered. */
-  isTransferring = false
-  /**
-   * A message whose delivery is recorded before it happens: it is neither pending nor in flight.
-   */
-  beingRecorded: StoredMessage | undefined
   /**
    * Messages that an operator moves to another queue, by id. They come back if that does not take
    * them.
@@ -55,10 +46,5 @@ export class LocalQueueState extends QueueState {
     this.limits = new DeliveryLimits(this, this.rounds)
     this.progress = new ProgressNotes(env.clock)
     this.jobs = new JobRecords({ env, name, limits, place, journal: this.journal })
-  }
-
-  /** Whether nothing is delivered for now, whatever waits. */
-  get isStopped(): boolean {
-    return this.isPaused || this.isHeld || this.isTransferring || this.beingRecorded !== undefined
   }
 }

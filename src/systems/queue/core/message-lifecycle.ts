@@ -9,24 +9,19 @@
  * When it is delivered, and to whom, is decided by delivery-rounds.ts.
  */
 
-import { DeadlineQueue, isThenable } from '../../../base/index.ts'
+import { backoffMs, DeadlineQueue, isThenable } from '../../../base/index.ts'
 import {
+  type DeadLetter,
   type DeadLetterReason,
   errorLine,
   type QueueMessage,
   type ReceivedQueueMessage,
 } from '../../../wire/index.ts'
+import { orderKeyIn } from '../keys/key-options.ts'
+import { type CountedError, ErrorCounts } from '../observability/error-counts.ts'
 import type { HandledMessage } from '../observability/message-meters.ts'
-import {
-  errorOf,
-  isConsumerFailure,
-  isUnseen,
-  letterOf,
-  SUBSCRIBER_GONE,
-  TIMED_OUT,
-} from './dead-letters.ts'
+import { errorOf, isUnseen, letterOf, SUBSCRIBER_GONE, TIMED_OUT } from './dead-letters.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
-import { logStep } from './message-log.ts'
 import type { PendingMessages } from './pending-messages.ts'
 import type { ReceiveRequest } from './receivers.ts'
 import { type Delivery, deliveriesTo, StoredMessage } from './stored-message.ts'
@@ -49,6 +44,8 @@ export class MessageLifecycle {
   readonly #pending: PendingMessages
   /** When messages in flight must be acknowledged. */
   readonly #timeouts: DeadlineQueue<StoredMessage>
+  /** The errors of messages that were dropped because the queue keeps no dead letters. */
+  readonly #droppedErrors = new ErrorCounts()
 
   constructor(state: LocalQueueState, pending: PendingMessages) {
     const { clock, timers } = state.env
@@ -72,7 +69,7 @@ export class MessageLifecycle {
 
   /** A message that was in the store only comes into memory. */
   restore(message: QueueMessage, fetched: FetchedMessage): void {
-    const { env, isTransferring, jobs, journal, messages } = this.#state
+    const { env, gate, jobs, journal, messages } = this.#state
     const { ageSeconds, attempt, id, isSuspect, rank } = fetched
     if (!jobs.admits(message)) {
       journal?.record(['remove', id])
@@ -83,7 +80,9 @@ export class MessageLifecycle {
     const unique = isTaken ? { ...message, message_id: env.random.ulid() } : message
     // Messages that move to another node are fetched before they are due.
     const delaySeconds =
-      isTransferring && attempt === 0 ? Math.max(0, message.options.delay_seconds - ageSeconds) : 0
+      gate.is('transferring') && attempt === 0
+        ? Math.max(0, message.options.delay_seconds - ageSeconds)
+        : 0
     const stored = this.create(unique, id, delaySeconds, ageSeconds, rank)
     stored.attempt = attempt
     stored.isSuspect = isSuspect
@@ -122,7 +121,7 @@ export class MessageLifecycle {
     for (const delivery of stored.deliveries) this.#callSubscriber(stored, delivery, received)
     stored.isDelivering = false
     for (const { outcome } of stored.deliveries)
-      if (outcome !== 'failed') this.#state.counts.messages_received++
+      this.#state.tally.received(outcome === 'failed' ? 0 : 1, stored.deliveredMs)
     this.#logDelivery(stored)
     this.#endIfDecided(stored)
     // A subscriber may have extended it already.
@@ -143,7 +142,7 @@ export class MessageLifecycle {
     stored.deliveries = [{ subscriber, subscription: undefined, consumer, outcome: 'open' }]
     this.#measureWait(stored)
     this.#setTimeout(stored, stored.deliveredMs + stored.timeoutMs)
-    this.#state.counts.messages_received++
+    this.#state.tally.received(1, stored.deliveredMs)
     this.#logDelivery(stored)
     return { ...stored.message, attempt: stored.attempt }
   }
@@ -161,7 +160,6 @@ export class MessageLifecycle {
     stored.deliveredMs = env.clock.monotonic()
     stored.rejection = undefined
     stored.failure = undefined
-    this.#state.lastDeliveryMs = stored.deliveredMs
     limits.begin()
     this.#pending.begin(stored)
     this.#state.jobs.changed(stored.message)
@@ -265,7 +263,7 @@ export class MessageLifecycle {
 
   #complete(stored: StoredMessage): void {
     if (stored.isCancelled) return this.#drop(stored)
-    const { counts, env, journal, messages, name, observer, outcomes } = this.#state
+    const { env, journal, messages, name, observer, tally } = this.#state
     this.#removeFromFlight(stored)
     messages.delete(stored.message.message_id)
     if (stored.early === undefined) journal?.record(['remove', stored.order])
@@ -273,13 +271,10 @@ export class MessageLifecycle {
     this.#state.jobs.left(stored.message, 'completed', stored.attempt)
     const nowMs = env.clock.monotonic()
     const ms = nowMs - stored.deliveredMs
-    counts.messages_acknowledged++
-    outcomes.complete(ms)
     const consumer = stored.deliveries[0]?.consumer
     if (consumer !== undefined) consumer.acknowledgedMs = nowMs
-    observer?.acknowledged(name, stored.message, ms)
+    tally.acknowledged(stored.message, ms)
     observer?.meters?.handled(name, measured(stored), ms, nowMs)
-    logStep(this.#state, 'acknowledged', stored.message.message_id)
     if (!this.#state.isClosed) this.#pending.end(stored)
   }
 
@@ -305,27 +300,28 @@ export class MessageLifecycle {
   /** Makes a message wait as it did before its delivery, which no handler has seen. */
   #release(stored: StoredMessage): void {
     stored.attempt--
+    if (stored.isReplaced) return this.#dropReplaced(stored)
     this.#state.journal?.recordRetry(stored, 0)
     this.#state.jobs.changed(stored.message)
     this.#pending.add(stored)
   }
 
   #countFailure(stored: StoredMessage, reason: DeadLetterReason, detail: string | null): void {
-    const { env, name, observer, outcomes } = this.#state
+    const { env, name, observer, tally } = this.#state
     const error = errorOf({ reason, detail })
     const nowMs = env.clock.monotonic()
     observer?.meters?.failed(name, measured(stored), error, nowMs - stored.deliveredMs)
-    if (isConsumerFailure(detail))
-      outcomes.fail(error, stored.attempt === 1, nowMs, env.clock.wall())
+    tally.attemptFailed(error, detail, stored.attempt)
   }
 
   #requeue(stored: StoredMessage): void {
-    const { counts, env, journal, log, name } = this.#state
+    const { env, journal, log, name, tally } = this.#state
     const { attempt, deliveries, message, rejection } = stored
-    counts.messages_requeued++
+    tally.requeued()
+    if (stored.isReplaced) return this.#dropReplaced(stored)
     const delayMs =
       rejection?.delaySeconds === undefined
-        ? backoffMs(this.#state, attempt)
+        ? retryDelayMs(this.#state, attempt)
         : rejection.delaySeconds * 1000
     stored.readyMs = env.clock.monotonic() + delayMs
     journal?.recordRetry(stored, delayMs)
@@ -344,29 +340,64 @@ export class MessageLifecycle {
    * otherwise.
    */
   deadLetter(stored: StoredMessage, reason: DeadLetterReason, detail: string | null): void {
-    const { config, counts, deadLetters, env, journal, log, messages, name } = this.#state
+    const { config, env, journal, log, messages, name, tally } = this.#state
     const { message } = stored
     stored.place = 'gone'
     messages.delete(message.message_id)
-    counts.messages_failed++
     this.#state.jobs.left(message, 'failed', stored.attempt, errorOf({ reason, detail }))
-    if (config.enable_dead_letter_queue) {
+    if (stored.isReplaced) tally.replaced(message.message_id)
+    else if (config.enable_dead_letter_queue) {
       const letter = letterOf(stored, reason, detail, env.clock.wall())
-      deadLetters.add(letter, stored.order)
       journal?.recordDeadLetter(stored.order, letter)
-      const dropped = deadLetters.trim(config.dead_letters_max)
-      for (const number of dropped) journal?.record(['forget', number])
-      if (dropped.length > 0) this.#state.reportDroppedLetters(deadLetters.dropped)
+      this.keepLetter(letter, stored.order)
     } else {
-      this.#state.observer?.meters?.lost(name, 'dropped', 1)
-      this.#state.droppedErrors.add(errorOf({ reason, detail }), env.clock.wall())
+      tally.droppedFailures(1)
+      this.#droppedErrors.add(errorOf({ reason, detail }), env.clock.wall())
       journal?.record(['remove', stored.order])
     }
     if (log.debugOn)
       log.debug(
         `dead letter queue=${name} id=${message.message_id} reason=${reason} detail=${detail ?? '-'}`,
       )
-    this.#state.observer?.failed(name, message, reason)
+    tally.failed(message, reason)
+    this.#pending.end(stored)
+  }
+
+  /** Adds a dead letter that is already stored, and drops the oldest ones above the limit. */
+  keepLetter(letter: DeadLetter, number: number): void {
+    const { config, deadLetters, journal, tally } = this.#state
+    deadLetters.add(letter, number)
+    const dropped = deadLetters.trim(config.dead_letters_max)
+    for (const oldest of dropped) journal?.record(['forget', oldest])
+    tally.droppedLetters(dropped.length, config.dead_letters_max)
+  }
+
+  droppedByError(): CountedError[] {
+    return this.#droppedErrors.list()
+  }
+
+  /**
+   * Marks a message that is being delivered as replaced. It leaves the store at once, so that it
+   * cannot come back after a restart.
+   */
+  supersede(stored: StoredMessage): void {
+    stored.isReplaced = true
+    this.#state.journal?.record(['remove', stored.order])
+  }
+
+  /** Returns a message whose delivery did not take place to the waiting ones. */
+  waitAgain(stored: StoredMessage): void {
+    if (stored.isReplaced) this.#dropReplaced(stored)
+    else this.#pending.add(stored)
+  }
+
+  #dropReplaced(stored: StoredMessage): void {
+    const { jobs, messages, tally } = this.#state
+    const { attempt, message } = stored
+    stored.place = 'gone'
+    messages.delete(message.message_id)
+    jobs.left(message, 'removed', attempt)
+    tally.replaced(message.message_id)
     this.#pending.end(stored)
   }
 
@@ -377,8 +408,8 @@ export class MessageLifecycle {
    */
   withdraw(stored: StoredMessage): void {
     this.#state.journal?.record(['remove', stored.order])
-    const { fair_key, order_key } = stored.message.options
-    if (order_key === undefined && fair_key === undefined) this.#drop(stored)
+    const { options } = stored.message
+    if (orderKeyIn(options) === undefined && options.fair_key === undefined) this.#drop(stored)
     else stored.isCancelled = true
   }
 
@@ -426,15 +457,10 @@ function requiredAcknowledgements(message: QueueMessage): number | undefined {
   return message.delivery_guarantee === 'quorum' ? message.options.required_acknowledgments : 1
 }
 
-/**
- * The wait before another delivery: exponential, with half of it left to chance so that what failed
- * together does not come back together.
- */
-function backoffMs({ config, env }: LocalQueueState, attempt: number): number {
-  const { retry_backoff_max_seconds: max, retry_backoff_seconds: base } = config
-  return base === 0
-    ? 0
-    : 1000 * Math.min(max, base * 2 ** Math.min(attempt - 1, 30)) * (0.5 + env.random.next() / 2)
+function retryDelayMs({ config, env }: LocalQueueState, attempt: number): number {
+  const { retry_backoff_max_seconds: max, retry_backoff_seconds: first } = config
+  if (first === 0) return 0
+  return backoffMs({ initialMs: first * 1000, maxMs: max * 1000 }, attempt, env.random.next())
 }
 
 function measured({ deliveries, message }: StoredMessage): HandledMessage {

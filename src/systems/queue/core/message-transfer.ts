@@ -9,6 +9,7 @@ import type { MessageStore } from '../storage/message-store.ts'
 import { type Contents, inOrder } from './contents.ts'
 import type { Enqueuer } from './enqueuer.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
+import type { MessageLifecycle } from './message-lifecycle.ts'
 import { messageBytes } from './message-size.ts'
 import type { StoredMessage } from './stored-message.ts'
 import type { FollowQueue } from './subscriptions.ts'
@@ -28,6 +29,7 @@ export class MessageTransfer {
   readonly #state: LocalQueueState
   readonly #contents: Contents
   readonly #enqueuer: Enqueuer
+  readonly #lifecycle: MessageLifecycle
   /** Undefined: the queue is in memory only. */
   readonly #store: MessageStore | undefined
   /** The next messages to leave, in the order of delivery. */
@@ -39,11 +41,13 @@ export class MessageTransfer {
     state: LocalQueueState,
     contents: Contents,
     enqueuer: Enqueuer,
+    lifecycle: MessageLifecycle,
     store: MessageStore | undefined,
   ) {
     this.#state = state
     this.#contents = contents
     this.#enqueuer = enqueuer
+    this.#lifecycle = lifecycle
     this.#store = store
   }
 
@@ -51,12 +55,12 @@ export class MessageTransfer {
 
   /** It delivers nothing, and its messages go to another queue. */
   get isLeaving(): boolean {
-    return this.#state.isTransferring
+    return this.#state.gate.is('transferring')
   }
 
   /** Paused by an operator, and not because its node is taken out of service. */
   get isPaused(): boolean {
-    return this.#state.isPaused
+    return this.#state.gate.is('paused')
   }
 
   /** Nothing is left of it, not even with consumers. */
@@ -67,18 +71,18 @@ export class MessageTransfer {
   /** Consumers and operators have nothing of it, and no more than so many messages wait. */
   isEmptyBut(messages: number): boolean {
     const { limits, reserved } = this.#state
-    return limits.inFlight === 0 && reserved.size === 0 && this.#enqueuer.waiting <= messages
+    return limits.inFlight === 0 && reserved.size === 0 && this.#enqueuer.backlogSize <= messages
   }
 
   begin(): void {
-    this.#state.isTransferring = true
+    this.#state.gate.stop('transferring')
     // Consumers that wait ask the other node.
     this.#state.receivers.answerAllEmpty()
   }
 
   /** It delivers again. */
   cancel(): void {
-    this.#state.isTransferring = false
+    this.#state.gate.lift('transferring')
     this.#found = []
     this.#state.rounds.schedule()
   }
@@ -128,7 +132,7 @@ export class MessageTransfer {
 
   /** By which repetitions of accepted messages are known. */
   senderKeys(): readonly string[] {
-    return this.#enqueuer.sends.keys()
+    return this.#state.sends.keys()
   }
 
   /** Blocked jobs and outcomes. They leave after the last message, for until then jobs end here. */
@@ -157,18 +161,15 @@ export class MessageTransfer {
    * @throws StorageError (by way of the promise)
    */
   async takeOverKeys(keys: readonly string[]): Promise<void> {
-    const { sends } = this.#enqueuer
+    const { sends } = this.#state
     await this.#store?.addSenderKeys(keys.filter((key) => !sends.isAcceptedHere(key)))
     for (const key of keys) sends.acceptedElsewhere(key)
   }
 
   /** @throws StorageError (by way of the promise) */
   async takeOverLetter(letter: DeadLetter): Promise<void> {
-    const { config, deadLetters, journal } = this.#state
     const number = (await this.#store?.addDeadLetter(letter)) ?? -++this.#deadLettersTaken
-    deadLetters.add(letter, number)
-    for (const dropped of deadLetters.trim(config.dead_letters_max))
-      journal?.record(['forget', dropped])
+    this.#lifecycle.keepLetter(letter, number)
   }
 
   /**

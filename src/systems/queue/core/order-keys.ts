@@ -3,7 +3,9 @@
  * ended, retries included. Messages that have to wait for that are kept here, so that they delay no
  * message of another key.
  */
+
 import { TransientMap } from '../../../base/index.ts'
+import { orderKeyIn } from '../keys/key-options.ts'
 import { comesBefore, MessageHeap } from './message-heap.ts'
 import type { StoredMessage } from './stored-message.ts'
 
@@ -45,7 +47,7 @@ export class OrderKeys {
 
   /** A message is delivered. */
   begin(stored: StoredMessage): void {
-    const { order_key: key } = stored.message.options
+    const key = orderKeyIn(stored.message.options)
     if (key !== undefined && this.#keys.get(key) === undefined)
       this.#keys.set(key, { current: stored, blocked: new MessageHeap() })
   }
@@ -59,7 +61,7 @@ export class OrderKeys {
     if (key?.current !== stored) return undefined
     const next = key.blocked.takeFirst()
     if (next === undefined) {
-      this.#keys.delete(stored.message.options.order_key as string)
+      this.#keys.delete(orderKeyIn(stored.message.options) as string)
       return undefined
     }
     this.blocked--
@@ -74,7 +76,7 @@ export class OrderKeys {
   }
 
   #keyOf({ message }: StoredMessage): KeyState | undefined {
-    const { order_key: key } = message.options
+    const key = orderKeyIn(message.options)
     return key === undefined ? undefined : this.#keys.get(key)
   }
 }

@@ -46,8 +46,7 @@ export class PendingMessages {
   readonly #keys = new OrderKeys()
   /** When delayed messages become ready, and when messages expire. */
   readonly #deadlines: DeadlineQueue<StoredMessage>
-  /** Messages whose time has not come. */
-  delayed = 0
+  #delayed = 0
 
   constructor(state: LocalQueueState) {
     const { clock, timers } = state.env
@@ -74,8 +73,8 @@ export class PendingMessages {
     for (const stored of messages.values()) {
       const { place, readyMs } = stored
       if (place === 'in_flight') this.#fairShare?.begin(stored)
-      else if (place === 'delayed')
-        this.#setDeadline(stored, Math.min(readyMs, this.#expiresMs(stored)))
+      else if (place !== 'recording') this.#fairShare?.countWaiting(stored, 1)
+      if (place === 'delayed') this.#setDeadline(stored, Math.min(readyMs, this.#expiresMs(stored)))
       else if (place === 'blocked') this.#setDeadline(stored, this.#expiresMs(stored))
     }
     for (const stored of inLine.sort((a, b) => a.order - b.order)) this.#addReady(stored)
@@ -100,7 +99,7 @@ export class PendingMessages {
   }
 
   get size(): number {
-    return this.#ready.size + this.#unwanted.size + this.delayed + this.#keys.blocked
+    return this.#ready.size + this.#unwanted.size + this.#delayed + this.#keys.blocked
   }
 
   /** Whether a consumer that receives could get a message. */
@@ -113,6 +112,11 @@ export class PendingMessages {
     return this.#ready.size + this.#keys.blocked
   }
 
+  /** The number of messages whose time has not come. */
+  get delayed(): number {
+    return this.#delayed
+  }
+
   get blocked(): number {
     return this.#keys.blocked
   }
@@ -120,10 +124,11 @@ export class PendingMessages {
   /** Adds a message: it is delayed, ready, or expired already. */
   add(stored: StoredMessage): void {
     const nowMs = this.#state.env.clock.monotonic()
+    this.#fairShare?.countWaiting(stored, 1)
     if (this.#expiresMs(stored) <= nowMs) this.#expire(stored)
     else if (stored.readyMs > nowMs) {
       stored.place = 'delayed'
-      this.delayed++
+      this.#delayed++
       this.#setDeadline(stored, Math.min(stored.readyMs, this.#expiresMs(stored)))
     } else {
       this.#addReady(stored)
@@ -145,12 +150,14 @@ export class PendingMessages {
   take(stored: StoredMessage): void {
     const line = stored.place === 'unwanted' ? this.#unwanted : this.#ready
     line.takeFirst()
+    this.#fairShare?.countWaiting(stored, -1)
     this.#clearDeadline(stored)
   }
 
   /** No subscription matches the message. Others of its key need not wait for it. */
   addUnwanted(stored: StoredMessage): void {
     stored.place = 'unwanted'
+    this.#fairShare?.countWaiting(stored, 1)
     this.#unwanted.add(stored)
     this.#setDeadline(stored, this.#expiresMs(stored))
     this.end(stored)
@@ -180,6 +187,7 @@ export class PendingMessages {
     const { place } = stored
     this.#clearDeadline(stored)
     stored.place = 'gone'
+    this.#fairShare?.countWaiting(stored, -1)
     this.#noteGone(stored, place)
     this.end(stored)
   }
@@ -209,7 +217,7 @@ export class PendingMessages {
     stored.deadline = undefined
     const { place } = stored
     if (place === 'delayed' && this.#expiresMs(stored) > stored.readyMs) {
-      this.delayed--
+      this.#delayed--
       this.#addReady(stored)
       this.#state.rounds.schedule()
       return
@@ -220,21 +228,21 @@ export class PendingMessages {
 
   /** A message has waited for longer than it may. */
   #expire(stored: StoredMessage): void {
-    const { counts, journal, log, messages, name } = this.#state
+    const { journal, log, messages, name, tally } = this.#state
     const { message_id: id } = stored.message
     this.#clearDeadline(stored)
     stored.place = 'gone'
+    this.#fairShare?.countWaiting(stored, -1)
     messages.delete(id)
     journal?.record(['remove', stored.order])
-    counts.messages_expired++
-    this.#state.observer?.meters?.lost(name, 'expired', 1)
+    tally.expired(1)
     this.#state.jobs.left(stored.message, 'expired', stored.attempt)
     if (log.debugOn) log.debug(`expired queue=${name} id=${id}`)
     this.end(stored)
   }
 
   #noteGone(stored: StoredMessage, place: StoredMessage['place']): void {
-    if (place === 'delayed') this.delayed--
+    if (place === 'delayed') this.#delayed--
     else if (place === 'ready') this.#ready.noteGone(stored)
     else if (place === 'unwanted') this.#unwanted.noteGone(stored)
     else this.#keys.noteGone(stored)

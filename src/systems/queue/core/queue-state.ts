@@ -1,14 +1,11 @@
 /**
- * What every queue has, wherever its messages are: its configuration, its consumers, and what is
- * counted.
+ * The parts that a queue has on every storage, and that its front and its engine both use: the
+ * configuration, the consumers, the gate and the tally. Each part changes only through its methods.
  */
 
 import { copiedText, type Env, type LogScope } from '../../../base/index.ts'
-import { logOncePer } from '../../../telemetry/index.ts'
 import {
   type ConcreteQueueOptions,
-  type DeadLetterReason,
-  type Message,
   type QueueConfig,
   type QueueMessage,
   type QueueMessageGuarantee,
@@ -19,28 +16,18 @@ import {
 } from '../../../wire/index.ts'
 import type { BlockedJob } from '../jobs/job-store.ts'
 import { isFair } from '../keys/key-options.ts'
-import { DeliveryOutcomes } from '../observability/delivery-outcomes.ts'
-import type { MessageMeters } from '../observability/message-meters.ts'
-import { newCounts } from '../observability/statistics.ts'
+import { Arrivals } from './arrivals.ts'
 import { defaultOptions, deliveriesMax, sendOptions } from './config.ts'
+import { Deduplication } from './deduplication.ts'
+import { DeliveryGate } from './delivery-gate.ts'
+import { IdempotentSends } from './idempotent-sends.ts'
 import { exceeds, type Sized } from './message-size.ts'
+import { type QueueObserver, QueueTally } from './queue-tally.ts'
 import { Receivers } from './receivers.ts'
 import { sendResult } from './send-result.ts'
 import { QueueSubscriptions } from './subscriptions.ts'
 
-/** Called at once for each message that is enqueued or ends. Must not throw. */
-export interface QueueObserver {
-  /** Records messages in the table of measurements. */
-  readonly meters?: MessageMeters | undefined
-  /** A message was accepted. */
-  sent(queue: string, message: QueueMessage): void
-  /** @param processingMs from its delivery */
-  acknowledged(queue: string, message: Pick<QueueMessage, 'message_id'>, processingMs: number): void
-  /** A message became a dead letter. */
-  failed(queue: string, message: Pick<QueueMessage, 'message_id'>, reason: DeadLetterReason): void
-  /** A publication on a topic that is routed to the queue was sent to it, or was refused. */
-  routed(queue: string, publication: Message, result: QueueSendResult): void
-}
+export type { QueueObserver }
 
 export interface QueueInit {
   readonly env: Env
@@ -55,8 +42,6 @@ export interface QueueInit {
   readonly messageBytesMax?: number | undefined
   readonly observer?: QueueObserver | undefined
 }
-
-const DROP_LOG_INTERVAL_MS = 10_000
 
 export class QueueState {
   readonly name: string
@@ -75,19 +60,12 @@ export class QueueState {
   /** Consumers that asked for messages and wait. */
   readonly receivers: Receivers
 
-  readonly counts = newCounts()
-  readonly outcomes = new DeliveryOutcomes()
-
-  /** Monotonic ms: when a consumer got a message last; at first, when the queue was made. */
-  lastDeliveryMs: number
-
-  isPaused = false
-  /** The node is being taken out of service. */
-  isHeld = false
-  isClosed = false
-
-  /** Created for the first dead letter that is dropped. */
-  #dropWarnings: ReturnType<typeof logOncePer> | undefined
+  readonly gate = new DeliveryGate()
+  readonly tally: QueueTally
+  readonly arrivals: Arrivals
+  /** The ids and the contents of recent messages, unless a database remembers them. */
+  readonly sends: IdempotentSends
+  readonly deduplication: Deduplication
 
   constructor(init: QueueInit) {
     const { clusterId, config, env, name } = init
@@ -100,9 +78,16 @@ export class QueueState {
     this.#defaults = defaultOptions(config)
     this.#storedDefaults = this.#defaults
     this.clusterIds = clusterId === undefined ? [] : [clusterId]
-    this.lastDeliveryMs = env.clock.monotonic()
+    this.tally = new QueueTally(env, name, init.observer)
+    this.arrivals = new Arrivals(env.timers)
+    this.sends = new IdempotentSends(env.timers)
+    this.deduplication = new Deduplication(env.clock)
     this.subscriptions = new QueueSubscriptions(`queue ${name}`, env.timers)
     this.receivers = new Receivers(env, name)
+  }
+
+  get isClosed(): boolean {
+    return this.gate.is('closed')
   }
 
   get config(): QueueConfig {
@@ -146,29 +131,8 @@ export class QueueState {
     return deliveriesMax(this.config, options)
   }
 
-  /**
-   * Whether the queue is full, and takes this message only in the place of another.
-   * @param waiting messages in the queue
-   */
-  mustReplace(
-    waiting: number,
-    options: ConcreteQueueOptions,
-    guarantee: QueueMessageGuarantee,
-  ): boolean {
-    return (
-      options.replace_key !== undefined &&
-      waiting >= this.config.max_size &&
-      guarantee !== 'fire_and_forget'
-    )
-  }
-
-  /**
-   * Why a message is not accepted; undefined: it is.
-   * @param waiting messages in the queue
-   * @param mustReplace the message needs no room: the caller rejects it unless it replaces another
-   */
-  sendProblem(waiting: number, message: Sized, mustReplace = false): QueueRefusal | undefined {
-    if (waiting >= this.config.max_size && !mustReplace) return queueRefusal('queue_full')
+  /** Returns why the queue cannot take a message, however much room it has. */
+  contentRefusal(message: Sized): QueueRefusal | undefined {
     if (message.options.fair_key !== undefined && !isFair(this.config))
       return queueRefusal('queue_not_fair', this.name)
     return exceeds(message, this.messageBytesMax)
@@ -183,12 +147,11 @@ export class QueueState {
   blockProblem(blocked: number, { options, payload, topic }: BlockedJob): string | undefined {
     if (this.isClosed) return queueRefusal('queue_closed').text
     const all = sendOptions(this.name, options, this.defaults)
-    const problem = this.sendProblem(blocked, {
-      topic,
-      payload: new RawJson(payload),
-      options: all,
-    })
-    if (problem !== undefined) this.counts.messages_refused++
+    const problem =
+      blocked >= this.config.max_size
+        ? queueRefusal('queue_full')
+        : this.contentRefusal({ topic, payload: new RawJson(payload), options: all })
+    if (problem !== undefined) this.tally.refused(problem)
     return problem?.text
   }
 
@@ -210,25 +173,21 @@ export class QueueState {
     }
   }
 
-  /** A message was removed for a newer one with its `replace_key`. */
-  replaced(messageId: string): void {
-    this.counts.messages_replaced++
-    if (this.log.debugOn) this.log.debug(`replaced queue=${this.name} id=${messageId}`)
+  /** Counts a message that the engine now has, and returns the answer to its sender. */
+  accepted(message: QueueMessage): QueueSendResult {
+    this.tally.accepted(message)
+    return sendResult(this.env.clock, message.message_id, null, this.clusterIds)
   }
 
-  /** @param total dead letters that this node has dropped from the queue so far */
-  reportDroppedLetters(total: number): void {
-    const { config, env, log, name } = this
-    this.#dropWarnings ??= logOncePer({ clock: env.clock, intervalMs: DROP_LOG_INTERVAL_MS })
-    this.#dropWarnings.log(name, (more) =>
-      log.warn(
-        `queue ${name} drops its oldest dead letters (${total} so far), because it keeps only dead_letters_max=${config.dead_letters_max}; redrive or delete them to make room${more}`,
-      ),
-    )
+  /** Counts a repeated send, and returns the answer that the first one got. */
+  repeated(messageId: string): QueueSendResult {
+    this.tally.repeated()
+    return sendResult(this.env.clock, messageId, null, this.clusterIds)
   }
 
-  refused(messageId: string, why: QueueRefusal): QueueSendResult {
-    this.counts.messages_refused++
-    return sendResult(this.env.clock, messageId, why, this.clusterIds)
+  /** Counts a refusal, and returns it as the answer to the sender. */
+  refused(messageId: string, refusal: QueueRefusal): QueueSendResult {
+    this.tally.refused(refusal)
+    return sendResult(this.env.clock, messageId, refusal, this.clusterIds)
   }
 }

@@ -1,6 +1,5 @@
 /**
- * What a queue does for its callers. It has two implementations: {@link LocalQueue} of one node,
- * and {@link SharedQueue} of nodes that share a database.
+ * What a queue does for its callers. `QueueFront` implements it for every storage.
  */
 
 import type { SharedService } from '../../../storage/index.ts'
@@ -10,7 +9,7 @@ import type {
   QueueConfig,
   QueueMessageGuarantee,
   QueueProgress,
-  QueueRefusal,
+  QueueRefusalCode,
   QueueSendOptions,
   QueueSendResult,
   QueueStatistics,
@@ -46,6 +45,7 @@ export interface SharedView {
   /**
    * Checks a message as a send does, and stores nothing: a program inserts it within a transaction
    * of its own.
+   * @param waitingOfKey The answer of {@link waitingOfKey}. Without it, only `max_size` applies.
    * @throws QueueOptionError
    */
   prepare(
@@ -53,14 +53,19 @@ export interface SharedView {
     payload: RawJson,
     options: QueueSendOptions,
     id: string | undefined,
+    waitingOfKey?: number,
   ): PreparedSend
+  /** Counts the waiting messages with the same `fair_key`, if a limit depends on their number. */
+  waitingOfKey(options: QueueSendOptions): Promise<number | undefined>
 }
 
 /**
  * The argument of `mpreg.send_prepared` in the database, or why the queue does not accept the
  * message.
  */
-export type PreparedSend = { readonly row: string } | { readonly refusal: QueueRefusal }
+export type PreparedSend =
+  | { readonly row: string }
+  | { readonly problem: string; readonly code: QueueRefusalCode }
 
 /** What a node delivered to a consumer; without a name: to subscribers of the node. */
 export type QueueService = Omit<SharedService, 'queue'>
@@ -118,7 +123,7 @@ export interface UnfinishedMessages {
 export interface Queue {
   readonly name: string
   /** Undefined: this node alone has it. */
-  readonly shared?: SharedView
+  readonly shared?: SharedView | undefined
   readonly config: QueueConfig
   readonly subscriptionCount: number
   /** Of the messages that wait: those whose time has not come. */
@@ -239,7 +244,7 @@ export interface Queue {
    */
   deadByError(): readonly CountedError[]
   /** Undefined: it is shared already, so its messages need not go anywhere. */
-  readonly moves?: MessageTransfer
+  readonly moves?: MessageTransfer | undefined
   readonly peek: Contents['peek']
   readonly purge: Contents['purge']
   statistics(): QueueStatistics

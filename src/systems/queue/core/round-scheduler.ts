@@ -12,9 +12,11 @@ export class RoundScheduler {
   #rounds: { run(): void } | undefined
   #isDue = false
   #isClosed = false
+  #count = 0
   #cancel: Cancel | undefined
   readonly #run = (): void => {
     this.#isDue = false
+    this.#count++
     this.#rounds?.run()
   }
 
@@ -29,6 +31,11 @@ export class RoundScheduler {
    */
   connect(rounds: { run(): void }): void {
     this.#rounds = rounds
+  }
+
+  /** The number of rounds so far. */
+  get count(): number {
+    return this.#count
   }
 
   schedule(): void {

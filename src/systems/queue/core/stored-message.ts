@@ -10,7 +10,14 @@ import type { EarlyDelivery } from './early-delivery.ts'
 import type { Ordered } from './message-heap.ts'
 import type { QueueSubscription } from './subscriptions.ts'
 
-export type Place = 'delayed' | 'ready' | 'unwanted' | 'blocked' | 'in_flight' | 'gone'
+export type Place =
+  | 'delayed'
+  | 'ready'
+  | 'unwanted'
+  | 'blocked'
+  | 'recording'
+  | 'in_flight'
+  | 'gone'
 
 /** An attempt as one consumer sees it: broadcasts and quorums have several. */
 export interface Delivery {
@@ -79,6 +86,11 @@ export class StoredMessage implements Ordered {
    * that handler has ended, and is then dropped.
    */
   isCancelled = false
+  /**
+   * A newer message with its `replace_key` arrived while it was being delivered. The running
+   * attempt may finish, but there is no further one.
+   */
+  isReplaced = false
   /** Set by a consumer that rejected it. */
   rejection: Rejection | undefined
   failure: { readonly reason: DeadLetterReason; readonly detail: string | null } | undefined

@@ -90,6 +90,10 @@ export class QueueSubscriptions {
     return this.#all.size
   }
 
+  topicPatterns(): string[] {
+    return [...new Set(this.#all.values().map(({ topicPattern }) => topicPattern))]
+  }
+
   /** @throws TooManySubscriptionsError, InvalidOptionError */
   add(id: string, init: QueueSubscriptionInit): void {
     const { deliver, subscriberId, timeoutMs, topicPattern } = init

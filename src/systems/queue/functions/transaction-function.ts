@@ -48,20 +48,21 @@ export function transactionFunction(
       access.checkSender(call)
       const options = parsed(given) ?? {}
       const kwargs = () => ({ payload, topic, options, message_id: id })
-      return access.at(queueName, isLocal, call, kwargs, ({ shared }) => {
+      return access.at(queueName, isLocal, call, kwargs, async ({ shared }) => {
         if (shared === undefined) return { queue_id: null, row: null, error_message: null }
         const text = payload instanceof RawJson ? payload : new RawJson(encodeJson(payload))
         const checkedId = id === null ? undefined : checkMessageId(queueName, id)
-        const prepared = shared.prepare(topic ?? queueName, text, options, checkedId)
+        const ofKey = await shared.waitingOfKey(options)
+        const prepared = shared.prepare(topic ?? queueName, text, options, checkedId, ofKey)
         // The node does not learn whether the transaction commits.
-        meters?.sent(queueName, originOf(call), 'row' in prepared ? null : prepared.refusal.text)
+        meters?.sent(queueName, originOf(call), 'row' in prepared ? null : prepared.problem)
         return 'row' in prepared
           ? { queue_id: shared.id, row: prepared.row, error_message: null }
           : {
               queue_id: shared.id,
               row: null,
-              error_message: prepared.refusal.text,
-              error_code: prepared.refusal.code,
+              error_message: prepared.problem,
+              error_code: prepared.code,
             }
       })
     },

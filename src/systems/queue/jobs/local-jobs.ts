@@ -79,13 +79,13 @@ export class LocalJobs implements JobStore {
 
   async cancel(id: string, reason: string): Promise<boolean> {
     const { journal, messages, name, reserved } = this.#state
-    while (this.#state.beingRecorded?.message.message_id === id) await journal?.written()
+    while (messages.get(id)?.place === 'recording') await journal?.written()
     this.#endLost([id])
     const record = this.#records.queued.get(id) ?? this.#records.blocked.get(id)
     if (record === undefined) return false
     const stored = record.state === 'queued' ? messages.get(id) : undefined
     // The other queue may have it already.
-    if (reserved.has(id) || (this.#state.isTransferring && stored?.place !== 'in_flight'))
+    if (reserved.has(id) || (this.#state.gate.is('transferring') && stored?.place !== 'in_flight'))
       throw new JobMovingError(name, id)
     this.#records.end(id, 'cancelled', { attempts: stored?.attempt ?? 0, error: reason })
     if (stored?.place === 'in_flight') this.#lifecycle.withdraw(stored)

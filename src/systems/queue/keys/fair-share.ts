@@ -12,6 +12,8 @@ import { fairKeyOf, RoundRobin } from './round-robin.ts'
 
 export class FairShare {
   readonly #limits: KeyLimits
+  /** The number of waiting messages of each key, delayed ones included. */
+  readonly #waiting = new Map<string, number>()
   /** They stand for the two heaps of {@link PendingMessages}. */
   readonly ready: RoundRobin
   readonly unwanted: RoundRobin
@@ -24,6 +26,18 @@ export class FairShare {
     })
     this.ready = new RoundRobin(this.#limits)
     this.unwanted = new RoundRobin(this.#limits)
+  }
+
+  waitingOf(key: string): number {
+    return this.#waiting.get(key) ?? 0
+  }
+
+  /** Counts a message that begins or ceases to wait. */
+  countWaiting(stored: StoredMessage, change: 1 | -1): void {
+    const key = fairKeyOf(stored)
+    const count = this.waitingOf(key) + change
+    if (count === 0) this.#waiting.delete(key)
+    else this.#waiting.set(key, count)
   }
 
   /** A message is in flight. */

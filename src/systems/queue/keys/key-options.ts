@@ -3,6 +3,7 @@
  * ignored.
  */
 import {
+  type ConcreteQueueOptions,
   type QueueConfig,
   type QueueEntry,
   type QueueSendOptions,
@@ -23,6 +24,14 @@ export function isFair(config: QueueConfig): boolean {
   return (
     config.fair_share === true || hasKeyLimits(config) || (config.max_size_per_key ?? null) !== null
   )
+}
+
+/**
+ * Returns the key whose messages are delivered one at a time. A `replace_key` serves as one, so
+ * that a message never runs beside the one that it replaces.
+ */
+export function orderKeyIn(options: ConcreteQueueOptions): string | undefined {
+  return options.order_key ?? options.replace_key
 }
 
 export function hasKeyLimits(config: QueueConfig): boolean {

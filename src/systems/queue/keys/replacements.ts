@@ -1,6 +1,7 @@
 /**
- * Removes the message that a new one with the same `replace_key` takes the place of (debounce), in
- * a queue of one node. Only a message that was never delivered is replaced.
+ * Removes the message that a new one with the same `replace_key` replaces, in a queue of one node.
+ * A waiting message and a dead letter are removed at once. A message in flight finishes its attempt
+ * before the new one is delivered, and gets no further attempt.
  *
  * The new message is always accepted first. A crash before its sender has the answer may leave both
  * messages, and never none.
@@ -9,73 +10,118 @@ import type { Added } from '../../../storage/index.ts'
 import type { QueueMessage } from '../../../wire/index.ts'
 import type { Contents } from '../core/contents.ts'
 import type { LocalQueueState } from '../core/local-queue-state.ts'
+import type { MessageLifecycle } from '../core/message-lifecycle.ts'
 import type { StoredMessage } from '../core/stored-message.ts'
 
-/** Ids may be used again, and a dead letter that is put back gets a new order. */
+/** Ids may be used again, and a redriven dead letter gets a new order. */
 interface Identity {
   readonly messageId: string
   readonly order: number
 }
 
-/** Keys of ended messages that a small table may keep. */
+/** The number of keys of ended messages that a small table may keep. */
 const STALE_MAX = 64
 
 export class Replacements {
   readonly #state: LocalQueueState
   readonly #contents: Contents
+  readonly #lifecycle: MessageLifecycle
   /**
-   * The latest message of each key, where no store knows it. Keys of ended messages are removed
+   * The latest message of each key that this process has added. Keys of ended messages are removed
    * before they outnumber the messages.
    */
   readonly #latest = new Map<string, Identity>()
+  /** The number of messages that are being stored, by key. */
+  readonly #arriving = new Map<string, number>()
 
-  constructor(state: LocalQueueState, contents: Contents) {
+  constructor(state: LocalQueueState, contents: Contents, lifecycle: MessageLifecycle) {
     this.#state = state
     this.#contents = contents
-  }
-
-  /** Whether a queue that is in memory only has a message that one with this key would replace. */
-  has(key: string): boolean {
-    const latest = this.#latest.get(key)
-    return latest !== undefined && this.#replaceable(latest) !== undefined
-  }
-
-  /** A queue that is in memory only has enqueued a message with a key. */
-  enqueued(key: string, { message_id: messageId }: QueueMessage): void {
-    const { messages } = this.#state
-    const before = this.#latest.get(key)
-    if (before !== undefined) this.#remove(before)
-    this.#latest.set(key, { messageId, order: messages.get(messageId)?.order ?? -1 })
-    if (this.#latest.size <= 2 * messages.size + STALE_MAX) return
-    for (const [each, latest] of this.#latest)
-      if (this.#replaceable(latest) === undefined) this.#latest.delete(each)
+    this.#lifecycle = lifecycle
   }
 
   /**
-   * A durable queue has stored a message with a key.
-   * @returns whether the journal has to write what became of the other message
+   * Whether the latest message of a key waits for its first delivery. The answer is undefined if no
+   * such message is in memory.
    */
-  stored({ previous }: Added): boolean {
+  isUndelivered(key: string): boolean | undefined {
+    const stored = this.#find(this.#latest.get(key))
+    return stored && stored.attempt === 0 && this.#contents.isWaiting(stored)
+  }
+
+  /** Whether a newer message with the key of this one is being stored. */
+  hasArrivingSuccessor({ options: { replace_key: key } }: QueueMessage): boolean {
+    return key !== undefined && this.#arriving.has(key)
+  }
+
+  /** Counts a message whose storing begins or ends. */
+  countArriving(key: string, change: 1 | -1): void {
+    const count = (this.#arriving.get(key) ?? 0) + change
+    if (count === 0) this.#arriving.delete(key)
+    else this.#arriving.set(key, count)
+  }
+
+  /**
+   * Removes the predecessors of a message that has just been enqueued.
+   * @param added The answer of the store, if the queue has one.
+   * @returns Whether the journal has changes that the sender should wait for.
+   */
+  replaceWith(key: string, message: QueueMessage, added: Added | undefined): boolean {
+    const hasRemoved =
+      added === undefined ? this.#remove(this.#latest.get(key)) : this.#removePrevious(added)
+    this.#setLatest(key, message)
+    return this.#removeLetters(key) || hasRemoved
+  }
+
+  /** A redriven message replaces none, but a later message replaces it. */
+  redriven(message: QueueMessage): void {
+    const { replace_key: key } = message.options
+    if (key !== undefined && this.#find(this.#latest.get(key)) === undefined)
+      this.#setLatest(key, message)
+  }
+
+  #setLatest(key: string, { message_id: messageId }: QueueMessage): void {
+    const { messages } = this.#state
+    this.#latest.set(key, { messageId, order: messages.get(messageId)?.order ?? -1 })
+    if (this.#latest.size <= 2 * messages.size + STALE_MAX) return
+    for (const [each, latest] of this.#latest)
+      if (this.#find(latest) === undefined) this.#latest.delete(each)
+  }
+
+  #removePrevious({ previous }: Added): boolean {
     if (previous === undefined) return false
     if (!previous.isRemoved) return this.#remove({ messageId: previous.name, order: previous.id })
-    const { jobs } = this.#state
+    const { jobs, tally } = this.#state
     const isJob = jobs.queued.get(previous.name)?.row === previous.id
     if (isJob) jobs.end(previous.name, 'removed')
-    this.#state.replaced(previous.name)
+    tally.replaced(previous.name)
     return isJob
   }
 
-  #remove(identity: Identity): boolean {
-    const stored = this.#replaceable(identity)
+  #remove(identity: Identity | undefined): boolean {
+    const stored = this.#find(identity)
     if (stored === undefined) return false
-    this.#contents.remove(stored)
-    this.#state.replaced(identity.messageId)
+    if (this.#contents.isWaiting(stored)) {
+      this.#contents.remove(stored)
+      this.#state.tally.replaced(stored.message.message_id)
+    } else this.#lifecycle.supersede(stored)
     return true
   }
 
-  #replaceable({ messageId, order }: Identity): StoredMessage | undefined {
-    const stored = this.#state.messages.get(messageId)
-    const isUntouched = stored?.order === order && stored.attempt === 0
-    return isUntouched && this.#contents.isWaiting(stored) ? stored : undefined
+  /** A dead letter that an operator is moving to another queue stays. */
+  #removeLetters(key: string): boolean {
+    const { deadLetters, journal, tally } = this.#state
+    const ids = deadLetters.idsWithReplaceKey(key).filter((id) => !deadLetters.isReserved(id))
+    for (const id of ids) {
+      const number = deadLetters.remove(id) as number
+      journal?.record(['forget', number])
+      tally.replaced(id)
+    }
+    return ids.length > 0
+  }
+
+  #find(identity: Identity | undefined): StoredMessage | undefined {
+    const stored = identity && this.#state.messages.get(identity.messageId)
+    return stored?.order === identity?.order ? stored : undefined
   }
 }

@@ -4,14 +4,23 @@
  */
 import type { SharedKeyLimits, SharedQueueStore } from '../../../storage/index.ts'
 import type { HeldByKey, QueueConfig } from '../../../wire/index.ts'
-import { HELD_KEYS_LISTED, hasKeyLimits } from './key-options.ts'
+import { HELD_KEYS_LISTED, hasKeyLimits, isFair } from './key-options.ts'
 
 const NONE_HELD: HeldByKey = { messages: 0, keys: [] }
+
+/** Returns the limits for each key, or undefined if the queue is not fair. */
+export function keyLimitsOf(config: QueueConfig): SharedKeyLimits | undefined {
+  if (!isFair(config)) return undefined
+  return {
+    inFlight: config.max_in_flight_per_key ?? null,
+    perSecond: config.max_deliveries_per_second_per_key ?? null,
+  }
+}
 
 export class SharedFairShare {
   readonly #store: SharedQueueStore
   readonly #queue: number
-  readonly limits: SharedKeyLimits
+  readonly #limits: SharedKeyLimits
   /** As of the latest look; undefined: the queue has no limits for each key. */
   held: HeldByKey | undefined
   /** One look after another: an older one must not undo what a newer one found. */
@@ -21,10 +30,7 @@ export class SharedFairShare {
   constructor(store: SharedQueueStore, queue: number, config: QueueConfig) {
     this.#store = store
     this.#queue = queue
-    this.limits = {
-      inFlight: config.max_in_flight_per_key ?? null,
-      perSecond: config.max_deliveries_per_second_per_key ?? null,
-    }
+    this.#limits = keyLimitsOf(config) as SharedKeyLimits
     this.held = hasKeyLimits(config) ? NONE_HELD : undefined
   }
 
@@ -49,7 +55,7 @@ export class SharedFairShare {
     if (ready > 0) await this.#store.adoptKeyless(this.#queue)
     if (this.held === undefined) return
     const found =
-      ready > 0 ? await this.#store.heldKeys(this.#queue, this.limits, HELD_KEYS_LISTED) : []
+      ready > 0 ? await this.#store.heldKeys(this.#queue, this.#limits, HELD_KEYS_LISTED) : []
     this.held = {
       messages: found[0]?.total ?? 0,
       keys: found.map(({ isInFlight, key, messages }) => ({

@@ -184,8 +184,9 @@ export class LocalOperations implements MessageOperations {
    * @throws Error
    */
   #checkStays(): void {
-    const { isTransferring, name } = this.#state
-    if (isTransferring) throw new Error(`queue ${name} goes to another node: try again in a moment`)
+    const { gate, name } = this.#state
+    if (gate.is('transferring'))
+      throw new Error(`queue ${name} goes to another node: try again in a moment`)
   }
 
   async #forgetLetters(ids: readonly string[]): Promise<number> {

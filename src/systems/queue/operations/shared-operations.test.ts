@@ -12,7 +12,7 @@ it('keeps messages from consumers while the node of another queue is tried sever
   const operations = new SharedOperations({
     number: 1,
     store: store as Partial<SharedQueueStore> as SharedQueueStore,
-    defaults: {} as never,
+    defaults: () => ({}) as never,
     room: () => 9,
     changed() {},
     letterRow: () => ({}) as never,

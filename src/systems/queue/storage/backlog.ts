@@ -32,8 +32,7 @@ export class Backlog {
   /** Called with each fetched message. */
   readonly #onFetched: (message: TakenMessage) => void
   readonly #warnings: ReturnType<typeof logOncePer>
-  /** Messages in the store only. */
-  size: number
+  #size: number
   /** The first that is ready; null: none is. Unknown at the beginning. */
   #next: Taken['next']
   /** When the first of the delayed ones is due. */
@@ -58,7 +57,7 @@ export class Backlog {
     this.#store = place.storage.queues
     this.#onFetched = onFetched
     this.#warnings = logOncePer({ clock, intervalMs: LOG_INTERVAL_MS })
-    this.size = place.messages
+    this.#size = place.messages
     this.#next = place.messages > 0 ? { rank: Number.POSITIVE_INFINITY, id: 0 } : null
     this.scheduleSweeps()
   }
@@ -73,12 +72,26 @@ export class Backlog {
     this.#cancelSweeps = env.timers.every(intervalMs, () => void this.#removeExpired(ttl))
   }
 
+  /** The number of messages that are only in the store. */
+  get size(): number {
+    return this.#size
+  }
+
+  /** Whether the store has messages that are ready, and that were not fetched yet. */
+  get hasReady(): boolean {
+    return this.#next !== null || (this.#dueMs !== null && this.#dueMs <= this.#nowMs())
+  }
+
+  notePurged(count: number): void {
+    this.#size -= count
+  }
+
   /** A message was stored. Unless it is kept in memory, it belongs to the backlog. */
   noteAdded({ id, isKept, previous }: Added, rank: number, dueMs: number | null): void {
     // Its job may have been cancelled while the store replaced it.
-    if (previous?.isRemoved === true && !this.#removed.has(previous.id)) this.size--
+    if (previous?.isRemoved === true && !this.#removed.has(previous.id)) this.#size--
     if (isKept) return
-    this.size++
+    this.#size++
     if (dueMs === null) {
       if (this.#next === null || rank > this.#next.rank) this.#next = { rank, id }
       this.#state.rounds.schedule()
@@ -91,7 +104,7 @@ export class Backlog {
   /** Removes a message that is in the store only. */
   remove(id: number): void {
     const { journal } = this.#state
-    this.size--
+    this.#size--
     this.#removed.add(id)
     journal?.record(['remove', id])
     // If the write fails, the message stays noted here until a fetch brings it.
@@ -174,7 +187,7 @@ export class Backlog {
   async #take(dueBeforeMs: number): Promise<void> {
     const taken = await this.#store.take(this.#state.name, FETCHED_AT_ONCE, dueBeforeMs)
     const messages = taken.messages.filter(({ id }) => !this.#removed.delete(id))
-    this.size -= messages.length
+    this.#size -= messages.length
     this.#next = taken.next
     this.#dueMs = taken.dueMs
     if (this.#state.isClosed) return
@@ -200,15 +213,14 @@ export class Backlog {
   }
 
   async #removeExpired(ttlSeconds: number): Promise<void> {
-    if (this.size === 0 || this.#state.isClosed) return
+    if (this.#size === 0 || this.#state.isClosed) return
     // What fails now is done the next time.
     const removed = await this.#store
       .removeSentBefore(this.#state.name, this.#nowMs() - ttlSeconds * 1000)
       .catch(() => 0)
-    this.size -= removed
+    this.#size -= removed
     if (removed === 0) return
-    this.#state.counts.messages_expired += removed
-    this.#state.observer?.meters?.lost(this.#state.name, 'expired', removed)
+    this.#state.tally.expired(removed)
     await this.#removeExpired(ttlSeconds)
   }
 }

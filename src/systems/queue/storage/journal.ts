@@ -181,7 +181,8 @@ export class Journal {
   #recordDeliveries(): void {
     const delivered = this.#delivered
     this.#delivered = []
-    for (const { attempt, isCancelled, order, place } of delivered)
-      if (place === 'in_flight' && !isCancelled) this.record(['note', order, attempt, null])
+    for (const { attempt, isCancelled, isReplaced, order, place } of delivered)
+      if (place === 'in_flight' && !isCancelled && !isReplaced)
+        this.record(['note', order, attempt, null])
   }
 }

@@ -11,8 +11,7 @@ import {
   type TakenMessage,
 } from '../../../storage/index.ts'
 import type { DeadLetter, QueueConfig, QueueMessage } from '../../../wire/index.ts'
-import type { Deduplication } from '../core/deduplication.ts'
-import { type IdempotentSends, REPEAT_WINDOW_MS } from '../core/idempotent-sends.ts'
+import { REPEAT_WINDOW_MS } from '../core/idempotent-sends.ts'
 import type { LocalQueueState } from '../core/local-queue-state.ts'
 import type { MessageLifecycle } from '../core/message-lifecycle.ts'
 import type { PendingMessages } from '../core/pending-messages.ts'
@@ -33,7 +32,6 @@ export interface DuplicateKeys {
   readonly mustReplace?: boolean
 }
 
-const NO_KEYS: DuplicateKeys = {}
 /** Pending messages that a durable queue has in memory; the others are in its store only. */
 const IN_MEMORY_MAX = 1_000
 /** Only a few of those with more characters than this. */
@@ -100,10 +98,6 @@ export class MessageStore {
       keys.put(FIRST_CONFIG, name, JSON.stringify(config), null)
   }
 
-  get isPaused(): boolean {
-    return this.#storage.now.keys.get(PAUSED, this.#state.name, 0) !== undefined
-  }
-
   /** @throws StorageError */
   setPaused(isPaused: boolean): void {
     if (isPaused) this.#storage.now.keys.put(PAUSED, this.#state.name, '', null)
@@ -112,11 +106,16 @@ export class MessageStore {
 
   /**
    * Resolves when the message is durable.
-   * @param isDelivered a consumer has it already, so it stays in memory.
    * @throws StorageError (by way of the promise)
    */
-  async add(message: QueueMessage, keys: DuplicateKeys, isDelivered = false): Promise<Added> {
-    const row = this.#rowOf(message, keys, isDelivered)
+  async add(message: QueueMessage, keys: DuplicateKeys): Promise<Added> {
+    const row = this.#rowOf(message, keys)
+    return this.#noted(await this.#storage.queues.add(this.#state.name, row), row)
+  }
+
+  /** Like {@link add}, for a message that a consumer already has. It stays in memory. */
+  async addDelivered(message: QueueMessage, keys: DuplicateKeys): Promise<Added> {
+    const row = { ...this.#rowOf(message, keys), keep: true }
     return this.#noted(await this.#storage.queues.add(this.#state.name, row), row)
   }
 
@@ -168,22 +167,24 @@ export class MessageStore {
    * @throws StorageError (by way of the promise)
    */
   async redrive(id: number, message: QueueMessage): Promise<Added | undefined> {
-    const place = this.#placeOf(message, 0, message.payload.text.length, NO_KEYS, false)
+    const place = this.#redrivenPlaceOf(message)
     const added = await this.#storage.queues.revive(this.#state.name, id, place)
     return added && this.#noted(added, place)
   }
 
   /** As {@link redrive}, blocking the process. */
   redriveNow(id: number, message: QueueMessage): Added | undefined {
-    const place = this.#placeOf(message, 0, message.payload.text.length, NO_KEYS, false)
+    const place = this.#redrivenPlaceOf(message)
     const added = this.#storage.now.queues.revive(this.#state.name, id, place)
     return added && this.#noted(added, place)
   }
 
   /** Loads what was there when the node started, besides the messages. */
-  restore(deduplication: Deduplication, sends: IdempotentSends): void {
-    const { config, deadLetters, log, name } = this.#state
+  restore(): void {
+    const { config, deadLetters, deduplication, gate, log, name, sends } = this.#state
     const { keys, queues } = this.#storage.now
+    if (keys.get(PAUSED, name, 0) !== undefined) gate.stop('paused')
+    sends.onForget(() => void this.#removeOldKeys())
     for (const { body, id, letter } of queues.letters(name)) {
       const found = readIntact(log, `dead letter ${id} of queue ${name}`, () => ({
         message: this.#messageIn(body, true),
@@ -213,7 +214,7 @@ export class MessageStore {
   }
 
   /** Removes keys of senders whose time is over. */
-  async removeOldKeys(): Promise<void> {
+  async #removeOldKeys(): Promise<void> {
     const { queues } = this.#storage
     try {
       while ((await queues.removeFingerprints(this.#state.name, this.#nowMs())) > 0);
@@ -235,7 +236,7 @@ export class MessageStore {
       // Delayed ones are taken too.
       const taken = await queues.take(name, PURGED_AT_ONCE, Number.MAX_SAFE_INTEGER)
       const ids = taken.messages.map(({ id }) => id)
-      this.backlog.size -= ids.length
+      this.backlog.notePurged(ids.length)
       removed += ids.length
       isMore = ids.length > 0 && (taken.next !== null || taken.dueMs !== null)
       if (ids.length > 0)
@@ -272,10 +273,17 @@ export class MessageStore {
     return message
   }
 
-  #rowOf(message: QueueMessage, keys: DuplicateKeys, isDelivered = false): NewMessage {
+  #rowOf(message: QueueMessage, keys: DuplicateKeys): NewMessage {
     const body = storedText(message, this.#state.storedDefaults)
     const { delay_seconds: delay } = message.options
-    return { body, ...this.#placeOf(message, delay, body.length, keys, isDelivered) }
+    return { body, ...this.#placeOf(message, delay, body.length, keys) }
+  }
+
+  #redrivenPlaceOf(message: QueueMessage): Omit<NewMessage, 'body'> {
+    const place = this.#placeOf(message, 0, message.payload.text.length, {})
+    const { replace_key: key } = message.options
+    if (key === undefined) return place
+    return { ...place, replaceable: { key, name: message.message_id, replacesNone: true } }
   }
 
   #placeOf(
@@ -283,14 +291,13 @@ export class MessageStore {
     delaySeconds: number,
     characters: number,
     { fingerprint, mustReplace = false, repeatKey, replaceKey }: DuplicateKeys,
-    isDelivered: boolean,
   ): Omit<NewMessage, 'body'> {
     const sentMs = this.#nowMs()
     const place = {
       rank: this.#state.rankOf(message),
       sentMs,
       dueMs: delaySeconds > 0 ? Math.ceil(sentMs + delaySeconds * 1000) : null,
-      keep: isDelivered || this.#pending.fairShare !== undefined || this.#hasRoom(characters),
+      keep: this.#pending.fairShare !== undefined || this.#hasRoom(characters),
     }
     if (fingerprint === undefined && repeatKey === undefined && replaceKey === undefined)
       return place

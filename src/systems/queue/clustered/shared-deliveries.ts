@@ -1,0 +1,212 @@
+/**
+ * Takes messages from PostgreSQL for the consumers of this node. It takes only what a consumer
+ * wants now, so that the rest stays available to the other nodes.
+ */
+import type { Cancel } from '../../../base/index.ts'
+import { logOncePer } from '../../../telemetry/index.ts'
+import { errorLine, type ReceivedQueueMessage } from '../../../wire/index.ts'
+import { QueueMessageTooLargeError } from '../core/errors.ts'
+import { fitting } from '../core/message-size.ts'
+import type { ReceiveRequest, Receiver } from '../core/receivers.ts'
+import { keyLimitsOf } from '../keys/shared-fair-share.ts'
+import { messageIn } from '../storage/message-format.ts'
+import { retried, type SharedRows } from './shared-rows.ts'
+import type { SharedSettlements } from './shared-settlements.ts'
+
+/**
+ * Called with what this node has delivered.
+ * @param consumer It is empty for the subscribers of the node.
+ */
+export type DeliveryListener = (consumer: string, messages: number) => void
+
+/** The number of messages that the subscribers of one node may have at a time. */
+const PUSHED_MAX = 100
+const LOG_INTERVAL_MS = 10_000
+
+export class SharedDeliveries {
+  readonly #rows: SharedRows
+  readonly #settlements: SharedSettlements
+  readonly #onDelivered: DeliveryListener
+  readonly #warnings: ReturnType<typeof logOncePer>
+  /** The number of messages that running statements ask for. */
+  #asked = 0
+  /** Resolves when those statements have ended. */
+  #taking: Promise<unknown> = Promise.resolve()
+  /** Whether the latest take was stopped by `max_in_flight`. */
+  #isAtLimit = false
+  #cancelRateWait: Cancel | undefined
+  #isDispatching = false
+
+  constructor(rows: SharedRows, settlements: SharedSettlements, onDelivered: DeliveryListener) {
+    this.#rows = rows
+    this.#settlements = settlements
+    this.#onDelivered = onDelivered
+    this.#warnings = logOncePer({ clock: rows.state.env.clock, intervalMs: LOG_INTERVAL_MS })
+    rows.wakeUps.listen(() => this.#dispatch())
+    settlements.onLeftFlight(() => this.leftFlight())
+  }
+
+  /**
+   * @throws QueueMessageTooLargeError if not even the first message fits. Nothing is taken then.
+   */
+  async take(request: ReceiveRequest): Promise<ReceivedQueueMessage[]> {
+    if (this.#rows.state.gate.is('held')) return []
+    const messages = await this.#takeFitting(request)
+    for (const message of messages) this.#countReceived(message, 1)
+    return messages
+  }
+
+  /** Messages may have left the flight, so `max_in_flight` may allow deliveries again. */
+  leftFlight(): void {
+    const wasAtLimit = this.#isAtLimit
+    this.#isAtLimit = false
+    if (wasAtLimit) this.#rows.wakeUps.wakeThisNode()
+  }
+
+  close(): void {
+    this.#cancelRateWait?.()
+  }
+
+  #dispatch(): void {
+    const { state, wakeUps } = this.#rows
+    if (this.#isDispatching || !state.gate.isOpen) return
+    if (state.receivers.size === 0 && !this.#canPush) return
+    this.#isDispatching = true
+    const countBefore = wakeUps.count
+    this.#serveAll().then(
+      () => {
+        this.#isDispatching = false
+        if (wakeUps.count !== countBefore) this.#dispatch()
+      },
+      (error: unknown) => {
+        this.#isDispatching = false
+        this.#warnings.log(state.name, (more) =>
+          state.log.warn(
+            `queue ${state.name}: its messages cannot be read, which is tried again: ${errorLine(error)}${more}`,
+          ),
+        )
+      },
+    )
+  }
+
+  get #canPush(): boolean {
+    return this.#rows.state.subscriptions.size > 0 && this.#settlements.pushed.size < PUSHED_MAX
+  }
+
+  async #serveAll(): Promise<void> {
+    const { gate, receivers } = this.#rows.state
+    // The store combines the requests of one turn into one statement.
+    for (let isMore = receivers.size > 0; isMore; ) {
+      const served = await Promise.all(receivers.list().map((one) => this.#serveReceiver(one)))
+      isMore = served.every(Boolean) && receivers.size > 0
+    }
+    while (this.#canPush && gate.isOpen) {
+      const messages = await this.#takeRows(PUSHED_MAX - this.#settlements.pushed.size, undefined)
+      if (messages.length === 0) return
+      const unwanted = messages.filter((message) => !this.#push(message))
+      if (unwanted.length === 0) continue
+      // Their subscriber has left meanwhile.
+      await this.#giveBack(unwanted)
+      return
+    }
+  }
+
+  /** Resolves with false if there is nothing for the receiver now. */
+  async #serveReceiver(receiver: Receiver): Promise<boolean> {
+    const { receivers } = this.#rows.state
+    try {
+      const messages = await this.#takeFitting(receiver.request)
+      if (messages.length === 0) return false
+      if (!receivers.answer(receiver, messages)) await this.#giveBack(messages)
+      else for (const message of messages) this.#countReceived(message, 1)
+    } catch (error) {
+      if (!(error instanceof QueueMessageTooLargeError)) throw error
+      receivers.refuse(receiver, error)
+    }
+    return true
+  }
+
+  #push(message: ReceivedQueueMessage): boolean {
+    const targets = this.#rows.state.subscriptions.targets(message.topic)
+    if (targets.length === 0) return false
+    this.#countReceived(message, targets.length)
+    this.#settlements.pushed.push(message, targets)
+    return true
+  }
+
+  #countReceived({ message_id: id }: ReceivedQueueMessage, consumers: number): void {
+    const { env, log, name, tally } = this.#rows.state
+    tally.received(consumers, env.clock.monotonic())
+    if (log.debugOn) log.debug(`delivered queue=${name} id=${id}`)
+  }
+
+  async #takeFitting(request: ReceiveRequest): Promise<ReceivedQueueMessage[]> {
+    const messages = await this.#takeRows(request.max ?? 1, request.subscriberId)
+    let taken: ReceivedQueueMessage[] = []
+    try {
+      taken = fitting(this.#rows.state.name, messages, request.bytesMax)
+      return taken
+    } finally {
+      await this.#giveBack(messages.slice(taken.length))
+    }
+  }
+
+  get #flightRoom(): number {
+    const { counts, state } = this.#rows
+    return state.config.max_in_flight - counts.inFlight - this.#asked
+  }
+
+  /** @param consumer It is undefined for the subscribers of this node. */
+  async #takeRows(max: number, consumer: string | undefined): Promise<ReceivedQueueMessage[]> {
+    const { counts, number, state, store, wakeUps } = this.#rows
+    while (this.#flightRoom <= 0 && this.#asked > 0) await this.#taking
+    if (this.#flightRoom <= 0) {
+      if (!this.#isAtLimit) state.tally.reachedInFlightLimit()
+      this.#isAtLimit = true
+      return []
+    }
+    const { config } = state
+    const patterns = consumer === undefined ? state.subscriptions.topicPatterns() : ['#']
+    const wanted = Math.min(max, this.#flightRoom)
+    this.#asked += wanted
+    const answer = store
+      .take(number, {
+        max: wanted,
+        consumer,
+        topics: patterns.includes('#') ? null : patterns,
+        lifetimeSeconds: config.message_ttl_seconds,
+        perSecond: config.max_deliveries_per_second,
+        keyLimits: keyLimitsOf(config),
+      })
+      .finally(() => {
+        this.#asked -= wanted
+      })
+    this.#taking = Promise.allSettled([this.#taking, answer])
+    const { messages, waitSeconds } = await answer
+    if (waitSeconds > 0 && !state.isClosed) {
+      this.#cancelRateWait?.()
+      this.#cancelRateWait = state.env.timers.after(waitSeconds * 1000, () =>
+        wakeUps.wakeThisNode(),
+      )
+    }
+    if (messages.length === 0) return []
+    counts.move('waiting', 'inFlight', messages.length)
+    this.#onDelivered(consumer ?? '', messages.length)
+    const taken = messages.map(({ attempt, body }) => ({
+      ...messageIn(body, state.storedDefaults),
+      attempt,
+    }))
+    for (const message of taken) this.#settlements.taken?.delivered(message, consumer)
+    return taken
+  }
+
+  /** Returns messages that were taken and not delivered. */
+  async #giveBack(messages: readonly ReceivedQueueMessage[]): Promise<void> {
+    if (messages.length === 0) return
+    const { counts, number, state, store, wakeUps } = this.#rows
+    const ids = messages.map(({ message_id }) => message_id)
+    await retried(state, () => store.giveBack(number, ids))
+    counts.move('inFlight', 'waiting', ids.length)
+    wakeUps.wakeAllNodes()
+  }
+}

@@ -1,0 +1,231 @@
+/** Adds the admitted messages of a queue to PostgreSQL, which recognises repeats and duplicates. */
+import type { SharedMessage } from '../../../storage/index.ts'
+import {
+  errorLine,
+  type QueueMessage,
+  type QueueMessageGuarantee,
+  type QueueSendOptions,
+  type QueueSendResult,
+  queueRefusal,
+} from '../../../wire/index.ts'
+import { sendOptions } from '../core/config.ts'
+import { fingerprintOf } from '../core/deduplication.ts'
+import { SharedQueueError } from '../core/errors.ts'
+import { REPEAT_WINDOW_MS } from '../core/idempotent-sends.ts'
+import type { PreparedSend, SharedView } from '../core/queue.ts'
+import type { Admitted, Intake, LookedUp, Send } from '../core/queue-engine.ts'
+import { dependsOnKey, fairKeyIn, roomRefusal } from '../core/room.ts'
+import { isFair, orderKeyIn } from '../keys/key-options.ts'
+import type { SentMessage } from '../operations/message-operations.ts'
+import { storedText } from '../storage/message-format.ts'
+import { PUSH_GRACE_SECONDS } from './pushed-messages.ts'
+import type { SharedRows } from './shared-rows.ts'
+
+export class SharedIntake implements Intake {
+  readonly recognisesSends = true
+  readonly #rows: SharedRows
+  #repeats = 0
+
+  constructor(rows: SharedRows) {
+    this.#rows = rows
+  }
+
+  get waiting(): number {
+    return this.#rows.counts.waiting
+  }
+
+  /**
+   * The number of repeated sends since the latest poll. Another node may have just added their
+   * messages, so they count when publications are shared out by load, but not against a limit.
+   */
+  get repeats(): number {
+    return this.#repeats
+  }
+
+  polled(): void {
+    this.#repeats = 0
+  }
+
+  waitingOf(): undefined {
+    return undefined
+  }
+
+  mayReplace(): boolean {
+    return true
+  }
+
+  freeId(asked: string | undefined): string {
+    return asked ?? this.#rows.state.env.random.ulid()
+  }
+
+  checkGuarantee(guarantee: QueueMessageGuarantee): void {
+    checkSharedGuarantee(this.#rows.state.name, guarantee)
+  }
+
+  async lookUp(sends: readonly Send[]): Promise<readonly LookedUp[]> {
+    const { number, state, store } = this.#rows
+    const texts = sends.flatMap(({ fingerprint, repeatKey }) => [
+      fingerprint,
+      repeatKey && repeatText(repeatKey),
+    ])
+    const [known, waiting] = await Promise.all([
+      store.knownSends(
+        number,
+        texts.filter((text) => text !== undefined),
+      ),
+      isFair(state.config)
+        ? this.#countByKey(sends.map(({ options }) => fairKeyIn(options)))
+        : undefined,
+    ])
+    return sends.map(({ fingerprint, options, repeatKey }) => {
+      const repeated = repeatKey === undefined ? undefined : known.get(repeatText(repeatKey))
+      const id = repeated ?? (fingerprint === undefined ? undefined : known.get(fingerprint))
+      return {
+        earlier: id === undefined ? undefined : { id, isRepeated: repeated !== undefined },
+        waitingOfKey: waiting?.get(fairKeyIn(options)),
+      }
+    })
+  }
+
+  async add(admitted: Admitted): Promise<QueueSendResult> {
+    const { state } = this.#rows
+    state.arrivals.begin(admitted)
+    try {
+      return await this.#insert(admitted)
+    } catch (error) {
+      state.arrivals.end(admitted)
+      return state.refused(
+        admitted.message.message_id,
+        queueRefusal('storage_failed', errorLine(error)),
+      )
+    }
+  }
+
+  addAll(admitted: readonly Admitted[]): Promise<readonly QueueSendResult[]> {
+    return Promise.all(admitted.map((one) => this.add(one)))
+  }
+
+  async #insert(admitted: Admitted): Promise<QueueSendResult> {
+    const { counts, number, state, store, wakeUps } = this.#rows
+    const { message, noRoom } = admitted
+    const { message_id: id } = message
+    const added = await store.add(number, this.#rowOf(admitted))
+    // A message that is already there keeps its id, and the new one gets another.
+    if (added.isTaken === true && noRoom === undefined)
+      return this.#insert({
+        ...admitted,
+        message: { ...message, message_id: state.env.random.ulid() },
+      })
+    state.arrivals.end(admitted)
+    if (added.isTaken === true && noRoom !== undefined) return state.refused(id, noRoom)
+    if (added.isNew) {
+      counts.add('waiting', 1)
+      const result = state.accepted(message)
+      if (message.options.delay_seconds === 0) wakeUps.wakeAllNodes()
+      return result
+    }
+    if (added.id === id) this.#repeats++
+    else if (added.isRepeated !== true) return state.refused(id, queueRefusal('duplicate_message'))
+    return state.repeated(added.id)
+  }
+
+  /** See {@link SharedView.waitingOfKey}. */
+  async waitingOfKey(given: QueueSendOptions): Promise<number | undefined> {
+    const { config, defaults, name } = this.#rows.state
+    const options = sendOptions(name, given, defaults)
+    if (!dependsOnKey(config, options, this.waiting)) return undefined
+    const key = fairKeyIn(options)
+    return (await this.#countByKey([key])).get(key)
+  }
+
+  /** See {@link SharedView.prepare}. */
+  prepare(
+    ...[topic, payload, given, asked, waitingOfKey]: Parameters<SharedView['prepare']>
+  ): PreparedSend {
+    const { state } = this.#rows
+    const options = sendOptions(state.name, given, state.defaults)
+    const refusal =
+      roomRefusal(state.config, options, this.waiting, waitingOfKey) ??
+      state.contentRefusal({ topic, payload, options })
+    if (refusal !== undefined) {
+      state.tally.refused(refusal)
+      return { problem: refusal.text, code: refusal.code }
+    }
+    const message = state.createMessage(
+      this.freeId(asked),
+      topic,
+      payload,
+      'at_least_once',
+      options,
+    )
+    const fingerprint = this.#fingerprintOf(message)
+    return { row: JSON.stringify(this.#rowOf({ message, fingerprint, repeatKey: asked })) }
+  }
+
+  /**
+   * Returns the row for a dead letter that comes from another queue.
+   * @throws QueueOptionError, SharedQueueError
+   */
+  letterRow({ guarantee, id, options, payload, topic }: SentMessage): SharedMessage {
+    const { state } = this.#rows
+    if (!state.config.enable_dead_letter_queue)
+      throw new SharedQueueError(`queue ${state.name} keeps no dead letters`)
+    const all = sendOptions(state.name, options, state.defaults)
+    return this.#rowOf({ message: state.createMessage(id, topic, payload, guarantee, all) })
+  }
+
+  /** Without a limit for each key, it matters only whether a key has any message. */
+  #countByKey(keys: readonly string[]): Promise<ReadonlyMap<string, number>> {
+    const { number, state, store } = this.#rows
+    return store.waitingByKey(number, [...new Set(keys)], state.config.max_size_per_key ?? 1)
+  }
+
+  #fingerprintOf({ options, payload, topic }: QueueMessage): Admitted['fingerprint'] {
+    const { config } = this.#rows.state
+    if (!config.enable_deduplication) return undefined
+    const text = fingerprintOf(topic, payload, options.headers)
+    return { text, forMs: config.deduplication_window_seconds * 1000 }
+  }
+
+  #rowOf({
+    fingerprint,
+    message,
+    mustReplace = false,
+    repeatKey,
+  }: Pick<Admitted, 'message'> & Partial<Admitted>): SharedMessage {
+    const { state } = this.#rows
+    const { message_id: id, options, topic } = message
+    return {
+      id,
+      topic,
+      rank: state.rankOf(message),
+      key: orderKeyIn(options) ?? null,
+      fairKey: isFair(state.config) ? fairKeyIn(options) : undefined,
+      replaceKey: options.replace_key,
+      mustReplace,
+      body: storedText(message, state.storedDefaults),
+      delaySeconds: options.delay_seconds,
+      deliveriesMax: state.deliveriesMax(message),
+      pulledSeconds: options.visibility_timeout_seconds,
+      pushedSeconds: options.acknowledgment_timeout_seconds + PUSH_GRACE_SECONDS,
+      fingerprint: fingerprint && { text: fingerprint.text, seconds: fingerprint.forMs / 1000 },
+      repeatKey:
+        repeatKey === undefined
+          ? undefined
+          : { text: repeatText(repeatKey), seconds: REPEAT_WINDOW_MS / 1000 },
+    }
+  }
+}
+
+/** Repeat keys share a table with the fingerprints, which contain no space. */
+function repeatText(repeatKey: string): string {
+  return `id ${repeatKey}`
+}
+
+/** @throws SharedQueueError */
+export function checkSharedGuarantee(queue: string, guarantee: QueueMessageGuarantee): void {
+  if (guarantee !== 'broadcast' && guarantee !== 'quorum') return
+  throw new SharedQueueError(
+    `queue ${queue} is kept in PostgreSQL, and gives no ${guarantee}: no node knows the subscribers of the others. Send with at_least_once, or have the queue on a node with persistence mode sqlite`,
+  )
+}

@@ -1,0 +1,85 @@
+/** The dead letters of a queue in PostgreSQL: listing, redriving, and keeping to their limit. */
+import { DeadLetters } from '../core/dead-letters.ts'
+import { type CountedError, ErrorCounts } from '../observability/error-counts.ts'
+import { letterIn } from '../operations/shared-operations.ts'
+import type { SharedRows } from './shared-rows.ts'
+
+export class SharedLetters {
+  readonly #rows: SharedRows
+  /** The errors of the messages that became dead letters on this node. */
+  readonly #errors = new ErrorCounts()
+  /** The ids of failed messages to delete, because the queue keeps no dead letters. */
+  #unwanted: string[] = []
+  /**
+   * Whether this node has added a letter since it last trimmed them. A lowered limit alone drops no
+   * letter.
+   */
+  #hasAdded = false
+  #pruning: Promise<void> = Promise.resolve()
+
+  constructor(rows: SharedRows) {
+    this.#rows = rows
+  }
+
+  countError(error: string): void {
+    this.#errors.add(error, this.#rows.state.env.clock.wall())
+  }
+
+  /** Counts the errors that this node has seen since the queue last had no dead letters. */
+  byError(): CountedError[] {
+    return this.#errors.list()
+  }
+
+  /** Reads the oldest letters. */
+  async read(limit = Number.POSITIVE_INFINITY): Promise<DeadLetters> {
+    const { number, state, store } = this.#rows
+    const rows = await store.letters(number, limit === Number.POSITIVE_INFINITY ? null : limit)
+    const letters = new DeadLetters(state.name)
+    for (const [index, row] of rows.entries())
+      letters.add(letterIn(row, state.storedDefaults), index)
+    return letters
+  }
+
+  /** A message has become a dead letter. Resolves when the queue's limits have been applied. */
+  added(id: string): Promise<void> {
+    if (this.#rows.state.config.enable_dead_letter_queue) this.#hasAdded = true
+    else this.#unwanted.push(id)
+    return this.prune()
+  }
+
+  /** A dead letter has come from another queue. */
+  imported(): Promise<void> {
+    this.#hasAdded = true
+    return this.prune()
+  }
+
+  /** Deletes the letters that the queue does not keep. What fails is tried again after a poll. */
+  prune(): Promise<void> {
+    this.#pruning = this.#pruning.then(() => this.#prune()).catch(() => {})
+    return this.#pruning
+  }
+
+  async #prune(): Promise<void> {
+    const { counts, number, state, store } = this.#rows
+    const { dead_letters_max: max, enable_dead_letter_queue: isEnabled } = state.config
+    if (this.#unwanted.length > 0) {
+      const ids = [...this.#unwanted]
+      const removed = await store.removeLetters(number, ids)
+      this.#unwanted = this.#unwanted.slice(ids.length)
+      counts.add('dead', -removed)
+      state.tally.droppedFailures(removed)
+    }
+    if (this.#hasAdded && counts.dead > max) {
+      const dropped = await store.trimLetters(number, max)
+      counts.add('dead', -dropped)
+      state.tally.droppedLetters(dropped, max)
+    }
+    if (counts.dead === 0 && isEnabled) this.#errors.clear()
+  }
+
+  /** Applies the limit to the polled count, which includes the letters of the other nodes. */
+  async polled(): Promise<void> {
+    await this.prune()
+    if (this.#rows.counts.dead <= this.#rows.state.config.dead_letters_max) this.#hasAdded = false
+  }
+}

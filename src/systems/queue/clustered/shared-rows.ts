@@ -1,0 +1,103 @@
+/** The collaborators that the parts of {@link PostgresEngine} have in common. */
+import type { SharedQueueState, SharedQueueStore } from '../../../storage/index.ts'
+import type { MessageCounts } from '../core/queue-engine.ts'
+import type { QueueState } from '../core/queue-state.ts'
+
+export interface SharedRows {
+  readonly state: QueueState
+  readonly store: SharedQueueStore
+  /** The queue's number in the database. */
+  readonly number: number
+  readonly counts: RowCounts
+  readonly wakeUps: WakeUps
+}
+
+type RowState = 'waiting' | 'inFlight' | 'dead'
+
+/**
+ * The numbers of a queue's messages on all nodes: those of the latest poll, plus what this node has
+ * changed since. A count can be below zero for a moment, because answers arrive in any order.
+ */
+export class RowCounts implements MessageCounts {
+  #counts: Record<RowState, number> = { waiting: 0, inFlight: 0, dead: 0 }
+  #delayed = 0
+
+  get waiting(): number {
+    return Math.max(0, this.#counts.waiting)
+  }
+
+  get delayed(): number {
+    return this.#delayed
+  }
+
+  get inFlight(): number {
+    return Math.max(0, this.#counts.inFlight)
+  }
+
+  get dead(): number {
+    return Math.max(0, this.#counts.dead)
+  }
+
+  polled({ dead, delayed, inFlight, waiting }: SharedQueueState): void {
+    this.#counts = { waiting, inFlight, dead }
+    this.#delayed = delayed
+  }
+
+  add(state: RowState, change: number): void {
+    this.#counts[state] += change
+  }
+
+  move(from: RowState, to: RowState, count = 1): void {
+    this.#counts[from] -= count
+    this.#counts[to] += count
+  }
+}
+
+/** Tells consumers that the queue may have something for them. */
+export class WakeUps {
+  readonly #store: SharedQueueStore
+  readonly #number: number
+  readonly #listeners: (() => void)[] = []
+  #count = 0
+
+  constructor(store: SharedQueueStore, number: number) {
+    this.#store = store
+    this.#number = number
+  }
+
+  /** The number of times that this node has been woken. */
+  get count(): number {
+    return this.#count
+  }
+
+  listen(listener: () => void): void {
+    this.#listeners.push(listener)
+  }
+
+  wakeThisNode(): void {
+    this.#count++
+    for (const listener of this.#listeners) listener()
+  }
+
+  wakeAllNodes(): void {
+    this.#store.wake(this.#number)
+    this.wakeThisNode()
+  }
+}
+
+const RETRY_MS = 1_000
+
+/**
+ * Stores a step that is final. If the database is unavailable, the caller gets the StorageError as
+ * a warning that the message may be redelivered, and the write is retried in the background.
+ */
+export async function retried<T>(state: QueueState, write: () => Promise<T>): Promise<T> {
+  try {
+    return await write()
+  } catch (error) {
+    const isUnavailable = (error as { readonly code?: unknown }).code === 'storage_unavailable'
+    if (isUnavailable && !state.isClosed)
+      state.env.timers.after(RETRY_MS, () => void retried(state, write).catch(() => {}))
+    throw error
+  }
+}

@@ -1,0 +1,273 @@
+/**
+ * Decides whether a queue accepts a message. The checks are the same on every storage, and the
+ * first one that applies gives the answer:
+ *
+ * 1. A repeat of an accepted id succeeds, and adds nothing.
+ * 2. The queue is closed.
+ * 3. The content is a duplicate.
+ * 4. The queue, or the message's key in it, has no room.
+ * 5. The message has a key that the queue does not serve, or is too large.
+ * 6. The message is `fire_and_forget`, and the queue is paused.
+ *
+ * Most sends are decided at once. Near a limit, the answer can depend on messages that are still
+ * being stored, or on facts that only the storage has. Such a send waits in a line, and later sends
+ * wait behind it, so a burst gets the same answers as the same sends made one after another.
+ */
+import { isThenable } from '../../../base/index.ts'
+import {
+  type ConcreteQueueOptions,
+  errorLine,
+  type QueueMessageGuarantee,
+  type QueueRefusal,
+  type QueueSendOptions,
+  type QueueSendResult,
+  queueRefusal,
+  type RawJson,
+} from '../../../wire/index.ts'
+import { andThen } from './and-then.ts'
+import { sendOptions } from './config.ts'
+import { fingerprintOf } from './deduplication.ts'
+import { deliverAtOnce } from './fire-and-forget.ts'
+import type {
+  Admitted,
+  BlockingCalls,
+  Intake,
+  LookedUp,
+  MaybePromise,
+  Send,
+} from './queue-engine.ts'
+import type { QueueState } from './queue-state.ts'
+import { dependsOnKey, fairKeyIn, roomRefusal } from './room.ts'
+
+type Answer = MaybePromise<QueueSendResult>
+
+interface WaitingSend {
+  readonly send: Send
+  readonly answer: (answer: Answer) => void
+}
+
+/**
+ * How long the line waits for messages that are being stored. An open transaction of an application
+ * can hold one of them up for any time.
+ */
+const ARRIVALS_TIMEOUT_MS = 1_000
+const LOOKED_UP_AT_ONCE = 1_000
+const NOTHING_FOUND: LookedUp = {}
+
+export class Admission {
+  readonly #state: QueueState
+  readonly #intake: Intake
+  /** The sends that could not be decided at once, oldest first. */
+  readonly #line: WaitingSend[] = []
+
+  constructor(state: QueueState, intake: Intake) {
+    this.#state = state
+    this.#intake = intake
+  }
+
+  /**
+   * Checks the options of a message, and fills in the queue's defaults.
+   * @throws QueueOptionError, SharedQueueError
+   */
+  prepare(
+    topic: string,
+    payload: RawJson,
+    guarantee: QueueMessageGuarantee,
+    given: QueueSendOptions | undefined,
+    id: string | undefined,
+    repeatKey: string | undefined,
+  ): Send {
+    const { config, defaults, name } = this.#state
+    this.#intake.checkGuarantee?.(guarantee)
+    const options = given === undefined ? defaults : sendOptions(name, given, defaults)
+    const fingerprint = config.enable_deduplication
+      ? fingerprintOf(topic, payload, options.headers)
+      : undefined
+    return { topic, payload, guarantee, options, id, repeatKey, fingerprint }
+  }
+
+  send(send: Send): Answer {
+    if (
+      this.#line.length === 0 &&
+      !this.#needsLookUp(send) &&
+      !this.#dependsOnArrivals(send, NOTHING_FOUND)
+    )
+      return this.#decide(send, NOTHING_FOUND, this.#intake)
+    return new Promise((answer) => {
+      if (this.#line.push({ send, answer }) === 1) void this.#serveLine()
+    })
+  }
+
+  /** Blocks the process until the message is stored, and so cannot wait for other messages. */
+  sendNow(send: Send, blocking: BlockingCalls): QueueSendResult {
+    const { repeatKey } = send
+    if (repeatKey !== undefined && this.#state.sends.arriving(repeatKey) !== undefined)
+      return this.#state.refused(this.#idOf(send), queueRefusal('id_being_stored'))
+    return this.#decide(send, NOTHING_FOUND, blocking) as QueueSendResult
+  }
+
+  /** Sends messages that have nothing but a payload. If all fit, they are added together. */
+  sendAll(payloads: readonly RawJson[]): MaybePromise<readonly QueueSendResult[]> {
+    const { arrivals, config, isClosed, name } = this.#state
+    const sends = payloads.map((payload) =>
+      this.prepare(name, payload, 'at_least_once', undefined, undefined, undefined),
+    )
+    const allFit =
+      !isClosed &&
+      !config.enable_deduplication &&
+      (config.max_size_per_key ?? null) === null &&
+      this.#line.length === 0 &&
+      this.#intake.waiting + arrivals.size + sends.length <= config.max_size &&
+      sends.every((send) => this.#state.contentRefusal(send) === undefined)
+    if (allFit) return this.#intake.addAll(sends.map((send) => this.#admitted(send, undefined)))
+    const answers = sends.map((send) => this.send(send))
+    return answers.some(isThenable) ? Promise.all(answers) : (answers as QueueSendResult[])
+  }
+
+  #decide(send: Send, found: LookedUp, engine: Pick<Intake, 'add'>): Answer {
+    const { deduplication, gate, isClosed, sends } = this.#state
+    const { fingerprint, repeatKey } = send
+    if (found.earlier?.isRepeated === true) return this.#state.repeated(found.earlier.id)
+    if (repeatKey !== undefined && sends.has(repeatKey)) return this.#repeat(send, repeatKey)
+    if (isClosed) return this.#refuse(send, queueRefusal('queue_closed'))
+    if (
+      found.earlier !== undefined ||
+      (fingerprint !== undefined && deduplication.isDuplicate(fingerprint))
+    )
+      return this.#refuse(send, queueRefusal('duplicate_message'))
+    const noRoom = this.#roomRefusal(send.options, found)
+    if (noRoom !== undefined && !this.#mayReplace(send)) return this.#refuse(send, noRoom)
+    const refusal = this.#state.contentRefusal(send)
+    if (refusal !== undefined) return this.#refuse(send, refusal)
+    const isStored = send.guarantee !== 'fire_and_forget'
+    if (!isStored && gate.is('paused')) return this.#refuse(send, queueRefusal('queue_paused'))
+
+    const admitted = this.#admitted(send, noRoom)
+    const answer = isStored ? engine.add(admitted) : deliverAtOnce(this.#state, admitted.message)
+    return isStored && this.#intake.recognisesSends ? answer : this.#remember(admitted, answer)
+  }
+
+  #admitted(send: Send, noRoom: QueueRefusal | undefined): Admitted {
+    const { fingerprint: text, guarantee, options, payload, repeatKey, topic } = send
+    const id = this.#intake.freeId(send.id)
+    const forMs = this.#state.config.deduplication_window_seconds * 1000
+    return {
+      message: this.#state.createMessage(id, topic, payload, guarantee, options),
+      fingerprint: text === undefined ? undefined : { text, forMs },
+      repeatKey,
+      replaceKey: options.replace_key,
+      mustReplace: noRoom !== undefined,
+      noRoom,
+    }
+  }
+
+  /** Remembers the id and the content of a message, unless it is refused after all. */
+  #remember({ fingerprint, repeatKey }: Admitted, answer: Answer): Answer {
+    const { deduplication, sends } = this.#state
+    let final = answer
+    if (fingerprint !== undefined) {
+      deduplication.accepted(fingerprint.text, fingerprint.forMs)
+      final = andThen(answer, (result) => {
+        if (!result.success) deduplication.refused(fingerprint.text)
+        return result
+      })
+    }
+    return repeatKey === undefined ? final : sends.remember(repeatKey, final)
+  }
+
+  /** While the first message of a key is being stored, a repeat waits for its answer. */
+  #repeat(send: Send, repeatKey: string): Answer {
+    const repeated = () => this.#state.repeated(this.#idOf(send))
+    const first = this.#state.sends.arriving(repeatKey)
+    return first?.then((answer) => (answer.success ? repeated() : answer)) ?? repeated()
+  }
+
+  #refuse(send: Send, refusal: QueueRefusal): QueueSendResult {
+    return this.#state.refused(this.#idOf(send), refusal)
+  }
+
+  #idOf({ id }: Send): string {
+    return id ?? this.#state.env.random.ulid()
+  }
+
+  #roomRefusal(options: ConcreteQueueOptions, found: LookedUp): QueueRefusal | undefined {
+    const { arrivals, config } = this.#state
+    const waiting = this.#intake.waiting + arrivals.size
+    if (!dependsOnKey(config, options, waiting)) return roomRefusal(config, options, waiting)
+    const key = fairKeyIn(options)
+    const stored = found.waitingOfKey ?? this.#intake.waitingOf(key)
+    return roomRefusal(
+      config,
+      options,
+      waiting,
+      stored === undefined ? undefined : stored + arrivals.sizeOf(key),
+    )
+  }
+
+  #mayReplace({ guarantee, options: { replace_key: key } }: Send): boolean {
+    return key !== undefined && guarantee !== 'fire_and_forget' && this.#intake.mayReplace(key)
+  }
+
+  // --- the line ---
+
+  /** Whether the answer depends on facts that only the storage has. */
+  #needsLookUp(send: Send): boolean {
+    const { arrivals, config, isClosed } = this.#state
+    const { options } = send
+    if (isClosed) return false
+    if (
+      dependsOnKey(config, options, this.#intake.waiting + arrivals.size) &&
+      this.#intake.waitingOf(fairKeyIn(options)) === undefined
+    )
+      return true
+    return this.#intake.recognisesSends && this.#isNeverOffered(send, NOTHING_FOUND)
+  }
+
+  /**
+   * Whether a send could be a repeat or a duplicate, and would be answered without reaching the
+   * storage that recognises those.
+   */
+  #isNeverOffered(send: Send, found: LookedUp): boolean {
+    if (send.repeatKey === undefined && send.fingerprint === undefined) return false
+    return (
+      send.guarantee === 'fire_and_forget' ||
+      this.#roomRefusal(send.options, found) !== undefined ||
+      this.#state.contentRefusal(send) !== undefined
+    )
+  }
+
+  /**
+   * Whether the answer can change once the messages that are being stored have theirs. Any of them
+   * may turn out to be a duplicate, to replace a message, or to have the same id as this one.
+   */
+  #dependsOnArrivals(send: Send, found: LookedUp): boolean {
+    const { arrivals, isClosed } = this.#state
+    if (arrivals.isIdle || isClosed) return false
+    if (this.#roomRefusal(send.options, found) !== undefined) return true
+    return this.#intake.recognisesSends && this.#isNeverOffered(send, found)
+  }
+
+  /** Decides the waiting sends in rounds. Each round asks the storage once, and never rejects. */
+  async #serveLine(): Promise<void> {
+    while (this.#line.length > 0) {
+      const mayWait = await this.#state.arrivals.idle(ARRIVALS_TIMEOUT_MS)
+      const round = this.#line.slice(0, LOOKED_UP_AT_ONCE)
+      let decided = 0
+      try {
+        const sends = round.map(({ send }) => send)
+        const found = this.#state.isClosed ? [] : await this.#intake.lookUp(sends)
+        for (const { answer, send } of round) {
+          const facts = found[decided] ?? NOTHING_FOUND
+          if (decided > 0 && mayWait && this.#dependsOnArrivals(send, facts)) break
+          answer(this.#decide(send, facts, this.#intake))
+          decided++
+        }
+      } catch (error) {
+        const refusal = queueRefusal('storage_failed', errorLine(error))
+        for (const { answer, send } of round.slice(decided)) answer(this.#refuse(send, refusal))
+        decided = round.length
+      }
+      this.#line.splice(0, decided)
+    }
+  }
+}
