@@ -20,8 +20,11 @@ export {
   NamespacePolicy,
   type PolicySettings,
 } from './policy.ts'
+export { type Rights, userRefusal } from './rights.ts'
 export { readRules } from './rules.ts'
+/** @internal */
 export { TokenRights } from './token-rights.ts'
+export { type UserGrantLists, UserRights } from './user-rights.ts'
 export type { TenantOptions, Viewer } from './viewer.ts'
 /** @internal */
 export { Viewers } from './viewer.ts'

@@ -153,7 +153,7 @@ class CallerRights {
 }
 
 /** Returns the function names that a token's `call` list must include for it to send this frame. */
-function functionsFor({ operation, requests, role }: Frame): readonly string[] {
+export function functionsFor({ operation, requests, role }: Frame): readonly string[] {
   // These frames belong to a call that was already admitted.
   if (role === 'rpc-follow' || role === 'rpc-taken' || role === 'rpc-cancel') return []
   if (role !== 'cache-request') return [String(role)]

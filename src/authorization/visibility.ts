@@ -5,12 +5,14 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { Clock } from '../base/index.ts'
 import type { CatalogEntry, CatalogKind } from '../fabric/index.ts'
+import { knownUser } from '../rpc/index.ts'
 import type { Settings } from '../settings/index.ts'
 import type { ExplainedReason, RefusalLedger } from '../telemetry/index.ts'
 import type { FunctionEntry } from '../wire/index.ts'
 import { Access } from './access.ts'
 import { exportDenial, governedNames, sourceDenial, viewerDenial } from './entry-names.ts'
 import { NamespacePolicy, PolicyRulesError } from './policy.ts'
+import { Rights } from './rights.ts'
 import { readRules } from './rules.ts'
 import { TokenRights } from './token-rights.ts'
 import { type Viewer, Viewers } from './viewer.ts'
@@ -31,8 +33,7 @@ export class Visibility {
   readonly policy: NamespacePolicy
   readonly viewers: Viewers
   readonly access: Access
-  /** The rights of tokens, or undefined if no token is restricted. */
-  readonly rights: TokenRights | undefined
+  readonly rights: Rights
 
   readonly #deps: VisibilityDeps
   readonly #settings: Settings
@@ -42,7 +43,7 @@ export class Visibility {
   constructor(deps: VisibilityDeps, settings: Settings) {
     this.#deps = deps
     this.#settings = settings
-    this.rights = TokenRights.of(settings, deps.includedRights)
+    this.rights = new Rights(TokenRights.of(settings, deps.includedRights), deps)
     this.policy = new NamespacePolicy({
       enabled: settings.discoveryPolicyEnabled,
       defaultAllow: settings.discoveryPolicyDefaultAllow,
@@ -95,7 +96,9 @@ export class Visibility {
 
   /** Returns whether a caller may see a name in listings. */
   shows(name: string, caller: Parameters<Viewers['of']>[0]): boolean {
-    return this.policy.viewer(name, this.viewerOf(caller)).allowed
+    return (
+      knownUser(caller) === undefined && this.policy.viewer(name, this.viewerOf(caller)).allowed
+    )
   }
 
   /**

@@ -16,6 +16,7 @@
 import type { Coordination, Env, Presence, ResultStream, Tracer } from '../base/index.ts'
 import type { Connection, DialOptions } from '../transport/browser.ts'
 import type { CommandInit, ProgramName, RawJson, RequestInit, WaitFor } from '../wire/browser.ts'
+import type { TokenSource } from './auth-token.ts'
 import type { ClientCache } from './cache/cache-api.ts'
 import type { CallTarget } from './call-frame.ts'
 import type { Contract } from './contract/contract.ts'
@@ -66,10 +67,17 @@ export interface ClientOptions {
   /** The URL of a node, such as `ws://127.0.0.1:10000`. */
   readonly url: string
   /**
-   * The bearer token. In a browser it is sent in the URL's query string, because browsers cannot
-   * set WebSocket headers.
+   * The bearer token, or a function that returns it. The function is called for each connection
+   * attempt, and shortly before the token expires. The connection and its subscriptions then stay
+   * as they are.
    */
-  readonly authToken?: string | undefined
+  readonly authToken?: string | TokenSource | undefined
+  /**
+   * Whether a browser may put the token into the URL after a failed handshake. Nodes up to release
+   * 0.3.0 need that, but proxies log URLs. By default, the token of a function never goes there,
+   * and a fixed token only until the client has reached a newer node at that URL.
+   */
+  readonly tokenInUrl?: boolean | undefined
   /** API key (Node.js only). */
   readonly apiKey?: string | undefined
   /** Certificates (Node.js only). */

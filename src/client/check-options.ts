@@ -28,7 +28,11 @@ export const contractRule: OptionRule = {
 }
 
 const connection = {
-  authToken: is.anyText,
+  authToken: {
+    holds: (value: unknown) => typeof value === 'string' || typeof value === 'function',
+    wanted: 'a text or a function',
+  },
+  tokenInUrl: is.flag,
   apiKey: is.anyText,
   tls: is.object,
   timeoutMs: is.milliseconds,
@@ -143,7 +147,7 @@ const RULES = {
     waitMs: is.milliseconds,
   } satisfies OptionRules<ConsumeBatchOptions>,
   send: SEND,
-  submit: { ...SEND, after: is.list } satisfies OptionRules<SubmitOptions>,
+  submit: { ...SEND, user: is.text, after: is.list } satisfies OptionRules<SubmitOptions>,
   result: {
     signal: is.abortSignal,
     timeoutMs: is.milliseconds,

@@ -41,6 +41,7 @@ import type {
   RequestOptions,
   Response,
 } from './api.ts'
+import { ClientLogin, isRefusedLogin, refusalIn } from './auth-token.ts'
 import type { CacheOptions } from './cache/cache-api.ts'
 import { encodeCall, NO_TARGET } from './call-frame.ts'
 import { checkOptions } from './check-options.ts'
@@ -97,14 +98,21 @@ export async function connectWith<F = Functions>(
 }
 
 /** Like `connectWith`, but returns the concrete class, for use inside this module. */
-export async function openNodeClient(dial: Dial, options: ClientOptions): Promise<NodeClient> {
-  const client = new NodeClient(dial, options)
+export async function openNodeClient(
+  dial: Dial,
+  options: ClientOptions,
+  login?: ClientLogin,
+): Promise<NodeClient> {
+  const client = new NodeClient(dial, options, login)
   await client.open()
   return client
 }
 
 export class NodeClient extends ClientBase {
+  /** Whether the node closed the last connection because of the login. */
+  wasRefused = false
   readonly #options: ClientOptions
+  readonly #login: ClientLogin
   /** The default timeout, for requests that do not set their own. */
   readonly #timeoutMs: number
   readonly #env: Env
@@ -136,7 +144,7 @@ export class NodeClient extends ClientBase {
   #framesIgnored = 0
   #connects = 0
 
-  constructor(dial: Dial, options: ClientOptions) {
+  constructor(dial: Dial, options: ClientOptions, login?: ClientLogin) {
     checkOptions('connect', options)
     const env = options.env ?? createRealEnv({ log: consoleLogWith(options.logDebugScopes) })
     super(env, options)
@@ -144,6 +152,7 @@ export class NodeClient extends ClientBase {
     this.#options = { ...options, url: maskCredentials(options.url) }
     this.#timeoutMs = options.timeoutMs ?? REQUEST_TIMEOUT_MS
     this.#env = env
+    this.#login = login ?? new ClientLogin(env, options)
     const { clock, log, random, timers } = env
     this.#log = log.scope('client')
     this.#callbacks = new OwnerCallbacks(this.#log)
@@ -163,9 +172,9 @@ export class NodeClient extends ClientBase {
         )
       },
     })
-    const { apiKey, authToken, connectTimeoutMs, release, tls } = options
+    const { apiKey, connectTimeoutMs, release, tls } = options
     const program = options.program && { ...options.program, release }
-    const dialOptions: DialOptions = { apiKey, authToken, connectTimeoutMs, program, tls }
+    const dialOptions: DialOptions = { apiKey, connectTimeoutMs, program, tls }
     const shared = {
       send: (text: string) => this.#sendUntracked(text),
       callbacks: this.#callbacks,
@@ -190,7 +199,7 @@ export class NodeClient extends ClientBase {
     }
     this.#calls = new NodeCalls(env, calls, this.#followed, options, this.#timeoutMs)
     this.#reconnector = new Reconnector(
-      { env, dial: (signal) => dial(options.url, { ...dialOptions, signal }) },
+      { env, dial: (signal) => this.#login.dial(dial, options.url, { ...dialOptions, signal }) },
       {
         handlers: (connection) => this.#connected(connection),
         onWaiting: (error, closed) => this.#onConnectionFailure(error, closed),
@@ -277,7 +286,9 @@ export class NodeClient extends ClientBase {
   }
 
   /** Handles a failed connection attempt or the end of a connection. */
-  #onConnectionFailure(error: Error, closed: CloseInfo | undefined): void {
+  #onConnectionFailure(failure: Error, closed: CloseInfo | undefined): void {
+    const error = (closed && refusalIn(closed)) ?? failure
+    if (closed !== undefined) this.wasRefused = this.#login.closed(closed)
     this.#lastFailure = error
     if (closed === undefined) this.#machine?.dialFailed(error)
     if (this.#log.debugOn)
@@ -287,7 +298,9 @@ export class NodeClient extends ClientBase {
       this.#opening = undefined
       this.#end(error)
     } else if (this.#options.reconnect === false) this.#end(error, closed)
-    else if (this.#state !== 'disconnected') this.#setState('disconnected', error)
+    // The application learns of each refusal, because the user may have to log in again.
+    else if (this.#state !== 'disconnected' || isRefusedLogin(error))
+      this.#setState('disconnected', error)
   }
 
   #setState(state: ClientState, cause?: Error): void {
@@ -329,6 +342,8 @@ export class NodeClient extends ClientBase {
     }
     if (typeof frame !== 'object' || frame === null)
       this.#badFrame(`it is ${frame === null ? 'null' : `a ${typeof frame}`}`)
+    else if (frame.role === 'auth-expiring') void this.#login.renew(this.#connection)
+    else if (frame.role === 'pubsub-ended') this.#subscriptions.ended(frame)
     else if (frame.role !== 'pubsub-notification' && frame.role !== 'pubsub-notification-batch')
       this.#handleAnswer(frame, text)
     else if (!this.#subscriptions.notified(frame)) this.#framesIgnored++
@@ -336,8 +351,8 @@ export class NodeClient extends ClientBase {
 
   #lost(info: CloseInfo): void {
     this.#connection = undefined
-    this.#subscriptions.disconnected(this.lastHeard)
-    const cause = info.error ?? new Error(`${info.code} ${info.reason}`.trim())
+    this.#subscriptions.disconnected(this.lastHeard, this.wasRefused)
+    const cause = info.error ?? refusalIn(info) ?? new Error(`${info.code} ${info.reason}`.trim())
     if (this.#log.debugOn)
       this.#log.debug(
         `connection lost url=${this.#options.url} waiting=${this.#pending.size}: ${cause.message}`,

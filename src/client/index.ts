@@ -25,10 +25,14 @@ export {
   type PresenceWatch,
   type SharedChange,
   type SharedValue,
+  topic,
+  topicSegment,
+  type User,
   type WatchOptions,
   type WatchPresenceOptions,
 } from '../base/index.ts'
 export {
+  AccessDeniedError,
   InvalidUrlError,
   MessageTooLargeError,
   ProtocolViolationError,
@@ -71,6 +75,7 @@ export type {
   Response,
   StreamOptions,
 } from './api.ts'
+export type { TokenSource } from './auth-token.ts'
 export type {
   CacheAnswer,
   CachedCounter,

@@ -33,6 +33,8 @@ import { presenceSystem } from './presence/system.ts'
 import type { NodeQueues } from './program/program-queues.ts'
 import { silencesSystem } from './silences/system.ts'
 import { tokensSystem } from './tokens/system.ts'
+import { usersSystem } from './users/system.ts'
+import type { Users } from './users/users-api.ts'
 
 export const definitions: readonly SystemDefinition[] = [
   persistenceSystem,
@@ -52,6 +54,7 @@ export const definitions: readonly SystemDefinition[] = [
   commandsSystem,
   ledgerSystem,
   presenceSystem,
+  usersSystem,
   machineSystem,
 ]
 
@@ -91,6 +94,8 @@ export interface NamedSystems {
    * This application's commands: calls that wait for something, or that can be read while they run.
    */
   readonly commands: NodeCommands
+  /** Disconnects the application's users, or ends their subscriptions, on all nodes. */
+  readonly users: Users
 }
 
 export type Flag = boolean | null | undefined
@@ -150,6 +155,7 @@ export const namedSystems: {
   ledger: ledgerSystem,
   raft: defaultGroupSystem,
   commands: commandsSystem,
+  users: usersSystem,
 }
 
 /** The doctor rules of all systems. */

@@ -47,6 +47,19 @@ export type { StopOptions, StopStep } from './runtime/stop-on-signals.ts'
 export { SubscriptionError } from './sessions/in-process-subscriptions.ts'
 export type { PublishMiddleware } from './sessions/publish-middleware.ts'
 export { TokenKeys } from './tokens/token-keys.ts'
+export {
+  type JwtOptions,
+  type JwtUser,
+  type Login,
+  LoginRefusedError,
+  type RevokeOptions,
+  type UserGrant,
+  type UserLimits,
+  type UserOptions,
+  type UserOrderOptions,
+  type UserRightsGrant,
+  type Users,
+} from './users/users-api.ts'
 export type { Attachment, AttachOptions, GatewayOptions } from './web/attach-api.ts'
 export * from './web/hosted-node.ts'
 export { loadSystems } from './wiring/declarations.ts'

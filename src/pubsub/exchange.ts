@@ -297,6 +297,12 @@ export class TopicExchange implements Exchange {
       .map(({ pattern }) => pattern)
   }
 
+  /** Returns the subscriptions that an owner holds. */
+  heldBy(owner: Subscriber): Subscription[] {
+    const ids = this.#byOwner.get(owner) ?? []
+    return Array.from(ids, (id) => (this.#byId.get(id) as SubscriptionEntry).subscription)
+  }
+
   /** Returns how many subscriptions an owner has. */
   subscriptionsOf(owner: Subscriber): number {
     return this.#byOwner.get(owner)?.size ?? 0

@@ -2,7 +2,7 @@
  * The context of a running call, as seen by its function, its authorisation hook and the
  * middleware.
  */
-import type { NestedWork, TraceSpan, WorkScope, WorkSite } from '../base/index.ts'
+import type { NestedWork, TraceSpan, User, WorkScope, WorkSite } from '../base/index.ts'
 import type { WorkMeter, WorkOrigin } from '../telemetry/index.ts'
 import type { Reporter } from './execution/partial-results.ts'
 
@@ -28,6 +28,12 @@ export interface Caller {
    * with that cluster: `emea/pages`.
    */
   readonly identity: string | null
+  /**
+   * The application's user who made the call, or undefined for any other caller. It is the same on
+   * every node of the cluster. If no node can vouch for the caller, reading this property throws
+   * and the call fails with 403.
+   */
+  readonly user?: User | undefined
   /**
    * Whether the caller may change what discovery shows. This is true if it presented the admin
    * token, or if it is the node itself.

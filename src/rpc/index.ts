@@ -41,6 +41,7 @@ export {
   Placements,
   type WeighedEndpoint,
 } from './forwarding/placement.ts'
+export { RelayedUser, UNPROVED_USER } from './forwarding/relayed-user.ts'
 export * from './forwarding/remote-caller.ts'
 export type { TenantProofs } from './forwarding/tenant-metadata.ts'
 export { type FunctionNames, resolveAlias, resolveAliases } from './functions/aliases.ts'

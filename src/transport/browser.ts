@@ -17,6 +17,7 @@ export {
   TOO_LATE_REASON,
 } from './constants.ts'
 export {
+  AccessDeniedError,
   InvalidUrlError,
   MessageTooLargeError,
   ProtocolViolationError,
@@ -39,3 +40,4 @@ export type {
   StreamSource,
 } from './transport.ts'
 export * from './websocket/native-websocket.ts'
+export { CLOSE_REFUSED } from './websocket/subprotocols.ts'

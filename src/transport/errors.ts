@@ -115,10 +115,13 @@ export class ProtocolViolationError extends TransportError {
 export class AccessDeniedError extends TransportConnectionError {
   /** HTTP status of the refusal. */
   readonly status: number
+  /** The reason that the node gave, or undefined if it gave none. */
+  readonly reason: string | undefined
 
-  constructor(message: string, status: number) {
+  constructor(message: string, status: number, reason?: string) {
     super(message, { code: 'ACCESS_DENIED' })
     this.status = status
+    this.reason = reason
   }
 }
 

@@ -52,6 +52,7 @@ export {
   type AccessSnapshot,
   createAccess,
   originAllowed,
+  presentedToken,
   REFUSED_CREDENTIAL,
   refusalResponse,
 } from './security/access.ts'
@@ -68,4 +69,6 @@ export * from './toolkit/port-allocator.ts'
 export * from './toolkit/protocols.ts'
 export * from './transport.ts'
 export * from './url.ts'
+export { RENEWS_HEADER } from './websocket/login-headers.ts'
+export { CLOSE_REFUSED } from './websocket/subprotocols.ts'
 export type { Upgrades } from './websocket/websocket.ts'

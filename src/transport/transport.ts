@@ -60,6 +60,11 @@ export interface RemoteIdentity {
    * time in Unix seconds.
    */
   readonly token?: { readonly id: string; readonly expiresAt: number }
+  /**
+   * Set only for one of the application's users. It holds the access policy's record of the login,
+   * which the transport does not read.
+   */
+  readonly login?: object
 }
 
 /** An outbound message that is available both as a value and as serialised text. */
@@ -87,6 +92,8 @@ export interface Connection {
    * connections.
    */
   readonly headers: Readonly<Record<string, string>>
+  /** True in a browser if the node has shown that it needs no token in the URL. */
+  readonly isCurrentNode?: boolean
   readonly identity: RemoteIdentity
   readonly isOpen: boolean
   /** Bytes accepted by `send` that the kernel has not taken yet. */
@@ -159,7 +166,7 @@ export type StreamSource =
  * TCP listener closes the socket.
  */
 export interface AccessRefused {
-  readonly status: 401 | 403 | 503
+  readonly status: 401 | 403 | 429 | 503
   readonly reason: string
 }
 
@@ -282,6 +289,11 @@ export interface AccessRequest {
   readonly path: string
   /** Name in the verified client certificate. */
   readonly clientCertificate?: string
+  /**
+   * True if the application is asked next when the credential is missing or unknown. That outcome
+   * is then not reported as a refusal.
+   */
+  readonly mayBeUser?: boolean | undefined
 }
 
 export interface DialOptions {
@@ -291,6 +303,13 @@ export interface DialOptions {
   readonly tls?: TlsOptions | undefined
   readonly limits?: Partial<Limits> | undefined
   readonly authToken?: string | undefined
+  /** Whether the client can renew its token on the open connection. */
+  readonly renews?: boolean | undefined
+  /**
+   * Whether a browser repeats a failed handshake in the way that older nodes need, with its token
+   * in the URL. Defaults to true.
+   */
+  readonly olderNodes?: boolean | undefined
   readonly apiKey?: string | undefined
   /**
    * The identity of the dialing node. If the remote side rejects the credential, it uses this to

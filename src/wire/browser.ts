@@ -111,5 +111,7 @@ export {
   queueRefusal,
   readQueueRefusal,
 } from './systems/queue-refusals.ts'
+export { ownerOfJob, userJobId } from './systems/user-jobs.ts'
 export type { TraceHop } from './trace-context.ts'
 export { traceContextOf } from './trace-context.ts'
+export { encodeTokenRenewal } from './user-frames.ts'

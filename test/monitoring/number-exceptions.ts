@@ -357,6 +357,7 @@ export const RARE_EVENTS: Readonly<Record<string, Omit<Elsewhere, 'names'>>> = {
   jobs: { file: 'test/monitoring/job-numbers.test.ts', text: 'mpreg_queue_jobs_blocked: 1' },
   'messages with keys': { file: 'test/monitoring/job-numbers.test.ts', text: 'messages_held: 1' },
   presence: { file: 'test/monitoring/job-numbers.test.ts', text: 'mpreg_presence_members: 1' },
+  users: { file: 'test/users/changing-rights.test.ts', text: 'mpreg_user_connections' },
   'a member too many': { file: 'test/client/presence.test.ts', text: 'refused: 2' },
   'a list of members too long': {
     file: 'src/pubsub/presence/watched-topic.test.ts',

@@ -496,25 +496,27 @@ describe('the platform WebSocket', () => {
     expect(near.messages).toEqual(['1', '2'])
   })
 
-  it('sends its token as a query parameter', async () => {
-    let path = ''
+  it('sends its token outside the URL', async () => {
+    let seen: unknown
     const access = {
-      check(request: { path: string }) {
-        path = request.path
+      check({ headers, path }: { path: string; headers: Readonly<Record<string, string>> }) {
+        seen = [path, headers.authorization]
         return { method: 'none' } as const
       },
     }
     await listen({ access })
     const near = new Recorder(await dialNativeWebSocket(listener.url, { authToken: 'a b' }))
-    expect(path).toBe('/?access_token=a+b')
+    expect(seen).toEqual(['/', 'Bearer a b'])
     near.connection.close()
     await near.closed
   })
 
-  it('fails with a connection error when refused', async () => {
+  it('learns why it is refused', async () => {
     await listen({ connectionsMax: 0 })
     await expect(dialNativeWebSocket(listener.url)).rejects.toMatchObject({
-      name: 'TransportConnectionError',
+      name: 'AccessDeniedError',
+      status: 503,
+      reason: 'too many connections',
     })
     await expect(dialNativeWebSocket('tcp://127.0.0.1:1')).rejects.toThrow('cannot dial tcp')
   })

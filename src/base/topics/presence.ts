@@ -17,6 +17,11 @@ export interface Member<T = unknown> {
    */
   readonly identity: string | null
   /**
+   * The id that the `authenticate` hook gave the member. It is absent if the member is not one of
+   * the application's users, or if its node is not trusted.
+   */
+  readonly user?: string
+  /**
    * The value that the member passed as the `presence` option. It is not verified, so a member can
    * claim anything.
    */

@@ -30,6 +30,7 @@ import type { EndpointScore } from './endpoint-score.ts'
 type NodeOptions = Pick<
   ClientOptions,
   | 'authToken'
+  | 'tokenInUrl'
   | 'apiKey'
   | 'tls'
   | 'timeoutMs'

@@ -5,11 +5,13 @@
 import type { Clock } from '../../base/index.ts'
 import { InvalidUrlError } from '../../transport/browser.ts'
 import type { ClientOptions, Dial } from '../api.ts'
+import type { ClientLogin } from '../auth-token.ts'
 import { type NodeClient, openNodeClient } from '../client.ts'
 
 export interface ClusterLinksDeps {
   readonly clock: Pick<Clock, 'monotonic'>
   readonly dial: Dial
+  readonly login?: ClientLogin
   /** The options for every connection, except for the URL. */
   readonly options: Omit<ClientOptions, 'url'>
   /** Called when a connection attempt fails or a connection is lost. */
@@ -33,6 +35,7 @@ const UNUSED_MS = 60_000
 export function createClusterLinks({
   clock,
   dial,
+  login,
   options,
   onFailed,
   onUndialable,
@@ -45,18 +48,22 @@ export function createClusterLinks({
   async function connect(url: string): Promise<NodeClient> {
     let client: NodeClient | undefined
     try {
-      client = await openNodeClient(dial, {
-        ...options,
-        url,
-        reconnect: false,
-        onState(state, cause) {
-          if (state === 'closed') abandonedOnClosedLinks += client?.stats().callsAbandoned ?? 0
-          const link = links.get(url)
-          if (state !== 'closed' || link === undefined || link.client !== client) return
-          links.delete(url)
-          onFailed(url, cause ?? new Error('closed'), link.client)
+      client = await openNodeClient(
+        dial,
+        {
+          ...options,
+          url,
+          reconnect: false,
+          onState(state, cause) {
+            if (state === 'closed') abandonedOnClosedLinks += client?.stats().callsAbandoned ?? 0
+            const link = links.get(url)
+            if (state !== 'closed' || link === undefined || link.client !== client) return
+            links.delete(url)
+            onFailed(url, cause ?? new Error('closed'), link.client)
+          },
         },
-      })
+        login,
+      )
     } catch (error) {
       if (error instanceof InvalidUrlError) onUndialable(url, error)
       else onFailed(url, error as Error, undefined)

@@ -5,7 +5,7 @@
  */
 import type { Env, LogScope } from '../../base/index.ts'
 import type { NodeClient } from '../client.ts'
-import { type ClientClosedError, isPassing } from '../errors.ts'
+import { type ClientClosedError, isPassing, OperationRefusedError } from '../errors.ts'
 import {
   type Message,
   type Subscription,
@@ -120,7 +120,8 @@ export class ClusterTopics {
   lost(client: NodeClient): void {
     if (this.#home?.client !== client) return
     this.#home = undefined
-    for (const { record } of this.#subscriptions) record.missedSince ??= client.lastHeard
+    for (const { record } of this.#subscriptions)
+      record.interrupted(client.lastHeard, client.wasRefused)
     if (this.#subscriptions.size > 0 && this.#closed === undefined)
       this.#findHome().catch(() => this.#retryLater())
   }
@@ -207,13 +208,19 @@ export class ClusterTopics {
     const subscription = await client.addSubscription(
       record.patterns,
       (message) => record.acceptMessage(message) as undefined,
-      { backlogSeconds, encode: record.encode },
+      {
+        backlogSeconds,
+        encode: record.encode,
+        // A lost connection is handled by moving. Only a node's decision ends the subscription.
+        onLost: (cause) => {
+          if (cause instanceof OperationRefusedError && !record.ended) void this.#end(held, cause)
+        },
+      },
     )
     if (record.ended) return subscription.unsubscribe()
     if (held.subscription !== undefined) this.#endLater(held, held.subscription)
     held.subscription = subscription
-    record.acknowledged = true
-    record.missedSince = undefined
+    record.restored()
   }
 
   /**

@@ -16,6 +16,7 @@ import {
 import type { ClientLoss, CommandInit, RawJson } from '../../wire/browser.ts'
 import { RpcError } from '../../wire/browser.ts'
 import type { CallOptions, Dial, Functions, RequestOptions, Response } from '../api.ts'
+import { ClientLogin } from '../auth-token.ts'
 import type { CacheOptions } from '../cache/cache-api.ts'
 import { withTimeLeft } from '../call-frame.ts'
 import { checkCommands, checkFunctionName, checkName, checkOptions } from '../check-options.ts'
@@ -149,7 +150,7 @@ class ClusterNodesClient extends ClientBase {
 
   constructor(dial: Dial, options: ClusterClientOptions) {
     checkOptions('connectCluster', options)
-    const { authToken, apiKey, tls, pendingMax, raiseRemoteFailures, tracer } = options
+    const { apiKey, tls, pendingMax, raiseRemoteFailures, tracer } = options
     const env = options.env ?? createRealEnv({ log: consoleLogWith(options.logDebugScopes) })
     super(env, options)
     this.#env = env
@@ -174,11 +175,11 @@ class ClusterNodesClient extends ClientBase {
     this.#links = createClusterLinks({
       clock: env.clock,
       dial,
+      login: new ClientLogin(env, options),
       options: {
         env,
         timeoutMs: this.#timeoutMs,
         connectTimeoutMs: options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS,
-        authToken,
         apiKey,
         tls,
         pendingMax,

@@ -18,6 +18,12 @@ export interface SubmitOptions extends SendOptions {
    */
   readonly messageId?: string | undefined
   /**
+   * The id of the application's user for whom the job is submitted. That user can then follow it,
+   * and the handler gets them as `message.user`. The job's id begins with the user's, so pass on
+   * `job.id` and not `messageId`.
+   */
+  readonly user?: string | undefined
+  /**
    * Up to 1,000 jobs, from any queues, that must complete before this one runs. The handler gets
    * their results as `message.results`. If one of them ends without completing, this job fails
    * without running. `delaySeconds` counts from the moment the last one completes.

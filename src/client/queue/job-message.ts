@@ -2,13 +2,14 @@
  * A job as its consumer receives it. It carries the results of the jobs that it depended on, and a
  * signal that aborts when the job is cancelled.
  */
-import { type Cancel, describeThrown } from '../../base/index.ts'
+import { type Cancel, describeThrown, type User } from '../../base/index.ts'
 import {
   encodeJson,
   JOB_HEADER,
   JOB_PROGRESS_KEPT,
   JOB_RESULT_CHARACTERS_MAX,
   MpregError,
+  ownerOfJob,
   parseJson,
   RawJson,
 } from '../../wire/browser.ts'
@@ -62,6 +63,10 @@ export class JobMessage<T> extends HandledMessage<T> {
     this.#queue = queue
     this.#followers = followers
     this.#sendProgress = sendProgress
+  }
+
+  get user(): User | undefined {
+    return ownerOfJob(this.messageId)
   }
 
   /** The job is watched for cancellation only once its handler accesses this signal. */

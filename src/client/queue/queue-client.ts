@@ -22,6 +22,7 @@ import { type ConsumeOptions, type Consumer, QueueConsumer } from './consumer.ts
 import { HandlerScopes, type HandlerScopesDeps } from './handler-scopes.ts'
 import type { Job, SubmitOptions } from './job-api.ts'
 import { Jobs } from './job-handle.ts'
+import { withOwner } from './job-owner.ts'
 import { createQueueManagement, declareQueue } from './management.ts'
 import type { DeclaredQueue, QueueManagement, QueueOptions } from './management-api.ts'
 import { QueueSender, type SendOptions } from './queue-sender.ts'
@@ -134,8 +135,9 @@ export abstract class QueueClient {
     checkName('the name of a queue', queue)
     checkOptions('submit', options)
     this.valueWarnings.sample('a message for queue', queue, payload)
+    const owned = withOwner(options, this.#env.random)
     const span = sendSpan(this.#scopeDeps.tracer, queue)
-    const id = await this.#asPartOfTrace(queue, span, options, async (given) => {
+    const id = await this.#asPartOfTrace(queue, span, owned, async (given) => {
       const submit = (kept: unknown) => this.#jobs.submit(queue, kept, given)
       return this.checks?.sending(queue, payload, submit) ?? submit(payload)
     })

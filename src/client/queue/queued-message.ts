@@ -1,3 +1,5 @@
+import type { User } from '../../base/index.ts'
+
 /** A queue message as its consumer receives it. */
 export interface QueuedMessage<T = unknown> {
   readonly messageId: string
@@ -24,6 +26,10 @@ export interface QueuedMessage<T = unknown> {
    * undefined if the message is not a job.
    */
   readonly results?: readonly unknown[] | undefined
+  /**
+   * The application's user who submitted the job, or for whom it was submitted. It has no `data`.
+   */
+  readonly user?: User | undefined
 }
 
 /**

@@ -36,6 +36,7 @@ interface NotificationFrame {
   readonly subscription_id?: unknown
   readonly message?: unknown
   readonly rows?: unknown
+  readonly error?: unknown
 }
 
 export class NodeSubscriptions {
@@ -122,8 +123,19 @@ export class NodeSubscriptions {
   }
 
   /** @param lastHeard The time up to which no message was missed. */
-  disconnected(lastHeard: Moment): void {
-    for (const record of this.#records.values()) record.missedSince ??= lastHeard
+  disconnected(lastHeard: Moment, wasRefused: boolean): void {
+    for (const record of this.#records.values()) record.interrupted(lastHeard, wasRefused)
+  }
+
+  /** Handles the node's notice that it has ended a subscription. */
+  ended({ error, subscription_id: id }: NotificationFrame): void {
+    const record = this.#records.get(id as string)
+    if (record === undefined) return
+    this.#records.delete(record.id)
+    // The notice may directly follow the acknowledgement, whose promise has not continued yet.
+    record.acknowledged = true
+    const patterns = record.patterns.join(', ')
+    this.#end(record, new OperationRefusedError(`the subscription to ${patterns} ended: ${error}`))
   }
 
   /** Ends all subscriptions. */
@@ -159,8 +171,7 @@ export class NodeSubscriptions {
         throw new OperationRefusedError(
           `the node refused the subscription to ${record.patterns.join(', ')}`,
         )
-      record.acknowledged = true
-      record.missedSince = undefined
+      record.restored()
       if (this.#log.debugOn)
         this.#log.debug(
           `subscribed id=${subscriptionId} patterns=${record.patterns.join(',')} backlog_seconds=${backlogSeconds}`,

@@ -30,7 +30,7 @@ export interface SubscribeOptions {
   readonly backlogSeconds?: number | undefined
   /**
    * Called once if the subscription ends without `unsubscribe`, either because the client was
-   * closed or because the node refused the subscription after a reconnect.
+   * closed or because the node ended the subscription or refused it after a reconnect.
    */
   readonly onLost?: ((cause: Error) => void) | undefined
   /**
@@ -73,7 +73,11 @@ export class SubscriptionRecord {
   acknowledged = false
   ended = false
   /** The time from which messages may have been missed, or undefined while there is no gap. */
-  missedSince: Moment | undefined
+  #missedSince: Moment | undefined
+  /**
+   * Whether the gap began with a refused login. It is then filled even without a backlog option.
+   */
+  #isGapOfLogin = false
   readonly patterns: readonly string[]
   readonly encode: SubscribeEncoder
   readonly #subscribed: Moment
@@ -102,10 +106,24 @@ export class SubscriptionRecord {
     this.#onEnd = onEnd
   }
 
+  /** @param lastHeard The time up to which no message was missed. */
+  interrupted(lastHeard: Moment, wasRefused: boolean): void {
+    this.#missedSince ??= lastHeard
+    this.#isGapOfLogin ||= wasRefused
+  }
+
+  /** Called whenever a node has accepted the subscription. */
+  restored(): void {
+    this.acknowledged = true
+    this.#missedSince = undefined
+    this.#isGapOfLogin = false
+  }
+
   /** Returns how many seconds of backlog to request now in order to get the missed messages. */
   backlogSeconds(clock: Clock): number {
-    if (this.#backlogSeconds <= 0 || this.missedSince === undefined) return 0
-    const missed = secondsSince(this.missedSince, clock) + BACKLOG_MARGIN_SECONDS
+    if (this.#missedSince === undefined || (this.#backlogSeconds <= 0 && !this.#isGapOfLogin))
+      return 0
+    const missed = secondsSince(this.#missedSince, clock) + BACKLOG_MARGIN_SECONDS
     return Math.min(missed, secondsSince(this.#subscribed, clock) + this.#backlogSeconds)
   }
 

@@ -35,6 +35,7 @@ export type PeerExtension =
   | 'backlog/1'
   | 'tokens/1'
   | 'silences/1'
+  | 'users/1'
   | 'batches/1'
   | 'hub/1'
   | 'leaf/1'
@@ -53,6 +54,7 @@ export const PEER_EXTENSIONS: readonly PeerExtension[] = [
   'backlog/1',
   'tokens/1',
   'silences/1',
+  'users/1',
 ]
 
 export type LinkKind = 'dialed' | 'accepted'

@@ -361,6 +361,7 @@ describe('accepting a peer', () => {
         'backlog/1',
         'tokens/1',
         'silences/1',
+        'users/1',
       ],
     })
     expect(peer.frames[1]).toEqual({

@@ -42,6 +42,7 @@ import { isSupervisedProcess } from '../multiprocess/messages.ts'
 import { loadStorage } from '../persistence/node-storage.ts'
 import type { TypedNode } from '../program/typed-node.ts'
 import { createStreamSink } from '../runtime/stream-sink.ts'
+import { checkOwnPortUsers } from '../users/check-users.ts'
 import { type Declarations, declarationsOf, loadSystems } from '../wiring/declarations.ts'
 import type { Node, NodeDeps } from './node-api.ts'
 import { RunningNode } from './running-node.ts'
@@ -165,6 +166,7 @@ async function assemble(
   const { contract, machine, network } = deps
   if (contract !== undefined && !contractRule.holds(contract))
     throw new InvalidOptionError(`the contract of a node must be ${contractRule.wanted}`)
+  if (deps.users !== undefined) checkOwnPortUsers(deps.users)
   const supervised =
     network === undefined && isSupervisedProcess()
       ? await (await import('../multiprocess/supervised-process.ts')).takePlace(resolved.settings)
@@ -209,6 +211,7 @@ async function assemble(
         settings.release ?? (network === undefined ? releaseIn(deps.environment) : undefined),
       program: network === undefined ? ownProgram().program : undefined,
       contract,
+      users: deps.users,
       supervised,
     }),
   )

@@ -24,6 +24,7 @@ import type { StopOptions } from '../runtime/stop-on-signals.ts'
 import type { CallOptions } from '../sessions/in-process-calls.ts'
 import type { OwnMessage } from '../sessions/in-process-subscriptions.ts'
 import type { PublishMiddleware } from '../sessions/publish-middleware.ts'
+import type { UserOptions } from '../users/users-api.ts'
 import type { Attachment, AttachOptions } from '../web/attach-api.ts'
 import type { PeerExplanation } from '../wiring/fabric.ts'
 import type { RouteTrace } from '../wiring/routing.ts'
@@ -52,6 +53,11 @@ export interface NodeDeps {
    * `defineContract`.
    */
   readonly contract?: Contract | undefined
+  /**
+   * Admits the application's users on the node's own port, and on attached servers that have no
+   * such options themselves. Other nodes and services then need a credential from the settings.
+   */
+  readonly users?: UserOptions | undefined
 }
 
 export interface Node extends NamedSystems, Presence {

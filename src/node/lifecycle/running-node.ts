@@ -85,6 +85,9 @@ import { tokensSystem } from '../tokens/system.ts'
 import { signedTokenReader } from '../tokens/token-connections.ts'
 import { tokenHolders } from '../tokens/token-holders.ts'
 import { createNodeTracing, type NodeTracing } from '../tracing/node-tracing.ts'
+import { Logins } from '../users/logins.ts'
+import { UserAccess } from '../users/user-access.ts'
+import type { UserOptions } from '../users/users-api.ts'
 import type { Attachment, AttachOptions } from '../web/attach-api.ts'
 import { WebServers } from '../web/web-servers.ts'
 import { builtins } from '../wiring/builtins.ts'
@@ -109,6 +112,7 @@ export interface NodeInit extends Omit<HostDeps, 'isFromWeb' | 'isGiven' | 'node
   /** If undefined, the node uses real sockets. */
   readonly network: Network | undefined
   readonly contract: Contract | undefined
+  readonly users: UserOptions | undefined
   /** Set only if the node is one of several supervised processes on a host. */
   readonly supervised: SupervisedProcess | undefined
 }
@@ -159,14 +163,17 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.#host = host
     this.#tokens = host.systems.of(tokensSystem).api as NodeTokens
     log.onLost(() => host.refusals.record('output', 'log', 'log'))
+    const logins = init.users && new Logins(env, init.users)
     this.#listeners = new Listeners({
       env,
       network: this.#network,
       settings,
       onRefused: createConnectionLog(env, host.refusals, host.meters?.connections),
       readSigned: signedTokenReader(settings, this.#tokens, isCredentialRequired(settings)),
+      withUsers:
+        logins && ((own) => new UserAccess(own, own.snapshot().allowedOrigins, logins, host.users)),
     })
-    this.#web = new WebServers(host, this.#network)
+    this.#web = new WebServers(host, this.#network, logins)
     this.#workers = createWorkerPool({
       threadsMax: settings.rpcWorkerThreadsMax,
       queueMax: WORKER_QUEUE_MAX,

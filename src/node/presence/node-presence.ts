@@ -24,10 +24,16 @@ import {
   type Subscription,
   type TopicEntry,
 } from '../../wire/index.ts'
+import { isCredentialRequired } from '../sessions/admitted-peers.ts'
 import { SubscriptionError } from '../sessions/in-process-subscriptions.ts'
 
 /** The limit for all connections together. */
 const WATCHES_MAX = 100_000
+
+interface HeldWatch {
+  readonly topic: string
+  readonly end: Cancel
+}
 
 export class NodePresence {
   readonly #host: SystemHost
@@ -35,8 +41,8 @@ export class NodePresence {
   readonly #run: string
   readonly #members: OwnMembers
   readonly #watches: TopicWatches
-  /** For each connection, the cancel function of each watch, keyed by watch id. */
-  readonly #byOwner = new Map<object, Map<string, Cancel>>()
+  /** The watches of each connection, keyed by watch id. */
+  readonly #byOwner = new Map<object, Map<string, HeldWatch>>()
   /** A report is encoded once for all its watchers. */
   readonly #encoded = new WeakMap<object, Message>()
   readonly #stopObserving: Cancel[] = []
@@ -119,26 +125,31 @@ export class NodePresence {
    */
   watchFor(owner: object, id: string, topic: string, deliver: (report: Message) => void): void {
     this.unwatch(owner, id)
-    const held = this.#byOwner.get(owner) ?? new Map<string, Cancel>()
+    const held = this.#byOwner.get(owner) ?? new Map<string, HeldWatch>()
     if (held.size >= this.#host.settings.pubsubSubscriptionsPerConnectionMax)
       this.#refuseIf(`overloaded: ${held.size} watches on this connection already; end some first`)
     if (this.#watchCount >= WATCHES_MAX)
       this.#refuseIf(`overloaded: this node has ${WATCHES_MAX} watches; use a further node`)
     const end = this.watch(topic, (report) => deliver(this.#messageOf(topic, report)))
-    this.#byOwner.set(owner, held.set(id, end))
+    this.#byOwner.set(owner, held.set(id, { topic, end }))
     this.#watchCount++
   }
 
   /** Ends a watch. Returns false if the connection has no watch with this id. */
   unwatch(owner: object, id: string): boolean {
     const held = this.#byOwner.get(owner)
-    const end = held?.get(id)
+    const end = held?.get(id)?.end
     if (held === undefined || end === undefined) return false
     held.delete(id)
     if (held.size === 0) this.#byOwner.delete(owner)
     this.#watchCount--
     end()
     return true
+  }
+
+  /** Returns the id and the topic of each watch that a connection holds. */
+  watchesOf(owner: object): (readonly [id: string, topic: string])[] {
+    return Array.from(this.#byOwner.get(owner) ?? [], ([id, { topic }]) => [id, topic])
   }
 
   removeOwner(owner: object): void {
@@ -220,7 +231,12 @@ export class NodePresence {
     const payload = fabric.router.read(message, presencePayloads)
     if (payload === undefined) return
     if (payload.kind === 'ask') this.#members.answer(origin, payload)
-    else this.#watches.receive(origin, fabric.vouches(from) ? payload : withoutNames(payload))
+    else {
+      // As with calls, a node that requires no credentials trusts every neighbour to name users.
+      const isTrusted = fabric.vouches(from)
+      const keepsUsers = !isCredentialRequired(this.#host.settings)
+      this.#watches.receive(origin, isTrusted ? payload : withoutNames(payload, keepsUsers))
+    }
   }
 }
 
@@ -230,8 +246,11 @@ type Answer = PresencePayload<'answered' | 'change' | 'list'>
  * Removes the members' identities. As with calls, identities are trusted only from a neighbour that
  * has authenticated as a node.
  */
-function withoutNames(payload: Answer): Answer {
-  const unnamed = (member: MemberRecord) => ({ ...member, identity: null })
+function withoutNames(payload: Answer, keepsUsers: boolean): Answer {
+  const unnamed = (member: MemberRecord) =>
+    keepsUsers && member.user !== undefined
+      ? member
+      : { ...member, identity: null, user: undefined }
   if (payload.kind === 'list') return { ...payload, members: payload.members.map(unnamed) }
   if (payload.kind === 'change') return { ...payload, joined: payload.joined.map(unnamed) }
   return payload

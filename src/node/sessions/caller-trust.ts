@@ -18,6 +18,8 @@ export function createCallerTrust(
     namesCallers:
       asksNodes || peerAuthToken !== null || peerApiKey !== null || settings.tlsCertFile !== null,
     clusterOf: (id) => peers.sender.clusterOf(id),
+    carriesUsers: (id) =>
+      peers.sender.has(id, 'users/1') && peers.sender.clusterOf(id) === settings.clusterId,
     vouches(nodeId) {
       if (!asksNodes || !peers.sender.has(nodeId, 'callers/1')) return false
       // A node that this node dialed is trusted. It has received this node's credential, and was

@@ -8,6 +8,7 @@ import type { CertificateFacts } from '../../telemetry/index.ts'
 import {
   type Access,
   type AccessOptions,
+  type AccessPolicy,
   type Connection,
   createAccess,
   type EndpointDetails,
@@ -30,6 +31,8 @@ export interface ListenersDeps {
   readonly onRefused: NonNullable<AccessOptions['onRefused']>
   /** See {@link AccessOptions.readSigned}. */
   readonly readSigned: AccessOptions['readSigned']
+  /** Extends a policy so that it admits the application's users, if the own port does that. */
+  readonly withUsers?: ((access: Access) => AccessPolicy) | undefined
 }
 
 type ListenTarget = Pick<ListenOptions, 'protocol' | 'host' | 'port'>
@@ -192,7 +195,7 @@ export class Listeners {
     env.log.scope('core.transport.factory').info(`listening on ${listener.url}`)
   }
 
-  #createAccess(requireClientCertificate: boolean): Access {
+  #createAccess(requireClientCertificate: boolean): AccessPolicy {
     const { env, onRefused, readSigned, settings } = this.#deps
     const policy = createAccess(env, {
       allowedOrigins: settings.allowedOrigins,
@@ -211,7 +214,7 @@ export class Listeners {
       ...(settings.authTokenFile !== null && { tokenFile: settings.authTokenFile }),
     })
     this.#policies.push(policy)
-    return policy
+    return this.#deps.withUsers?.(policy) ?? policy
   }
 
   async #reportPort(port: number): Promise<void> {

@@ -3,7 +3,7 @@
  * running requests. It decides which messages are admitted and who receives them.
  */
 
-import type { TokenRights } from '../../authorization/index.ts'
+import type { Rights } from '../../authorization/index.ts'
 import type { Env, Tracer } from '../../base/index.ts'
 import {
   deliverTraced,
@@ -47,8 +47,7 @@ export interface PublicationsDeps {
   /** Returns the origin of what the node's own application publishes. */
   ownOrigin?(): WorkOrigin
   readonly refusals: Pick<RefusalLedger, 'record'>
-  /** Undefined if tokens have no restrictions. */
-  readonly rights: Pick<TokenRights, 'demandPublish'> | undefined
+  readonly rights: Pick<Rights, 'demandPublish'> | undefined
 }
 
 /** The caller is not allowed to publish on the topic. */

@@ -7,6 +7,8 @@ import type { Exchange, SharedBacklog } from '../../pubsub/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import type { Connection } from '../../transport/index.ts'
 import type { NodePresence } from '../presence/node-presence.ts'
+import type { TokenRenewals } from '../tokens/token-renewals.ts'
+import type { UserSessionDeps } from '../users/user-session.ts'
 import type { Systems } from '../wiring/systems.ts'
 import type { AdmittedRequests } from './admitted-requests.ts'
 import type { NotificationBatches } from './notification-batches.ts'
@@ -23,6 +25,8 @@ export interface SessionDeps {
   readonly roles: Systems['roles']
   readonly records: SessionRecords
   readonly fabric: SessionFabric
+  readonly renewals: TokenRenewals
+  readonly forUsers: UserSessionDeps
 }
 
 /** The components for publishing and subscribing on this node. */

@@ -39,6 +39,8 @@ import {
   splitCaller,
 } from '../../wire/index.ts'
 import type { ClientCalls } from '../multiprocess/calls/client-calls.ts'
+import { loginOf } from '../users/user-access.ts'
+import { UserSession } from '../users/user-session.ts'
 import { isCredentialRequired } from './admitted-peers.ts'
 import { SubscriptionError } from './in-process-subscriptions.ts'
 import type { SessionDeps } from './session-deps.ts'
@@ -61,6 +63,8 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   origin: WorkOrigin | undefined
   /** Handles the client's calls if the node is one of several processes of a machine. */
   machineCalls: ClientCalls | undefined
+  /** Set only if the client is one of the application's users. */
+  readonly user: UserSession | undefined
   readonly #deps: SessionDeps
   #caller: Caller
   #peer: AcceptedPeer | undefined
@@ -76,6 +80,12 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     this.connectedAt = deps.env.clock.wall()
     this.#deps = deps
     this.origin = deps.records.connections?.originOf(connection)
+    const login = loginOf(connection.identity)
+    if (login !== undefined) {
+      this.user = new UserSession(this, login, deps.forUsers)
+      this.#caller = this.user.caller
+      return
+    }
     const { isAdmin, tenantId } = deps.visibility.viewers.identify(connection.headers)
     const name = connection.identity.name ?? null
     const { program } = dialingProgram(connection.headers) ?? {}
@@ -129,7 +139,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
 
   /** On a link to another node, requests see the catalog as that node's cluster does. */
   get caller(): Caller {
-    return this.#caller
+    return this.user?.caller ?? this.#caller
   }
 
   /** Whether the other side has identified itself as a node. */
@@ -137,16 +147,27 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     return this.#peer?.link !== undefined
   }
 
-  disconnect(reason: string): void {
+  disconnect(reason: string, code = CLOSE_POLICY_VIOLATION): void {
     // Abandon the requests first. Closing takes a moment, during which a waiting request could
     // still receive a queue message.
     this.#deps.fabric.requests.abandon(this)
     this.machineCalls?.close()
     this.#deps.topics.batches.flush()
-    this.connection.close(CLOSE_POLICY_VIOLATION, reason)
+    this.connection.close(code, reason)
+  }
+
+  endSubscription(id: string, notice: string): void {
+    this.#topicSession().end(id, () => notice)
+  }
+
+  /** Answers a frame that is not served, in the form that its sender waits for. */
+  refuse(frame: Frame, error: unknown): void {
+    if (/^(?:pubsub|presence)-/.test(roleText(frame.role))) this.#refuseOperation(frame, error)
+    else this.#refuse(frame.u, error)
   }
 
   message(text: string): void {
+    if (this.user !== undefined) return this.user.receive(text)
     const plain = this.machineCalls === undefined ? scanRpcRequest(text) : undefined
     if (plain !== undefined) return this.#plainCall(plain)
     const nested = splitCaller(text)
@@ -204,6 +225,9 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
       case 'pubsub-unsubscribe':
         this.#topicSession().unsubscribe(frame)
         break
+      case 'auth-renew':
+        void this.#deps.renewals.renew(this.connection, frame.token)
+        break
       default:
         this.#peerFrame(frame, text)
     }
@@ -215,7 +239,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
 
   #peerFrame(frame: Frame, text: string | undefined): void {
     if (this.#peer === undefined) {
-      if (!PEER_ROLES.has(frame.role)) {
+      if (!PEER_ROLES.has(frame.role) || this.user !== undefined) {
         if (!this.#machineFrame(frame)) this.#systemFrame(frame, text)
         return
       }
@@ -249,9 +273,9 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     }
     this.#deps.records.counters.system++
     try {
-      this.#deps.visibility.rights?.demandFrame(this.#caller, frame)
+      this.#deps.visibility.rights?.demandFrame(this.caller, frame)
       serve(frame, {
-        caller: this.#caller,
+        caller: this.caller,
         source: this,
         text,
         answer: (answer) => this.answer(idOf(frame.u), answer),
@@ -268,6 +292,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   close(info: CloseInfo): void {
     const { fabric, records } = this.#deps
     const { exchange } = this.#deps.topics
+    this.user?.closed()
     fabric.presence.removeOwner(this)
     const subscriptions = exchange.removeOwner(this)
     const inFlight = this.inFlight.size
@@ -310,6 +335,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
       this.#refuse(frame.u, error)
       return
     }
+    if (this.user?.execute(request) === true) return
     if (this.machineCalls === undefined || this.#isNode) {
       this.#execute(request)
       return

@@ -3,7 +3,7 @@
  * sends the notifications.
  */
 import type { Subscriber } from '../../pubsub/index.ts'
-import { type Caller, knownIdentity } from '../../rpc/index.ts'
+import { type Caller, knownIdentity, knownUser } from '../../rpc/index.ts'
 import type { WorkOrigin } from '../../telemetry/index.ts'
 import {
   CLOSE_POLICY_VIOLATION,
@@ -130,7 +130,12 @@ export class TopicSession {
     try {
       const { u, subscription } =
         frame.role === 'presence-join'
-          ? decodePresenceJoin(frame, text, knownIdentity(this.#owner.caller))
+          ? decodePresenceJoin(
+              frame,
+              text,
+              knownIdentity(this.#owner.caller),
+              knownUser(this.#owner.caller)?.id,
+            )
           : decodeSubscribe(frame)
       const outcome = exchange.subscribe(this.#owner, subscription, () => {
         visibility.rights?.demandSubscribe(this.#owner.caller, subscription.patterns)
@@ -203,21 +208,30 @@ export class TopicSession {
   }
 
   unsubscribe(frame: Frame): void {
-    const { fabric, records } = this.#deps
-    const { exchange } = this.#deps.topics
+    const { records } = this.#deps
     records.counters.unsubscribe++
     try {
       const { u, subscriptionId } = decodeUnsubscribe(frame)
-      const known =
-        exchange.unsubscribe(this.#owner, subscriptionId) ||
-        fabric.presence.unwatch(this.#owner, subscriptionId)
-      this.#replays.delete(subscriptionId)
-      this.#answers.send(encodeAck(u, known, null))
-      this.#notifier.forget(subscriptionId)
-      records.subscribed(known)
+      records.subscribed(this.end(subscriptionId, (known) => encodeAck(u, known, null)))
     } catch (error) {
       this.#answers.refuse(frame, error)
     }
+  }
+
+  /**
+   * Ends a subscription or a presence watch. Returns false if the connection holds none with this
+   * id.
+   * @param notice Builds the frame that tells the client.
+   */
+  end(subscriptionId: string, notice: (known: boolean) => string): boolean {
+    const { fabric, topics } = this.#deps
+    const known =
+      topics.exchange.unsubscribe(this.#owner, subscriptionId) ||
+      fabric.presence.unwatch(this.#owner, subscriptionId)
+    this.#replays.delete(subscriptionId)
+    this.#answers.send(notice(known))
+    this.#notifier.forget(subscriptionId)
+    return known
   }
 
   deliver(message: Message, subscription: Subscription): void {

@@ -6,6 +6,7 @@ import type { Cancel, Env } from '../../base/index.ts'
 import { fabricLimits, type Settings } from '../../settings/index.ts'
 import type { AccessOptions, Connection } from '../../transport/index.ts'
 import type { NodeTokens } from './node-tokens.ts'
+import type { TokenRenewals } from './token-renewals.ts'
 
 /** How often connections are checked for expired tokens. */
 const CHECK_MS = 10_000
@@ -40,12 +41,16 @@ export function endWithTokens(
   timers: Env['timers'],
   tokens: NodeTokens,
   open: () => Iterable<{ readonly connection: Connection; disconnect(reason: string): void }>,
+  renewals?: TokenRenewals,
 ): Cancel {
   function check(): void {
     for (const session of open()) {
-      const { name = '', token } = session.connection.identity
+      const { connection } = session
+      const { name = '' } = connection.identity
+      const token = renewals?.tokenOf(connection) ?? connection.identity.token
       const refusal = token && tokens.refusalOf({ ...token, name })
       if (refusal !== undefined) session.disconnect(refusal)
+      else renewals?.askIfDue(connection)
     }
   }
   if (!tokens.areAccepted) return () => {}

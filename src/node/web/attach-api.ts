@@ -1,7 +1,8 @@
 /** The options and the result of `node.attach`. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { UserOptions } from '../users/users-api.ts'
 
-export interface AttachOptions {
+export interface AttachOptions extends UserOptions {
   /**
    * The path at which clients connect, as in `ws://host:3000/mpreg`. Set it to false to accept no
    * clients. Default: `/mpreg`.

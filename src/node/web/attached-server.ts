@@ -8,8 +8,10 @@ import type { Duplex } from 'node:stream'
 import { Server as TlsServer } from 'node:tls'
 import type { LogScope } from '../../base/index.ts'
 import type { MountedDashboard } from '../../http-api/index.ts'
-import { refusalResponse, type SocketNetwork } from '../../transport/index.ts'
+import { type Access, refusalResponse, type SocketNetwork } from '../../transport/index.ts'
 import type { MonitoringServer } from '../monitoring/monitoring.ts'
+import type { Logins } from '../users/logins.ts'
+import { UserAccess } from '../users/user-access.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'
 import type { Attachment, AttachOptions } from './attach-api.ts'
 import type { Gateway } from './gateway.ts'
@@ -17,13 +19,14 @@ import { GatewayError, internalFailure, sendError } from './gateway-answers.ts'
 import { GatewayPaths } from './gateway-paths.ts'
 import { type Interceptor, intercept, pathOf } from './intercept.ts'
 import { LiveClients } from './live-clients.ts'
-import type { WebAccess } from './web-access.ts'
+import { WebAccess } from './web-access.ts'
 
 /** The parts of a running node that serve a web server. */
 export interface Serving {
   readonly running: RunningFabric
   readonly network: SocketNetwork
-  readonly access: WebAccess
+  /** The access policy of the node's own port. */
+  readonly access: Access
   readonly monitoring: Pick<MonitoringServer, 'mount'> | undefined
 }
 
@@ -34,6 +37,8 @@ export class AttachedServer implements Attachment, Interceptor {
   readonly server: Server
   readonly options: AttachOptions
   readonly #log: LogScope
+  /** Undefined if the server admits none of the application's users. */
+  readonly #logins: Logins | undefined
   readonly #livePath: string | false
   readonly #gatewayPaths: GatewayPaths | undefined
   /** Undefined until the node is running. */
@@ -47,7 +52,8 @@ export class AttachedServer implements Attachment, Interceptor {
   /** True once the application or the node has closed the attachment for good. */
   #isEnded = false
 
-  constructor(server: Server, options: AttachOptions, log: LogScope) {
+  constructor(server: Server, options: AttachOptions, log: LogScope, logins?: Logins) {
+    this.#logins = logins
     this.#log = log
     this.server = server
     this.options = options
@@ -63,15 +69,17 @@ export class AttachedServer implements Attachment, Interceptor {
 
   /** Called once, when the node is running. */
   open(serving: Serving): void {
-    const { access, network, running } = serving
+    const { network, running } = serving
     if (this.#isEnded) return
     this.#serving = serving
     if (this.#livePath === false) return
     const protocol = this.server instanceof TlsServer ? 'wss' : 'ws'
+    const { web, users } = this.#accessOf(serving)
+    const access = users ?? web
     this.#live = new LiveClients(running, network, { protocol, access })
     if (access.credentialsRequired) return
     this.#log.warn(
-      `whoever reaches the web server may do everything at ${this.#livePath}: before it is public, set auth_tokens and token_rights`,
+      `whoever reaches the web server may do everything at ${this.#livePath}: before it is public, set auth_tokens and token_rights, or the option authenticate`,
     )
   }
 
@@ -149,10 +157,17 @@ export class AttachedServer implements Attachment, Interceptor {
     }
   }
 
-  #gatewayOf({ access, running }: Serving, paths: GatewayPaths): Promise<Gateway> {
-    this.#gateway ??= import('./gateway.ts').then(
-      ({ Gateway }) => new Gateway(running.host, access, paths),
-    )
+  #accessOf({ access, running: { host } }: Serving) {
+    const logins = this.#logins
+    const web = new WebAccess(access, host.settings, logins !== undefined)
+    return { web, users: logins && new UserAccess(web, web.origins, logins, host.users) }
+  }
+
+  #gatewayOf(serving: Serving, paths: GatewayPaths): Promise<Gateway> {
+    this.#gateway ??= import('./gateway.ts').then(({ Gateway }) => {
+      const { users, web } = this.#accessOf(serving)
+      return new Gateway(serving.running.host, web, paths, users)
+    })
     return this.#gateway
   }
 

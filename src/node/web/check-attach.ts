@@ -3,6 +3,7 @@ import { Server } from 'node:net'
 import { type OptionRule, type OptionRules, optionProblem, optionRules } from '../../base/index.ts'
 import type { Settings } from '../../settings/index.ts'
 import { InvalidOptionError } from '../../wire/index.ts'
+import { USER_OPTIONS, userOptionsProblem } from '../users/check-users.ts'
 import type { AttachOptions, GatewayOptions } from './attach-api.ts'
 
 /** Allows only characters that need no escaping in a URL, a cookie or an HTML attribute. */
@@ -21,6 +22,7 @@ const OPTIONS: OptionRules<AttachOptions> = {
   dashboard: path,
   gateway: object,
   closeServer: callback,
+  ...USER_OPTIONS,
 }
 const GATEWAY_OPTIONS: OptionRules<GatewayOptions> = {
   functions: texts,
@@ -37,7 +39,10 @@ export function checkAttach(server: unknown, options: AttachOptions, settings: S
       'attach needs a server of node:http or node:https: with Express what app.listen() returns, with Hono what serve() returns. For Fastify use mpreg/fastify',
     )
   }
-  const problem = optionProblem('attach', options, OPTIONS) ?? gatewayProblem(options)
+  const problem =
+    optionProblem('attach', options, OPTIONS) ??
+    gatewayProblem(options) ??
+    userOptionsProblem(options)
   if (problem !== undefined) throw new InvalidOptionError(problem)
   if (options.dashboard !== undefined && !settings.monitoringEnabled) {
     throw new InvalidOptionError(

@@ -1,7 +1,6 @@
 /** Builds a gateway's OpenAPI document from the function descriptions in the catalog. */
 import type { Caller, RpcSpec } from '../../rpc/index.ts'
 import { encodeJson, errorLine, RpcError } from '../../wire/index.ts'
-import { isCredentialRequired } from '../sessions/admitted-peers.ts'
 import { createOwnCalls, type OwnCall } from '../sessions/in-process-calls.ts'
 import type { NodeHost } from '../wiring/node-host.ts'
 import { openApiDocument } from './openapi.ts'
@@ -17,15 +16,22 @@ export class GatewayDocument {
   /** Function names, keyed by path. */
   readonly #functions: ReadonlyMap<string, string>
   readonly #title: string
+  readonly #needsToken: boolean
   readonly #call: OwnCall
   /** The descriptions, keyed by function name. */
   #specs: Promise<ReadonlyMap<string, RpcSpec | undefined>> | undefined
   #specsUntilMs = 0
 
-  constructor(host: NodeHost, functions: ReadonlyMap<string, string>, title?: string) {
+  constructor(
+    host: NodeHost,
+    functions: ReadonlyMap<string, string>,
+    title: string | undefined,
+    needsToken: boolean,
+  ) {
     const { env, executor, settings } = host
     this.#host = host
     this.#functions = functions
+    this.#needsToken = needsToken
     this.#title = title ?? settings.clusterId
     this.#call = createOwnCalls(executor, env.random, settings.clusterId, (caller) =>
       host.originWithin(caller),
@@ -38,7 +44,7 @@ export class GatewayDocument {
     const operations = [...this.#functions]
       .filter(([, fun]) => this.#mayCall(caller, fun))
       .map(([path, fun]) => ({ path, fun, spec: specs.get(fun) }))
-    const needsToken = isCredentialRequired(this.#host.settings)
+    const needsToken = this.#needsToken
     return encodeJson(openApiDocument({ title: this.#title, needsToken, operations }))
   }
 

@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { hostForUrl, LinkedList, type LogScope } from '../../base/index.ts'
 import { type Caller, resultIn } from '../../rpc/index.ts'
 import { logOncePer, type OncePer } from '../../telemetry/index.ts'
-import type { AccessRequest } from '../../transport/index.ts'
+import type { AccessRefused, AccessRequest } from '../../transport/index.ts'
 import {
   decodeRpcRequest,
   encodeJson,
@@ -14,6 +14,7 @@ import {
   RpcError,
   type RpcRequest,
 } from '../../wire/index.ts'
+import { loginOf, type UserAccess } from '../users/user-access.ts'
 import type { NodeHost } from '../wiring/node-host.ts'
 import {
   failureOfCall,
@@ -41,6 +42,7 @@ const PREFLIGHT_HEADERS = {
 export class Gateway {
   readonly #host: NodeHost
   readonly #access: WebAccess
+  readonly #users: UserAccess | undefined
   readonly #paths: GatewayPaths
   readonly #document: GatewayDocument
   readonly #bodyBytesMax: number
@@ -51,14 +53,20 @@ export class Gateway {
   /** The number of calls that are currently running. */
   #calls = 0
 
-  constructor(host: NodeHost, access: WebAccess, paths: GatewayPaths) {
+  constructor(host: NodeHost, access: WebAccess, paths: GatewayPaths, users?: UserAccess) {
     const { options } = paths
     this.#host = host
     this.#log = host.env.log.scope('server')
     this.#overloads = logOncePer({ clock: host.env.clock, intervalMs: LOG_INTERVAL_MS })
     this.#access = access
+    this.#users = users
     this.#paths = paths
-    this.#document = new GatewayDocument(host, paths.functions, options.title)
+    this.#document = new GatewayDocument(
+      host,
+      paths.functions,
+      options.title,
+      access.credentialsRequired,
+    )
     this.#bodyBytesMax = options.bodyBytesMax ?? BODY_BYTES_MAX
     this.#callsMax = options.callsMax ?? CALLS_MAX
   }
@@ -105,17 +113,23 @@ export class Gateway {
    * @throws {GatewayError} With status 401 for a refused credential, or 403 for a refused origin.
    */
   async #identify(asked: AccessRequest, port: number | undefined): Promise<Caller> {
-    const { env, settings, visibility } = this.#host
-    const found = await (this.#access.checkSigned(asked) ?? this.#access.check(asked))
+    const { env, settings, users, visibility } = this.#host
+    const found = await (this.#users?.identify(asked) ??
+      this.#access.checkSigned(asked) ??
+      this.#access.check(asked))
     if ('status' in found) {
-      const [code, advice] = REFUSALS[found.status === 401 ? 'credential' : 'origin']
+      const [code, advice] = REFUSALS[found.status]
       throw new GatewayError(found.status, code, `${found.reason}: ${advice}`)
     }
+    const connectionId = `http-${env.random.ulid()}`
+    const remote = `${hostForUrl(asked.remoteAddress)}:${port ?? 0}`
+    const login = loginOf(found)
+    if (login !== undefined) return users.callerOf(login.user, login.rights, connectionId, remote)
     const { isAdmin, tenantId } = visibility.viewers.identify(asked.headers)
     const name = found.name ?? null
     return {
-      connectionId: `http-${env.random.ulid()}`,
-      remote: `${hostForUrl(asked.remoteAddress)}:${port ?? 0}`,
+      connectionId,
+      remote,
       viewerCluster: settings.clusterId,
       viewerTenant: tenantId,
       credential: name,
@@ -197,7 +211,9 @@ export class Gateway {
   }
 }
 
-const REFUSALS = {
-  credential: ['unauthorized', 'send a token as "Authorization: Bearer <token>"'],
-  origin: ['forbidden', 'add the origin of the page to allowed_origins'],
-} as const
+const REFUSALS: Record<AccessRefused['status'], readonly [code: string, advice: string]> = {
+  401: ['unauthorized', 'send a token as "Authorization: Bearer <token>"'],
+  403: ['forbidden', 'add the origin of the page to allowed_origins'],
+  429: ['rate_limited', 'try again later'],
+  503: ['unavailable', 'try again later'],
+}

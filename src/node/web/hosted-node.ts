@@ -15,7 +15,7 @@ import type { Attachment, AttachOptions } from './attach-api.ts'
  */
 type AnyNode = Pick<Node, 'attach' | 'endpoints' | 'start' | 'stop' | 'stopOnSignals'>
 
-export interface HostedNodeOptions extends Pick<AttachOptions, 'dashboard' | 'gateway' | 'path'> {
+export interface HostedNodeOptions extends Omit<AttachOptions, 'closeServer'> {
   /** The settings of the node to create. */
   readonly settings?: SettingsInput | undefined
   /**

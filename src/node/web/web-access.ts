@@ -13,6 +13,7 @@ import {
   type RemoteIdentity,
 } from '../../transport/index.ts'
 import { isCredentialRequired } from '../sessions/admitted-peers.ts'
+import { isOwnPage } from '../users/presented-login.ts'
 
 const REFUSED_NODE: AccessRefused = {
   status: 401,
@@ -22,15 +23,18 @@ const REFUSED_NODE: AccessRefused = {
 export class WebAccess implements AccessPolicy {
   readonly credentialsRequired: boolean
   readonly proxies: AccessPolicy['proxies']
+  readonly origins: readonly string[]
   readonly #own: Access
-  readonly #origins: readonly string[]
 
-  /** @param own The access policy of the node's own port. */
-  constructor(own: Access, settings: Settings) {
+  /**
+   * @param own The access policy of the node's own port.
+   * @param hasUsers Whether clients without a credential must log in as users.
+   */
+  constructor(own: Access, settings: Settings, hasUsers = false) {
     this.#own = own
     this.proxies = own.proxies
-    this.#origins = own.snapshot().allowedOrigins
-    this.credentialsRequired = isCredentialRequired(settings)
+    this.origins = own.snapshot().allowedOrigins
+    this.credentialsRequired = hasUsers || isCredentialRequired(settings)
   }
 
   check(request: AccessRequest): RemoteIdentity | AccessRefused {
@@ -44,7 +48,7 @@ export class WebAccess implements AccessPolicy {
   }
 
   allowsOrigin(request: AccessRequest): boolean {
-    return originAllowed(this.#forOwnPort(request).headers.origin, this.#origins)
+    return originAllowed(this.#forOwnPort(request).headers.origin, this.origins)
   }
 
   /**
@@ -55,10 +59,10 @@ export class WebAccess implements AccessPolicy {
    * token. Without tokens they do need one, because any site can become same-origin by pointing its
    * name at this host (DNS rebinding).
    */
-  #forOwnPort({ headers, path, remoteAddress }: AccessRequest): AccessRequest {
-    if (!this.credentialsRequired || !isOwnPage(headers)) return { headers, path, remoteAddress }
-    const { origin: _, ...withoutOrigin } = headers
-    return { headers: withoutOrigin, path, remoteAddress }
+  #forOwnPort({ clientCertificate: _certificate, ...request }: AccessRequest): AccessRequest {
+    if (!this.credentialsRequired || !isOwnPage(request.headers)) return request
+    const { origin: _, ...headers } = request.headers
+    return { ...request, headers }
   }
 
   #asClient(found: RemoteIdentity | AccessRefused): RemoteIdentity | AccessRefused {
@@ -69,9 +73,4 @@ export class WebAccess implements AccessPolicy {
     if (found.method === 'none' && this.credentialsRequired) return REFUSED_CREDENTIAL
     return { ...found, role: 'client' }
   }
-}
-
-function isOwnPage({ host, origin }: AccessRequest['headers']): boolean {
-  const page = URL.parse(origin ?? '')
-  return page !== null && page.host === URL.parse(`${page.protocol}//${host}`)?.host
 }

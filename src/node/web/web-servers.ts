@@ -3,22 +3,26 @@ import type { Server } from 'node:net'
 import type { Network, SocketNetwork } from '../../transport/index.ts'
 import { InvalidOptionError } from '../../wire/index.ts'
 import type { Listeners } from '../sessions/listeners.ts'
+import { admitsUsers } from '../users/check-users.ts'
+import { Logins } from '../users/logins.ts'
 import type { NodeHost } from '../wiring/node-host.ts'
 import type { RunningFabric } from '../wiring/running-fabric.ts'
 import type { Attachment, AttachOptions } from './attach-api.ts'
 import { AttachedServer, type Serving } from './attached-server.ts'
 import { checkAttach } from './check-attach.ts'
-import { WebAccess } from './web-access.ts'
 
 export class WebServers {
   readonly #host: NodeHost
   /** Undefined on a simulated network. */
   readonly #network: SocketNetwork | undefined
+  /** The hooks of the node's own port, for servers that are attached without any. */
+  readonly #logins: Logins | undefined
   readonly #attached: AttachedServer[] = []
   /** Undefined unless the node is running. */
   #serving: Serving | undefined
 
-  constructor(host: NodeHost, network: Network) {
+  constructor(host: NodeHost, network: Network, logins?: Logins) {
+    this.#logins = logins
     this.#host = host
     this.#network = 'upgrades' in network ? (network as SocketNetwork) : undefined
   }
@@ -42,7 +46,9 @@ export class WebServers {
     checkAttach(server, options, this.#host.settings)
     if (this.#network === undefined)
       throw new InvalidOptionError('attach needs a node on real sockets, and this one is simulated')
-    const attached = new AttachedServer(server, options, this.#host.env.log.scope('server'))
+    const { env } = this.#host
+    const logins = admitsUsers(options) ? new Logins(env, options) : this.#logins
+    const attached = new AttachedServer(server, options, env.log.scope('server'), logins)
     this.#attached.push(attached)
     if (this.#serving !== undefined) attached.open(this.#serving)
     return attached
@@ -52,12 +58,7 @@ export class WebServers {
   open(running: RunningFabric, { access }: Listeners, monitoring: Serving['monitoring']): void {
     const network = this.#network
     if (network === undefined || access === undefined) return
-    const serving = {
-      running,
-      network,
-      monitoring,
-      access: new WebAccess(access, this.#host.settings),
-    }
+    const serving = { running, network, monitoring, access }
     this.#serving = serving
     for (const attached of this.#attached) attached.open(serving)
   }

@@ -43,6 +43,8 @@ import { Publications } from '../sessions/publications.ts'
 import type { PublishMiddleware } from '../sessions/publish-middleware.ts'
 import { Session } from '../sessions/session.ts'
 import { type OpenSession, SessionRecords } from '../sessions/session-records.ts'
+import type { NodeUsers } from '../users/node-users.ts'
+import { usersSystem } from '../users/system.ts'
 import type { Declarations } from './declarations.ts'
 import { Systems } from './systems.ts'
 
@@ -233,6 +235,10 @@ export class NodeHost {
   /** How many functions and subscriptions the node offers, and how many it may offer. */
   get offered(): { readonly used: number; readonly limit: number } {
     return { used: this.registry.size + this.exchange.subscriptionCount, limit: OFFERED_MAX }
+  }
+
+  get users(): NodeUsers {
+    return this.systems.of(usersSystem).api as NodeUsers
   }
 
   get presence(): NodePresence {

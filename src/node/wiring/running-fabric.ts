@@ -29,6 +29,7 @@ import type { MachineCalls } from '../multiprocess/calls/machine-calls.ts'
 import { nodeProblem } from '../placement/node-problem.ts'
 import { RemoteCalls } from '../placement/remote-calls.ts'
 import { RemovedFunctions } from '../placement/removed-functions.ts'
+import { isCredentialRequired } from '../sessions/admitted-peers.ts'
 import { AdmittedRequests } from '../sessions/admitted-requests.ts'
 import { createCallerTrust } from '../sessions/caller-trust.ts'
 import { CLIENT_ROLES, DialedSessions } from '../sessions/dialed-sessions.ts'
@@ -38,7 +39,8 @@ import { Session } from '../sessions/session.ts'
 import type { SessionDeps } from '../sessions/session-deps.ts'
 import type { NodeTokens } from '../tokens/node-tokens.ts'
 import { tokensSystem } from '../tokens/system.ts'
-import { endWithTokens } from '../tokens/token-connections.ts'
+import { endWithTokens, signedTokenReader } from '../tokens/token-connections.ts'
+import { TokenRenewals } from '../tokens/token-renewals.ts'
 import { Fabric, type FabricDeps } from './fabric.ts'
 import type { NodeHost } from './node-host.ts'
 import { createOffers, type NodeOffers } from './offers.ts'
@@ -134,6 +136,7 @@ export class RunningFabric {
       env.timers,
       systems.of(tokensSystem).api as NodeTokens,
       () => host.sessions,
+      this.#sessionDeps.renewals,
     )
     this.#stopObserving = [watchClock(env), stopLinks, stopDrain, stopTokens]
     this.slowConsumers = createSlowConsumerWatch(env, () => this.#outlets(), {
@@ -150,11 +153,13 @@ export class RunningFabric {
   accept(connection: Connection, port: ClientPort = 'shared'): void {
     const { executor, sessionRecords, sessions, settings } = this.host
     const session = new Session(connection, settings.clusterId, this.#sessionDeps)
-    session.machineCalls = this.machineCalls?.accept(session, port)
+    // The calls of a user are not passed to other processes as frames, which would lose the user.
+    if (session.user === undefined) session.machineCalls = this.machineCalls?.accept(session, port)
     sessions.add(session)
     sessionRecords.connections?.accepted(connection)
     if (connection.identity.role === 'node') connection.receiveUpTo?.(settings.peerMessageBytesMax)
     connection.attach(session)
+    session.user?.open()
     if (executor.isStopping) connection.close(CLOSE_GOING_AWAY, TOO_LATE_REASON)
     const { log } = sessionRecords
     if (log.debugOn)
@@ -229,15 +234,20 @@ export class RunningFabric {
 
   #createSessionDeps(): SessionDeps {
     const { env, exchange, publications, sessionRecords, settings, systems, visibility } = this.host
+    const { presence, users } = this.host
+    const tokens = systems.of(tokensSystem).api as NodeTokens
+    const readSigned = signedTokenReader(settings, tokens, isCredentialRequired(settings))
     return {
       env,
       settings,
+      renewals: new TokenRenewals(env.clock, readSigned),
+      forUsers: { env, users, exchange, presence, requests: this.#requests },
       topics: { exchange, publications, batches: new NotificationBatches() },
       visibility,
       roles: systems.roles,
       records: sessionRecords,
       fabric: {
-        presence: this.host.presence,
+        presence,
         requests: this.#requests,
         acceptPeer: (connection, isTenant) => this.fabric.peers.accepted(connection, isTenant),
         synced: () => this.fabric.sync.barrier(),

@@ -215,9 +215,16 @@ export class OwnMembers implements SubscriptionObserver {
  * derives the same id, and no watcher can take over the id of another member. The hash also covers
  * the identity and the data, so members with the same id are equal.
  */
-function recordOf({ data, identity, key }: NonNullable<Subscription['member']>): MemberRecord {
-  const hash = blake2s(utf8ToBytes(JSON.stringify([key, identity, data])), { dkLen: ID_BYTES })
-  return { id: bytesToHex(hash), identity, data }
+function recordOf({
+  data,
+  identity,
+  key,
+  user,
+}: NonNullable<Subscription['member']>): MemberRecord {
+  // The hash of other members must stay the one that older nodes compute.
+  const parts = user === undefined ? [key, identity, data] : [key, identity, data, user]
+  const hash = blake2s(utf8ToBytes(JSON.stringify(parts)), { dkLen: ID_BYTES })
+  return { id: bytesToHex(hash), identity, user, data }
 }
 
 function topicsOf({ patterns }: Subscription): string[] {

@@ -5,15 +5,17 @@
  *     "caller":["pages"]           a client of the sender's cluster, by credential name
  *     "caller":["pages","emea"]    a client of another cluster
  *     "caller":[]                  the application that embeds a node
+ *     "caller":[{"user":…}]        one of the application's users, see relayed-user.ts
  *
  * A node trusts this member only from neighbours that have authenticated as nodes and that apply
  * the same rule. The member is stripped from the calls of any other neighbour, so that relaying
  * cannot make an unverified name look verified.
  */
-import { copiedText } from '../../base/index.ts'
+import { copiedText, USER_IDENTITY, type User } from '../../base/index.ts'
 import { type FabricHeaders, quoted, RawJson, withMembers } from '../../wire/index.ts'
 import type { Caller } from '../call.ts'
-import { RemoteCaller } from './remote-caller.ts'
+import { UNPROVED_USER, userIn, userMember } from './relayed-user.ts'
+import { knownUser, RemoteCaller } from './remote-caller.ts'
 
 /** What a node knows about its neighbours, and what it requires of its clients. */
 export interface CallerTrust {
@@ -29,6 +31,8 @@ export interface CallerTrust {
    * passes on.
    */
   vouches(nodeId: string): boolean
+  /** Returns whether a linked node belongs to this cluster and understands the calls of users. */
+  carriesUsers?(nodeId: string): boolean
   /** Returns the cluster of a linked node. */
   clusterOf(nodeId: string): string | undefined
 }
@@ -38,6 +42,7 @@ interface CallerName {
   readonly name: string | null
   /** The caller's cluster, or undefined if it is the sender's cluster. */
   readonly cluster?: string | undefined
+  readonly user?: User | undefined
 }
 
 const PROGRAM: CallerName = { name: null }
@@ -63,6 +68,8 @@ export class CallerNames {
    * empty string if this node sends no caller names, or the caller's identity is unknown.
    */
   memberFor(caller: Caller): string {
+    const user = knownUser(caller)
+    if (user !== undefined) return userMember(user)
     if (this.#trust?.namesCallers !== true) return ''
     if (caller instanceof RemoteCaller) {
       const { cluster, name } = caller.origin
@@ -70,6 +77,11 @@ export class CallerNames {
     }
     const { credential: name } = caller
     return name !== null || this.#isProgram(caller) ? memberOf({ name }) : ''
+  }
+
+  /** Returns whether a user's call may be sent to a neighbour. */
+  carriesUsers(nodeId: string): boolean {
+    return this.#trust?.carriesUsers?.(nodeId) === true
   }
 
   /**
@@ -91,8 +103,13 @@ export class CallerNames {
     if (!mayName(metadata.text)) return headers
     const isVouchedFor = this.#trust?.vouches(from) === true
     if (isVouchedFor && this.#trust?.clusterOf(from) === this.#clusterId) return headers
-    const named = isVouchedFor ? namedIn(metadata) : undefined
-    const foreign = named && this.#foreign(named, source)
+    const named = namedIn(metadata)
+    if (named?.user !== undefined) {
+      // A node that requires no credentials lets every neighbour do everything anyway.
+      if (this.#trust?.asksForCredentials === false && this.carriesUsers(from)) return headers
+      return { ...headers, metadata: withCallerMember(metadata, userMember(UNPROVED_USER)) }
+    }
+    const foreign = isVouchedFor ? named && this.#foreign(named, source) : undefined
     const member = foreign === undefined ? '' : memberOf(foreign)
     return { ...headers, metadata: withCallerMember(metadata, member) }
   }
@@ -123,18 +140,19 @@ export class CallerNames {
     const viewerCluster = headers.source_cluster ?? this.#clusterId
     const trust = this.#trust
     const unnamed = isForNodes ? PROGRAM : undefined
-    const named =
-      trust?.asksForCredentials === true ? (namedIn(headers.metadata) ?? unnamed) : PROGRAM
+    const given = namedIn(headers.metadata)
+    const isNeeded = trust?.asksForCredentials === true || given?.user !== undefined
+    const named = isNeeded ? (given ?? unnamed) : PROGRAM
     if (named === undefined) {
       // Use the neighbour's cluster and ignore the headers, because an older node may have copied
       // them from one of its clients.
       const cluster = trust?.clusterOf(from) ?? this.#clusterId
       return new RemoteCaller({ from, viewerCluster, viewerTenant, cluster })
     }
-    const { cluster = viewerCluster, name } = named
-    if (name !== null && cluster !== this.#clusterId)
+    const { cluster = viewerCluster, name, user } = named
+    if (name !== null && user === undefined && cluster !== this.#clusterId)
       return new RemoteCaller({ from, viewerCluster, viewerTenant, cluster, name })
-    return {
+    const caller = {
       connectionId: from,
       remote: from,
       viewerCluster,
@@ -144,6 +162,7 @@ export class CallerNames {
       isAdmin: false,
       program,
     }
+    return user === undefined ? caller : { ...caller, user }
   }
 }
 
@@ -156,7 +175,13 @@ export function callerMemberIn(metadata: RawJson): string {
   return named === undefined ? '' : memberOf(named)
 }
 
-function memberOf({ cluster, name }: CallerName): string {
+/** Returns whether the metadata belongs to a call of one of the application's users. */
+export function namesUser(metadata: RawJson): boolean {
+  return namedIn(metadata)?.user !== undefined
+}
+
+function memberOf({ cluster, name, user }: CallerName): string {
+  if (user !== undefined) return userMember(user)
   if (name === null) return ',"caller":[]'
   return `,"caller":[${quoted(name)}${cluster === undefined ? '' : `,${quoted(cluster)}`}]`
 }
@@ -183,6 +208,8 @@ function namedIn({ text }: RawJson): CallerName | undefined {
   if (!Array.isArray(caller)) return undefined
   const [name, cluster] = caller as unknown[]
   if (name === undefined) return PROGRAM
+  if (typeof name === 'object' && name !== null && 'user' in name)
+    return { name: USER_IDENTITY, user: userIn(name) }
   if (typeof name !== 'string' || name === '' || name.length > NAME_CHARACTERS_MAX) return undefined
   return typeof cluster === 'string' ? { name, cluster } : { name }
 }

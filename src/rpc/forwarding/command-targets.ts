@@ -9,6 +9,7 @@ import type { Caller, RunningCall } from '../call.ts'
 import type { NotFoundExplanation } from '../functions/not-found.ts'
 import type { RegisteredFunction, Registry, Selector } from '../functions/registry.ts'
 import { selectorOf } from '../functions/selector.ts'
+import { knownUser } from './remote-caller.ts'
 
 /** A handle for calling a function on another node. */
 export interface RemoteFunction {
@@ -108,9 +109,10 @@ export function createCommandTargets(
       const placement = remote?.place(selector, local, caller)
       if (placement?.kind === 'remote') return placement.fn
       if (local !== undefined) return local
-      if (placement?.kind !== 'none') throw notFound(cmd, registry.explain(selector, caller))
+      if (placement?.kind !== 'none')
+        throw notFound(cmd, caller, registry.explain(selector, caller))
       const { explanation } = placement
-      const error = notFound(cmd, explanation)
+      const error = notFound(cmd, caller, explanation)
       missing.set(error, { explanation, selector })
       throw error
     },
@@ -119,7 +121,7 @@ export function createCommandTargets(
       rights?.demandCall(caller, cmd.fun)
       const selector = selectorOf(cmd)
       const local = registry.find(selector)
-      if (local === undefined) throw notFound(cmd, registry.explain(selector, caller))
+      if (local === undefined) throw notFound(cmd, caller, registry.explain(selector, caller))
       return local
     },
     /**
@@ -130,11 +132,12 @@ export function createCommandTargets(
   }
 }
 
-function notFound(cmd: Command, explanation: NotFoundExplanation): RpcError {
+/** A user gets no explanation, because it names other functions and the addresses of nodes. */
+function notFound(cmd: Command, caller: Caller, explanation: NotFoundExplanation): RpcError {
   return new RpcError({
     code: RPC_CODES.commandNotFound,
     message: 'Command not found',
     details: `Command not found: ${cmd.fun}`,
-    explanation,
+    ...(knownUser(caller) === undefined && { explanation }),
   })
 }

@@ -32,7 +32,7 @@ import {
 import { selectorOf } from '../functions/selector.ts'
 import { forwardSpan } from '../spans.ts'
 import { Bundles } from './bundles.ts'
-import { CallerNames } from './caller-names.ts'
+import { CallerNames, namesUser } from './caller-names.ts'
 import type { RemoteFunction } from './command-targets.ts'
 import {
   type Answerable,
@@ -362,6 +362,9 @@ export class Forwarder {
   #relay(hop: string, message: FabricMessage, request: Answerable, scan: FrameScan): void {
     const { links, observer, place } = this.#parts
     const { command, request_id: requestId } = request
+    // After "not found", the entry node tries another node that has the function.
+    if (!this.#callers.carriesUsers(hop) && namesUser(message.headers.metadata))
+      return this.#replies.refuse(message.headers, request, notFound(command))
     const context = observer.tracer && traceContextIn(message.headers.metadata)
     const span =
       context && forwardSpan(observer.tracer as Tracer, context, command, message.headers, hop)

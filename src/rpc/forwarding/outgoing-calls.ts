@@ -52,6 +52,7 @@ import {
 import type { ForwarderParts } from './forwarder-parts.ts'
 import { originMember } from './origin-metadata.ts'
 import { OutgoingCall } from './outgoing-call.ts'
+import { forbidden, knownUser } from './remote-caller.ts'
 import { PARTS_AHEAD, PartialResultReceiver } from './remote-partial-results.ts'
 import { tenantMember } from './tenant-metadata.ts'
 import { TurnGroups } from './turn-groups.ts'
@@ -257,6 +258,9 @@ export class OutgoingCalls {
         ? new NodeLostError('the call timed out before it was sent')
         : undefined)
     if (problem !== undefined) return this.#giveUp(call, problem)
+    const isOfUser = knownUser(running.caller) !== undefined
+    if (isOfUser && (call.plan !== undefined || !this.#callers.carriesUsers(hop)))
+      return this.#retryElsewhere(call, 'unsent', cannotCarryUser(command.fun))
     call.requestId = this.#env.random.ulid()
     call.hop = hop
     running.forwardedTo = call.target
@@ -275,6 +279,7 @@ export class OutgoingCalls {
         this.#partsFailed(call, error),
       )
     const isAlone =
+      isOfUser ||
       call.plan !== undefined ||
       call.reception !== undefined ||
       running.caller.viewerTenant !== null ||
@@ -453,9 +458,9 @@ export class OutgoingCalls {
 
   /**
    * Retries the call on another node, if there is one that has not been tried.
-   * @param value The answer to use if there is no such node.
+   * @param value The answer or the error to use if there is no such node.
    */
-  #retryElsewhere(call: OutgoingCall, why: 'unsent' | 'not_found', value: RawJson): void {
+  #retryElsewhere(call: OutgoingCall, why: 'unsent' | 'not_found', value: RawJson | Error): void {
     call.endSpan(why)
     call.tried ??= new Set()
     call.tried.add(call.target)
@@ -466,7 +471,8 @@ export class OutgoingCalls {
       this.#log.debug(
         `call ${call.command.fun} on ${call.target} ${why}; ${next ? `next ${next.node_id}` : 'no other node'}`,
       )
-    if (next === undefined) return call.outcome.resolve(value)
+    if (next === undefined)
+      return value instanceof Error ? call.outcome.reject(value) : call.outcome.resolve(value)
     this.#counts.calls_moved++
     this.#send(call, next)
   }
@@ -552,6 +558,12 @@ function tooLarge(
   if (bytes <= bytesMax) return undefined
   return new RangeError(
     `the arguments have about ${bytes} bytes, more than the link to ${hop} carries; send less`,
+  )
+}
+
+function cannotCarryUser(fun: string): Error {
+  return forbidden(
+    `a user cannot call '${fun}' on a node of an older release, a Python node or another cluster: register it on a current node of this cluster`,
   )
 }
 

@@ -29,6 +29,7 @@ import {
 } from '../functions/not-found.ts'
 import type { RegisteredFunction, Registry, Selector } from '../functions/registry.ts'
 import type { Placement, RemoteFunction, RemoteFunctions } from './command-targets.ts'
+import { knownUser } from './remote-caller.ts'
 
 /** The parts of the catalog that placement uses. */
 export interface PlacementCatalog {
@@ -136,7 +137,9 @@ export class Placements implements RemoteFunctions {
   place(selector: Selector, local: RegisteredFunction | undefined, caller: Caller): Placement {
     const { nodes, rules } = this.#parts
     const isLeft = rules.isLeft(selector.fun)
-    if (local !== undefined && !isLeft && nodes.ownLoad() <= LOAD_MARGIN) return LOCAL
+    // A user's call stays here, because a less busy node may be unable to carry the user.
+    if (local !== undefined && !isLeft && (nodes.ownLoad() <= LOAD_MARGIN || knownUser(caller)))
+      return LOCAL
     if (this.#staysHere(selector)) return LOCAL
     const entry = this.next(selector, NONE)
     if (local !== undefined && (entry === undefined || (!isLeft && this.#prefersLocal(entry))))

@@ -2,6 +2,7 @@
  * Represents a caller that is connected to another node, and that either belongs to another cluster
  * or has an identity that no node vouches for.
  */
+import type { User } from '../../base/index.ts'
 import { RPC_CODES, RpcError } from '../../wire/index.ts'
 import type { Caller } from '../call.ts'
 
@@ -63,6 +64,12 @@ export class RemoteCaller implements Caller {
     return identity
   }
 
+  /** @throws {RpcError} With code 403 if no trusted node has named the caller. */
+  get user(): undefined {
+    if (this.#name === undefined) throw unproved(this.remote)
+    return undefined
+  }
+
   /** Like `identity`, but null instead of an error if the caller's name is unknown. */
   get knownIdentity(): string | null {
     return this.#name === undefined ? null : `${this.#cluster}/${this.#name}`
@@ -81,6 +88,14 @@ export class RemoteCaller implements Caller {
 export function knownIdentity(caller: Pick<Caller, 'identity'>): string | null {
   return caller instanceof RemoteCaller ? caller.knownIdentity : caller.identity
 }
+
+/** Like `caller.user`, but returns undefined instead of throwing for an unproved caller. */
+export function knownUser(caller: object): User | undefined {
+  const { user } = caller instanceof RemoteCaller ? NO_USER : (caller as Caller)
+  return user
+}
+
+const NO_USER = { user: undefined }
 
 /**
  * Returns the cluster of a caller that no trusted node has named, and undefined for every other

@@ -185,8 +185,7 @@ class AccessList implements Access {
     const { readSigned, requireClientCertificate = false } = this.#options
     const needsCertificate = requireClientCertificate || request.clientCertificate !== undefined
     if (readSigned === undefined || needsCertificate) return undefined
-    const { headers, path } = request
-    const token = bearerOf(headers.authorization) ?? queryToken(path)
+    const token = presentedToken(request)
     // A static token may look like a signed one, so the static tokens are checked first.
     if (token === undefined || !SIGNED.test(token) || lookUp(this.#tokens, token) !== undefined)
       return undefined
@@ -279,6 +278,7 @@ class AccessList implements Access {
   ): RemoteIdentity | AccessRefused {
     const isOriginAllowed = originAllowed(request.headers.origin, this.#origins)
     const answer = isOriginAllowed ? identify() : REFUSED_ORIGIN
+    if (answer === REFUSED_CREDENTIAL && request.mayBeUser === true) return answer
     if (!('status' in answer)) {
       this.#admitted++
       return answer
@@ -389,6 +389,11 @@ function digestOf(secret: string): Buffer {
   return createHash('sha256').update(secret).digest()
 }
 
+/** Returns the bearer token of a request, from its header or its query string. */
+export function presentedToken({ headers, path }: AccessRequest): string | undefined {
+  return bearerOf(headers.authorization) ?? queryToken(path)
+}
+
 function bearerOf(header: string | undefined): string | undefined {
   return header === undefined ? undefined : /^bearer\s+(\S.*)$/i.exec(header)?.[1]?.trimEnd()
 }
@@ -418,15 +423,24 @@ function reasonOf(error: unknown): string {
   return error instanceof FileError ? error.reason : firstLine(error)
 }
 
-const PHRASES = { 401: 'Unauthorized', 403: 'Forbidden', 503: 'Service Unavailable' } as const
+/** Repeats the reason of a refusal, percent-encoded, so that a client need not read the body. */
+export const REASON_HEADER = 'x-mpreg-reason'
+
+const PHRASES = {
+  401: 'Unauthorized',
+  403: 'Forbidden',
+  429: 'Too Many Requests',
+  503: 'Service Unavailable',
+} as const
 
 /** Returns the complete HTTP response for a refused upgrade. */
 export function refusalResponse(status: AccessRefused['status'], reason: string): string {
   const phrase = PHRASES[status]
   const challenge = status === 401 ? 'WWW-Authenticate: Bearer realm="mpreg"\r\n' : ''
-  const retry = status === 503 ? 'Retry-After: 5\r\n' : ''
+  const retry = status === 503 || status === 429 ? 'Retry-After: 5\r\n' : ''
+  const why = `${REASON_HEADER}: ${encodeURIComponent(reason.toWellFormed())}\r\n`
   return (
-    `HTTP/1.1 ${status} ${phrase}\r\nConnection: close\r\n${challenge}${retry}` +
+    `HTTP/1.1 ${status} ${phrase}\r\nConnection: close\r\n${challenge}${retry}${why}` +
     `Content-Type: text/plain\r\nContent-Length: ${Buffer.byteLength(reason) + 1}\r\n\r\n${reason}\n`
   )
 }

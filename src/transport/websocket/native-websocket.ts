@@ -2,7 +2,7 @@
  * A dialer that uses the platform's own WebSocket, for browsers and any other runtime that has one.
  *
  * It lacks the features that browsers do not support: request headers, transport pings, pausing and
- * TCP. A token is sent as the query parameter `access_token`, and an API key cannot be sent at all.
+ * TCP. A token is sent as browser-handshake.ts describes, and an API key cannot be sent at all.
  */
 
 import { nextConnectionId } from '../connection-id.ts'
@@ -12,7 +12,6 @@ import {
   CLOSE_TIMEOUT_MS,
   CLOSE_TOO_BIG,
   CLOSE_TRY_AGAIN_LATER,
-  CONNECT_TIMEOUT_MS,
   DEFAULT_LIMITS,
 } from '../constants.ts'
 import {
@@ -23,7 +22,6 @@ import {
   SlowConsumerError,
   TransportConnectionError,
   TransportError,
-  TransportTimeoutError,
 } from '../errors.ts'
 import { SendBudget } from '../send-budget.ts'
 import type {
@@ -35,67 +33,29 @@ import type {
   Limits,
   StreamSource,
 } from '../transport.ts'
-import { parseDialUrl, withoutQuery } from '../url.ts'
+import { parseDialUrl } from '../url.ts'
+import { openBrowserSocket } from './browser-handshake.ts'
 import { closeReason } from './close-reason.ts'
 
 /**
  * Opens a WebSocket. Options that the platform does not support, such as TLS files and keep-alive,
  * are ignored.
  */
-export function dialNativeWebSocket(url: string, options: DialOptions = {}): Promise<Connection> {
-  return new Promise((resolve, reject) => {
-    const { signal } = options
-    signal?.throwIfAborted()
-    const target = parseDialUrl(url)
-    if (target.scheme !== 'ws' && target.scheme !== 'wss')
-      throw new InvalidUrlError(`A browser cannot dial ${target.scheme}: ${url}`)
-    if (options.apiKey !== undefined)
-      throw new TransportError('A browser cannot send an API key: use a token')
-    if (options.authToken !== undefined)
-      target.url.searchParams.set('access_token', options.authToken.trim())
-    const shown = withoutQuery(target.url)
-
-    const socket = new WebSocket(target.url)
-    socket.binaryType = 'arraybuffer'
-    const timer = setTimeout(
-      () => fail(new TransportTimeoutError(`WebSocket connection timeout: ${shown}`)),
-      options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS,
-    )
-    const onAbort = () => fail(signal?.reason)
-
-    function settle(): void {
-      clearTimeout(timer)
-      signal?.removeEventListener('abort', onAbort)
-      socket.onopen = socket.onerror = socket.onclose = null
-    }
-    function fail(error: unknown): void {
-      settle()
-      socket.onerror = () => {}
-      socket.close()
-      reject(error)
-    }
-    signal?.addEventListener('abort', onAbort)
-    // The cause is unknown, because browsers expose neither the HTTP status nor the system error.
-    socket.onerror = () =>
-      fail(new TransportConnectionError(`WebSocket connection failed: ${shown}`))
-    socket.onclose = () =>
-      fail(
-        new TransportConnectionError(
-          `WebSocket connection failed: ${shown}: closed during the handshake`,
-        ),
-      )
-    socket.onopen = () => {
-      settle()
-      resolve(
-        new NativeWebSocketConnection(
-          socket,
-          target.scheme as 'ws' | 'wss',
-          target.url.host,
-          options,
-        ),
-      )
-    }
-  })
+export async function dialNativeWebSocket(
+  url: string,
+  options: DialOptions = {},
+): Promise<Connection> {
+  options.signal?.throwIfAborted()
+  const { scheme, url: target } = parseDialUrl(url)
+  if (scheme !== 'ws' && scheme !== 'wss')
+    throw new InvalidUrlError(`A browser cannot dial ${scheme}: ${url}`)
+  if (options.apiKey !== undefined)
+    throw new TransportError('A browser cannot send an API key: use a token')
+  return openBrowserSocket(
+    target,
+    options,
+    (socket) => new NativeWebSocketConnection(socket, scheme, target.host, options),
+  )
 }
 
 const NO_HEADERS: Readonly<Record<string, string>> = Object.freeze({})
@@ -106,6 +66,7 @@ class NativeWebSocketConnection implements Connection {
   readonly protocol: 'ws' | 'wss'
   readonly dialed = true
   readonly remote: string
+  readonly isCurrentNode: boolean
   readonly headers = NO_HEADERS
   readonly identity = { method: 'none' } as const
   readonly #socket: WebSocket
@@ -127,6 +88,7 @@ class NativeWebSocketConnection implements Connection {
     this.kind = options.kind ?? 'client'
     this.protocol = protocol
     this.remote = remote
+    this.isCurrentNode = Boolean(socket.protocol)
     this.#socket = socket
     this.#limits = { ...DEFAULT_LIMITS, ...options.limits }
     socket.onmessage = (event) => this.#whenAttached(() => this.#received(event.data))

@@ -7,8 +7,8 @@
  * events provide. Every frame is written whole and nothing is compressed, so the two writers can
  * not interleave within a frame.
  *
- * Any path is accepted, queries are ignored, and the only subprotocol that is ever selected is
- * `mpreg`. Messages are sent as binary and accepted as binary or text.
+ * Any path is accepted, queries are ignored, and subprotocols serve only a browser's login
+ * (subprotocols.ts). Messages are sent as binary and accepted as binary or text.
  */
 
 import { isUtf8 } from 'node:buffer'
@@ -41,7 +41,6 @@ import {
 import type { TransportContext } from '../context.ts'
 import { DialAttempt } from '../dial-attempt.ts'
 import {
-  AccessDeniedError,
   firstLine,
   howFar,
   ProtocolViolationError,
@@ -77,8 +76,16 @@ import type {
 } from '../transport.ts'
 import { withoutQuery } from '../url.ts'
 import { closeReason } from './close-reason.ts'
+import { deniedError } from './denied-dials.ts'
 import { type LibraryReceiver, readAheadOf } from './frame-reader.ts'
 import { createHttpServer, createHttpsServer } from './http-servers.ts'
+import {
+  offersRenewal,
+  RENEWS_HEADER,
+  wantsRefusalMessage,
+  withOfferedToken,
+} from './login-headers.ts'
+import { CLOSE_REFUSED, REFUSED_SUBPROTOCOL, SUBPROTOCOL } from './subprotocols.ts'
 import { clientFraming, serverFraming } from './websocket-frames.ts'
 
 interface WebSocketInit extends ConnectionInit {
@@ -107,9 +114,6 @@ class OwnedWebSocket extends WebSocket {
     return (this as unknown as { readonly _receiver: LibraryReceiver })._receiver
   }
 }
-
-/** Clients that have to offer a subprotocol can offer this one. It changes nothing. */
-const SUBPROTOCOL = 'mpreg'
 
 const SILENT = -1
 /**
@@ -356,6 +360,9 @@ export interface Upgrades {
   upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void
 }
 
+/** How long a refused browser may take to confirm the close. */
+const REFUSAL_TIMEOUT_MS = 1_000
+
 /** The listener state that is needed to set up each accepted connection. */
 interface AcceptContext {
   readonly context: TransportContext
@@ -363,6 +370,8 @@ interface AcceptContext {
   readonly protocol: 'ws' | 'wss'
   readonly limits: Limits
   readonly connections: AcceptedConnections
+  /** Completes the handshakes of refused browsers, only to tell them the reason. */
+  readonly refusing: WebSocketServer
   accept(connection: Connection): void
 }
 
@@ -405,7 +414,15 @@ export function acceptUpgrades(
     WebSocket: OwnedWebSocket,
   }
   const sockets = new WebSocketServer(serverOptions)
-  const accepting = { context, options, protocol, limits, connections, accept } as const
+  const refusingOptions: ServerOptions & WithCloseTimeout = {
+    noServer: true,
+    clientTracking: false,
+    maxPayload: 1,
+    closeTimeout: REFUSAL_TIMEOUT_MS,
+    handleProtocols: () => REFUSED_SUBPROTOCOL,
+  }
+  const refusing = new WebSocketServer(refusingOptions)
+  const accepting = { context, options, protocol, limits, connections, refusing, accept } as const
   return {
     connections,
     upgrade: (request, socket, head) =>
@@ -439,23 +456,23 @@ function upgrade(
   head: Buffer,
 ): void {
   const { options, protocol } = accepting
-  if (isFull(accepting, socket)) return
+  if (isFull(accepting, { request, socket, head })) return
   const access = options.access ?? DEFAULT_ACCESS
   const peer = socket.remoteAddress ?? ''
   const address = access.proxies?.addressOf(peer, request.headers) ?? peer
   const asked: AccessRequest = {
     remoteAddress: address,
-    headers: request.headers as Record<string, string>,
+    headers: withOfferedToken(request.headers) as Record<string, string>,
     path: request.url ?? '/',
     clientCertificate: protocol === 'wss' ? clientCertificateName(socket as TLSSocket) : undefined,
   }
-  const handshake: Handshake = { address, request, socket, head, headers: keptHeaders(request) }
+  const handshake: Handshake = { address, request, socket, head }
   const later = access.checkSigned?.(asked)
   if (later === undefined) return admit(accepting, sockets, handshake, access.check(asked))
   socket.on('error', ignore)
   void later.then((identity) => {
     socket.off('error', ignore)
-    if (!isFull(accepting, socket)) admit(accepting, sockets, handshake, identity)
+    if (!isFull(accepting, handshake)) admit(accepting, sockets, handshake, identity)
   })
 }
 
@@ -465,29 +482,34 @@ interface Handshake {
   readonly request: IncomingMessage
   readonly socket: Socket
   readonly head: Buffer
-  /** The request headers that are still needed after the handshake. */
-  readonly headers: Readonly<Record<string, string>>
 }
+
+type Upgrade = Omit<Handshake, 'address'>
 
 /**
  * Refuses the connection and returns true if the listener is closing or has reached its connection
  * limit.
  */
-function isFull({ connections, context, options }: AcceptContext, socket: Socket): boolean {
-  if (connections.isClosing) refuse(context, socket, 503, 'shutting down')
+function isFull(accepting: AcceptContext, asked: Upgrade): boolean {
+  const { connections, options } = accepting
+  if (connections.isClosing) refuse(accepting, asked, { status: 503, reason: 'shutting down' })
   else if (connections.size >= (options.connectionsMax ?? CONNECTIONS_MAX))
-    refuse(context, socket, 503, 'too many connections')
+    refuse(accepting, asked, { status: 503, reason: 'too many connections' })
   else return false
   return true
 }
 
 function admit(
-  { accept, connections, context, limits, options, protocol }: AcceptContext,
+  accepting: AcceptContext,
   sockets: WebSocketServer,
-  { address, head, headers, request, socket }: Handshake,
+  handshake: Handshake,
   identity: RemoteIdentity | AccessRefused,
 ): void {
-  if ('status' in identity) return refuse(context, socket, identity.status, identity.reason)
+  if ('status' in identity) return refuse(accepting, handshake, identity)
+  const { accept, connections, context, limits, options, protocol } = accepting
+  const { address, head, request, socket } = handshake
+  // A user's headers are not kept, because they hold the login and name no tenant or application.
+  const headers = identity.login === undefined ? keptHeaders(request) : NO_HEADERS
   const remote = `${hostForUrl(address)}:${socket.remotePort}`
   sockets.handleUpgrade(request, socket, head, (ws) => {
     const connection = new WebSocketConnection(context, ws as OwnedWebSocket, socket, {
@@ -510,15 +532,22 @@ function admit(
 }
 
 function refuse(
-  { counters, log }: TransportContext,
-  socket: Socket,
-  status: 401 | 403 | 503,
-  reason: string,
+  { context: { counters, log }, refusing }: AcceptContext,
+  { head, request, socket }: Upgrade,
+  { reason, status }: AccessRefused,
 ): void {
   counters.refused++
   if (log.debugOn) log.debug(`Refused ${socket.remoteAddress}: ${status} ${reason}`)
   socket.on('error', ignore)
-  socket.end(refusalResponse(status, reason), () => socket.destroy())
+  if (!wantsRefusalMessage(request.headers)) {
+    socket.end(refusalResponse(status, reason), () => socket.destroy())
+    return
+  }
+  refusing.handleUpgrade(request, socket, head, (ws) => {
+    ws.on('error', ignore)
+    ws.send(reason)
+    ws.close(CLOSE_REFUSED + status)
+  })
 }
 
 /** The `ws` library supports this option, but its type definitions do not include it yet. */
@@ -559,6 +588,7 @@ const FORGOTTEN_HEADERS = new Set([
 
 function keptHeaders(request: IncomingMessage): Readonly<Record<string, string>> {
   let kept: Record<string, string> | undefined
+  if (offersRenewal(request.headers)) kept = { [RENEWS_HEADER]: '1' }
   for (const name in request.headers) {
     if (FORGOTTEN_HEADERS.has(name) || name.startsWith('sec-')) continue
     const value = request.headers[name]
@@ -591,6 +621,7 @@ export async function dialWebSocket(
     closeTimeout: CLOSE_TIMEOUT_MS,
     headers: {
       ...showSecrets(options, target),
+      ...(options.renews === true && { [RENEWS_HEADER]: '1' }),
       ...nodeHeader(options.node),
       ...programHeader(options.program, process.uptime()),
     },
@@ -621,8 +652,8 @@ export async function dialWebSocket(
     ws.once('upgrade', (response) => {
       socket = response.socket
     })
-    ws.once('unexpected-response', (_request, { statusCode = 0 }) =>
-      attempt.fail(deniedError(shown, statusCode)),
+    ws.once('unexpected-response', (_request, response) =>
+      attempt.fail(deniedError(shown, response)),
     )
     ws.once('error', (error) => attempt.fail(dialError('WebSocket', shown, error)))
     ws.once('open', () => {
@@ -645,18 +676,3 @@ export async function dialWebSocket(
     })
   })
 }
-
-function deniedError(url: string, status: number): AccessDeniedError {
-  const why = DENIALS[status] ?? NO_NODE
-  const message = `WebSocket connection failed: ${url} answered ${status}: ${why}`
-  return new AccessDeniedError(message, status)
-}
-
-/** Explanations for the HTTP status codes of a refused connection. */
-const DENIALS: Readonly<Record<number, string>> = {
-  401: 'it requires a valid token or API key',
-  403: 'it does not accept web pages from this origin',
-  503: 'the node has not started, is stopping, or has reached its connection limit',
-}
-const NO_NODE =
-  'no node listens there; it may be a monitoring port, or a web server that needs a path such as /mpreg'

@@ -31,17 +31,22 @@ const watchFrame = frameSchema(
 
 /**
  * @param identity The name of the client's token.
+ * @param user The client's id, if it is one of the application's users.
  * @throws {FrameError} If the frame is invalid.
  */
 export function decodePresenceJoin(
   parsed: object,
   text: string,
   identity: string | null,
+  user?: string,
 ): { u: string; subscription: Subscription } {
   const { key } = joinFrame.parse(parsed).member
   const { u, subscription } = decodeSubscribe({ ...parsed, role: 'pubsub-subscribe' })
   const data = checkedMemberData(sliceAt(text, ['member', 'data']) ?? 'null')
-  return { u, subscription: { ...subscription, member: { key, identity, data } } }
+  return {
+    u,
+    subscription: { ...subscription, member: { key, identity, ...(user && { user }), data } },
+  }
 }
 
 /** @throws {FrameError} If the frame is invalid. */
@@ -80,7 +85,12 @@ const memberData: t.Field<string> = {
   },
 }
 
-const memberRecord = t.record({ id: t.id, identity: t.textOrNull, data: memberData })
+const memberRecord = t.record({
+  id: t.id,
+  identity: t.textOrNull,
+  user: t.omittable(t.id),
+  data: memberData,
+})
 export type MemberRecord = t.RecordOf<typeof memberRecord>
 
 /**
@@ -115,9 +125,10 @@ export type PresencePayload<
 
 /** The payload of a watcher's notification. */
 export function encodePresenceReport(report: PresenceReport<MemberRecord>): RawJson {
-  const shown = ({ data, id, identity }: MemberRecord) => ({
+  const shown = ({ data, id, identity, user }: MemberRecord) => ({
     id,
     identity,
+    ...(user !== undefined && { user }),
     data: new RawJson(data),
   })
   if ('members' in report) return new RawJson(encodeJson({ members: report.members.map(shown) }))

@@ -44,7 +44,12 @@ export interface Subscription {
    * token, and the JSON data with which it describes itself.
    */
   readonly member?:
-    | { readonly key: string; readonly identity: string | null; readonly data: string }
+    | {
+        readonly key: string
+        readonly identity: string | null
+        readonly user?: string | undefined
+        readonly data: string
+      }
     | undefined
 }
 

@@ -1,0 +1,312 @@
+/**
+ * Tracks the application's users on one node: their connections, their limits, the expiry of their
+ * logins, and the orders about them, which it shares with the other nodes of the cluster.
+ */
+import type { Rights, UserRights } from '../../authorization/index.ts'
+import {
+  type Cancel,
+  type Env,
+  optionRules as is,
+  type OptionRule,
+  optionProblem,
+  TokenBucket,
+  USER_IDENTITY,
+  type User,
+} from '../../base/index.ts'
+import type { Caller } from '../../rpc/index.ts'
+import type { FabricHost, FabricPart, SystemHost } from '../../systems/contract/index.ts'
+import { logOncePer, type OncePer } from '../../telemetry/index.ts'
+import type { AccessRefused } from '../../transport/index.ts'
+import {
+  InvalidOptionError,
+  MpregError,
+  readUserOrders,
+  USER_ORDER_PATTERN_MAX,
+  USER_ORDER_REASON_MAX,
+  type UserOrder,
+  userOrdersFrame,
+} from '../../wire/index.ts'
+import { RecordExchange } from '../exchange/record-exchange.ts'
+import { userIdRule } from './check-users.ts'
+import type { AdmittedLogin, Limits, Logins } from './logins.ts'
+import { type KeptOrder, ORDERS_MAX, UserOrders } from './user-orders.ts'
+import type { Login, RevokeOptions, UserOrderOptions, Users } from './users-api.ts'
+
+/** One connection of a user. */
+export interface UserConnection {
+  readonly login: AdmittedLogin
+  /** The number of its subscribed patterns and presence watches. */
+  readonly subscriptionCount: number
+  obey(order: KeptOrder): void
+  /** Asks for a new token, or closes the connection, if the login is near or past its expiry. */
+  checkExpiry(now: number): void
+}
+
+/** What all connections and gateway requests of one user share. */
+interface Account {
+  connections: readonly UserConnection[]
+  limits: Limits
+  requests: TokenBucket
+}
+
+class TooManyRevocationsError extends MpregError {
+  override readonly name = 'TooManyRevocationsError'
+  readonly code = 'too_many_revocations'
+}
+
+const SWEEP_MS = 1_000
+/** A node that is cut off for up to this time still gets an order when its link returns. */
+const ORDER_LIFETIME_MS = 300_000
+const REVOCATION_SECONDS = 86_400
+const LOG_INTERVAL_MS = 60_000
+const NO_CONNECTIONS: readonly UserConnection[] = []
+const patternRule: OptionRule = {
+  holds: (value) => is.text.holds(value) && (value as string).length <= USER_ORDER_PATTERN_MAX,
+  wanted: `a topic or a pattern of up to ${USER_ORDER_PATTERN_MAX} characters`,
+}
+
+export class NodeUsers implements Users {
+  readonly #env: Env
+  readonly #clusterId: string
+  readonly #rights: Rights
+  readonly #accounts = new Map<string, Account>()
+  readonly #orders: UserOrders
+  readonly #once: OncePer
+  #exchange: RecordExchange<UserOrder> | undefined
+  /** The timer runs only while there are accounts. */
+  #stopSweeping: Cancel | undefined
+  #isStopped = false
+  #connections = 0
+  #loginsRefused = 0
+  #limited = 0
+
+  constructor({ env, settings, visibility }: SystemHost) {
+    this.#env = env
+    this.#clusterId = settings.clusterId
+    this.#rights = visibility.rights
+    this.#orders = new UserOrders(env.clock)
+    this.#once = logOncePer({ clock: env.clock, intervalMs: LOG_INTERVAL_MS })
+  }
+
+  disconnect(userId: string, options: UserOrderOptions = {}): void {
+    check('disconnect', { userId }, options, {})
+    this.#give(userId, options.reason ?? 'the application has disconnected this user', {})
+  }
+
+  revoke(userId: string, options: RevokeOptions = {}): void {
+    check('revoke', { userId }, options, { seconds: is.count })
+    this.#give(userId, options.reason ?? 'the login was revoked', {
+      issued_until: this.#env.clock.wall(),
+      lifetime_ms: (options.seconds ?? REVOCATION_SECONDS) * 1000,
+    })
+  }
+
+  endSubscriptions(userId: string, pattern: string, options: UserOrderOptions = {}): void {
+    check('endSubscriptions', { userId, pattern: pattern ?? null }, options, {})
+    this.#give(userId, options.reason ?? 'the application has withdrawn the right', { pattern })
+  }
+
+  /** Asks the application about a login, and applies the expiry, the orders and the rate limit. */
+  async logIn(logins: Logins, presented: Login): Promise<AdmittedLogin | AccessRefused> {
+    const login = await logins.admit(presented)
+    const refusal = 'status' in login ? login : this.#loginRefusal(login)
+    if (refusal === undefined) return login
+    this.#loginsRefused++
+    this.#once.log('login', (more) =>
+      this.#env.log
+        .scope('server')
+        .info(`login refused remote=${presented.address}: ${refusal.reason}${more}`),
+    )
+    return refusal
+  }
+
+  /** Returns why a login may not open a further connection, or undefined if it may. */
+  connectionRefusal(login: AdmittedLogin): AccessRefused | undefined {
+    const reason = this.#orders.reasonAgainst(login)
+    if (reason !== undefined) return { status: 401, reason }
+    const { connectionsMax } = login.limits
+    if (this.#accountOf(login).connections.length < connectionsMax) return undefined
+    return { status: 429, reason: this.#limit(`${connectionsMax} connections`, 'connectionsMax') }
+  }
+
+  /** Counts requests against the user's rate. Returns the reason if they exceed it. */
+  rateRefusal(login: AdmittedLogin, requests: number): string | undefined {
+    if (this.#accountOf(login).requests.tryTake(requests)) return undefined
+    return this.#limit(`${login.limits.requestsPerSecond} requests a second`, 'requestsPerSecond')
+  }
+
+  /** Returns why the user may not have this many further subscriptions, if they may not. */
+  subscriptionRefusal(login: AdmittedLogin, added: number): string | undefined {
+    const { connections } = this.#accountOf(login)
+    const { subscriptionsMax } = login.limits
+    const total = connections.reduce((sum, one) => sum + one.subscriptionCount, added)
+    if (total <= subscriptionsMax) return undefined
+    return this.#limit(`${subscriptionsMax} subscriptions`, 'subscriptionsMax')
+  }
+
+  /** Returns a caller that acts for the user with these rights. */
+  callerOf(user: User, rights: UserRights, connectionId: string, remote: string): Caller {
+    this.#rights.grant(user, rights)
+    return {
+      connectionId,
+      remote,
+      viewerCluster: this.#clusterId,
+      viewerTenant: null,
+      credential: USER_IDENTITY,
+      identity: USER_IDENTITY,
+      isAdmin: false,
+      user,
+    }
+  }
+
+  opened(connection: UserConnection): void {
+    const account = this.#accountOf(connection.login)
+    account.connections = account.connections.concat(connection)
+    this.#connections++
+  }
+
+  closed(connection: UserConnection): void {
+    const account = this.#accounts.get(connection.login.user.id)
+    if (account?.connections.includes(connection) !== true) return
+    account.connections = account.connections.filter((other) => other !== connection)
+    this.#connections--
+  }
+
+  join({ links }: Pick<FabricHost, 'links'>): FabricPart {
+    const isSibling = (nodeId: string): boolean => links.clusterOf(nodeId) === this.#clusterId
+    const exchange = new RecordExchange<UserOrder>({
+      timers: this.#env.timers,
+      links: {
+        connectedWith: (extension) => [...links.connectedWith(extension)].filter(isSibling),
+        has: (nodeId, extension) => isSibling(nodeId) && links.has(nodeId, extension),
+        send: (nodeId, frame) => links.send(nodeId, frame),
+      },
+      extension: 'users/1',
+      known: () => this.#orders.all(),
+      // An order that cannot be kept is not passed on, because it would circulate for ever.
+      learn: (orders) =>
+        orders.filter((order) => !this.#orders.has(order.id) && this.#learn(order)),
+      audienceOf: () => 'all',
+      frameFor: (_nodeId, orders) => userOrdersFrame(orders),
+    })
+    this.#exchange = exchange
+    return {
+      frames: {
+        'fabric-users': (from, { payload }) => {
+          if (isSibling(from)) exchange.receive(from, readUserOrders(payload))
+        },
+      },
+      linked: (nodeId, isUp) => {
+        if (!isUp || !this.#orders.isEmpty) exchange.linked(nodeId, isUp)
+      },
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#stopSweeping?.()
+    this.#exchange?.stop()
+  }
+
+  snapshot() {
+    return {
+      connections: this.#connections,
+      logins_refused: this.#loginsRefused,
+      limited: this.#limited,
+    }
+  }
+
+  #loginRefusal(login: AdmittedLogin): AccessRefused | undefined {
+    const isExpired = login.expiresAt !== undefined && login.expiresAt <= this.#env.clock.wall()
+    const reason = isExpired ? 'the login has expired' : this.#orders.reasonAgainst(login)
+    if (reason !== undefined) return { status: 401, reason }
+    const account = this.#accountOf(login)
+    // The latest login decides the limits, for example after the user has changed their plan.
+    if (burstOf(account.limits) !== burstOf(login.limits)) account.requests = this.#bucket(login)
+    account.limits = login.limits
+    const limited = this.rateRefusal(login, 1)
+    return limited === undefined ? undefined : { status: 429, reason: limited }
+  }
+
+  #give(user: string, reason: string, more: Partial<UserOrder>): void {
+    const order: UserOrder = {
+      id: this.#env.random.ulid(),
+      user,
+      reason: reason.slice(0, USER_ORDER_REASON_MAX).toWellFormed(),
+      age_ms: 0,
+      lifetime_ms: ORDER_LIFETIME_MS,
+      ...more,
+    }
+    const isKept = this.#learn(order)
+    this.#exchange?.spread([order])
+    if (isKept || order.issued_until === undefined) return
+    throw new TooManyRevocationsError(
+      `the user was disconnected, but their tokens are not refused: ${ORDERS_MAX} revocations are in force. Use shorter-lived tokens and the option 'seconds'`,
+    )
+  }
+
+  /** Carries out an order. Returns false if it cannot be kept. */
+  #learn(order: UserOrder): boolean {
+    const kept = { order, givenMs: this.#env.clock.monotonic() - order.age_ms }
+    for (const connection of this.#accounts.get(order.user)?.connections ?? [])
+      connection.obey(kept)
+    return this.#orders.add(kept)
+  }
+
+  #accountOf(login: AdmittedLogin): Account {
+    let account = this.#accounts.get(login.user.id)
+    if (account === undefined) {
+      account = { connections: NO_CONNECTIONS, limits: login.limits, requests: this.#bucket(login) }
+      this.#accounts.set(login.user.id, account)
+      if (!this.#isStopped)
+        this.#stopSweeping ??= this.#env.timers.every(SWEEP_MS, () => this.#sweep())
+    }
+    return account
+  }
+
+  #bucket({ limits }: AdmittedLogin): TokenBucket {
+    const rate = { ratePerSecond: limits.requestsPerSecond, burst: burstOf(limits) }
+    return new TokenBucket(this.#env.clock, rate)
+  }
+
+  /** An account outlives its connections until its bucket is full, so a reconnect gains nothing. */
+  #sweep(): void {
+    const now = this.#env.clock.wall()
+    for (const [id, { connections, requests }] of this.#accounts) {
+      for (const connection of connections) connection.checkExpiry(now)
+      if (connections.length === 0 && requests.full) this.#accounts.delete(id)
+    }
+    if (this.#accounts.size > 0) return
+    this.#stopSweeping?.()
+    this.#stopSweeping = undefined
+  }
+
+  /** Counts a refusal by a limit, and returns its reason. */
+  #limit(what: string, option: keyof Limits): string {
+    const reason = `a user may have at most ${what} on one node (userLimits.${option})`
+    this.#limited++
+    this.#once.log(option, (more) =>
+      this.#env.log.scope('server').warn(`request refused: ${reason}${more}`),
+    )
+    return reason
+  }
+}
+
+/** After a reconnect, a client restores all its subscriptions at once. */
+function burstOf({ requestsPerSecond, subscriptionsMax }: Limits): number {
+  return 2 * requestsPerSecond + subscriptionsMax
+}
+
+/** @throws {InvalidOptionError} If an argument or an option is invalid. */
+function check(
+  method: string,
+  { userId = null, ...rest }: Readonly<Record<string, unknown>>,
+  options: object,
+  moreRules: Readonly<Record<string, OptionRule>>,
+): void {
+  const where = `users.${method}`
+  const problem =
+    optionProblem(where, { userId, ...rest }, { userId: userIdRule, pattern: patternRule }) ??
+    optionProblem(where, options, { reason: is.text, ...moreRules })
+  if (problem !== undefined) throw new InvalidOptionError(problem)
+}

@@ -1,0 +1,44 @@
+/** Explains the HTTP answer to a handshake that was not accepted, whether by a node or a proxy. */
+import type { IncomingMessage } from 'node:http'
+import { printable } from '../../base/index.ts'
+import { AccessDeniedError } from '../errors.ts'
+import { REASON_HEADER, REFUSED_CREDENTIAL } from '../security/access.ts'
+
+const REASON_CHARACTERS_MAX = 500
+const REDIRECT = 'a web server redirects to another address, which may need wss: instead of ws:'
+const NO_UPSTREAM = 'a proxy cannot reach the node behind it'
+const DENIALS: Readonly<Record<number, string>> = {
+  301: REDIRECT,
+  302: REDIRECT,
+  307: REDIRECT,
+  308: REDIRECT,
+  401: 'it requires a valid token or API key',
+  403: 'it does not accept web pages from this origin',
+  426: 'a proxy does not pass on the headers Upgrade and Connection, which a WebSocket needs',
+  429: 'there are too many connections or attempts',
+  502: NO_UPSTREAM,
+  503: 'the node has not started, is stopping, or has reached its connection limit',
+  504: NO_UPSTREAM,
+}
+const NO_NODE =
+  'no node listens there; it may be a monitoring port, or a web server that needs a path such as /mpreg'
+
+export function deniedError(
+  url: string,
+  { headers, statusCode: status = 0 }: IncomingMessage,
+): AccessDeniedError {
+  const reason = reasonIn(headers[REASON_HEADER])
+  const detail = reason === undefined || reason === REFUSED_CREDENTIAL.reason ? '' : ` (${reason})`
+  const why = `${DENIALS[status] ?? NO_NODE}${detail}`
+  const message = `WebSocket connection failed: ${url} answered ${status}: ${why}`
+  return new AccessDeniedError(message, status, reason)
+}
+
+function reasonIn(header: string | string[] | undefined): string | undefined {
+  if (typeof header !== 'string') return undefined
+  try {
+    return printable(decodeURIComponent(header), REASON_CHARACTERS_MAX)
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,306 @@
+/**
+ * Generates the privacy tests. In each way to read or write, every visitor tries to reach the data
+ * of every user. The owner must succeed, and every other visitor must be refused.
+ */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { type Call, type Client, connect, type Node, RpcError, topic } from '../../src/index.ts'
+import { post } from '../web/web-world.ts'
+import { until } from './users-world.ts'
+
+export interface Fabric {
+  /** The node to which the visitors connect. */
+  readonly entry: Node
+  /** The node with the functions and the queue. */
+  readonly worker: Node
+  /** The node that publishes. */
+  readonly publisher: Pick<Node, 'publish'>
+  stop(): Promise<unknown>
+}
+
+/** A careless pattern or escape would let each of these ids reach the topics of another. */
+const USERS = ['a', 'a.b', 'a%2Eb', '*', '#', 'a/b']
+const ANONYMOUS = 'the anonymous visitor'
+
+interface Visitor {
+  readonly id: string
+  readonly client: Client
+  readonly headers: Readonly<Record<string, string>>
+}
+
+interface World extends Fabric {
+  readonly host: string
+  readonly visitors: readonly Visitor[]
+  /** The ids of each user's finished job and of a job that still waits. */
+  readonly jobs: ReadonlyMap<string, { readonly done: string; readonly waiting: string }>
+}
+
+/** Resolves with whatever the visitor has learned or caused. */
+type Way = (world: World, visitor: Visitor, owner: string) => Promise<unknown>
+
+const secretOf = (owner: string): string => `secret of ${owner}`
+const tokenOf = (id: string): string => Buffer.from(id).toString('hex')
+
+/** Publishes until the message arrives, because a node of another release may learn of it late. */
+async function published<T>(world: World, name: string, owner: string, arrival: Promise<T>) {
+  const timer = setInterval(() => world.publisher.publish(name, secretOf(owner)), 10)
+  try {
+    return await arrival
+  } finally {
+    clearInterval(timer)
+  }
+}
+
+async function firstMessage(client: Client, pattern: string, backlogSeconds = 0) {
+  const { promise, resolve } = Promise.withResolvers<unknown>()
+  const subscription = await client.subscribe(pattern, ({ payload }) => resolve(payload), {
+    backlogSeconds,
+  })
+  return { payload: promise.finally(() => subscription.unsubscribe()) }
+}
+
+const WAYS: Readonly<Record<string, Way>> = {
+  async subscribe(world, { client }, owner) {
+    const name = topic`user.${owner}.live`
+    return published(world, name, owner, (await firstMessage(client, name)).payload)
+  },
+  async wildcard(world, { client }, owner) {
+    const { payload } = await firstMessage(client, topic`user.${owner}.*.#`)
+    return published(world, topic`user.${owner}.deep.er`, owner, payload)
+  },
+  async backlog(_world, { client }, owner) {
+    return (await firstMessage(client, topic`user.${owner}.earlier`, 3600)).payload
+  },
+  async 'a room of canSubscribe'(world, { client }, owner) {
+    const name = topic`room.${owner}`
+    return published(world, name, owner, (await firstMessage(client, name)).payload)
+  },
+  async 'reading presence'(_world, { client }, owner) {
+    const name = topic`user.${owner}.present`
+    await until(async () => (await client.presence(name)).length > 0)
+    return (await client.presence(name))[0]?.data
+  },
+  async 'joining presence'({ worker }, { client }, owner) {
+    const name = topic`room.${owner}`
+    const joined = await client.subscribe(name, () => {}, { presence: { user: 'a claim' } })
+    await until(async () => (await worker.presence(name)).length > 0)
+    const [member] = await worker.presence(name)
+    await joined.unsubscribe()
+    return secretOf(member?.user ?? '')
+  },
+  waitFor(world, { client }, owner) {
+    const name = topic`user.${owner}.awaited`
+    const waitFor = { event: { topic: name } }
+    return published(world, name, owner, client.callWith({ waitFor }, 'app.payload', 'event'))
+  },
+  'waitFor in a room'(world, { client }, owner) {
+    const name = topic`room.${owner}`
+    const waitFor = { event: { topic: name } }
+    return published(world, name, owner, client.callWith({ waitFor }, 'app.payload', 'event'))
+  },
+  async publish({ worker }, { client }, owner) {
+    const name = topic`user.${owner}.out`
+    const { promise, resolve } = Promise.withResolvers<unknown>()
+    const stop = worker.subscribe(name, ({ payload }) => resolve(payload))
+    try {
+      await until(() => Promise.race([promise, client.publish(name, secretOf(owner))]))
+      return await promise
+    } finally {
+      stop()
+    }
+  },
+  call: (_world, { client }, owner) => client.call('app.secret', owner),
+  async stream(_world, { client }, owner) {
+    const parts: unknown[] = []
+    for await (const part of client.stream('app.parts', owner)) parts.push(part)
+    return parts[0]
+  },
+  async gateway({ host }, { headers }, owner) {
+    const response = await post(`http://${host}/api/app.secret`, [owner], headers)
+    if (response.status !== 200) throw new Error(`forbidden? ${response.status === 403}`)
+    return response.json()
+  },
+  "a job's result": ({ jobs }, { client }, owner) =>
+    client.job('reports', jobs.get(owner)?.done ?? '').result(),
+  async "a job's result, as a dependency"({ jobs }, { client }, owner) {
+    const after = [{ queue: 'reports', id: jobs.get(owner)?.done ?? '' }]
+    return (await client.submit('reports', 'results', { after })).result()
+  },
+  async 'cancelling a job'({ jobs, worker }, { client }, owner) {
+    const id = jobs.get(owner)?.waiting ?? ''
+    await client.job('reports', id).cancel()
+    return (await worker.job('reports', id).status()).state === 'cancelled' && secretOf(owner)
+  },
+}
+
+/** No visitor has been granted any of these. */
+const FORBIDDEN: Readonly<Record<string, (client: Client) => Promise<unknown>>> = {
+  ...Object.fromEntries(
+    ['#', 'user.#', 'user.*.live', '*.*.live', 'room.*', 'room.#', 'mpreg.#'].map((pattern) => [
+      `subscribing to ${pattern}`,
+      (client: Client) => client.subscribe(pattern, () => {}, { backlogSeconds: 3600 }),
+    ]),
+  ),
+  'a granted pattern beside another': (client) => client.subscribe(['news', 'user.#'], () => {}),
+  'publishing where they may only read': (client) => client.publish('news', 1),
+  'an unlisted function': (client) => client.call('admin.secret'),
+  'an unlisted function behind a listed one': (client) =>
+    client.request([
+      { name: 'first', fun: 'app.payload', args: [1] },
+      { name: 'second', fun: 'admin.secret', args: ['first'] },
+    ]),
+  'sending to a queue': (client) => client.send('reports', 1),
+  'submitting to another queue': (client) => client.submit('mails', 1),
+  'replacing jobs': (client) => client.submit('reports', 1, { replaceKey: 'key' }),
+  'a job function beside another command': (client) =>
+    client.request([
+      { name: 'first', fun: 'app.payload', args: [1] },
+      { name: 'second', fun: 'queue_job_status', args: ['reports', ['id']] },
+    ]),
+  'waiting for a queue': (client) =>
+    client.callWith({ waitFor: { event: { queue: 'reports' } } }, 'app.payload'),
+  'waiting for the cache': (client) =>
+    client.callWith({ waitFor: { event: { cache: 'session:1' } } }, 'app.payload'),
+  'the cache': (client) => client.cache.get('session:1'),
+}
+
+const REFUSAL = /may not|forbidden(?!\? false)|this user has no job/
+
+/** @param start Starts the nodes. The worker must have queues. */
+export function describePrivacy(where: string, start: () => Promise<Fabric>): void {
+  describe(`the users of an application, ${where}`, () => {
+    const server = createServer()
+    let world: World
+
+    beforeAll(async () => {
+      const fabric = await start()
+      const jobs = await prepare(fabric)
+      fabric.entry.attach(server, ATTACHED)
+      await once(server.listen(0, '127.0.0.1'), 'listening')
+      const host = `127.0.0.1:${(server.address() as AddressInfo).port}`
+      const visitors = await Promise.all([...USERS, ANONYMOUS].map((id) => visit(host, id)))
+      world = { ...fabric, host, visitors, jobs }
+    }, 60_000)
+
+    afterAll(async () => {
+      await Promise.all(world.visitors.map(({ client }) => client.close()))
+      await world.stop()
+      server.close()
+    })
+
+    it.each(Object.entries(WAYS))('reach their own data and no other by %s', async (_name, way) => {
+      for (const owner of USERS) {
+        // The others go first, so that what they must not reach is still there.
+        for (const visitor of world.visitors.filter(({ id }) => id !== owner))
+          await expect(way(world, visitor, owner), `${visitor.id} at ${owner}`).rejects.toThrow(
+            REFUSAL,
+          )
+        const own = world.visitors.find(({ id }) => id === owner) as Visitor
+        expect(await way(world, own, owner)).toBe(secretOf(owner))
+      }
+    })
+
+    it.each(Object.entries(FORBIDDEN))('are refused %s', async (_name, attempt) => {
+      for (const { client, id } of world.visitors)
+        await expect(attempt(client), id).rejects.toThrow(REFUSAL)
+    })
+
+    it('can call no built-in function, even if their grant says *', async () => {
+      const { items } = await world.worker.call<{ items: { identity: { name: string } }[] }>(
+        'rpc_list',
+      )
+      const names = new Set(items.map(({ identity }) => identity.name))
+      const builtins = [...names].filter((name) => !name.includes('.'))
+      const client = await connect({ url: `ws://${world.host}/mpreg`, authToken: tokenOf('all') })
+      expect(builtins.length).toBeGreaterThan(20)
+      expect(await client.call('admin.secret')).toBe('secret')
+      for (const name of builtins)
+        await expect(client.call(name), name).rejects.toThrow(/user may not|user must pass/)
+      await client.close()
+    })
+
+    it('hear only their own messages on their whole granted pattern', async () => {
+      const heard = new Map(USERS.map((id) => [id, new Set<unknown>()]))
+      for (const { client, id } of world.visitors.filter((one) => one.id !== ANONYMOUS))
+        await client.subscribe(
+          topic`user.${id}.#`,
+          ({ payload }) => void heard.get(id)?.add(payload),
+          {
+            backlogSeconds: 3600,
+          },
+        )
+      await until(() => {
+        for (const id of USERS) world.publisher.publish(topic`user.${id}`, secretOf(id))
+        for (const id of USERS) world.publisher.publish(topic`user.${id}`, 'end')
+        return [...heard.values()].every((payloads) => payloads.has('end'))
+      })
+      for (const [id, payloads] of heard) expect(payloads).toEqual(new Set([secretOf(id), 'end']))
+    })
+
+    it('own the jobs that they submit, even under the same id', async () => {
+      for (const { client, id } of world.visitors.filter((one) => one.id !== ANONYMOUS)) {
+        const job = await client.submit('reports', 'user', { messageId: 'the-same' })
+        expect(await job.result()).toBe(secretOf(id))
+      }
+    })
+
+    it('let the anonymous visitor read what is public', async () => {
+      const { payload } = await firstMessage((world.visitors.at(-1) as Visitor).client, 'news')
+      expect(await published(world, 'news', 'everybody', payload)).toBe('secret of everybody')
+    })
+  })
+}
+
+const ATTACHED: Parameters<Node['attach']>[1] = {
+  gateway: { functions: ['app.secret'] },
+  userLimits: { requestsPerSecond: 100_000 },
+  authenticate({ token }) {
+    if (token === undefined) return { id: 'guest', subscribe: ['news'], call: ['app.payload'] }
+    const id = Buffer.from(token, 'hex').toString()
+    if (id === 'all') return { id, call: ['*'] }
+    const own = topic`user.${id}.#`
+    return { id, call: ['app.*'], subscribe: [own, 'news'], publish: [own], submit: ['reports'] }
+  },
+  canSubscribe: async (user, name) => name === topic`room.${user.id}`,
+}
+
+async function visit(host: string, id: string): Promise<Visitor> {
+  const authToken = id === ANONYMOUS ? undefined : tokenOf(id)
+  const client = await connect({ url: `ws://${host}/mpreg`, authToken })
+  return { id, client, headers: authToken ? { Authorization: `Bearer ${authToken}` } : {} }
+}
+
+/** Registers the application, and gives each user a past message, a member and two jobs. */
+async function prepare({ entry, publisher, worker }: Fabric): Promise<World['jobs']> {
+  const secret = ({ caller }: Call, owner: string): string => {
+    if (caller.user?.id === owner) return secretOf(owner)
+    throw new RpcError({ code: 403, message: 'forbidden' })
+  }
+  worker.register('app.secret', secret, { withCall: true })
+  worker.register(
+    'app.parts',
+    async function* (call: Call, owner: string) {
+      yield secret(call, owner)
+    },
+    { withCall: true },
+  )
+  worker.register('app.payload', (value: unknown) => value)
+  worker.register('admin.secret', () => 'secret')
+  for (const name of ['reports', 'mails']) worker.queues?.create(name)
+  worker.consume('reports', ({ payload, results, user }) =>
+    payload === 'results' ? results?.[0] : secretOf(user?.id ?? ''),
+  )
+  const jobs = new Map<string, { done: string; waiting: string }>()
+  for (const user of USERS) {
+    publisher.publish(topic`user.${user}.earlier`, secretOf(user))
+    worker.subscribe(topic`user.${user}.present`, () => {}, { presence: secretOf(user) })
+    const done = await worker.submit('reports', 'user', { user })
+    const waiting = await worker.submit('reports', 'user', { user, delaySeconds: 3600 })
+    await done.result()
+    jobs.set(user, { done: done.id, waiting: waiting.id })
+  }
+  await until(() => entry.call('admin.secret').catch(() => false))
+  return jobs
+}
