@@ -30,7 +30,7 @@ const IN_BYTES: ReadonlySet<string> = new Set(['heap', 'memory', 'send_buffer', 
 
 function amountOf(resource: string, value: number): string {
   if (!IN_BYTES.has(resource)) return whole(value)
-  return value < 1e6 ? `${whole(value / 1e3)} kB` : `${whole(value / 1e6)} MB`
+  return value < 2 ** 20 ? `${whole(value / 2 ** 10)} kB` : `${whole(value / 2 ** 20)} MB`
 }
 
 /** @param node The name of the node. */
