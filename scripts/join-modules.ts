@@ -27,7 +27,7 @@ const STARTED_FILES = /\.endsWith\('\.ts'\) \? '[^']+' : '\.\/([^']+)\.js'/g
  * all other modules.
  */
 const VERSION_CHECK = 'platform/node-version.js'
-const FOR_BROWSERS = 'client/index'
+const FOR_BROWSERS: readonly string[] = ['client/index', 'react']
 
 /**
  * The libraries whose used parts are bundled into the package, each with the name of its licence
@@ -47,7 +47,7 @@ export async function joinModules(dist: string): Promise<void> {
   // failed build are never published.
   const joined = path.join(dist, '.joined')
   const entries = entriesOf(dist, modules)
-  const beginWithCheck = exportedEntries().filter((name) => name !== FOR_BROWSERS)
+  const beginWithCheck = exportedEntries().filter((name) => !FOR_BROWSERS.includes(name))
   const bundle = await rolldown({
     input: Object.fromEntries(entries.map((name) => [name, path.join(dist, `${name}.js`)])),
     platform: 'node',

@@ -177,6 +177,12 @@ export const layers: readonly Layer[] = [
     isReserved: true,
   },
   {
+    modules: ['react'],
+    holds: 'The hooks for React',
+    sees: ['base', 'client'],
+    isReserved: true,
+  },
+  {
     modules: ['testing'],
     holds: 'Fabrics for tests, on real sockets',
     sees: ['base', 'transport', 'rpc', 'client', 'node', 'sim'],

@@ -32,6 +32,7 @@ const ENTRIES: readonly Entry[] = [
     about: 'Fabrics for tests',
     main: ['createTestFabric', 'createSocketFabric'],
   },
+  { name: 'mpreg/react', source: 'react', about: 'Hooks for React', main: ['createHooks'] },
   { name: 'mpreg/fastify', source: 'fastify', about: 'The plugin for Fastify', main: [] },
   {
     name: 'mpreg/nestjs',

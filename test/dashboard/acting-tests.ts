@@ -237,7 +237,12 @@ export function testActing(at: Looking): void {
     await page.getByRole('button', { name: 'Empty…' }).click()
     const dialog = page.getByRole('dialog')
     await dialog.getByText('3 messages are deleted.').waitFor()
-    expect(await dialog.evaluate((one) => one.scrollWidth <= one.clientWidth)).toBe(true)
+    expect(
+      await dialog.evaluate(
+        (one: Record<'scrollWidth' | 'clientWidth', number> & HTMLElement) =>
+          one.scrollWidth <= one.clientWidth,
+      ),
+    ).toBe(true)
     for (const button of await dialog.getByRole('button', { name: /^(Empty|Cancel)$/ }).all())
       expect((await button.boundingBox())?.height).toBeGreaterThanOrEqual(44)
   })

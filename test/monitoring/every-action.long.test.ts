@@ -286,7 +286,9 @@ const byPage: Means = {
     const dialog = page.getByRole('dialog')
     for (const [name, value] of Object.entries(input)) {
       const field = dialog.getByLabel(new RegExp(`^${name.replaceAll('_', ' ')}`, 'i'))
-      const isChoice = await field.evaluate((one) => one.tagName === 'SELECT')
+      const isChoice = await field.evaluate(
+        (one: { tagName: string } & HTMLElement) => one.tagName === 'SELECT',
+      )
       await (isChoice ? field.selectOption(String(value)) : field.fill(String(value)))
     }
     await dialog.getByRole('textbox', { name: /^Reason/ }).fill(reason)

@@ -1,0 +1,12 @@
+/** The hooks for React. Start reading at hooks-api.ts, then create-hooks.ts. */
+export { createHooks } from './create-hooks.ts'
+export type {
+  Connection,
+  Hooks,
+  JobView,
+  PresenceOptions,
+  PresenceView,
+  ProviderProps,
+  SubscriptionOptions,
+  SubscriptionView,
+} from './hooks-api.ts'

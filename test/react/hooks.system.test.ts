@@ -1,0 +1,131 @@
+/** Runs the hooks in Chromium, in Strict Mode, after hydrating what the server rendered. */
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo, Socket } from 'node:net'
+import { renderToString } from 'react-dom/server'
+import { rolldown } from 'rolldown'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { createNode } from '../../src/index.ts'
+import { skipBrowser, startChromium } from '../support/chromium.ts'
+import { app, type Shop } from './page.ts'
+
+type Props = Omit<Parameters<typeof app>[0], 'url'>
+const URL_PROP = { url: '/live' }
+
+describe.skipIf(skipBrowser)('the React hooks in a browser', () => {
+  let browser: Awaited<ReturnType<typeof startChromium>>
+  let script: string
+  beforeAll(async () => {
+    const bundle = await rolldown({
+      input: `${import.meta.dirname}/browser-entry.ts`,
+      transform: { define: { 'process.env.NODE_ENV': '"development"' } },
+    })
+    script = (await bundle.generate({ format: 'iife' })).output[0].code
+    browser = await startChromium()
+  })
+  afterAll(() => browser.close())
+
+  async function open(first: Props, { isReachable = true } = {}) {
+    const node = await createNode<Shop>({
+      port: 0,
+      monitoringEnabled: false,
+      logLevel: 'CRITICAL',
+      enableDefaultQueue: true,
+    })
+    const props = { ...URL_PROP, ...first }
+    const html = `<div id="root">${renderToString(app(props))}</div><script>props = ${JSON.stringify(props)}</script><script src="/app.js"></script>`
+    const server = createServer((request, response) =>
+      request.url === '/app.js'
+        ? response.end(script)
+        : response.setHeader('content-type', 'text/html').end(html),
+    )
+    const network = { isReachable, sockets: [] as Socket[] }
+    node.attach(server, { path: '/live' })
+    const emit = server.emit.bind(server) as (event: string, ...args: unknown[]) => boolean
+    server.emit = (event: string, ...args: unknown[]) => {
+      if (event !== 'upgrade') return emit(event, ...args)
+      const socket = args[1] as Socket
+      if (!network.isReachable) return socket.destroy().destroyed
+      network.sockets.push(socket)
+      return emit(event, ...args)
+    }
+    await node.start()
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const page = await browser.newPage()
+    const complaints: string[] = []
+    page.on('pageerror', (error) => complaints.push(error.message))
+    onTestFinished(async () => {
+      await page.close()
+      await node.stop()
+      server.close()
+      expect(complaints).toEqual([])
+    })
+    await page.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`)
+    return {
+      node,
+      network,
+      page,
+      shows: (expected: object) =>
+        expect
+          .poll(async () => JSON.parse((await page.textContent('pre')) ?? ''))
+          .toMatchObject(expected),
+      render: (next: Props) => page.evaluate(`show(${JSON.stringify({ ...URL_PROP, ...next })})`),
+    }
+  }
+
+  it('deliver each message once over one socket, and start afresh for another topic', async () => {
+    const { network, node, render, shows } = await open({ order: 'a' })
+    await shows({ state: 'connected', isSubscribed: true })
+    for (const no of [1, 2, 3, 4]) node.publish('orders.a', no)
+    await shows({ heard: [1, 2, 3, 4], kept: [2, 3, 4] })
+    node.publish('orders.b', 5)
+    await render({ order: 'b' })
+    await shows({ heard: [1, 2, 3, 4, 5], kept: [5] })
+    await expect.poll(() => node.publish('orders.a', 0)).toBe(0)
+    await render({ order: null })
+    await shows({ kept: [], isSubscribed: false })
+    expect(network.sockets).toHaveLength(1)
+  })
+
+  it('connect once the node can be reached, and catch up after a lost connection', async () => {
+    const { network, node, shows } = await open({ order: 'a' }, { isReachable: false })
+    await shows({ state: 'disconnected' })
+    network.isReachable = true
+    await shows({ state: 'connected', isSubscribed: true })
+    node.publish('orders.a', 1)
+    await shows({ heard: [1] })
+    network.isReachable = false
+    for (const socket of network.sockets) socket.destroy()
+    await shows({ state: 'disconnected' })
+    node.publish('orders.a', 2)
+    network.isReachable = true
+    await shows({ state: 'connected', heard: [1, 2] })
+  })
+
+  it('join a topic once, follow a change of the data, and leave on unmount', async () => {
+    const { network, node, page, render, shows } = await open({ name: 'ann' })
+    await shows({ members: ['ann'] })
+    await render({ name: 'bob' })
+    await shows({ members: ['bob'] })
+    await page.evaluate('unmount()')
+    await expect.poll(() => node.presence('lobby')).toEqual([])
+    await expect.poll(() => network.sockets.map(({ destroyed }) => destroyed)).toEqual([true])
+  })
+
+  it("follow a job's state, progress and result", async () => {
+    const { node, render, shows } = await open({})
+    await node.anywhere.queues.create('exports')
+    const { id } = await node.submit('exports', 7)
+    await render({ job: id })
+    await shows({ job: { state: 'waiting' } })
+    const finish = Promise.withResolvers<void>()
+    node.consume('exports', async (message) => {
+      message.reportProgress('half')
+      await finish.promise
+      return `${message.payload} rows`
+    })
+    await shows({ job: { state: 'running', progress: 'half' } })
+    finish.resolve()
+    await shows({ job: { state: 'completed', result: '7 rows' } })
+  })
+})
