@@ -27,7 +27,7 @@ const STARTED_FILES = /\.endsWith\('\.ts'\) \? '[^']+' : '\.\/([^']+)\.js'/g
  * all other modules.
  */
 const VERSION_CHECK = 'platform/node-version.js'
-const FOR_BROWSERS: readonly string[] = ['client/index', 'react']
+const FOR_BROWSERS: readonly string[] = ['client/index', 'client/lite', 'react']
 
 /**
  * The libraries whose used parts are bundled into the package, each with the name of its licence

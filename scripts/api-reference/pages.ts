@@ -27,6 +27,12 @@ const ENTRIES: readonly Entry[] = [
     main: ['createNode', 'Node', 'NodeQueues'],
   },
   {
+    name: 'mpreg/lite',
+    source: 'client/lite',
+    about: 'A small browser client that calls and subscribes',
+    main: ['connect'],
+  },
+  {
     name: 'mpreg/testing',
     source: 'testing',
     about: 'Fabrics for tests',

@@ -79,7 +79,7 @@ export function outcomeOf(
 }
 
 /** @throws {OperationRefusedError} If the node refused the operation and gave a reason. */
-function isAccepted({ error, success }: ResponseFrame): boolean {
+export function isAccepted({ error, success }: ResponseFrame): boolean {
   if (success === true) return true
   if (error === undefined || error === null) return false
   throw new OperationRefusedError(typeof error === 'string' ? error : error.message)
@@ -155,4 +155,12 @@ function raiseFailures(results: object): void {
     const failure = remoteFailure((results as Record<string, unknown>)[name])
     if (failure !== undefined) throw rpcErrorOf(failure)
   }
+}
+
+/** Returns the result of a single call, as `outcomeOf` does, without the code for other answers. */
+export function valueIn({ error, r: results }: ResponseFrame): unknown {
+  if (error !== undefined && error !== null) throw rpcErrorOf(error)
+  if (typeof results !== 'object' || results === null) return results
+  raiseFailures(results)
+  return onlyValue(results as Record<string, unknown>)
 }

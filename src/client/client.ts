@@ -57,6 +57,12 @@ import {
 import { createFollowed, type Followed } from './followed-requests.ts'
 import type { MessageHeaders } from './headers.ts'
 import {
+  HEARTBEAT_AFTER_MS,
+  HEARTBEAT_CHECK_MS,
+  HEARTBEAT_PREFIX,
+  SILENT_CHECKS_MAX,
+} from './heartbeat.ts'
+import {
   MACHINE_REDIAL_MS,
   MachineSession,
   type Repetition,
@@ -75,16 +81,6 @@ export const REQUEST_TIMEOUT_MS = 35_000
 const ACK_TIMEOUT_MS = 10_000
 const NO_OPTIONS: CallOptions = NO_TARGET
 const PENDING_MAX = 10_000
-/** Nodes of the Python implementation drop a connection that sends no frame for 60 s. */
-const HEARTBEAT_AFTER_MS = 30_000
-const HEARTBEAT_CHECK_MS = 10_000
-/**
- * The node is considered dead after this many consecutive checks without an inbound frame, despite
- * heartbeats. This is a count instead of a duration, because the client's computer may be
- * suspended.
- */
-const SILENT_CHECKS_MAX = 7
-const HEARTBEAT_PREFIX = 'heartbeat-'
 
 /**
  * Connects to a node. If the connection is lost later, the client reconnects in the background.

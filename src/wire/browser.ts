@@ -60,7 +60,12 @@ export {
   REPEAT_UNKNOWN,
 } from './rpc/machine-frames.ts'
 export { NestedCallError } from './rpc/nested-call.ts'
-export { CALL_LABEL, encodePlainCall, scanPlainResult } from './rpc/plain-call.ts'
+export {
+  CALL_LABEL,
+  encodeLabelledCall,
+  encodePlainCall,
+  scanPlainResult,
+} from './rpc/plain-call.ts'
 export {
   answeredError,
   messageWithCause,

@@ -39,7 +39,10 @@ class Person {
   async type(field: Locator, text: string): Promise<void> {
     this.#begin()
     await field.waitFor()
-    const isThere = await field.evaluate((one: { ownerDocument: { activeElement: unknown } } & HTMLElement) => one === one.ownerDocument.activeElement)
+    const isThere = await field.evaluate(
+      (one: { ownerDocument: { activeElement: unknown } } & HTMLElement) =>
+        one === one.ownerDocument.activeElement,
+    )
     if (!isThere) await this.click(field)
     this.#keys += text.length
     await this.#page.keyboard.type(text)

@@ -60,6 +60,11 @@ export function encodePlainCall(u: string, fun: string, argsText: string): strin
   return `{"role":"rpc","cmds":[{"name":"@call","fun":${quoted(fun)},"args":${argsText}}],"u":"${u}"}`
 }
 
+/** Encodes a call whose command is named by the request's id, which no argument can refer to. */
+export function encodeLabelledCall(u: string, fun: string, argsText: string): string {
+  return `{"role":"rpc","cmds":[{"name":"${u}","fun":${quoted(fun)},"args":${argsText}}],"u":"${u}"}`
+}
+
 /**
  * Reads a plain call. Returns undefined for any other frame, and if the arguments are invalid or
  * cannot be parsed without loss.
