@@ -70,7 +70,10 @@ spec:
           env:
             - name: MPREG_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            - { name: MPREG_ADVERTISED_URLS, value: 'ws://$(MPREG_NAME).mpreg:7400' }
+            - name: POD_NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            # With its namespace, the address works in other namespaces, and is unique in the cluster.
+            - { name: MPREG_ADVERTISED_URLS, value: 'ws://$(MPREG_NAME).mpreg.$(POD_NAMESPACE).svc:7400' }
             - { name: MPREG_PEERS, value: 'ws://mpreg-0.mpreg:7400,ws://mpreg-1.mpreg:7400,ws://mpreg-2.mpreg:7400' }
             - { name: MPREG_CLUSTER_ID, value: shop }
             - { name: MPREG_ENABLE_DEFAULT_QUEUE, value: 'true' }

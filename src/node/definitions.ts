@@ -31,6 +31,7 @@ import { machineSystem } from './multiprocess/system.ts'
 import { persistenceSystem } from './persistence/system.ts'
 import { presenceSystem } from './presence/system.ts'
 import type { NodeQueues } from './program/program-queues.ts'
+import { replicasSystem } from './replicas/system.ts'
 import { silencesSystem } from './silences/system.ts'
 import { tokensSystem } from './tokens/system.ts'
 import { usersSystem } from './users/system.ts'
@@ -56,6 +57,7 @@ export const definitions: readonly SystemDefinition[] = [
   presenceSystem,
   usersSystem,
   machineSystem,
+  replicasSystem,
 ]
 
 /** The systems that applications access as `node.NAME`. */
@@ -77,8 +79,8 @@ export interface NamedSystems {
    */
   readonly recovery: NodeRecovery | undefined
   /**
-   * Locks and settings that all nodes agree on; undefined unless `coordinationMembers` includes
-   * this node.
+   * Locks and settings that all nodes agree on; undefined unless `databaseUrl` is set, or
+   * `coordinationMembers` includes this node.
    */
   readonly coordination: Coordination | undefined
   /**

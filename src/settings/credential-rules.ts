@@ -51,6 +51,8 @@ function checkPeerAdmission(settings: Settings, place: Place): void {
           `nodes need a credential here, and this one has none to show to others: set ${keyIn(place, 'peerAuthToken')}`,
         )
     }
+  } else if (settings.databaseUrl !== null) {
+    // Replicas prove themselves through the database, and no other credential admits a node.
   } else if (clientKey !== undefined) {
     place
       .setting(clientKey)

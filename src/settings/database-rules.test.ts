@@ -26,6 +26,16 @@ describe('database_url', () => {
     expect(settings.persistenceConfig?.mode).toBe('postgres')
   })
 
+  it('listens on all interfaces, unless a host is given', () => {
+    expect(resolveSettings({ databaseUrl }).settings.host).toBe('0.0.0.0')
+    expect(resolveSettings({ databaseUrl, host: '127.0.0.1' }).settings.host).toBe('127.0.0.1')
+  })
+
+  it('needs a name for a ledger, which only one node may continue', () => {
+    expect(() => resolveSettings({ databaseUrl, enableLedger: true })).toThrow(/name: is needed/)
+    expect(resolveSettings({ databaseUrl, enableLedger: true, name: 'oak' }).warnings).toEqual([])
+  })
+
   it('never shows the password', () => {
     const { settings } = resolveSettings({ databaseUrl })
     expect(JSON.stringify(settingsDocument(settings))).not.toContain('hunter2')

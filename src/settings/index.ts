@@ -10,6 +10,7 @@
 
 export { type ChangedSettings, changedSettings } from './changed-settings.ts'
 export { fabricLimits, UNPROVED } from './credential-rules.ts'
+export { hasLastingName } from './database-rules.ts'
 export type { SettingsFormat } from './document.ts'
 export { settingsFromEnvironment } from './environment.ts'
 export type { GivenSetting } from './layers.ts'

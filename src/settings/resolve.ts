@@ -62,7 +62,8 @@ export function resolveGiven(
   const checked = isObject(given)
     ? checkFields(settingFields, given, place)
     : place.wrongType('an object of settings', given)
-  const settings = checked === undefined ? undefined : applyCrossRules(checked, place)
+  const isHostGiven = isObject(given) && (given.host ?? null) !== null
+  const settings = checked === undefined ? undefined : applyCrossRules(checked, isHostGiven, place)
   place.throwProblems(source)
   if (checked === undefined || settings === undefined)
     throw new Error('settings were refused without a reason')
@@ -85,13 +86,13 @@ export function settingsDocument(settings: Settings): Record<string, unknown> {
 }
 
 /** Applies the rules that involve several settings, and returns the final settings. */
-function applyCrossRules(checked: Settings, place: Place): Settings {
+function applyCrossRules(checked: Settings, isHostGiven: boolean, place: Place): Settings {
   checkTls(checked, place)
   checkCredentials(checked, place)
   if (place.style === 'file') checkCredentialNames(checked, place)
   checkRouting(checked, place)
   return {
-    ...withDatabase(checked, place),
+    ...withDatabase(checked, isHostGiven, place),
     federationConfig: resolveFederation(checked, place.setting('federationConfig')),
     dnsMaxTtlSeconds: Math.max(checked.dnsMinTtlSeconds, checked.dnsMaxTtlSeconds),
   }

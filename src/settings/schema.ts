@@ -88,7 +88,7 @@ const node = {
   host: setting(
     host(),
     '127.0.0.1',
-    'Address to listen on. The host and the port form the node id, `ws://<host>:<port>`.',
+    'Address to listen on. The host and the port form the node id, `ws://<host>:<port>`. With `database_url`, the default is all interfaces.',
     { flag: '--host <address>' },
   ),
   port: optional(
@@ -116,6 +116,10 @@ const node = {
     nodeUrls,
     'URLs that other nodes should connect to instead of the node id. Set this behind NAT, or if `host` is a wildcard address.',
     { flag: '--advertised-url <url>' },
+  ),
+  advertisedHost: optional(
+    nullable(host()),
+    'Address or host name in the id of a node that listens on all interfaces. With null, it is the name of the machine. With `database_url`, it is the address that leads to the database.',
   ),
   drainSeconds: setting(
     seconds({ min: 0 }),
@@ -513,7 +517,7 @@ const queue = {
 const persistenceSettings = {
   databaseUrl: optional(
     databaseUrl,
-    'URL of the PostgreSQL database that identical replicas share. It turns on queues, and takes the place of `persistence_config`. An empty value counts as unset.',
+    'URL of the PostgreSQL database that identical replicas share. They find each other through it, and keep queues, locks and shared settings there (see docs/deploy/replicas.md). It takes the place of `persistence_config`. An empty value counts as unset.',
     { flag: '--database-url <url>' },
   ),
   persistenceConfig: setting(

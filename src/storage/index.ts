@@ -24,7 +24,9 @@ export type { LogBounds, LogStore } from './log-store.ts'
 export { createMemoryData, openMemoryStorage } from './memory/storage.ts'
 export { JOB_BODY_START } from './postgres/job-schema.ts'
 export type { SharedJob, SharedJobCounts } from './postgres/jobs.ts'
+export type { LeasePlace, LeaseRequest } from './postgres/leases.ts'
 export type { SharedQueueStore } from './postgres/queues.ts'
+export type { Replica, ReplicaTable } from './postgres/replicas.ts'
 export type {
   Claim,
   SharedKeyLimits,

@@ -2,8 +2,11 @@
 import type { DiskSpace } from './disk-space.ts'
 import type { KeyValueStore } from './key-value-store.ts'
 import type { LogStore } from './log-store.ts'
+import type { LeaseTable } from './postgres/leases.ts'
 import type { SharedQueueStore } from './postgres/queues.ts'
+import type { ReplicaTable } from './postgres/replicas.ts'
 import type { SharedQueueState } from './postgres/shared-queue-store.ts'
+import type { SettingTable } from './postgres/shared-settings.ts'
 import type { Added, NewMessage, QueueStore } from './queue-store.ts'
 
 /**
@@ -88,6 +91,10 @@ export interface Storage extends StateStorage {
 /** Storage on a database server, where several nodes share queues. */
 export interface SharedStorage extends StateStorage {
   readonly shared: SharedQueueStore
+  /** Only nodes with `database_url` use the registry, the leases and the settings. */
+  readonly replicas: ReplicaTable
+  readonly leases: LeaseTable
+  readonly settings: SettingTable
   /** The queues that existed when the storage was opened. */
   readonly found: readonly SharedQueueState[]
   /** Sets the id by which other nodes know this node. */

@@ -12,6 +12,7 @@ import { settingsOfOperator } from '../../src/node/index.ts'
 const files = {
   container: 'ops/container/Containerfile',
   compose: 'ops/compose/compose.yaml',
+  replicas: 'ops/compose/replicas.yaml',
   kubernetes: 'ops/kubernetes/mpreg.yaml',
   systemd: 'ops/systemd/mpreg@.service',
 } as const
@@ -70,6 +71,7 @@ it('every file gives a node more time to stop than it needs to drain', () => {
     // The default stop timeout of container engines.
     container: 10,
     compose: numberIn(textOf('compose'), /stop_grace_period: (\d+)s/),
+    replicas: numberIn(textOf('replicas'), /stop_grace_period: (\d+)s/),
     kubernetes: numberIn(textOf('kubernetes'), /terminationGracePeriodSeconds: (\d+)/),
     systemd: numberIn(textOf('systemd'), /TimeoutStopSec=(\d+)/),
   }

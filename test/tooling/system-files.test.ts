@@ -18,6 +18,8 @@ const LISTED = [
   // These files check every setting that lists nodes.
   'src/settings/tls-rules.ts',
   'src/node/multiprocess/process-settings.ts',
+  // This file checks every setting whose state needs a stable name.
+  'src/settings/database-rules.ts',
 ]
 /** Files that use a system as any application would. */
 const USERS = {

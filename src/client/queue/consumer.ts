@@ -85,6 +85,7 @@ export interface ConsumerDeps {
   readonly env: Env
   /** Identifies the application. It is undefined if that is unknown, as in a browser. */
   readonly program?: ProgramName | undefined
+  readonly uniqueId?: (() => string) | undefined
   call(
     options: { readonly kwargs: Readonly<Record<string, unknown>>; readonly timeoutMs: number },
     fun: string,
@@ -181,7 +182,7 @@ export class QueueConsumer<T> implements Consumer {
     this.#options = options
     this.#concurrency = concurrency
     this.#log = env.log.scope('client.api')
-    this.#subscriberId = consumerId(env.random.ulid(), program)
+    this.#subscriberId = consumerId(deps.uniqueId?.() ?? env.random.ulid(), program)
     this.#extender = createWorkExtender(env, (work) => this.#extend(work))
     if (signal?.aborted === true) void this.stop()
     else signal?.addEventListener('abort', this.stop, { once: true })

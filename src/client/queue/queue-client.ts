@@ -33,7 +33,11 @@ type Handler<T> = (message: QueuedMessage<T>) => unknown
 export type ProgramOptions = Pick<
   ClientOptions,
   'callGraph' | 'contract' | 'program' | 'tracer'
-> & { readonly [SHARED_WARNINGS]?: ValueWarnings }
+> & {
+  readonly [SHARED_WARNINGS]?: ValueWarnings
+  /** Returns the 26 characters that make a consumer's id unique. By default they are a ULID. */
+  readonly uniqueId?: (() => string) | undefined
+}
 
 /** The longest time that `close()` waits for what the program has handed over. */
 const HAND_OVER_MS = 2_000
@@ -44,6 +48,7 @@ export abstract class QueueClient {
   readonly valueWarnings: ValueWarnings
   readonly #env: Env
   readonly #program: ProgramName | undefined
+  readonly #uniqueId: ProgramOptions['uniqueId']
   readonly #sender = new QueueSender((options, fun, ...args) =>
     this.callWith(options, fun, ...args),
   )
@@ -65,6 +70,7 @@ export abstract class QueueClient {
       )
     this.#env = env
     this.#program = program
+    this.#uniqueId = options.uniqueId
     this.#scopeDeps = {
       env,
       tracer,
@@ -214,7 +220,7 @@ export abstract class QueueClient {
   #startConsumer<T>(queue: string, handle: Handler<T>, options: ConsumeOptions): QueueConsumer<T> {
     checkName('the name of a queue', queue)
     const call = (given: CallOptions, fun: string): Promise<unknown> => this.callWith(given, fun)
-    const deps = { env: this.#env, program: this.#program, call }
+    const deps = { env: this.#env, program: this.#program, uniqueId: this.#uniqueId, call }
     const checked = this.checks?.consuming(queue, handle as Handler<unknown>, options)
     const consumer = new QueueConsumer<T>(deps, queue, ...(checked ?? ([handle, options] as const)))
     this.#running.add(consumer)

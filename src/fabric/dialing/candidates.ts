@@ -112,6 +112,7 @@ export class Candidates {
   #known = new Map<string, Known>()
   /** The lost nodes, in the order in which they were lost. */
   readonly #lost = new Map<string, Known & { readonly expiresAtMs: number }>()
+  readonly #foundBySource = new Map<string, readonly string[]>()
   #foundUrls: readonly string[] = []
   #lostTotal = 0
   #lostExpired = 0
@@ -172,12 +173,13 @@ export class Candidates {
   }
 
   /**
-   * Replaces the list of URLs found in external registries.
+   * Replaces the list of URLs that one source has found in external registries.
    * @returns True if the list contains new URLs.
    */
-  seek(urls: readonly string[]): boolean {
+  seek(urls: readonly string[], source = ''): boolean {
     const before = new Set(this.#foundUrls)
-    this.#foundUrls = [...new Set(urls)]
+    this.#foundBySource.set(source, urls)
+    this.#foundUrls = [...new Set([...this.#foundBySource.values()].flat())]
     return this.#foundUrls.some((url) => !before.has(url))
   }
 

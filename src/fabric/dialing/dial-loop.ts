@@ -311,10 +311,11 @@ export class Dialing {
   /**
    * Sets the complete list of URLs found in external registries. New URLs are dialed soon. Removing
    * a URL from the list does not close its link.
+   * @param source Each source has a list of its own.
    */
-  seek(urls: readonly string[]): void {
+  seek(urls: readonly string[], source = ''): void {
     this.#isSettled = false
-    if (this.#candidates.seek(urls)) this.#advanceNextRound()
+    if (this.#candidates.seek(urls, source)) this.#advanceNextRound()
   }
 
   /**

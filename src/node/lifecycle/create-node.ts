@@ -19,6 +19,7 @@ import {
   type ResolvedSettings,
   resolveSettings,
   type SettingOrigin,
+  type Settings,
   type SettingsInput,
 } from '../../settings/index.ts'
 import type { SystemDefinition } from '../../systems/contract/index.ts'
@@ -167,12 +168,13 @@ async function assemble(
   if (contract !== undefined && !contractRule.holds(contract))
     throw new InvalidOptionError(`the contract of a node must be ${contractRule.wanted}`)
   if (deps.users !== undefined) checkOwnPortUsers(deps.users)
+  const own = await withAddress(resolved.settings, deps)
   const supervised =
     network === undefined && isSupervisedProcess()
-      ? await (await import('../multiprocess/supervised-process.ts')).takePlace(resolved.settings)
+      ? await (await import('../multiprocess/supervised-process.ts')).takePlace(own)
       : undefined
   const { warnings } = resolved
-  const { settings } = supervised ?? resolved
+  const settings = supervised?.settings ?? own
   if (supervised === undefined && machine === undefined) refuseLeftStorage(settings, 1)
   await loadSystems(declarations.definitions, settings)
   if (deps.machine === undefined) await loadStorage(settings)
@@ -215,6 +217,12 @@ async function assemble(
       supervised,
     }),
   )
+}
+
+/** A replica on a real network must know the address at which the others reach it. */
+async function withAddress(settings: Settings, { network }: NodeDeps): Promise<Settings> {
+  if (network !== undefined || settings.databaseUrl === null) return settings
+  return (await import('../replicas/own-address.ts')).withOwnAddress(settings)
 }
 
 function withNamedSystems(node: RunningNode): Node {

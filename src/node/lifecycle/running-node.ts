@@ -69,6 +69,7 @@ import {
 } from '../program/function-values.ts'
 import { type Anywhere, createProgramClient, finishHandlers } from '../program/program-client.ts'
 import { type NodeQueues, programQueues } from '../program/program-queues.ts'
+import { replicasSystem } from '../replicas/system.ts'
 import { cpuWaitMs } from '../runtime/cpu-wait.ts'
 import { openDescriptors } from '../runtime/descriptors.ts'
 import { SOFTWARE_VERSION } from '../runtime/software-version.ts'
@@ -123,6 +124,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   readonly #init: NodeInit
   readonly #env: Env
   readonly #network: Network
+  /** The network of the node's own ports and links, which replicas guard with their challenge. */
+  readonly #fabricNetwork: Network
   readonly #tracing: NodeTracing
   readonly #host: NodeHost
   readonly #tokens: NodeTokens
@@ -164,11 +167,14 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.#tokens = host.systems.of(tokensSystem).api as NodeTokens
     log.onLost(() => host.refusals.record('output', 'log', 'log'))
     const logins = init.users && new Logins(env, init.users)
+    const onRefused = createConnectionLog(env, host.refusals, host.meters?.connections)
+    this.#fabricNetwork =
+      this.system(replicasSystem)?.guard(this.#network, onRefused) ?? this.#network
     this.#listeners = new Listeners({
       env,
-      network: this.#network,
+      network: this.#fabricNetwork,
       settings,
-      onRefused: createConnectionLog(env, host.refusals, host.meters?.connections),
+      onRefused,
       readSigned: signedTokenReader(settings, this.#tokens, isCredentialRequired(settings)),
       withUsers:
         logins && ((own) => new UserAccess(own, own.snapshot().allowedOrigins, logins, host.users)),
@@ -222,12 +228,13 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   }
 
   get url(): string {
-    const { host, advertisedUrls } = this.settings
+    const { advertisedHost, advertisedUrls, host } = this.settings
     const protocol = mainProtocol(this.settings)
     if (!isWildcardHost(host)) return `${protocol}://${hostForUrl(host)}:${this.#listeners.port}`
     // A wildcard address cannot be dialed, so the node's id is its advertised URL, or else is built
     // from the host name.
-    return advertisedUrls[0] ?? `${protocol}://${hostname()}:${this.#listeners.port}`
+    const name = hostForUrl(advertisedHost ?? hostname())
+    return advertisedUrls[0] ?? `${protocol}://${name}:${this.#listeners.port}`
   }
 
   get endpoints(): readonly string[] {
@@ -494,7 +501,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       const isReal = this.#init.network === undefined
       const running = new RunningFabric({
         host: this.#host,
-        network: this.#network,
+        network: this.#fabricNetwork,
         instanceId: this.instanceId,
         monitoringUrl: () => this.#monitoringUrl,
         descriptors: isReal ? openDescriptors : undefined,
@@ -515,9 +522,10 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       this.#startedMs = this.#env.clock.monotonic()
       this.#state = 'running'
       this.#web.open(running, this.#listeners, this.#monitoring?.server)
-      if (isWildcardHost(this.settings.host) && this.settings.advertisedUrls.length === 0) {
+      const { advertisedHost, advertisedUrls, host } = this.settings
+      if (isWildcardHost(host) && advertisedHost === null && advertisedUrls.length === 0) {
         log.warn(
-          `host ${this.settings.host} is a wildcard; the node goes by the machine's name, ${this.url}. Set advertised_urls if others cannot reach that`,
+          `host ${host} is a wildcard; the node goes by the machine's name, ${this.url}. Set advertised_urls if others cannot reach that`,
         )
       }
       log.info(

@@ -44,6 +44,7 @@ import {
 } from './shared-acknowledgements.ts'
 import { type SystemViews, systemViews } from './system-views.ts'
 import { FabricWork } from './work/fabric-work.ts'
+import type { OwnWork } from './work/own-work.ts'
 import type { WorkTotals } from './work/work-totals.ts'
 
 /** An order may have been carried out when the answer is late: it is waited for. */
@@ -182,6 +183,10 @@ export class NodeManagement {
     this.#records.start()
     this.#acknowledgements.start()
     if (storage !== undefined) await this.#actions.runner.open(storage.keys)
+  }
+
+  get history(): OwnWork {
+    return this.#records.history
   }
 
   get workTotals(): WorkTotals {

@@ -2,7 +2,9 @@
  * The monitoring of a running node: the evaluation of its measurements, and the service that shows
  * the results.
  */
+
 import type { Cancel } from '../../base/index.ts'
+import { hasLastingName } from '../../settings/index.ts'
 import {
   type AlertHistoryRecord,
   type Log,
@@ -18,6 +20,7 @@ import { NodeManagement } from '../management/management.ts'
 import type { SelfAnswers } from '../management/own-answers.ts'
 import { NodeProblems } from '../problems/node-problems.ts'
 import type { SelfExamination } from '../problems/self-examination.ts'
+import { replicasSystem } from '../replicas/system.ts'
 import { createProcessProbe } from '../runtime/process-probe.ts'
 import { standardOutput } from '../runtime/standard-output.ts'
 import type { Silences } from '../silences/silences.ts'
@@ -163,6 +166,8 @@ export class NodeMonitoring {
       env.timers.every(REVIEW_MS, review),
     ]
     await this.#management.start(opened)
+    const replicas = this.#running.host.systems.of(replicasSystem).api
+    if (replicas !== undefined) replicas.ended.work = this.#management.history
     await this.#work.start(this.#isStored ? opened?.keys : undefined)
     await this.degradations.start(this.problems, this.#isStored ? opened?.keys : undefined)
     await this.#server?.start()
@@ -180,7 +185,8 @@ export class NodeMonitoring {
     this.#management.stop()
     await this.problems.stop()
     for (const stop of this.#stops) stop()
-    if (!this.#isStored) await this.#resolveIncidents()
+    const willReturn = this.#isStored && hasLastingName(this.#running.host.settings)
+    if (!willReturn) await this.#resolveIncidents()
     this.telemetry.stop()
     this.#log.stop()
   }

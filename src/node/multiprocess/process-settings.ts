@@ -2,7 +2,7 @@
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { hostForUrl, isSameNodeUrl } from '../../base/index.ts'
-import { type Settings, snakeCase } from '../../settings/index.ts'
+import { hasLastingName, type Settings, snakeCase } from '../../settings/index.ts'
 import { isWildcardHost } from '../../transport/index.ts'
 import { givenName } from '../management/nodes/node-name.ts'
 import { storageDirectory } from '../persistence/storage-directory.ts'
@@ -37,7 +37,8 @@ export function processSettings(
   const at = (host: string): string => `${mainProtocol(given)}://${host}:${ports.shared}`
   const sharedUrl = at(hostForUrl(given.host))
   const isWildcard = isWildcardHost(given.host)
-  const publicUrl = isWildcard ? (given.advertisedUrls[0] ?? at(hostname())) : sharedUrl
+  const namedUrl = at(hostForUrl(given.advertisedHost ?? hostname()))
+  const publicUrl = isWildcard ? (given.advertisedUrls[0] ?? namedUrl) : sharedUrl
   // With TLS only, dial the public name, because the certificate is issued for it.
   const dialedUrl = isWildcard && !given.tlsOnly ? at(loopbackOf(given.host)) : publicUrl
   const sharedNames = [sharedUrl, publicUrl, dialedUrl, ...given.advertisedUrls]
@@ -55,10 +56,11 @@ export function processSettings(
     )
   }
   // Lower-numbered processes are included even while they are down, so that processes that start
-  // together find each other.
+  // together find each other. Replicas find each other through their database instead.
   const siblings = ports.own
     .map((_, index) => index + 1)
     .filter((other) => other < number || (other > number && running.includes(other)))
+    .filter(() => given.databaseUrl === null)
     .map((other) => ownUrl(dialedUrl, other))
   const isAdvertised = (url: string): boolean =>
     given.advertisedUrls.some((advertised) => portOf(advertised) === portOf(url))
@@ -88,7 +90,7 @@ function identityOf(given: Settings, number: number): Pick<Settings, 'name' | 'p
   const { name, persistenceConfig: config } = given
   if (number === 1) return { name, persistenceConfig: config }
   // An unnamed node is identified by its address and needs no suffix, except with PostgreSQL.
-  const isNamed = givenName(name) !== '' || config?.mode === 'postgres'
+  const isNamed = givenName(name) !== '' || (config?.mode === 'postgres' && hasLastingName(given))
   const dataDir = join(storageDirectory(given), `process-${number}`)
   return {
     name: isNamed ? `${name}.${number}` : name,
@@ -110,7 +112,7 @@ function checkAdvertised({ advertisedUrls, listen }: Settings, sharedPort: numbe
 }
 
 function checkCredentials(given: Settings): void {
-  if (!isCredentialRequired(given)) return
+  if (!isCredentialRequired(given) || given.databaseUrl !== null) return
   const { apiKeys, authTokenFile, authTokens, peerApiKeys, peerAuthTokens } = given
   const ofNodes = [peerAuthTokens, peerApiKeys].flatMap(Object.values)
   const accepted = ofNodes.length > 0 ? ofNodes : [authTokens, apiKeys].flatMap(Object.values)

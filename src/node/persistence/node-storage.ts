@@ -1,4 +1,5 @@
 /** The storage in which a node keeps its state, as configured by its settings. */
+import type { Settings } from '../../settings/index.ts'
 import type { NodeStorage } from '../../storage/index.ts'
 import type { Machine } from '../runtime/machine.ts'
 import type { StorageSettings } from './storage-directory.ts'
@@ -20,7 +21,7 @@ export async function loadStorage({ persistenceConfig }: StorageSettings): Promi
  * @param measured Wraps the storage so that its operations are measured.
  */
 export function createNodeStorage(
-  settings: StorageSettings,
+  settings: Settings,
   machine: Pick<Machine, 'openStorage'> | undefined,
   beforeOpen: () => void,
   measured: (storage: NodeStorage) => NodeStorage = (storage) => storage,

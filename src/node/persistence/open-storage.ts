@@ -2,22 +2,24 @@
  * Opens the storage that a node's settings configure. Most nodes have none and never load this
  * file.
  */
+import { hasLastingName, type Settings } from '../../settings/index.ts'
 import {
   type NodeStorage,
   openMemoryStorage,
   openPostgresStorage,
   openSqliteStorage,
 } from '../../storage/index.ts'
-import { type StorageSettings, storageDirectory } from './storage-directory.ts'
+import { withClusterKeys } from '../replicas/replica-storage.ts'
+import { storageDirectory } from './storage-directory.ts'
 
-export function openStorage({
-  clusterId,
-  name,
-  persistenceConfig: config,
-}: StorageSettings): NodeStorage | undefined {
+export function openStorage(settings: Settings): NodeStorage | undefined {
+  const { clusterId, databaseUrl, name, persistenceConfig: config } = settings
   if (config === null) return undefined
-  if (config.mode === 'postgres')
-    return openPostgresStorage({ url: config.postgresUrl ?? '', cluster: clusterId, node: name })
+  if (config.mode === 'postgres') {
+    const place = { url: config.postgresUrl ?? '', cluster: clusterId, node: name }
+    const storage = openPostgresStorage({ ...place, isEphemeral: !hasLastingName(settings) })
+    return databaseUrl === null ? storage : withClusterKeys(storage)
+  }
   if (config.mode !== 'sqlite') return openMemoryStorage()
   return openSqliteStorage({
     directory: storageDirectory({ clusterId, name, persistenceConfig: config }),

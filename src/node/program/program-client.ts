@@ -18,6 +18,7 @@ import {
 import { ownProgram } from '../../platform/program-name.ts'
 import { ownCaller } from '../../rpc/index.ts'
 import { decodeRpcRequest, parseFrame } from '../../wire/index.ts'
+import { replicasSystem } from '../replicas/system.ts'
 import type { NodeHost } from '../wiring/node-host.ts'
 
 /**
@@ -41,7 +42,7 @@ const HANDLER_SECONDS_MIN = 30
  * @param isReal False for a simulated node, whose behaviour must not depend on the real process.
  */
 export function createProgramClient(
-  host: Pick<NodeHost, 'env' | 'executor' | 'originWithin' | 'settings' | 'tracer'>,
+  host: Pick<NodeHost, 'env' | 'executor' | 'originWithin' | 'settings' | 'systems' | 'tracer'>,
   isReal: boolean,
   contract: Contract | undefined,
 ): InProcessClient {
@@ -53,9 +54,17 @@ export function createProgramClient(
     executor.execute(decodeRpcRequest(parseFrame(text), text), source, respond)
     return () => executor.abandon(source)
   }
+  const replicas = host.systems.of(replicasSystem).api
+  const uniqueId = replicas && (() => replicas.consumerId())
   return new InProcessClient(
     env,
-    { contract, program: isReal ? ownProgram() : undefined, tracer, callGraph: settings.callGraph },
+    {
+      contract,
+      program: isReal ? ownProgram() : undefined,
+      tracer,
+      callGraph: settings.callGraph,
+      uniqueId,
+    },
     run,
   )
 }

@@ -16,11 +16,15 @@ export function clustersAdmitted({
   ])
 }
 
-/** If any credentials are configured, only a node that presents one may be a peer. */
+/**
+ * If any credentials are configured, only a node that presents one may be a peer. The credential of
+ * a replica is the key that it has registered in the database.
+ */
 export function isCredentialRequired({
   apiKeys,
   authTokenFile,
   authTokens,
+  databaseUrl,
   peerApiKeys,
   peerAuthTokens,
   tlsRequireClientCert,
@@ -29,6 +33,7 @@ export function isCredentialRequired({
   return (
     named.some((credentials) => Object.keys(credentials).length > 0) ||
     authTokenFile !== null ||
+    databaseUrl !== null ||
     tlsRequireClientCert
   )
 }

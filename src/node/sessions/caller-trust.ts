@@ -11,7 +11,9 @@ export function createCallerTrust(
   const { peerApiKey, peerApiKeys, peerAuthToken, peerAuthTokens, tlsRequireClientCert } = settings
   const asksForCredentials = isCredentialRequired(settings)
   const asksNodes =
-    tlsRequireClientCert || Object.keys({ ...peerAuthTokens, ...peerApiKeys }).length > 0
+    settings.databaseUrl !== null ||
+    tlsRequireClientCert ||
+    Object.keys({ ...peerAuthTokens, ...peerApiKeys }).length > 0
 
   return {
     asksForCredentials,

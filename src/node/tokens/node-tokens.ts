@@ -40,6 +40,8 @@ export interface KnownToken extends SignedToken {
 const DAY_SECONDS = 86_400
 /** The longest wait for the first neighbour's revocation list. */
 const NEIGHBOUR_WAIT_MS = 3_000
+/** How often a replica reads the revocations of replicas that it may be unable to reach. */
+const REREAD_MS = 10_000
 const KNOWN_MAX = 10_000
 const NAMESPACE = 'tokens.known'
 /** A token's last use is stored at most once per this interval. */
@@ -56,6 +58,7 @@ export class NodeTokens {
   /** Undefined if no keys are configured. */
   #keys: TokenKeys | undefined
   #exchange: RevocationExchange | undefined
+  #cancelRereading: Cancel | undefined
   /**
    * Resolves when the wait for the first neighbour's revocation list ends. Undefined if the node is
    * not waiting.
@@ -193,6 +196,14 @@ export class NodeTokens {
       },
     })
     this.#exchange = exchange
+    if (this.areAccepted && settings.databaseUrl !== null)
+      this.#cancelRereading = env.timers.every(REREAD_MS, () => {
+        // The doctor reports a database that cannot be read.
+        this.#revocations.reread().then(
+          (added) => this.#reportRevoked(added),
+          () => {},
+        )
+      })
     if (this.areAccepted && expectsNeighbours(settings)) this.#awaitNeighbour(exchange)
     return {
       frames: { 'fabric-tokens': (from, { payload }) => exchange.receiveFrame(from, payload) },
@@ -201,6 +212,7 @@ export class NodeTokens {
   }
 
   stop(): void {
+    this.#cancelRereading?.()
     this.#exchange?.stop()
   }
 

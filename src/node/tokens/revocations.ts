@@ -42,9 +42,18 @@ export class Revocations {
    */
   async restore(keys: Promised<KeyValueStore>): Promise<void> {
     this.#keys = keys
-    const nowMs = this.#clock.wall() * 1000
-    for (const { value } of await intactEntries<RevokedToken>(keys, NAMESPACE, nowMs, this.#log))
-      this.#revoked.set(value.id, value)
+    await this.reread()
+  }
+
+  /** Loads the stored revocations, and returns those that were new. */
+  async reread(): Promise<readonly RevokedToken[]> {
+    if (this.#keys === undefined) return []
+    const now = this.#clock.wall()
+    const entries = await intactEntries<RevokedToken>(this.#keys, NAMESPACE, now * 1000, this.#log)
+    const added = entries.map(({ value }) => value).filter(({ id }) => !this.#revoked.has(id))
+    if (this.#revoked.size + added.length > REVOCATIONS_MAX) this.#pruneExpired(now)
+    for (const one of added) this.#revoked.set(one.id, one)
+    return added
   }
 
   /** @returns The revocations that were new, and a promise that resolves once they are stored. */

@@ -53,6 +53,7 @@ async function start(more: object = {}, keys = store(), startWall = NOW) {
     tokenAudience: null,
     peers: [],
     connect: null,
+    databaseUrl: null,
     fabricHubs: [],
     autoDiscovery: { enabled: false, backends: [] },
     ...more,

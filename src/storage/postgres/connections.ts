@@ -201,7 +201,7 @@ export function encryptionRemark(
 ): string | undefined {
   const isMeant = /[?&]sslmode=disable(?:&|$)/.test(url) || process.env.PGSSLMODE === 'disable'
   if (ssl || isMeant || isThisMachine(host)) return undefined
-  return `messages travel to PostgreSQL at ${host} without encryption: add ?sslmode=verify-full to persistence_config.postgres_url, or ?sslmode=disable if that is meant`
+  return `messages travel to PostgreSQL at ${host} without encryption: add ?sslmode=verify-full to its URL, or ?sslmode=disable if that is meant`
 }
 
 /** A path is a socket in the file system. */

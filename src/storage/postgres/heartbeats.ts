@@ -5,14 +5,12 @@
 import { failureOf } from '../errors.ts'
 import { sharedError } from './postgres-error.ts'
 import type { Query } from './query.ts'
+import { DEAD_SECONDS, RESCUE_FROM_REPLICAS } from './replicas.ts'
 import type { Wakes } from './wakes.ts'
 
 const BEAT_MS = 3_000
-/**
- * Without a sign of life, after which a node is dead: well within the shortest usual visibility
- * timeout.
- */
-const DEAD_SECONDS = 9
+/** After a longer gap between two heartbeats, the database may have been stalled for all nodes. */
+const GAP_MS_MAX = 1.5 * BEAT_MS
 /** Of rows of `mpreg.owner`, which are kept for an hour to say who had delivered what. */
 const DEAD = `seen < now() - interval '${DEAD_SECONDS} s'`
 const BEATS_BEFORE_VERDICT = 2
@@ -44,6 +42,7 @@ export class Heartbeats {
   readonly #init: HeartbeatsInit
   #timer: NodeJS.Timeout | undefined
   #succeededInARow = 0
+  #succeededMs = 0
   #failedInARow = 0
   /** Why the latest heartbeats have failed; undefined: the database takes them. */
   outage: string | undefined
@@ -72,11 +71,15 @@ export class Heartbeats {
       this.#init.node(),
     ])
     this.#wakes.counted(1 + (owners?.count ?? 0))
-    this.#succeededInARow = succeededBefore + 1
+    const isSteady = performance.now() - this.#succeededMs < GAP_MS_MAX
+    this.#succeededMs = performance.now()
+    this.#succeededInARow = isSteady ? succeededBefore + 1 : 1
     this.#failedInARow = 0
     this.outage = undefined
     // When the server comes back, the others need a moment to show that they live.
-    if (this.#succeededInARow > BEATS_BEFORE_VERDICT) await this.#query(VERDICT)
+    if (this.#succeededInARow <= BEATS_BEFORE_VERDICT) return
+    await this.#query(VERDICT)
+    await this.#query(RESCUE_FROM_REPLICAS)
   }
 
   /** Never rejects: if it fails, the others miss this node's heartbeats. */

@@ -1,7 +1,7 @@
 /** What the server and the driver report, as errors that say what to do. */
 import { StorageError, type StorageErrorCode } from '../errors.ts'
 
-const URL_SETTING = 'persistence_config.postgres_url'
+const URL_SETTING = 'database_url or persistence_config.postgres_url'
 
 interface Trouble {
   readonly code: StorageErrorCode

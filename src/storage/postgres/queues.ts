@@ -269,10 +269,14 @@ export class PostgresQueueTables {
     )
   }
 
-  /** Keeps a recurring message, in place of one of the same name. */
+  /**
+   * Stores a schedule in place of one of the same name. An unchanged schedule keeps its due time,
+   * because every replica that starts declares it again, and must neither skip nor repeat a tick.
+   */
   async schedule(queue: number, { body, dueMs, name }: SharedSchedule): Promise<void> {
     const sql = `INSERT INTO mpreg.schedule VALUES ($1, $2, $3, $4)
-        ON CONFLICT (queue, name) DO UPDATE SET due = excluded.due, body = excluded.body`
+        ON CONFLICT (queue, name) DO UPDATE SET due = excluded.due, body = excluded.body
+        WHERE schedule.body <> excluded.body`
     await this.#deps.query(sql, [queue, name, dueMs, body])
   }
 

@@ -9,13 +9,16 @@ import { Blockers } from './blockers.ts'
 import { CONNECTIONS_MAX, type Connections, encryptionRemark } from './connections.ts'
 import { Database } from './database.ts'
 import { Heartbeats } from './heartbeats.ts'
+import { LeaseTable } from './leases.ts'
 import { createLogTables } from './logs.ts'
 import { createPairTables } from './pairs.ts'
 import { sharedError } from './postgres-error.ts'
 import type { Query } from './query.ts'
 import { PostgresQueueTables } from './queues.ts'
+import { ReplicaTable, replicaHome } from './replicas.ts'
 import { migrate } from './schema.ts'
 import type { SharedQueueState } from './shared-queue-store.ts'
+import { SettingTable } from './shared-settings.ts'
 import { createWakes } from './wakes.ts'
 
 export interface PostgresOptions {
@@ -24,13 +27,17 @@ export interface PostgresOptions {
   readonly cluster: string
   /** Name of the node, under which it finds its state again. */
   readonly node: string
+  /** If true, the node's own keys and logs last for this run only, whatever its name is. */
+  readonly isEphemeral?: boolean
 }
 
-export function openPostgresStorage({ cluster, node, url }: PostgresOptions): SharedStorage {
+export function openPostgresStorage(options: PostgresOptions): SharedStorage {
+  const { cluster, isEphemeral = false, node, url } = options
   const database = new Database(url, node, () => wakes.disconnect())
   const { place } = database
-  const home = `${encodeURIComponent(cluster)}/${encodeURIComponent(node)}/`
   const owner = randomUUID()
+  const named = `${encodeURIComponent(cluster)}/${encodeURIComponent(node)}/`
+  const home = isEphemeral ? replicaHome(cluster, owner) : named
   let found: readonly SharedQueueState[] = []
   let isClosed = false
   let nodeId = node
@@ -79,6 +86,9 @@ export function openPostgresStorage({ cluster, node, url }: PostgresOptions): Sh
     keys: createPairTables(query, home),
     logs: createLogTables(query, home),
     shared: new PostgresQueueTables(tables),
+    replicas: new ReplicaTable(tables),
+    leases: new LeaseTable(query, cluster),
+    settings: new SettingTable(query, cluster),
     identify(id) {
       nodeId = id
     },

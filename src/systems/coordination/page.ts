@@ -63,7 +63,7 @@ export const coordinationPage: SystemPage = {
 }
 
 /** The maximum number of rows in one table. */
-const SHOWN_MAX = 500
+export const SHOWN_MAX = 500
 
 export function lockRows(locks: Iterable<Lock>): SystemTableRow[] {
   const rows: SystemTableRow[] = []

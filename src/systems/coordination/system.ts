@@ -1,7 +1,7 @@
 /**
  * Defines the system that provides locks, leader election and shared settings. Start reading at
  * raft/member.ts for Raft, and at requests/leader-service.ts for what the leader does for
- * applications.
+ * applications. With `database_url`, database/database-requests.ts takes the place of both.
  */
 import type { Coordination } from '../../base/index.ts'
 import type { SystemDefinition } from '../contract/index.ts'
@@ -11,7 +11,7 @@ import { COORDINATION_FUNCTIONS } from './functions/function-names.ts'
 import { type RaftSnapshot, raftMetrics } from './metrics.ts'
 import { coordinationPage } from './page.ts'
 
-export const raftSystem: SystemDefinition<Coordination, RaftSnapshot> = {
+export const raftSystem: SystemDefinition<Coordination, RaftSnapshot | undefined> = {
   name: 'coordination',
   settings: 'raft',
   logScopes: {
@@ -36,7 +36,7 @@ export const raftSystem: SystemDefinition<Coordination, RaftSnapshot> = {
   functions: COORDINATION_FUNCTIONS,
   changes: coordinationChanges,
   includedRights: { lock_acquire: ['lock_release', 'lock_renew'] },
-  whereNone: 'list the members in coordination_members, on each of them',
+  whereNone: 'list the members in coordination_members, on each of them, or set database_url',
   waitingFunctions: ['lock_acquire', 'kv_watch'],
   metrics: raftMetrics,
   explains: [
@@ -55,6 +55,14 @@ export const raftSystem: SystemDefinition<Coordination, RaftSnapshot> = {
   ],
   page: coordinationPage,
   doctor: raftDoctor,
-  isOn: ({ coordinationMembers }) => coordinationMembers.length > 0,
-  load: async () => (await import('./running-coordination.ts')).createRunningCoordination,
+  isOn: ({ coordinationMembers, databaseUrl }) =>
+    coordinationMembers.length > 0 || databaseUrl !== null,
+  async load() {
+    const { createRunningCoordination } = await import('./running-coordination.ts')
+    const { createDatabaseCoordination } = await import('./database/database-coordination.ts')
+    return (host) =>
+      host.settings.databaseUrl === null
+        ? createRunningCoordination(host)
+        : createDatabaseCoordination(host)
+  },
 }

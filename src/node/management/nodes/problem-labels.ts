@@ -21,6 +21,7 @@ const WORDS: Readonly<Record<string, string>> = {
   process_failing: 'keeps failing',
   process_stuck: 'does not respond',
   reload_failed: 'its last reload stopped',
+  replicas_apart: 'cannot reach other replicas',
   seed_unreachable: 'cannot reach its peers',
   slow_consumer: 'a reader does not keep up',
   storage_damaged: 'its storage is damaged',

@@ -10,6 +10,7 @@ import type { StateStorage } from '../../../storage/index.ts'
 import { WORK_INTERVAL_SECONDS, type WorkTable } from '../../../telemetry/index.ts'
 import type { WorkChange, WorkInterval } from '../../../wire/index.ts'
 import { callersIn } from './caller-rows.ts'
+import { HistoryArchive } from './history-archive.ts'
 import { type Encoding, unpackRows } from './packed-rows.ts'
 import { CHANGES_KEPT_SECONDS, CHANGES_MAX, StoredHistory } from './stored-history.ts'
 import { floorTo, type Period, WorkHistory } from './work-history.ts'
@@ -37,12 +38,14 @@ export function isPrivateChange({ kind }: { readonly kind: string }): boolean {
 
 export class OwnWork {
   readonly totals = new WorkTotals()
+  /** Only one of the replicas that share a database opens it. */
+  readonly archive: HistoryArchive
   readonly #env: Env
   readonly #table: WorkTable
   readonly #clusterId: string
   readonly #startedAt: number
   readonly #history: WorkHistory
-  readonly #changes = new BoundedQueue<WorkChange>(CHANGES_MAX)
+  #changes = new BoundedQueue<WorkChange>(CHANGES_MAX)
   #inherited: readonly WorkHistory[] = []
   #stored: StoredHistory | undefined
   #latest: WorkInterval | undefined
@@ -59,7 +62,7 @@ export class OwnWork {
       steps: await stepsOf(this.#cover(query.since, query.until, query.step), query),
     }),
     workChanges: (range: { since: number; until: number }, askingCluster?: string) =>
-      [...this.#changes]
+      [...this.archive.changes, ...this.#changes]
         .filter(({ at }) => at >= range.since && at <= range.until)
         .filter(({ at }) => at > this.#env.clock.wall() - CHANGES_KEPT_SECONDS)
         .filter((change) => askingCluster === this.#clusterId || !isPrivateChange(change)),
@@ -70,6 +73,7 @@ export class OwnWork {
 
   constructor(env: Env, table: WorkTable, clusterId: string, encoding?: Encoding) {
     this.#history = new WorkHistory((period) => this.#store(period), encoding)
+    this.archive = new HistoryArchive(env)
     this.#env = env
     this.#table = table
     this.#clusterId = clusterId
@@ -124,6 +128,12 @@ export class OwnWork {
     if (this.#history.oldest !== undefined) this.#history.add(this.#table.takeUnfinished())
   }
 
+  /** Forgets this node's measurements and changes, because the archive has them. */
+  forgetOwn(): void {
+    this.#history.clear()
+    this.#changes = new BoundedQueue(CHANGES_MAX)
+  }
+
   /** Returns what would be lost when this node stops, or undefined if nothing would. */
   handover(): Handover | undefined {
     const own = this.#stored === undefined ? [this.#history] : []
@@ -153,12 +163,16 @@ export class OwnWork {
       this.#stored.putPeriod(period)
   }
 
+  #histories(): WorkHistory[] {
+    return [this.#history, ...this.#inherited, this.archive.history ?? []].flat()
+  }
+
   #cover(since: number, until: number, step?: number): Period[] {
-    return [this.#history, ...this.#inherited].flatMap((one) => one.cover(since, until, step))
+    return this.#histories().flatMap((one) => one.cover(since, until, step))
   }
 
   #knownSince(): number {
-    const oldest = [this.#history, ...this.#inherited].flatMap((history) => history.oldest ?? [])
+    const oldest = this.#histories().flatMap((history) => history.oldest ?? [])
     return Math.min(this.#startedAt, ...oldest)
   }
 }

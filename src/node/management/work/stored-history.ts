@@ -45,25 +45,36 @@ export class StoredHistory {
     return { periods, changes: changes.flatMap(({ change }) => change ?? []) }
   }
 
+  /** A write that fails leaves a gap in the history after the next restart, and nothing worse. */
   putPeriod(period: Period): void {
-    const { seconds, start } = period
-    const { periods } = TIERS.find((tier) => tier.seconds === seconds) as Tier
-    const key = `${seconds}/${(start / seconds) % periods}`
-    this.#put(PERIODS, key, period, start + periods * seconds)
+    this.savePeriod(period).catch((error) => this.#notStored(PERIODS, error))
   }
 
   putChange(change: WorkChange): void {
-    const number = this.#nextChange++
-    const entry: NumberedChange = { number, change }
-    this.#put(CHANGES, `${number % CHANGES_MAX}`, entry, change.at + CHANGES_KEPT_SECONDS)
+    this.saveChange(change).catch((error) => this.#notStored(CHANGES, error))
   }
 
-  /** A write that fails leaves a gap in the history after the next restart, and nothing worse. */
-  #put(namespace: string, key: string, value: object, expiresAt: number): void {
-    this.#keys.put(namespace, key, JSON.stringify(value), expiresAt * 1000).catch((error) => {
-      if (this.#log.debugOn)
-        this.#log.debug(`entry ${key} of ${namespace} was not stored: ${errorLine(error)}`)
-    })
+  /** Like `putPeriod`, but rejects with `StorageError` if the write fails. */
+  savePeriod(period: Period): Promise<void> {
+    const { seconds, start } = period
+    const { periods } = TIERS.find((tier) => tier.seconds === seconds) as Tier
+    const key = `${seconds}/${(start / seconds) % periods}`
+    return this.#put(PERIODS, key, period, start + periods * seconds)
+  }
+
+  saveChange(change: WorkChange): Promise<void> {
+    const number = this.#nextChange++
+    const entry: NumberedChange = { number, change }
+    return this.#put(CHANGES, `${number % CHANGES_MAX}`, entry, change.at + CHANGES_KEPT_SECONDS)
+  }
+
+  #put(namespace: string, key: string, value: object, expiresAt: number): Promise<void> {
+    return this.#keys.put(namespace, key, JSON.stringify(value), expiresAt * 1000)
+  }
+
+  #notStored(namespace: string, error: unknown): void {
+    if (this.#log.debugOn)
+      this.#log.debug(`an entry of ${namespace} was not stored: ${errorLine(error)}`)
   }
 }
 

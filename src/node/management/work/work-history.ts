@@ -70,6 +70,29 @@ export class WorkHistory {
     this.#tiers.find(({ seconds }) => seconds === period.seconds)?.kept.set(period.start, period)
   }
 
+  /** Returns this history's period for the same time as another history's. */
+  periodAt({ seconds, start }: Period): Period | undefined {
+    return this.#tiers.find((tier) => tier.seconds === seconds)?.kept.get(start)
+  }
+
+  /** Returns another history's period with this history's work of the same time added. */
+  sumWith(period: Period): Period {
+    const own = this.periodAt(period)
+    if (own === undefined) return period
+    const { charactersMax } = TIERS.find(({ seconds }) => seconds === period.seconds) as Tier
+    const rows = merged([...unpackRows(own.packed), ...unpackRows(period.packed)])
+    return { ...period, packed: packRows(rows, charactersMax, this.#encoding) }
+  }
+
+  /** Adds the minute and the hour that have not ended, for a history that gets no more work. */
+  rollUpAll(): void {
+    this.#rollUp(Number.POSITIVE_INFINITY)
+  }
+
+  clear(): void {
+    for (const { kept } of this.#tiers) kept.clear()
+  }
+
   /** Returns all periods, the finest tier first. */
   periods(): Period[] {
     return this.#tiers.flatMap(({ kept }) => [...kept.values()])

@@ -145,7 +145,10 @@ function endpointsOf(slice: unknown, namespace: string): readonly FoundCluster[]
   const open = (Array.isArray(ports) ? ports : []).filter(
     (one) => (textIn(one, 'protocol') ?? 'TCP') === 'TCP',
   )
-  const chosen = open.find((one) => textIn(one, 'name') === 'mpreg') ?? open[0]
+  // The controller sorts ports by a hash, so their order says nothing.
+  const named = (name: string) => open.find((one) => textIn(one, 'name') === name)
+  const chosen =
+    named('mpreg') ?? named('ws') ?? open.find((one) => textIn(one, 'name') !== 'monitoring')
   const port = portIn(chosen, 'port')
   const service =
     textIn(memberAt(slice, 'metadata', 'labels'), 'kubernetes.io/service-name') ?? nameOf(slice)
@@ -153,8 +156,10 @@ function endpointsOf(slice: unknown, namespace: string): readonly FoundCluster[]
   const endpoints = memberAt(slice, 'endpoints')
   if (port === undefined || !Array.isArray(endpoints)) return []
   return endpoints.slice(0, FOUND_MAX).flatMap((endpoint) => {
-    // An endpoint whose readiness is unknown counts as ready.
-    if (memberAt(endpoint, 'conditions', 'ready') === false) return []
+    // An endpoint whose readiness is unknown counts as ready. With `publishNotReadyAddresses`,
+    // `ready` is always true, and only `serving` tells.
+    if (['ready', 'serving'].some((name) => memberAt(endpoint, 'conditions', name) === false))
+      return []
     const addresses = memberAt(endpoint, 'addresses')
     const address: unknown = Array.isArray(addresses) ? addresses[0] : undefined
     if (typeof address !== 'string') return []

@@ -63,7 +63,7 @@ export function groupFunctions(
   ]
 }
 
-function backupFunctions(context: FunctionContext): SystemFunction[] {
+export function backupFunctions(context: FunctionContext): SystemFunction[] {
   return [
     declare(
       'raft_backup',

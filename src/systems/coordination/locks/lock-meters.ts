@@ -72,7 +72,7 @@ export class LockMeters {
   }
 
   /** Called after a log entry has changed a place. */
-  changed(name: string, holder: string, locks: Locks): void {
+  changed(name: string, holder: string, locks: Pick<Locks, 'holderOf' | 'placeOf'>): void {
     const place = this.#places.get(placeKey(name, holder))
     const token = locks.placeOf(name, holder)?.token
     if (place === undefined || token === 0 || (token !== undefined && place.isHeld)) return

@@ -415,7 +415,9 @@ class SharedQueues {
       if (queue === undefined || !(await store.isDue(queue.number, schedule.name, dueMs)))
         return sendResult(clock, id, null)
       const result = await queue.durably.send(topic, new RawJson(payload), guarantee, options, id)
-      await store.advance(queue.number, schedule.name, dueMs, nextMs)
+      // The tick stays due. If it was stored after all, its id makes the next attempt a repeat.
+      if (result.error_code === 'storage_failed') this.#appliedSchedules.delete(name)
+      else await store.advance(queue.number, schedule.name, dueMs, nextMs)
       return result
     } catch (error) {
       // The store still has the time that has passed: then there is one message, when it is back.

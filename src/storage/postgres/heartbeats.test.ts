@@ -1,0 +1,20 @@
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { Heartbeats } from './heartbeats.ts'
+import type { Query } from './query.ts'
+import { RESCUE_FROM_REPLICAS } from './replicas.ts'
+import type { Wakes } from './wakes.ts'
+
+it('declares no node dead until three heartbeats after the database has stalled', async () => {
+  let nowMs = 0
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+  onTestFinished(() => clock.mockRestore())
+  const verdictsMs: number[] = []
+  const query: Query = async (sql) => {
+    if (sql === RESCUE_FROM_REPLICAS) verdictsMs.push(nowMs)
+    return []
+  }
+  const wakes = { listen() {}, check() {}, counted() {} } as unknown as Wakes
+  const heartbeats = new Heartbeats(query, wakes, { owner: 'run', place: 'db', node: () => 'ada' })
+  for (nowMs of [0, 3_000, 6_000, 9_000, 29_000, 32_000, 35_000]) await heartbeats.beat()
+  expect(verdictsMs).toEqual([6_000, 9_000, 35_000])
+})

@@ -1,0 +1,106 @@
+/** Locks as lease rows on the database's clock. The functions are in 011-coordination.ts. */
+import { hash } from 'node:crypto'
+import type { Query } from './query.ts'
+
+/** Identifies the place of one holder in one lock. */
+export interface LeasePlace {
+  readonly name: string
+  readonly holder: string
+}
+
+export interface LeaseRequest extends LeasePlace {
+  readonly holders: number
+  readonly info: string
+  readonly leaseMs: number
+}
+
+export interface LeaseRow extends LeaseRequest {
+  /** The fencing token, or 0 while the holder waits. */
+  readonly token: number
+}
+
+/** What a node polls while it has requests that wait. */
+export interface CoordinationState {
+  readonly revision: number
+  /** The last revision that changed a setting. */
+  readonly settingsRevision: number
+  readonly hasExpiredLeases: boolean
+}
+
+const PLACES_PER_LOCK_MAX = 10_000
+const PLACES_MAX = 100_000
+
+const STATE = `
+  SELECT revision, settings_revision AS "settingsRevision",
+         EXISTS (SELECT FROM mpreg.lease WHERE cluster = $1 AND expires <= now()) AS "hasExpiredLeases"
+  FROM mpreg.coordination WHERE cluster = $1`
+
+const LEASES = `
+  SELECT name, holder, holders, info, lease_ms AS "leaseMs", token
+  FROM mpreg.lease WHERE cluster = $1 AND expires > now()`
+
+export class LeaseTable {
+  readonly #query: Query
+  readonly #cluster: string
+
+  constructor(query: Query, cluster: string) {
+    this.#query = query
+    this.#cluster = cluster
+  }
+
+  /** @returns The fencing token, 0 while others hold the lock, or null if a limit is reached. */
+  acquire(request: LeaseRequest): Promise<number | null> {
+    const { holder, holders, info, leaseMs, name } = request
+    const lease = [idOf(request), name, holder, Math.min(holders, PLACES_MAX), info, leaseMs]
+    return this.#call('acquire_lease($1, $2, $3, $4, $5, $6, $7, $8, $9)', [
+      ...lease,
+      PLACES_PER_LOCK_MAX,
+      PLACES_MAX,
+    ])
+  }
+
+  /** @returns False if the lease has expired or does not exist. */
+  renew(place: LeasePlace): Promise<boolean> {
+    return this.#call('renew_lease($1, $2)', [idOf(place)])
+  }
+
+  release(place: LeasePlace): Promise<boolean> {
+    return this.#call('release_lease($1, $2)', [idOf(place)])
+  }
+
+  /** Removes the expired leases, and grants their locks to those who wait. */
+  async expire(): Promise<void> {
+    await this.#call('expire_leases($1)', [])
+  }
+
+  async state(): Promise<CoordinationState> {
+    const [state] = await this.#query<CoordinationState>(STATE, [this.#cluster])
+    return state ?? { revision: 0, settingsRevision: 0, hasExpiredLeases: false }
+  }
+
+  /** Returns those of the places that hold their lock. */
+  granted(places: readonly LeasePlace[]): Promise<LeaseRow[]> {
+    const sql = `${LEASES} AND token > 0 AND id = ANY ($2::text[])`
+    return this.#query(sql, [this.#cluster, places.map(idOf)])
+  }
+
+  /** Returns the holders of a lock, followed by those who wait, in order. */
+  ofLock(name: string): Promise<LeaseRow[]> {
+    return this.#query(`${LEASES} AND name = $2 ORDER BY position`, [this.#cluster, name])
+  }
+
+  /** Returns the oldest leases of all locks. */
+  oldest(max: number): Promise<LeaseRow[]> {
+    return this.#query(`${LEASES} ORDER BY position LIMIT $2`, [this.#cluster, max])
+  }
+
+  async #call<T>(call: string, values: readonly unknown[]): Promise<T> {
+    const sql = `SELECT mpreg.${call} AS answer`
+    const [row] = await this.#query<{ answer: T }>(sql, [this.#cluster, ...values])
+    return row?.answer as T
+  }
+}
+
+function idOf({ holder, name }: LeasePlace): string {
+  return hash('sha256', JSON.stringify([name, holder]), 'base64url')
+}

@@ -1,0 +1,123 @@
+/**
+ * The registry of replicas: the nodes that find and authenticate each other through the database.
+ * It holds addresses and public keys, and no secret.
+ */
+import type { KeyValueStore } from '../key-value-store.ts'
+import type { Promised } from '../storage.ts'
+import { createPairTables } from './pairs.ts'
+import type { Query } from './query.ts'
+
+export interface Registration {
+  /** Sixteen characters that identify this run. The ids of its own consumers begin with them. */
+  readonly id: string
+  readonly name: string
+  /** The node id, followed by its advertised URLs. It is empty until the node listens. */
+  readonly urls: readonly string[]
+  readonly publicKey: string
+  /** Whether the node keeps a history of measurements. */
+  readonly isMeasured: boolean
+}
+
+export interface Replica extends Registration {
+  /** The id of this run in the tables of queues. */
+  readonly owner: string
+  /** Whether it has sent a heartbeat recently. After an outage, no replica has for a moment. */
+  readonly isLive: boolean
+  /** Whether it has been declared dead, and its jobs were given to others. */
+  readonly hasEnded: boolean
+}
+
+export interface ReplicaTableDeps {
+  readonly query: Query
+  readonly cluster: string
+  /** The id of this run in the tables of queues. */
+  readonly owner: string
+}
+
+/**
+ * A node is dead after this long without a heartbeat, which is well within the shortest usual
+ * visibility timeout.
+ */
+export const DEAD_SECONDS = 9
+
+const IS_LIVE = `EXISTS (
+  SELECT FROM mpreg.owner o WHERE o.id = r.owner AND o.seen >= now() - interval '${DEAD_SECONDS} s')`
+
+/**
+ * Declares silent replicas dead, and ends the deliveries to the consumers in their processes. Other
+ * consumers keep their messages, because they can still acknowledge them through another node.
+ */
+export const RESCUE_FROM_REPLICAS = `
+  WITH dead AS (
+    UPDATE mpreg.replica r SET ended = now() WHERE ended IS NULL AND NOT ${IS_LIVE}
+    RETURNING id, cluster
+  )
+  UPDATE mpreg.message m SET due = now()
+  FROM dead JOIN mpreg.queue q USING (cluster)
+  WHERE m.queue = q.number AND m.due IS NOT NULL AND m.died IS NULL
+    AND starts_with(m.consumers[1], 'consumer_' || dead.id)`
+
+const REGISTER = `
+  WITH known AS (SELECT FROM mpreg.replica WHERE id = $1),
+  registered AS (
+    INSERT INTO mpreg.replica (id, owner, cluster, name, urls, public_key, is_measured)
+    VALUES ($1, $2, $3, $4, $5, $6, $7)
+    ON CONFLICT (id) DO UPDATE SET urls = excluded.urls, ended = NULL
+  )
+  SELECT EXISTS (SELECT FROM known) AS "wasKnown"`
+
+const LIST = `
+  SELECT id, owner, name, to_json(urls)::text AS urls, public_key AS "publicKey",
+         is_measured AS "isMeasured", ${IS_LIVE} AS "isLive", ended IS NOT NULL AS "hasEnded"
+  FROM mpreg.replica r WHERE cluster = $1 ORDER BY started, id`
+
+/** The namespaces of a home sort between its prefix and that prefix followed by DEL. */
+const FORGET = `
+  WITH gone AS (DELETE FROM mpreg.replica WHERE id = $1 AND ended IS NOT NULL RETURNING id),
+  pairs AS (
+    DELETE FROM mpreg.pair USING gone WHERE namespace >= $2::text AND namespace < $2 || chr(127)),
+  long_pairs AS (
+    DELETE FROM mpreg.long_pair USING gone WHERE namespace >= $2 AND namespace < $2 || chr(127)),
+  logs AS (DELETE FROM mpreg.log USING gone WHERE starts_with(name, $2) RETURNING name)
+  DELETE FROM mpreg.entry USING logs WHERE log = logs.name`
+
+/** Returns the prefix of the keys and logs that last only as long as one run of a replica. */
+export function replicaHome(cluster: string, owner: string): string {
+  return `${encodeURIComponent(cluster)}/@${owner}/`
+}
+
+export class ReplicaTable {
+  /** The pairs that belong to the cluster and not to one of its nodes. */
+  readonly clusterKeys: Promised<KeyValueStore>
+  readonly #deps: ReplicaTableDeps
+
+  constructor(deps: ReplicaTableDeps) {
+    this.#deps = deps
+    this.clusterKeys = createPairTables(deps.query, `${encodeURIComponent(deps.cluster)}/@/`)
+  }
+
+  /** @returns False if the registry did not have this replica. */
+  async register({ id, isMeasured, name, publicKey, urls }: Registration): Promise<boolean> {
+    const { cluster, owner, query } = this.#deps
+    const values = [id, owner, cluster, name, urls, publicKey, isMeasured]
+    const [row] = await query<{ wasKnown: boolean }>(REGISTER, values)
+    return row?.wasKnown === true
+  }
+
+  /** Returns the replicas of this cluster, the oldest first. */
+  async list(): Promise<Replica[]> {
+    const { cluster, query } = this.#deps
+    const rows = await query<Omit<Replica, 'urls'> & { urls: string }>(LIST, [cluster])
+    return rows.map((row) => ({ ...row, urls: JSON.parse(row.urls) }))
+  }
+
+  /** Returns the pairs that a replica has stored for itself. */
+  keysOf({ owner }: Replica): Promised<KeyValueStore> {
+    return createPairTables(this.#deps.query, replicaHome(this.#deps.cluster, owner))
+  }
+
+  /** Deletes a replica that has ended, with all that it stored for itself. */
+  async forget({ id, owner }: Replica): Promise<void> {
+    await this.#deps.query(FORGET, [id, replicaHome(this.#deps.cluster, owner)])
+  }
+}

@@ -1,0 +1,149 @@
+/**
+ * The shared settings of a cluster. Each read is one statement, so its values and its revision come
+ * from one snapshot. The functions that write are in 011-coordination.ts.
+ */
+import type { Query } from './query.ts'
+
+interface Setting {
+  readonly key: string
+  /** JSON text. */
+  readonly value: string
+  readonly revision: number
+}
+
+/** A null value is a deletion. */
+type SettingChange = Omit<Setting, 'value'> & { readonly value: string | null }
+type Condition = Omit<Setting, 'value'>
+
+interface SettingsWrite {
+  /** A write with the id of a recent one changes nothing, and gets the same answer. */
+  readonly id: string
+  readonly expected: readonly Condition[]
+  readonly writes: readonly Omit<SettingChange, 'revision'>[]
+}
+
+type WriteOutcome =
+  | { readonly revision: number }
+  | { readonly refused: Condition }
+  | { readonly full: true }
+
+interface Page<Item> {
+  readonly items: readonly Item[]
+  readonly isLast: boolean
+  /** The revision of the cluster when the page was read. */
+  readonly revision: number
+  /** All changes after this revision are kept. */
+  readonly keptAfter: number
+}
+
+/** These limits equal those of a Raft group. Sizes are in characters. */
+const SIZE_MAX = 64 * 1024 * 1024
+const CHANGES_MAX = 10_000
+const CHANGES_SIZE_MAX = 32 * 1024 * 1024
+const REVISION_JUMP = 1e12
+/** Each item counts as this much longer, which limits the number of items in a page. */
+const ITEM_SIZE = 100
+
+/** Completes a query `found` whose rows have a position, and the size of the rows before them. */
+const AS_PAGE = `
+  SELECT revision, kept_after AS "keptAfter",
+         NOT EXISTS (SELECT FROM found WHERE size_before > $4::bigint) AS "isLast",
+         (SELECT coalesce(json_agg(json_build_object('key', key, 'value', value, 'revision', revision)
+                                   ORDER BY position), '[]')::text
+          FROM found WHERE size_before <= $4) AS items
+  FROM mpreg.coordination WHERE cluster = $1`
+
+/** $2 is the prefix and $3 the last key of the previous page, both as sort keys. */
+const LIST = `
+  WITH found AS (
+    SELECT key, value, revision, sort_key AS position,
+           sum(size + ${ITEM_SIZE}) OVER (ORDER BY sort_key) - size - ${ITEM_SIZE} AS size_before
+    FROM mpreg.setting
+    WHERE cluster = $1 AND sort_key > decode($3, 'hex')
+      AND sort_key BETWEEN decode($2, 'hex') AND decode($2 || repeat('f', 4096), 'hex')
+    ORDER BY sort_key LIMIT $4::bigint / ${ITEM_SIZE} + 2
+  ) ${AS_PAGE}`
+
+/** $2 is the prefix and $3 a revision. The changes of one write are never split across pages. */
+const CHANGES = `
+  WITH found AS (
+    SELECT key, value, revision, ARRAY[revision, position] AS position,
+           sum(size + ${ITEM_SIZE}) OVER (ORDER BY revision)
+             - sum(size + ${ITEM_SIZE}) OVER (PARTITION BY revision) AS size_before
+    FROM mpreg.setting_change WHERE cluster = $1 AND revision > $3 AND starts_with(key, $2)
+  ) ${AS_PAGE}`
+
+const GROUPS = `
+  SELECT substring(key FROM '^[^/]*/?') AS name, count(*) AS keys, sum(size) AS characters,
+         max(revision) AS changed
+  FROM mpreg.setting WHERE cluster = $1 GROUP BY 1 ORDER BY 3 DESC, 1 LIMIT $2`
+
+export class SettingTable {
+  readonly #query: Query
+  readonly #cluster: string
+
+  constructor(query: Query, cluster: string) {
+    this.#query = query
+    this.#cluster = cluster
+  }
+
+  async get(key: string): Promise<Setting | undefined> {
+    const sql = `SELECT key, value, revision FROM mpreg.setting
+      WHERE cluster = $1 AND sort_key = decode($2, 'hex')`
+    return (await this.#query<Setting>(sql, [this.#cluster, sortKey(key)]))[0]
+  }
+
+  /** Returns the settings with a prefix that follow the key `after`, up to about `characters`. */
+  list(prefix: string, after: string, characters: number): Promise<Page<Setting>> {
+    return this.#page(LIST, [sortKey(prefix), sortKey(after), characters])
+  }
+
+  /** The page lacks changes if `after` is below its `keptAfter`. */
+  changes(prefix: string, after: number, characters: number): Promise<Page<SettingChange>> {
+    return this.#page(CHANGES, [prefix, after, characters])
+  }
+
+  async write({ expected, id, writes }: SettingsWrite): Promise<WriteOutcome> {
+    const sized = writes.map(({ key, value }) => ({
+      key,
+      value,
+      size: key.length + (value?.length ?? 0),
+    }))
+    const limits = [SIZE_MAX, CHANGES_MAX, CHANGES_SIZE_MAX]
+    const [row] = await this.#query<{ outcome: string }>(
+      'SELECT mpreg.write_settings($1, $2, $3, $4, $5, $6, $7)::text AS outcome',
+      [this.#cluster, id, records(expected), records(sized), ...limits],
+    )
+    return JSON.parse(row?.outcome as string)
+  }
+
+  /** Moves revisions and fencing tokens far above those of a backup, unless they are above it. */
+  async raise(above: number): Promise<number> {
+    const sql = 'SELECT mpreg.raise_revision($1, $2, $3) AS revision'
+    const values = [this.#cluster, above, REVISION_JUMP]
+    return (await this.#query<{ revision: number }>(sql, values))[0]?.revision as number
+  }
+
+  /** Sums up the keys that are the same up to their first slash, the largest groups first. */
+  groups(max: number) {
+    type Group = { name: string; keys: number; characters: number; changed: number }
+    return this.#query<Group>(GROUPS, [this.#cluster, max])
+  }
+
+  async #page<Item>(sql: string, values: readonly unknown[]): Promise<Page<Item>> {
+    type Row = Omit<Page<Item>, 'items'> & { items: string }
+    const [row] = await this.#query<Row>(sql, [this.#cluster, ...values])
+    if (row === undefined) return { items: [], isLast: true, revision: 0, keptAfter: 0 }
+    return { ...row, items: JSON.parse(row.items) }
+  }
+}
+
+function sortKey(key: string): string {
+  return Buffer.from(key, 'utf16le').swap16().toString('hex')
+}
+
+function records(items: readonly { readonly key: string }[]): string {
+  return JSON.stringify(
+    items.map((item, position) => ({ ...item, position, sort_key: sortKey(item.key) })),
+  )
+}
