@@ -11,6 +11,7 @@ const TESTS_ELSEWHERE: Readonly<Record<string, readonly string[]>> = {
   'src/client': ['test/client/client', 'test/client/cluster-client', 'test/queue/consume'],
   'src/node/tokens': ['test/monitoring/tokens', 'test/node/signed-tokens'],
   'src/rpc/forwarding': ['test/fabric/forwarding'],
+  'src/systems/queue': ['test/queue/model.test', 'test/queue/key-restarts'],
 }
 
 /** Returns the patterns of the tests for a folder or file, given relative to the repository. */

@@ -149,6 +149,8 @@ export interface TakenMessage {
   readonly sentMs: number
   /** The number of delivery attempts so far. */
   readonly attempt: number
+  /** The earliest delivery time. It is set only if the message was delayed. */
+  readonly dueMs?: number
 }
 
 /**

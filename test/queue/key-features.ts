@@ -3,7 +3,11 @@
  * node.
  */
 import { expect, it } from 'vitest'
-import { JobRemovedError, type SendOptions } from '../../src/client-node.ts'
+import {
+  JobRemovedError,
+  type OperationRefusedError,
+  type SendOptions,
+} from '../../src/client-node.ts'
 import type { Node } from '../../src/node/index.ts'
 import type { QueueInfo } from '../../src/wire/index.ts'
 
@@ -76,6 +80,20 @@ export function keyFeatures(nodes: () => readonly [Node, Node]): void {
       send('newest', { replaceKey: 'a' }),
     ])
     expect(await payloads()).toEqual(['other', 'newest'])
+  })
+
+  it('tells a sender on any node by a code that its key is full, and accepts other keys', async () => {
+    const { send } = await queueAt(nodes(), { max_size_per_key: 2 })
+    const codeOf = (sent: Promise<string>) =>
+      sent.then(
+        () => 'accepted',
+        (error: OperationRefusedError) => error.errorCode,
+      )
+    const keys = ['big', 'big', 'big', 'small']
+    const answers = await Promise.all(
+      keys.map((fairKey) => codeOf(send(1, { fairKey }, nodes()[1]))),
+    )
+    expect(answers).toEqual(['accepted', 'accepted', 'key_full', 'accepted'])
   })
 
   it('ends a job that is replaced, so that its sender does not wait for ever', async () => {

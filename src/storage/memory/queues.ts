@@ -88,12 +88,13 @@ export class MemoryQueues implements QueueStore {
     )
     return {
       messages: messages.map(
-        ({ attempt, body, id, rank }): TakenMessage => ({
+        ({ attempt, body, dueMs, id, rank }): TakenMessage => ({
           id,
           rank,
           attempt,
           body,
           sentMs: sentMsOf(id),
+          ...(dueMs !== null && { dueMs }),
         }),
       ),
       next: next === undefined ? null : { rank: next.rank, id: next.id },

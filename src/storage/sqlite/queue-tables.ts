@@ -72,7 +72,7 @@ const STATEMENTS = {
   body: 'SELECT body FROM message WHERE id = ? AND queue = ?',
   extract: 'DELETE FROM message WHERE id = ? RETURNING body',
   note: 'INSERT INTO delivery (id, queue, attempt, due, is_taken) VALUES (?, ?, ?, ?, ?) ON CONFLICT (id) DO UPDATE SET attempt = excluded.attempt, due = excluded.due, is_taken = excluded.is_taken',
-  due: 'SELECT id, rank, attempt, body FROM delivery JOIN message USING (id) WHERE delivery.queue = ? AND due <= ? AND is_taken = 0 ORDER BY due LIMIT ?',
+  due: 'SELECT id, rank, attempt, body, due AS dueMs FROM delivery JOIN message USING (id) WHERE delivery.queue = ? AND due <= ? AND is_taken = 0 ORDER BY due LIMIT ?',
   nextDue:
     'SELECT min(due) AS due FROM delivery WHERE queue = ? AND is_taken = 0 AND due IS NOT NULL',
   hold: 'UPDATE delivery SET is_taken = 1 WHERE id = ?',

@@ -124,8 +124,8 @@ export class SharedIntake implements Intake {
       if (message.options.delay_seconds === 0) wakeUps.wakeAllNodes()
       return result
     }
-    if (added.id === id) this.#repeats++
-    else if (added.isRepeated !== true) return state.refused(id, queueRefusal('duplicate_message'))
+    if (added.isRepeated !== true) return state.refused(id, queueRefusal('duplicate_message'))
+    this.#repeats++
     return state.repeated(added.id)
   }
 
@@ -145,8 +145,8 @@ export class SharedIntake implements Intake {
     const { state } = this.#rows
     const options = sendOptions(state.name, given, state.defaults)
     const refusal =
-      roomRefusal(state.config, options, this.waiting, waitingOfKey) ??
-      state.contentRefusal({ topic, payload, options })
+      state.contentRefusal({ topic, payload, options }) ??
+      roomRefusal(state.config, options, this.waiting, waitingOfKey)
     if (refusal !== undefined) {
       state.tally.refused(refusal)
       return { problem: refusal.text, code: refusal.code }

@@ -5,8 +5,8 @@
  * 1. A repeat of an accepted id succeeds, and adds nothing.
  * 2. The queue is closed.
  * 3. The content is a duplicate.
- * 4. The queue, or the message's key in it, has no room.
- * 5. The message has a key that the queue does not serve, or is too large.
+ * 4. The message has a key that the queue does not serve, or is too large.
+ * 5. The queue, or the message's key in it, has no room.
  * 6. The message is `fire_and_forget`, and the queue is paused.
  *
  * Most sends are decided at once. Near a limit, the answer can depend on messages that are still
@@ -135,10 +135,10 @@ export class Admission {
       (fingerprint !== undefined && deduplication.isDuplicate(fingerprint))
     )
       return this.#refuse(send, queueRefusal('duplicate_message'))
-    const noRoom = this.#roomRefusal(send.options, found)
-    if (noRoom !== undefined && !this.#mayReplace(send)) return this.#refuse(send, noRoom)
     const refusal = this.#state.contentRefusal(send)
     if (refusal !== undefined) return this.#refuse(send, refusal)
+    const noRoom = this.#roomRefusal(send.options, found)
+    if (noRoom !== undefined && !this.#mayReplace(send)) return this.#refuse(send, noRoom)
     const isStored = send.guarantee !== 'fire_and_forget'
     if (!isStored && gate.is('paused')) return this.#refuse(send, queueRefusal('queue_paused'))
 

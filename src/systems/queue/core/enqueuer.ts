@@ -345,6 +345,6 @@ export class Enqueuer implements Intake {
   #requeue(message: QueueMessage, added: Added | undefined): void {
     this.#state.tally.redriven(1)
     this.#enter(message, added, 0)
-    this.#replacements.redriven(message)
+    this.#replacements.returned(message)
   }
 }

@@ -87,6 +87,7 @@ export class LocalEngine implements QueueEngine {
     this.jobs = new LocalJobs(state, lifecycle, this.settlements, contents, store?.backlog)
     this.isDurable = place !== undefined
     this.hasPast = (place?.messages ?? 0) > 0
+    store?.onFetched((message) => replacements.returned(message))
     store?.restore()
     state.rounds.connect(this.#rounds)
   }

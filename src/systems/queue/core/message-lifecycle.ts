@@ -35,8 +35,12 @@ export interface FetchedMessage {
   readonly attempt: number
   /** The last run of the node may have delivered it, and ended before that was recorded. */
   readonly isSuspect: boolean
+  /** Its latest delivery was recorded, and the end of that delivery was not. */
+  readonly wasInFlight: boolean
   /** Since it was sent, or put back. */
   readonly ageSeconds: number
+  /** What is left of its delay, or of the back-off before its next attempt. */
+  readonly delaySeconds: number
 }
 
 export class MessageLifecycle {
@@ -69,8 +73,8 @@ export class MessageLifecycle {
 
   /** A message that was in the store only comes into memory. */
   restore(message: QueueMessage, fetched: FetchedMessage): void {
-    const { env, gate, jobs, journal, messages } = this.#state
-    const { ageSeconds, attempt, id, isSuspect, rank } = fetched
+    const { env, jobs, journal, messages } = this.#state
+    const { ageSeconds, attempt, delaySeconds, id, isSuspect, rank, wasInFlight } = fetched
     if (!jobs.admits(message)) {
       journal?.record(['remove', id])
       return
@@ -78,20 +82,17 @@ export class MessageLifecycle {
     // While it was in the store only, another message may have got its id.
     const isTaken = messages.get(message.message_id) !== undefined
     const unique = isTaken ? { ...message, message_id: env.random.ulid() } : message
-    // Messages that move to another node are fetched before they are due.
-    const delaySeconds =
-      gate.is('transferring') && attempt === 0
-        ? Math.max(0, message.options.delay_seconds - ageSeconds)
-        : 0
     const stored = this.create(unique, id, delaySeconds, ageSeconds, rank)
     stored.attempt = attempt
     stored.isSuspect = isSuspect
     jobs.entered(unique, id)
-    if (attempt >= this.#state.deliveriesMax(message)) {
+    if (wasInFlight && attempt >= this.#state.deliveriesMax(message)) {
       this.deadLetter(stored, 'Max retries exceeded', 'its node ended before it was acknowledged')
       return
     }
     messages.set(unique.message_id, stored)
+    if (wasInFlight) journal?.recordRetry(stored, 0)
+    if (attempt > 0) this.#pending.holdOrderKey(stored)
     this.#pending.add(stored)
   }
 

@@ -174,6 +174,11 @@ export class PendingMessages {
     this.#keys.begin(stored)
   }
 
+  /** A message that was delivered before the node restarted holds its order key again. */
+  holdOrderKey(stored: StoredMessage): void {
+    this.#keys.begin(stored)
+  }
+
   /** A message that is not here has ended: the next one of its key is ready. */
   end(stored: StoredMessage): void {
     const next = this.#keys.isUsed ? this.#keys.end(stored) : undefined

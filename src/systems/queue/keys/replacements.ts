@@ -27,7 +27,7 @@ export class Replacements {
   readonly #contents: Contents
   readonly #lifecycle: MessageLifecycle
   /**
-   * The latest message of each key that this process has added. Keys of ended messages are removed
+   * The latest message of each key, if it is in memory. Keys of ended messages are removed
    * before they outnumber the messages.
    */
   readonly #latest = new Map<string, Identity>()
@@ -73,8 +73,10 @@ export class Replacements {
     return this.#removeLetters(key) || hasRemoved
   }
 
-  /** A redriven message replaces none, but a later message replaces it. */
-  redriven(message: QueueMessage): void {
+  /**
+   * Notes a message that was redriven or fetched. It replaces none, but a later one replaces it.
+   */
+  returned(message: QueueMessage): void {
     const { replace_key: key } = message.options
     if (key !== undefined && this.#find(this.#latest.get(key)) === undefined)
       this.#setLatest(key, message)

@@ -2,6 +2,7 @@
  * The messages of a durable queue that are in its store only. They are fetched a few hundred at a
  * time before they are needed, so that a million of them takes no memory and delays no start.
  */
+
 import type { Cancel } from '../../../base/index.ts'
 import {
   type Added,
@@ -14,6 +15,7 @@ import { logOncePer } from '../../../telemetry/index.ts'
 import { errorLine } from '../../../wire/index.ts'
 import type { LocalQueueState } from '../core/local-queue-state.ts'
 import { comesBefore, type Ordered } from '../core/message-heap.ts'
+import { isFair } from '../keys/key-options.ts'
 import type { QueuePlace } from './journal.ts'
 
 const FETCHED_AT_ONCE = 500
@@ -37,6 +39,12 @@ export class Backlog {
   #next: Taken['next']
   /** When the first of the delayed ones is due. */
   #dueMs: number | null = null
+  /**
+   * Set from the start until the delayed messages have been fetched too, so that they hold their
+   * order keys, count against the limits of their keys, and expire on time. A fair queue fetches
+   * all of them, and any other queue one batch.
+   */
+  #fetchesDelayed: boolean
   /** Resolves when what is being fetched is there; undefined: nothing is. */
   fetching: Promise<void> | undefined
   #cancelAlarm: Cancel | undefined
@@ -58,6 +66,7 @@ export class Backlog {
     this.#onFetched = onFetched
     this.#warnings = logOncePer({ clock, intervalMs: LOG_INTERVAL_MS })
     this.#size = place.messages
+    this.#fetchesDelayed = place.messages > 0
     this.#next = place.messages > 0 ? { rank: Number.POSITIVE_INFINITY, id: 0 } : null
     this.scheduleSweeps()
   }
@@ -79,7 +88,7 @@ export class Backlog {
 
   /** Whether the store has messages that are ready, and that were not fetched yet. */
   get hasReady(): boolean {
-    return this.#next !== null || (this.#dueMs !== null && this.#dueMs <= this.#nowMs())
+    return this.#next !== null || this.#isDue
   }
 
   notePurged(count: number): void {
@@ -119,8 +128,7 @@ export class Backlog {
 
   /** Whether a stored message goes before the first one in memory. It is being fetched then. */
   goesBefore(first: Ordered | undefined): boolean {
-    const isDue = this.#dueMs !== null && this.#dueMs <= this.#nowMs()
-    const isAhead = isDue || this.#nextGoesBefore(first)
+    const isAhead = this.#isDue || this.#nextGoesBefore(first)
     if (isAhead) this.#fetch(this.#nowMs())
     return isAhead
   }
@@ -162,6 +170,10 @@ export class Backlog {
     this.#cancelSweeps?.()
   }
 
+  get #isDue(): boolean {
+    return this.#dueMs !== null && (this.#fetchesDelayed || this.#dueMs <= this.#nowMs())
+  }
+
   #nextGoesBefore(first: Ordered | undefined): boolean {
     if (this.#next === null) return false
     const { id: order, rank } = this.#next
@@ -185,7 +197,10 @@ export class Backlog {
   }
 
   async #take(dueBeforeMs: number): Promise<void> {
-    const taken = await this.#store.take(this.#state.name, FETCHED_AT_ONCE, dueBeforeMs)
+    const { config, name } = this.#state
+    const untilMs = this.#fetchesDelayed ? Number.MAX_SAFE_INTEGER : dueBeforeMs
+    const taken = await this.#store.take(name, FETCHED_AT_ONCE, untilMs)
+    this.#fetchesDelayed &&= taken.dueMs !== null && isFair(config)
     const messages = taken.messages.filter(({ id }) => !this.#removed.delete(id))
     this.#size -= messages.length
     this.#next = taken.next

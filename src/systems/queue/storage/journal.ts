@@ -73,9 +73,12 @@ export class Journal {
     this.#delivered.push(stored)
   }
 
-  /** A delivery has failed, and the message waits for the next one. */
+  /**
+   * A delivery has ended, and the message waits for the next one. It always gets a due time, which
+   * tells it from a message that was in flight when the node stopped.
+   */
   recordRetry({ attempt, order }: StoredMessage, delayMs: number): void {
-    const dueMs = delayMs > 0 ? Math.ceil(this.#nowMs() + delayMs) : null
+    const dueMs = delayMs > 0 ? Math.ceil(this.#nowMs() + delayMs) : Math.floor(this.#nowMs())
     this.record(['note', order, attempt, dueMs])
   }
 

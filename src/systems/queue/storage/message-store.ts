@@ -61,6 +61,7 @@ export class MessageStore {
    * had in memory.
    */
   #suspectsLeft: number
+  #onFetched: ((message: QueueMessage) => void) | undefined
 
   constructor(
     state: LocalQueueState,
@@ -96,6 +97,11 @@ export class MessageStore {
     const { keys } = this.#storage.now
     if (keys.get(FIRST_CONFIG, name, 0) === undefined)
       keys.put(FIRST_CONFIG, name, JSON.stringify(config), null)
+  }
+
+  /** Sets the listener for the messages that come from the store into memory. */
+  onFetched(listener: (message: QueueMessage) => void): void {
+    this.#onFetched = listener
   }
 
   /** @throws StorageError */
@@ -249,7 +255,7 @@ export class MessageStore {
   }
 
   /** A message comes from the backlog into memory. */
-  #enqueue({ attempt, body, id, rank, sentMs }: TakenMessage): void {
+  #enqueue({ attempt, body, dueMs, id, rank, sentMs }: TakenMessage): void {
     const { log, name } = this.#state
     const isSuspect = this.#suspectsLeft > 0
     if (isSuspect) this.#suspectsLeft--
@@ -259,7 +265,18 @@ export class MessageStore {
     )
     if (message === undefined) return
     const ageSeconds = (this.#nowMs() - sentMs) / 1000
-    this.#lifecycle.restore(message, { id, rank, attempt, isSuspect, ageSeconds })
+    const delaySeconds = dueMs === undefined ? 0 : Math.max(0, dueMs - this.#nowMs()) / 1000
+    const wasInFlight = attempt > 0 && dueMs === undefined
+    this.#lifecycle.restore(message, {
+      id,
+      rank,
+      attempt,
+      isSuspect,
+      wasInFlight,
+      ageSeconds,
+      delaySeconds,
+    })
+    this.#onFetched?.(message)
     this.limitMemory(message)
   }
 

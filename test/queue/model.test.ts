@@ -1,0 +1,15 @@
+import { it } from 'vitest'
+import { compareWithModel } from './model/compare.ts'
+import { inMemory, inSqlite } from './model/local-subjects.ts'
+
+it(
+  'a queue in memory answers as the reference model does',
+  () => compareWithModel(inMemory, { numRuns: 400, seed: 1 }),
+  120_000,
+)
+
+it(
+  'a queue in SQLite answers as the reference model does',
+  () => compareWithModel(inSqlite, { numRuns: 80, seed: 2 }),
+  120_000,
+)
