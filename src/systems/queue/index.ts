@@ -2,7 +2,7 @@
  * queue: messages that wait for a consumer and come back until one acknowledges them. A queue knows
  * its messages, subscribers and receivers; the queues of a node are made and counted together;
  * federation sends to queues of other nodes and receives their messages. Knows no sockets and no
- * clients. Start at core/local-queue.ts, then local/queues.ts and remote/federation.ts.
+ * clients. Start at core/queue-front.ts, then local/queues.ts and remote/federation.ts.
  */
 
 export { deliveriesMax } from './core/config.ts'
