@@ -82,6 +82,18 @@ const CASES: Readonly<Record<string, Case>> = {
     ],
     finds: [],
   },
+  'a lock that keeps requests waiting': {
+    members: [
+      {
+        leader: 'n0',
+        missing: [],
+        blocking_locks: [
+          { name: 'numbers', program: 'billing', since: 900, waiting: 3, callers: [] },
+        ],
+      },
+    ],
+    finds: ['warning lock_not_released numbers'],
+  },
 }
 
 const NOW = 1_000
