@@ -72,10 +72,12 @@ const CONSUME: OptionRules<ConsumeOptions> = {
 }
 
 const transaction: OptionRule = {
-  // Reject a `pg` pool, which would run the statement on any of its connections, outside the
-  // transaction.
-  holds: (value) => typeof Object(value).query === 'function' && !('idleCount' in Object(value)),
-  wanted: 'the connection that runs the transaction, with query(text, values); not a pool',
+  // A `pg` pool is rejected at once. Other pools are found out when they run the statements.
+  holds: (value) =>
+    ['query', 'sql'].some((method) => typeof Object(value)[method] === 'function') &&
+    !('idleCount' in Object(value)),
+  wanted:
+    'the connection that runs the transaction, with query(text, values) or sql(parts, ...values); not a pool',
 }
 const SEND: OptionRules<SendOptions> = {
   topic: is.text,

@@ -122,6 +122,28 @@ export function transactionFeatures(nodes: () => readonly [Node, Node], url: () 
     expect(await payloads()).toEqual([2])
   })
 
+  it('refuses a pool behind any adapter, and sends nothing through it', async () => {
+    const { payloads, send } = await queueAt(nodes())
+    const pool = new Pool({ connectionString: url(), max: 1 })
+    onTestFinished(() => pool.end())
+    const adapterOf = (connection: Pool | PoolClient) => ({
+      sql: (parts: readonly string[], ...values: string[]) =>
+        connection.query(
+          parts.reduce((text, part, index) => `${text}$${index}${part}`),
+          values,
+        ),
+    })
+    const query = (text: string, values: string[]) => pool.query(text, values)
+    for (const transaction of [{ query }, adapterOf(pool)])
+      await expect(send('pool', { transaction })).rejects.toThrow(InvalidOptionError)
+    const connection = await begin()
+    await connection.query('SAVEPOINT nested')
+    await send('adapter', { transaction: adapterOf(connection) })
+    await connection.query('COMMIT')
+    await send('single connection', { transaction: connection })
+    expect(await payloads()).toEqual(['adapter', 'single connection'])
+  })
+
   it('refuses a queue that is not in the database of the transaction, which can go on', async () => {
     const { name, send } = await queueAt(nodes())
     const other = await begin(new URL('/template1', url()).href)

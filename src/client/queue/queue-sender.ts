@@ -12,7 +12,7 @@ import { encodeJson, encodeValidated, fitsInList, RawJson } from '../../wire/bro
 import { type InternalTarget, WITHIN } from '../call-frame.ts'
 import { CommandNotFoundError } from '../errors.ts'
 import { refusedSend } from './refused-send.ts'
-import { type SqlTransaction, sendInTransaction } from './transactional-send.ts'
+import { type SqlTemplateTransaction, type SqlTransaction, sendInTransaction } from './transactional-send.ts'
 
 export interface SendOptions {
   /** The topic of the message. Defaults to the name of the queue. */
@@ -42,7 +42,7 @@ export interface SendOptions {
    * transaction commits. Its delay counts from the send, not from the commit. The queue must be
    * stored in that database, or the send rejects with `QueueNotInDatabaseError`.
    */
-  readonly transaction?: SqlTransaction | undefined
+  readonly transaction?: SqlTransaction | SqlTemplateTransaction | undefined
   readonly headers?: Readonly<Record<string, string>> | undefined
   /**
    * The id of the message. For five minutes, further messages with the same id are dropped as

@@ -2,6 +2,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { QueueSender } from './queue-sender.ts'
 
 const PREPARED = { queue_id: 'id', row: '{}', error_message: null }
+const ALLOWED = JSON.stringify({ isAllowed: true, transactionId: '7' })
 const inserted = (outcome: string) => JSON.stringify({ id: 'm', outcome })
 
 function send(prepared: object, answers: (string | null)[]) {
@@ -16,9 +17,9 @@ function send(prepared: object, answers: (string | null)[]) {
 
 describe('a message in a transaction', () => {
   it('is inserted as the node prepared it', async () => {
-    const { query, sent } = send({}, ['true', inserted('added')])
+    const { query, sent } = send({}, [ALLOWED, inserted('added')])
     expect(await sent).toBe('m')
-    expect(query.mock.calls.map(([, values]) => values)).toEqual([[], ['id', '{}']])
+    expect(query.mock.calls.map(([, values]) => values)).toEqual([[], ['7', 'id', '{}']])
   })
 
   it.each<[string, object, (string | null)[]]>([
@@ -26,10 +27,11 @@ describe('a message in a transaction', () => {
     ['does not keep it in PostgreSQL', { queue_id: null }, []],
     ['its node does not keep it', { row: null }, []],
     ['no node of this release uses that database', {}, []],
-    ['may not send to queue q', {}, ['false']],
-    ['has other queues only', {}, ['true', null]],
-    ['Duplicate message', {}, ['true', inserted('duplicate')]],
-    ['still has a message with the id m', {}, ['true', inserted('id_taken')]],
+    ['may not send to queue q', {}, ['{"isAllowed":false}']],
+    ['outside a transaction, so nothing was sent', {}, [ALLOWED, 'outside']],
+    ['has other queues only', {}, [ALLOWED, null]],
+    ['Duplicate message', {}, [ALLOWED, inserted('duplicate')]],
+    ['still has a message with the id m', {}, [ALLOWED, inserted('id_taken')]],
   ])('is refused with the reason "%s"', async (reason, prepared, answers) => {
     await expect(send(prepared, answers).sent).rejects.toThrow(reason)
   })

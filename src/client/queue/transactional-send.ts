@@ -5,6 +5,7 @@
  * supplies only values.
  */
 import { queueRefusal } from '../../wire/browser.ts'
+import { InvalidOptionError } from '../../wire/browser.ts'
 import { OperationRefusedError, QueueNotInDatabaseError } from '../errors.ts'
 import { refusedSend } from './refused-send.ts'
 
@@ -16,6 +17,17 @@ export interface SqlTransaction {
   /** Runs a statement. Resolves with `{ rows }`, or with the rows themselves. */
   query(text: string, values: string[]): PromiseLike<unknown>
 }
+
+/**
+ * The transaction of a query builder or an ORM. These libraries have different placeholders, but
+ * each can run a statement that is given as the parts of a template literal.
+ */
+export interface SqlTemplateTransaction {
+  /** Runs a statement. Resolves with `{ rows }`, or with the rows themselves. */
+  sql(parts: TemplateStringsArray, ...values: string[]): PromiseLike<unknown>
+}
+
+type Transaction = SqlTransaction | SqlTemplateTransaction
 
 /** The answer of `queue_prepare_send`. */
 interface Prepared {
@@ -32,23 +44,16 @@ interface Inserted {
 }
 
 /**
- * Calling a missing or forbidden function would abort the transaction, so the system catalog is
- * queried first.
- */
-const FIND_FUNCTION = `SELECT (has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE'))::text AS answer
-  FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE n.nspname = 'mpreg' AND p.proname = 'send_prepared'`
-const INSERT = 'SELECT mpreg.send_prepared($1::text::uuid, $2::text::json)::text AS answer'
-
-/**
- * Inserts a prepared message within the transaction. After the two errors below, the transaction
+ * Inserts a prepared message within the transaction. After the errors below, the transaction
  * can continue. Errors from the connection are passed through.
  * @param prepared The answer of `queue_prepare_send`.
  * @returns The id of the message.
  * @throws {QueueNotInDatabaseError} If the queue is not stored in the transaction's database.
+ * @throws {InvalidOptionError} If the statements do not run in one transaction, as with a pool.
  * @throws {OperationRefusedError} If the message is refused, or the database user may not send.
  */
 export async function sendInTransaction(
-  transaction: SqlTransaction,
+  transaction: Transaction,
   queue: string,
   prepared: unknown,
 ): Promise<string> {
@@ -56,14 +61,26 @@ export async function sendInTransaction(
   if (problem !== null) throw refusedSend(problem, code)
   if (queueId === null || row === null)
     throw new QueueNotInDatabaseError(queue, 'its node does not keep it in PostgreSQL')
-  const isAllowed = await queryAnswer(transaction, FIND_FUNCTION, [])
-  if (isAllowed === undefined)
+  const found = await inspect(transaction)
+  if (found === undefined)
     throw new QueueNotInDatabaseError(queue, 'no node of this release uses that database')
-  if (isAllowed !== 'true')
+  if (!found.isAllowed)
     throw new OperationRefusedError(
       `the database user of the transaction may not send to queue ${queue}: grant it USAGE on schema mpreg, and EXECUTE on function mpreg.send_prepared`,
     )
-  const answer = await queryAnswer(transaction, INSERT, [queueId, row])
+  // A pool runs each statement in a new transaction, whatever library it belongs to. A single
+  // connection of `pg` is no pool, and may send without having begun a transaction.
+  const expectedId = 'processID' in transaction ? '' : found.transactionId
+  const answer = await answerOf(transaction)`
+    SELECT CASE
+      WHEN ${expectedId}::text IN ('', pg_current_xact_id()::text)
+      THEN mpreg.send_prepared(${queueId}::text::uuid, ${row}::text::json)::text
+      ELSE 'outside'
+    END AS answer`
+  if (answer === 'outside')
+    throw new InvalidOptionError(
+      `the option transaction runs its statements outside a transaction, so nothing was sent to queue ${queue}: pass the object that your library gives to the transaction's callback, not the pool`,
+    )
   if (answer === undefined)
     throw new QueueNotInDatabaseError(queue, 'that database has other queues only')
   const { id, outcome } = JSON.parse(answer) as Inserted
@@ -74,15 +91,46 @@ export async function sendInTransaction(
 }
 
 /**
- * Runs a query and returns its `answer` column, or undefined if there is no row or the value is
- * null.
+ * Calling a missing or forbidden function would abort the transaction, so this reads the system
+ * catalog first. It returns undefined if the function is missing.
  */
-async function queryAnswer(
-  transaction: SqlTransaction,
-  text: string,
-  values: string[],
-): Promise<string | undefined> {
-  const result = await transaction.query(text, values)
-  const rows = Array.isArray(result) ? result : (result as { readonly rows: unknown[] }).rows
-  return (rows as readonly { readonly answer: string | null }[])[0]?.answer ?? undefined
+async function inspect(
+  transaction: Transaction,
+): Promise<{ readonly isAllowed: boolean; readonly transactionId: string } | undefined> {
+  const answer = await answerOf(transaction)`
+    SELECT json_build_object(
+      'isAllowed',
+      has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE'),
+      'transactionId',
+      pg_current_xact_id()::text
+    )::text AS answer
+    FROM pg_catalog.pg_proc p
+    JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace
+    WHERE n.nspname = 'mpreg' AND p.proname = 'send_prepared'`
+  return answer === undefined ? undefined : JSON.parse(answer)
+}
+
+/**
+ * Returns a template tag that runs its statement and resolves with the column `answer`, or with
+ * undefined if there is no row or the value is null.
+ */
+function answerOf(transaction: Transaction) {
+  return async (parts: TemplateStringsArray, ...values: string[]): Promise<string | undefined> => {
+    const result = await (hasQuery(transaction)
+      ? transaction.query(
+          parts.reduce((text, part, index) => `${text}$${index}${part}`),
+          values,
+        )
+      : transaction.sql(parts, ...values))
+    const rows = Array.isArray(result) ? result : Object(result).rows
+    if (!Array.isArray(rows))
+      throw new InvalidOptionError(
+        'the option transaction must run a statement and resolve with its rows, or with { rows }',
+      )
+    return (rows as readonly { readonly answer: string | null }[])[0]?.answer ?? undefined
+  }
+}
+
+function hasQuery(transaction: Transaction): transaction is SqlTransaction {
+  return typeof (transaction as Partial<SqlTransaction>).query === 'function'
 }
