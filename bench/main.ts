@@ -15,6 +15,7 @@ import { benchIdle } from './idle.ts'
 import { benchLedger } from './ledger.ts'
 import { benchMonitoring } from './monitoring.ts'
 import type { BenchOptions } from './options.ts'
+import { benchPostgres } from './postgres.ts'
 import { benchProcesses } from './processes.ts'
 import { benchPubsub } from './pubsub.ts'
 import { benchQueue } from './queue.ts'
@@ -45,8 +46,12 @@ const benches: Readonly<
   },
   pubsub: { about: 'publications, beside a raw broadcaster and NATS', run: benchPubsub },
   queue: {
-    about: 'messages through queues, beside BullMQ, JetStream, pg-boss and bare SQLite',
+    about: 'messages through queues, beside BullMQ, JetStream and bare SQLite',
     run: benchQueue,
+  },
+  postgres: {
+    about: 'messages and jobs in PostgreSQL, beside graphile-worker, pg-boss and BullMQ',
+    run: benchPostgres,
   },
   cache: {
     about:
@@ -117,8 +122,9 @@ ${Object.entries(benches)
 
   --runs N      runs of each contender, interleaved (${RUNS})
   --seconds S   length of a run (${SECONDS})
+  --minutes M   keeps one system under load for so long, for postgres
   --beside DIR  the other checkout, for versions, queue, fabric and coordination
-  --only NAME   only what has this in its name, for rpc, balancing, pubsub, queue, cache, fabric, coordination and versions`
+  --only NAME   only what has this in its name, for rpc, balancing, pubsub, queue, postgres, cache, fabric, coordination and versions`
 
 async function main(args: string[]): Promise<void> {
   const { positionals, values } = parseArgs({
@@ -127,6 +133,7 @@ async function main(args: string[]): Promise<void> {
     options: {
       runs: { type: 'string' },
       seconds: { type: 'string' },
+      minutes: { type: 'string' },
       beside: { type: 'string' },
       only: { type: 'string' },
       help: { type: 'boolean' },
@@ -136,19 +143,21 @@ async function main(args: string[]): Promise<void> {
   const bench = Object.hasOwn(benches, name) ? benches[name] : undefined
   const runs = Number(values.runs ?? RUNS)
   const seconds = Number(values.seconds ?? SECONDS)
+  const minutes = values.minutes === undefined ? undefined : Number(values.minutes)
   if (
     bench === undefined ||
     positionals.length !== 1 ||
     values.help ||
     !Number.isInteger(runs) ||
     runs < 1 ||
-    !(seconds > 0)
+    !(seconds > 0) ||
+    !((minutes ?? 1) > 0)
   ) {
     console.error(usage)
     process.exitCode = values.help ? 0 : 2
     return
   }
-  await bench.run({ runs, seconds, beside: values.beside, only: values.only })
+  await bench.run({ runs, seconds, minutes, beside: values.beside, only: values.only })
 }
 
 await main(process.argv.slice(2))

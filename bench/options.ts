@@ -8,4 +8,6 @@ export interface BenchOptions {
   readonly beside?: string | undefined
   /** Runs only the measurements whose name contains this text. By default, all of them run. */
   readonly only?: string | undefined
+  /** The length of a sustained run, for benchmarks that have one. */
+  readonly minutes?: number | undefined
 }

@@ -15,6 +15,8 @@ export interface SendInput {
   readonly perSecond?: number
   /** Gives each message a unique `messageId`. Only the MPREG producer sends the id. */
   readonly withIds?: boolean
+  /** Submits each message as a job and waits for its result. Only the MPREG producer does. */
+  readonly asJobs?: boolean
 }
 
 export interface ConsumeInput {
@@ -65,10 +67,12 @@ export function messageOf(bytes: number): { readonly text: string } {
 
 export function producer(
   send: (queue: string, message: { readonly text: string }, id?: string) => Promise<unknown>,
+  submit = send,
 ): Producer {
   let lastId = 0
   return {
-    async send({ bytes, inFlight, perSecond = Number.POSITIVE_INFINITY, seconds, withIds }) {
+    async send({ bytes, inFlight, perSecond = Number.POSITIVE_INFINITY, seconds, ...more }) {
+      const { asJobs, withIds } = more
       const message = messageOf(bytes)
       const queue = queueFor(inFlight)
       const startedMs = performance.now()
@@ -81,7 +85,7 @@ export function producer(
             continue
           }
           begun++
-          await send(queue, message, withIds ? `id-${++lastId}` : undefined)
+          await (asJobs ? submit : send)(queue, message, withIds ? `id-${++lastId}` : undefined)
         }
       }
       await Promise.all(Array.from({ length: inFlight }, lane))

@@ -7,6 +7,7 @@ import { startNatsBroker } from './nats.ts'
 import { type Consumers, IN_FLIGHT, type Producer, type SendInput } from './queue-load.ts'
 import { startRedis } from './redis.ts'
 import { type Role, startRole } from './role.ts'
+import type { PeerInput } from './roles/postgres-peer.ts'
 import type { QueueNode, QueueNodeInput } from './roles/queue-node.ts'
 import type { QueueClientInput } from './roles/queue-producer.ts'
 
@@ -37,12 +38,12 @@ export function makeFolder(): { readonly folder: string; remove(): void } {
 
 async function startClients(
   names: readonly [producer: string, consumer: string],
-  input: unknown,
+  input: object,
   stopServer: () => Promise<void>,
 ): Promise<QueueSystem> {
   // Start the consumer first, because it creates the queues in systems that leave this to clients.
-  const consumer = await startRole<Consumers>(role(names[1]), input)
-  const producer = await startRole<Producer>(role(names[0]), input)
+  const consumer = await startRole<Consumers>(role(names[1]), { ...input, side: 'consumer' })
+  const producer = await startRole<Producer>(role(names[0]), { ...input, side: 'producer' })
   return {
     clients: [producer, consumer],
     async through(load) {
@@ -128,6 +129,10 @@ export async function startJetStream(): Promise<QueueSystem | undefined> {
   )
 }
 
-export function startPgBoss(url: string): Promise<QueueSystem> {
-  return startClients(['pg-boss-producer', 'pg-boss-consumer'], { url }, async () => {})
+export function startPostgresPeer(
+  library: PeerInput['library'],
+  url: string,
+  inFlight: number,
+): Promise<QueueSystem> {
+  return startClients(['postgres-peer', 'postgres-peer'], { library, url, inFlight }, async () => {})
 }

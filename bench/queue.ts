@@ -1,11 +1,9 @@
 /**
  * Measures the messages per second that are sent, received and acknowledged through a queue. Our
- * queues (in memory, in SQLite and in PostgreSQL) are compared with BullMQ on Redis, JetStream,
- * pg-boss on the same PostgreSQL server, and plain SQLite.
+ * queues in memory and in SQLite are compared with BullMQ on Redis, JetStream and plain SQLite.
  */
 import path from 'node:path'
 import { root } from '../scripts/bootstrap.mjs'
-import { createPostgresServer, isPostgresNeeded } from '../test/storage/postgres-server.ts'
 import type { BenchOptions } from './options.ts'
 import { measurePairs } from './pairs.ts'
 import { IN_FLIGHT, type SendInput } from './queue-load.ts'
@@ -15,7 +13,6 @@ import {
   role,
   startBullMq,
   startJetStream,
-  startPgBoss,
   startQueueNode,
   startSqliteNode,
 } from './queue-systems.ts'
@@ -132,30 +129,6 @@ function matches(beside: string | undefined): Match[] {
           'JetStream is left out: there is no nats-server (Debian: apt-get install nats-server)',
         )
         return undefined
-      },
-    },
-    {
-      ours: 'postgres',
-      theirs: 'pg_boss',
-      targets: {},
-      async start(report) {
-        if (!isPostgresNeeded) {
-          report.note('PostgreSQL and pg-boss are left out: install the package postgresql')
-          return undefined
-        }
-        const server = await createPostgresServer({ fsync: true })
-        await server.start()
-        const started = both(
-          await startQueueNode({ mode: 'postgres', postgresUrl: server.url }),
-          await startPgBoss(server.url),
-        )
-        return {
-          ...started,
-          async stop() {
-            await started.stop()
-            await server.dispose()
-          },
-        }
       },
     },
     // These targets are the results of the prototype of these queues, in which each message

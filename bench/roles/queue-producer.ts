@@ -30,4 +30,8 @@ function send(queue: string, message: object, messageId?: string): Promise<unkno
   return client.send(queue, message, messageId === undefined ? undefined : { messageId })
 }
 
-serveRole(producer('send' in client ? send : call))
+async function submit(queue: string, message: object): Promise<unknown> {
+  return (await client.submit(queue, message)).result()
+}
+
+serveRole(producer('send' in client ? send : call, submit))

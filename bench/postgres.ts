@@ -1,0 +1,170 @@
+/**
+ * Measures a queue in PostgreSQL beside graphile-worker, pg-boss and BullMQ on the same server.
+ * With `--minutes`, it keeps one system under load instead, and shows whether the rate holds.
+ */
+import { readFileSync } from 'node:fs'
+import { Pool } from 'pg'
+import { createPostgresServer, type PostgresServer } from '../test/storage/postgres-server.ts'
+import type { BenchOptions } from './options.ts'
+import { processorUs } from './processor-time.ts'
+import { IN_FLIGHT } from './queue-load.ts'
+import { type QueueSystem, startPostgresPeer, startQueueNode } from './queue-systems.ts'
+import { Report } from './report.ts'
+import { summarize } from './statistics.ts'
+
+const PEERS = ['graphile_worker', 'pg_boss', 'bullmq'] as const
+const SYSTEMS = ['send', 'submit', ...PEERS] as const
+type System = (typeof SYSTEMS)[number]
+
+const BYTES = 100
+const WARM_UP_SECONDS = 1
+const ROUNDS_MAX = 3
+/** A slow consumer can need many times the length of a run to work off the backlog. */
+const RUNS_PER_ROUND = 2
+const PERIOD_SECONDS = 30
+const BURST_SECONDS = 2
+/** Linux counts the times in `/proc/PID/stat` in hundredths of a second. */
+const TICK_US = 10_000
+
+interface Contender {
+  /** Returns the messages per second, and the processor time of all processes for each message. */
+  measure(seconds: number): Promise<{ readonly rate: number; readonly costUs: number }>
+  readonly url: string
+  stop(): Promise<void>
+}
+
+export async function benchPostgres(options: BenchOptions): Promise<void> {
+  const server = await createPostgresServer({ fsync: true })
+  await server.start()
+  try {
+    await (options.minutes === undefined ? compare(server, options) : sustain(server, options))
+  } finally {
+    await server.dispose()
+  }
+}
+
+/** Only one system is up at a time, so that no other one polls the server. */
+async function compare(server: PostgresServer, { only = '', runs, seconds }: BenchOptions) {
+  const report = new Report('postgres')
+  const rounds = Math.min(runs, ROUNDS_MAX)
+  for (const inFlight of IN_FLIGHT) {
+    const systems = SYSTEMS.filter(
+      (system) =>
+        (system !== 'submit' || inFlight > 1) &&
+        only.split(',').some((part) => `${system}_${inFlight}`.includes(part)),
+    )
+    const results = new Map<System, { rates: number[]; costs: number[] }>(systems.map((one) => [one, { rates: [], costs: [] }]))
+    for (let round = 0; round < rounds; round++) {
+      for (const system of round % 2 === 0 ? systems : systems.toReversed()) {
+        const contender = await start(server, system, inFlight)
+        try {
+          await contender.measure(WARM_UP_SECONDS)
+          for (let run = 0; run < RUNS_PER_ROUND; run++) {
+            const { costUs, rate } = await contender.measure(seconds)
+            results.get(system)?.rates.push(rate)
+            results.get(system)?.costs.push(costUs)
+          }
+        } finally {
+          await contender.stop()
+        }
+      }
+    }
+    for (const [system, { costs, rates }] of results) {
+      report.result(`${system}_${inFlight}`, 'messages/s', summarize(rates))
+      report.result(`${system}_${inFlight}_processor`, 'us/message', summarize(costs))
+    }
+    const ratio = (name: string, ours: System, theirs: readonly System[], target: string): void => {
+      const others = theirs.flatMap((system) => results.get(system) ?? [])
+      const ratios = results
+        .get(ours)
+        ?.rates.map((rate, run) => rate / Math.max(...others.map(({ rates }) => rates[run] ?? 0)))
+      if (ratios !== undefined && others.length > 0)
+        report.ratio(`${name}_${inFlight}`, summarize(ratios), target)
+    }
+    ratio('send_vs_fastest', 'send', PEERS, inFlight === 1 ? '>= 1' : '>= 1.5')
+    ratio('submit_vs_send', 'submit', ['send'], '>= 0.5')
+  }
+  report.print()
+}
+
+const VACUUM_ACTIVITY = `
+  SELECT sum(autovacuum_count)::text AS vacuums, sum(n_dead_tup)::text AS dead,
+    pg_size_pretty(sum(pg_total_relation_size(relid))) AS size
+  FROM pg_stat_user_tables`
+
+async function sustain(server: PostgresServer, { minutes = 0, only = 'send' }: BenchOptions) {
+  const system = SYSTEMS.find((name) => name === only)
+  if (system === undefined) throw new Error(`with --minutes, --only takes one of ${SYSTEMS}`)
+  const contender = await start(server, system, Math.max(...IN_FLIGHT))
+  const database = new Pool({ connectionString: contender.url })
+  const rates: number[] = []
+  try {
+    await contender.measure(WARM_UP_SECONDS)
+    console.log('second  messages/s  autovacuums so far  dead rows  size of the tables')
+    const startedMs = performance.now()
+    const elapsed = (): number => (performance.now() - startedMs) / 1000
+    while (elapsed() < minutes * 60) {
+      // The consumer catches up after each burst, so the rate is that of finished messages.
+      const from = elapsed()
+      let messages = 0
+      while (elapsed() < Math.min(minutes * 60, (rates.length + 1) * PERIOD_SECONDS)) {
+        const before = elapsed()
+        messages += (await contender.measure(BURST_SECONDS)).rate * (elapsed() - before)
+      }
+      const rate = messages / (elapsed() - from)
+      rates.push(rate)
+      const [row] = (await database.query<Record<string, string>>(VACUUM_ACTIVITY)).rows
+      const cells = [Math.round(elapsed()), Math.round(rate), row?.vacuums, row?.dead, row?.size]
+      console.log(cells.map((cell, at) => `${cell}`.padStart([6, 12, 20, 11, 20][at] ?? 0)).join(''))
+    }
+  } finally {
+    await database.end()
+    await contender.stop()
+  }
+  const report = new Report('postgres')
+  report.result(`${system}_sustained`, 'messages/s', summarize(rates))
+  report.print()
+}
+
+/** Starts a system in a new database, which is dropped when the system stops. */
+async function start(server: PostgresServer, name: System, inFlight: number): Promise<Contender> {
+  const admin = new Pool({ connectionString: server.url })
+  await admin.query('CREATE DATABASE bench')
+  const url = server.url.replace(/postgres$/, 'bench')
+  const system: QueueSystem & { readonly node?: { readonly pid: number } } =
+    name === 'send' || name === 'submit'
+      ? await startQueueNode({ mode: 'postgres', postgresUrl: url })
+      : await startPostgresPeer(name, url, inFlight)
+  const pids = [...system.clients, system.node].flatMap((role) => role?.pid ?? [])
+  const usedUs = (): number => pids.reduce((sum, pid) => sum + processorUs(pid), serverUs(server))
+  return {
+    url,
+    async measure(seconds) {
+      const [beforeUs, beforeMs] = [usedUs(), performance.now()]
+      const load = { seconds, inFlight, bytes: BYTES, asJobs: name === 'submit' }
+      const rate = await system.through(load)
+      const messages = (rate * (performance.now() - beforeMs)) / 1000
+      return { rate, costUs: (usedUs() - beforeUs) / messages }
+    },
+    async stop() {
+      await system.stop()
+      await admin.query('DROP DATABASE bench WITH (FORCE)')
+      await admin.end()
+    },
+  }
+}
+
+/** Returns the processor time of the server and of its processes, including those that have ended. */
+function serverUs({ folder }: PostgresServer): number {
+  const pid = Number.parseInt(readFileSync(`${folder}/data/postmaster.pid`, 'utf8'), 10)
+  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ')
+  const ticks = [pid, ...children].flatMap((one) => {
+    try {
+      return readFileSync(`/proc/${one}/stat`, 'utf8').split(' ').slice(13, 17)
+    } catch {
+      // The process has just ended.
+      return []
+    }
+  })
+  return ticks.reduce((sum, count) => sum + Number(count), 0) * TICK_US
+}
