@@ -53,7 +53,9 @@ async function compare(server: PostgresServer, { only = '', runs, seconds }: Ben
         (system !== 'submit' || inFlight > 1) &&
         only.split(',').some((part) => `${system}_${inFlight}`.includes(part)),
     )
-    const results = new Map<System, { rates: number[]; costs: number[] }>(systems.map((one) => [one, { rates: [], costs: [] }]))
+    const results = new Map<System, { rates: number[]; costs: number[] }>(
+      systems.map((one) => [one, { rates: [], costs: [] }]),
+    )
     for (let round = 0; round < rounds; round++) {
       for (const system of round % 2 === 0 ? systems : systems.toReversed()) {
         const contender = await start(server, system, inFlight)
@@ -115,7 +117,9 @@ async function sustain(server: PostgresServer, { minutes = 0, only = 'send' }: B
       rates.push(rate)
       const [row] = (await database.query<Record<string, string>>(VACUUM_ACTIVITY)).rows
       const cells = [Math.round(elapsed()), Math.round(rate), row?.vacuums, row?.dead, row?.size]
-      console.log(cells.map((cell, at) => `${cell}`.padStart([6, 12, 20, 11, 20][at] ?? 0)).join(''))
+      console.log(
+        cells.map((cell, at) => `${cell}`.padStart([6, 12, 20, 11, 20][at] ?? 0)).join(''),
+      )
     }
   } finally {
     await database.end()
@@ -154,7 +158,9 @@ async function start(server: PostgresServer, name: System, inFlight: number): Pr
   }
 }
 
-/** Returns the processor time of the server and of its processes, including those that have ended. */
+/**
+ * Returns the processor time of the server and of its processes, including those that have ended.
+ */
 function serverUs({ folder }: PostgresServer): number {
   const pid = Number.parseInt(readFileSync(`${folder}/data/postmaster.pid`, 'utf8'), 10)
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ')

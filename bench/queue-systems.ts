@@ -134,5 +134,9 @@ export function startPostgresPeer(
   url: string,
   inFlight: number,
 ): Promise<QueueSystem> {
-  return startClients(['postgres-peer', 'postgres-peer'], { library, url, inFlight }, async () => {})
+  return startClients(
+    ['postgres-peer', 'postgres-peer'],
+    { library, url, inFlight },
+    async () => {},
+  )
 }

@@ -32,7 +32,9 @@ const dependencies = {
   typeorm: '1.1.4',
 }
 
-/** Each text defines `pool`, and a function `transact` that passes a transaction to its callback. */
+/**
+ * Each text defines `pool`, and a function `transact` that passes a transaction to its callback.
+ */
 const LIBRARIES: Readonly<Record<string, string>> = {
   'Prisma 7.10': `
     import { PrismaPg } from '@prisma/adapter-pg'

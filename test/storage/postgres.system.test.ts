@@ -409,7 +409,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       await ada.shared.served([{ queue, consumer: 'v', taken: 2 }])
       const client = new Pool({ connectionString: server.url })
       await client.query("UPDATE mpreg.served SET since = since - interval '2 hours'")
-      await ada.shared.tidy()
+      await ada.shared.prune()
       const { rows } = await client.query(
         'SELECT text, (SELECT count(*) FROM mpreg.served) AS served FROM mpreg.fingerprint WHERE queue = $1',
         [queue],

@@ -12,7 +12,11 @@ import { encodeJson, encodeValidated, fitsInList, RawJson } from '../../wire/bro
 import { type InternalTarget, WITHIN } from '../call-frame.ts'
 import { CommandNotFoundError } from '../errors.ts'
 import { refusedSend } from './refused-send.ts'
-import { type SqlTemplateTransaction, type SqlTransaction, sendInTransaction } from './transactional-send.ts'
+import {
+  type SqlTemplateTransaction,
+  type SqlTransaction,
+  sendInTransaction,
+} from './transactional-send.ts'
 
 export interface SendOptions {
   /** The topic of the message. Defaults to the name of the queue. */

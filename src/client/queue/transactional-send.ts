@@ -4,8 +4,7 @@
  * connection then inserts that row. The SQL statements are fixed in this file, and the node
  * supplies only values.
  */
-import { queueRefusal } from '../../wire/browser.ts'
-import { InvalidOptionError } from '../../wire/browser.ts'
+import { InvalidOptionError, queueRefusal } from '../../wire/browser.ts'
 import { OperationRefusedError, QueueNotInDatabaseError } from '../errors.ts'
 import { refusedSend } from './refused-send.ts'
 

@@ -1,29 +1,23 @@
 /**
- * How messages get into the queues of all nodes: those that are sent at the same time by one
- * statement, in the order of sending.
+ * Adds messages to their queues. Messages that are sent at the same time share one statement, and
+ * keep the order of sending.
  *
- * A message whose id or content an open transaction of a program has sent must wait for the end of
- * that transaction. It does so in a second line, so that the others go on.
+ * If an open transaction of an application has sent the same id or content, a message must wait for
+ * the end of that transaction. It waits in a second batch, so that the other messages go on.
  */
-import { queueEnded, StorageError } from '../errors.ts'
+import { queueEnded } from '../errors.ts'
 import { gathered } from './gather.ts'
-import { REPLACEABLE } from './key-schema.ts'
-import { idsOfKeys, removeSuperseded, removing } from './keys.ts'
+import { removeSuperseded } from './keys.ts'
+import { sqlStateOf } from './postgres-error.ts'
 import type { Query } from './query.ts'
 import type { SharedAdded, SharedMessage, SharedReplaced } from './shared-queue-store.ts'
+import { findOriginal, type Inserted, insertChecked, insertPlain } from './statements/insert.ts'
 
 type Sent = readonly [queue: number, message: SharedMessage]
 
-interface Row {
-  readonly queue: number
-  readonly name: string
-  /** It was not added, but removed for one that was. */
-  readonly isReplaced?: boolean
-}
-
-/** Characters that one statement brings. */
+/** The most characters that one statement carries. */
 const CHARACTERS_MAX = 4 * 1024 * 1024
-/** Of a message besides its body. */
+/** What a message counts for besides its body. */
 const CHARACTERS = 4 * 1024
 const WEIGHTS = {
   weightMax: CHARACTERS_MAX,
@@ -35,57 +29,10 @@ const FOREIGN_KEY_VIOLATION = '23503'
 const DIVISION_BY_ZERO = '22012'
 const LOCK_NOT_AVAILABLE = '55P03'
 
-/** For the statement of another node to end. After that, each message is tried alone. */
+/** How long a batch waits for another node's statement. Then each message is tried alone. */
 const LOCK_TIMEOUT = '200ms'
 /** Short, because all later messages wait for each of these attempts. */
 const LOCK_TIMEOUT_ALONE = '20ms'
-
-const sentWith = (
-  parameters: string,
-  columns: string,
-): string => `unnest($1::integer[], $2::text[], $3::text[], $4::bigint[], $5::text[], $6::text[], $7::integer[], $8::float8[], $9::float8[],
-  $10::float8[]${parameters}) WITH ORDINALITY AS s (queue, name, topic, rank, key, body, deliveries, pulled, pushed, delay${columns}, place)`
-const insertWith = (
-  columns: string,
-): string => `INSERT INTO mpreg.message (queue, name, topic, rank, key, body, deliveries_max, pulled_for, pushed_for, due${columns})
-  SELECT s.queue, s.name, topic, rank, key, body, deliveries, pulled, pushed, CASE WHEN delay > 0 THEN now() + delay * interval '1 s' END${columns} FROM`
-const END = 'ORDER BY place ON CONFLICT (queue, name) DO NOTHING RETURNING queue, name'
-const ADD = `${insertWith('')} ${sentWith('', '')} ${END}`
-const KNOWN = `, $11::text[], $12::float8[], $13::text[], $14::float8[]`
-const KEYS = ', fair_key, replace_key'
-/**
- * A message is added if its fingerprint and the key of its sender, where it has them, are new. Of
- * one that is not added nothing is remembered: else its sender would take it for stored when it
- * sends it again. $15 is the lock timeout; null: that of the session.
- */
-const once = (
-  parameters: string,
-  columns: string,
-  condition: string,
-): string => `WITH s AS (SELECT * FROM ${sentWith(KNOWN + parameters, `, fingerprint, known, repeat_key, repeatable${columns}`)} WHERE NOT EXISTS (
-      SELECT FROM mpreg.fingerprint f WHERE f.queue = s.queue AND f.text IN (s.fingerprint, s.repeat_key) AND f.ends > now())
-    AND NOT EXISTS (SELECT FROM mpreg.message m WHERE m.queue = s.queue AND m.name = s.name)${condition}
-    AND (SELECT set_config('lock_timeout', coalesce($15::text, current_setting('lock_timeout')), true)) IS NOT NULL),
-  fresh AS (INSERT INTO mpreg.fingerprint AS f (queue, text, message, ends)
-    SELECT queue, text, name, now() + seconds * interval '1 s' FROM s, LATERAL (VALUES (fingerprint, known), (repeat_key, repeatable)) AS v (text, seconds)
-    WHERE text IS NOT NULL
-    ON CONFLICT (queue, text) DO UPDATE SET message = excluded.message, ends = excluded.ends WHERE f.ends <= now() RETURNING f.queue, f.text)`
-const insertFresh = (
-  columns: string,
-): string => `${insertWith(columns)} s WHERE CASE (SELECT count(*) FROM fresh WHERE fresh.queue = s.queue AND text IN (fingerprint, repeat_key))
-    WHEN num_nonnulls(fingerprint, repeat_key) THEN true WHEN 0 THEN false
-    -- Another node was faster with one of the two: all of it is undone, and tried again.
-    ELSE 1 / (num_nonnulls(fingerprint, repeat_key) - 2) = 1 END ${END}`
-const ADD_ONCE = `${once('', '', '')} ${insertFresh('')}`
-const REPLACES_IF_REQUIRED = ` AND (NOT must_replace
-  OR EXISTS (SELECT FROM mpreg.message m WHERE m.queue + 0 = s.queue AND m.replace_key = s.replace_key AND ${REPLACEABLE}))`
-/** The messages that new ones replace are removed by the same statement, and returned too. */
-const ADD_KEYED = `${once(', $16::text[], $17::text[], $18::boolean[]', `${KEYS}, must_replace`, REPLACES_IF_REQUIRED)}, added AS (${insertFresh(KEYS)}, replace_key),
-  replaced AS (${removing(idsOfKeys('added', 0))} RETURNING queue, name)
-  SELECT queue, name, false AS "isReplaced" FROM added UNION ALL SELECT queue, name, true FROM replaced`
-/** $2: the text of its fingerprint, $3: the key of its sender */
-const FIND = `SELECT message AS id, false AS "isNew", text IS NOT DISTINCT FROM $3 AS "isRepeated" FROM mpreg.fingerprint
-  WHERE queue = $1 AND text IN ($2, $3) AND ends > now() ORDER BY text = $3 DESC NULLS LAST LIMIT 1`
 
 /** @param onReplaced called before the senders have their answers */
 export function createAdds(
@@ -93,8 +40,8 @@ export function createAdds(
   onReplaced: (replaced: readonly SharedReplaced[]) => void,
 ): (queue: number, message: SharedMessage) => Promise<SharedAdded> {
   async function known([queue, { fingerprint, id, repeatKey }]: Sent): Promise<SharedAdded> {
-    const texts = [fingerprint?.text ?? null, repeatKey?.text ?? null]
-    const [found] = await query<SharedAdded>(FIND, [queue, ...texts])
+    const texts = { fingerprint: fingerprint?.text, repeatKey: repeatKey?.text }
+    const [found] = await findOriginal(query, { queue, ...texts })
     return found ?? { id, isNew: false, isTaken: true }
   }
 
@@ -107,7 +54,7 @@ export function createAdds(
 
   async function run(sent: readonly Sent[], lockTimeout: string | null): Promise<SharedAdded[]> {
     try {
-      const rows = await query<Row>(...statementFor(sent, lockTimeout))
+      const rows = await insert(query, sent, lockTimeout)
       const added = new Set(rows.map(({ name, queue }) => `${queue} ${name}`))
       if (sent.some(([, { replaceKey }]) => replaceKey !== undefined)) {
         const replaced = rows
@@ -167,46 +114,43 @@ export function createAdds(
 }
 
 function isLocked(error: unknown): boolean {
-  const cause = error instanceof StorageError ? error.cause : undefined
-  return (cause as { readonly code?: unknown } | undefined)?.code === LOCK_NOT_AVAILABLE
+  return sqlStateOf(error) === LOCK_NOT_AVAILABLE
 }
 
-/** The simplest statement that adds these messages. */
-function statementFor(
+/** Runs the cheapest statement that can add these messages. */
+function insert(
+  query: Query,
   sent: readonly Sent[],
   lockTimeout: string | null,
-): [sql: string, values: unknown[]] {
+): Promise<Inserted[]> {
   const column = (read: (message: SharedMessage) => unknown): unknown[] =>
-    sent.map(([, message]) => read(message))
-  const columns: unknown[] = [
-    sent.map(([queue]) => queue),
-    column(({ id }) => id),
-    column(({ topic }) => topic),
-    column(({ rank }) => rank),
-    column(({ key }) => key),
-    column(({ body }) => body),
-    column(({ deliveriesMax }) => deliveriesMax),
-    column(({ pulledSeconds }) => pulledSeconds),
-    column(({ pushedSeconds }) => pushedSeconds),
-    column(({ delaySeconds }) => delaySeconds),
-  ]
-  const isKeyed = sent.some(([, { fairKey, replaceKey }]) => (fairKey ?? replaceKey) !== undefined)
-  const isKnown = sent.some(
-    ([, { fingerprint, repeatKey }]) => (fingerprint ?? repeatKey) !== undefined,
+    sent.map(([, message]) => read(message) ?? null)
+  const columns = {
+    queue: sent.map(([queue]) => queue),
+    id: column(({ id }) => id),
+    topic: column(({ topic }) => topic),
+    rank: column(({ rank }) => rank),
+    key: column(({ key }) => key),
+    body: column(({ body }) => body),
+    deliveriesMax: column(({ deliveriesMax }) => deliveriesMax),
+    pulledSeconds: column(({ pulledSeconds }) => pulledSeconds),
+    pushedSeconds: column(({ pushedSeconds }) => pushedSeconds),
+    delaySeconds: column(({ delaySeconds }) => delaySeconds),
+  }
+  const isPlain = sent.every(
+    ([, { fairKey, fingerprint, repeatKey, replaceKey }]) =>
+      (fairKey ?? replaceKey ?? fingerprint ?? repeatKey) === undefined,
   )
-  if (!isKeyed && !isKnown) return [ADD, columns]
-  columns.push(
-    column(({ fingerprint }) => fingerprint?.text ?? null),
-    column(({ fingerprint }) => fingerprint?.seconds ?? null),
-    column(({ repeatKey }) => repeatKey?.text ?? null),
-    column(({ repeatKey }) => repeatKey?.seconds ?? null),
+  if (isPlain) return insertPlain(query, columns)
+  return insertChecked(query, {
+    ...columns,
+    fingerprint: column(({ fingerprint }) => fingerprint?.text),
+    fingerprintSeconds: column(({ fingerprint }) => fingerprint?.seconds),
+    repeatKey: column(({ repeatKey }) => repeatKey?.text),
+    repeatSeconds: column(({ repeatKey }) => repeatKey?.seconds),
+    fairKey: column(({ fairKey }) => fairKey),
+    replaceKey: column(({ replaceKey }) => replaceKey),
+    mustReplace: column(({ mustReplace }) => mustReplace === true),
     lockTimeout,
-  )
-  if (!isKeyed) return [ADD_ONCE, columns]
-  columns.push(
-    column(({ fairKey }) => fairKey ?? null),
-    column(({ replaceKey }) => replaceKey ?? null),
-    column(({ mustReplace }) => mustReplace === true),
-  )
-  return [ADD_KEYED, columns]
+  })
 }

@@ -1,31 +1,12 @@
 /**
  * Statements about the `replace_key` and `fair_key` of messages, besides adding and taking them.
  */
-import { IN_LANE, REPLACEABLE, TAKEN_FROM_LANE, UNDELIVERED } from './key-schema.ts'
+import { IN_LANE, TAKEN_FROM_LANE } from './key-schema.ts'
 import type { Query } from './query.ts'
 import type { SharedHeldKey, SharedKeyLimits, SharedReplaced } from './shared-queue-store.ts'
+import { statement } from './statement.ts'
 
 const AT_ONCE = 1_000
-
-/**
- * Removes messages, unless they were delivered meanwhile. It waits for no lock, so a program that
- * replaces a message in an open transaction delays no node: a message that is locked is being
- * delivered, or being replaced by another sender.
- * @param ids selects them
- */
-export const removing = (ids: string): string => `DELETE FROM mpreg.message WHERE id = ANY (ARRAY(
-  SELECT id FROM mpreg.message WHERE id = ANY (ARRAY(${ids})) AND ${UNDELIVERED} FOR UPDATE SKIP LOCKED))`
-
-/**
- * Selects the ids of the replaceable messages of some keys.
- * @param keys rows with `queue` and `replace_key`
- * @param kept so many of the newest of each key are left out
- */
-export const idsOfKeys = (
-  keys: string,
-  kept: 0 | 1,
-): string => `SELECT m.id FROM ${keys} k, LATERAL (
-  SELECT id FROM mpreg.message WHERE queue + 0 = k.queue AND replace_key = k.replace_key AND ${REPLACEABLE} ORDER BY -id OFFSET ${kept}) m`
 
 /** Selects the messages that have a successor, or had one while they were in flight. */
 const supersededAmong = (messages: string): string => `
@@ -90,30 +71,48 @@ export async function waitingByKey(
   return new Map(rows.map(({ count, key }) => [key, count]))
 }
 
-/**
- * Gives the messages of a fair queue a lane that nodes of older releases have added without one.
- */
+const assignEmptyKey = statement<{ queue: number }>(`
+  UPDATE mpreg.message SET fair_key = ''
+  WHERE id IN (
+    SELECT id FROM mpreg.message
+    WHERE queue = @queue AND due IS NULL AND died IS NULL AND fair_key IS NULL
+    LIMIT ${AT_ONCE}
+    FOR UPDATE SKIP LOCKED)`)
+
+/** Gives a fair key to the messages that nodes of older releases have added without one. */
 export async function adoptKeyless(query: Query, queue: number): Promise<void> {
-  const sql = `UPDATE mpreg.message SET fair_key = '' WHERE id IN (SELECT id FROM mpreg.message
-    WHERE queue = $1 AND due IS NULL AND died IS NULL AND fair_key IS NULL LIMIT ${AT_ONCE} FOR UPDATE SKIP LOCKED)`
-  await query(sql, [queue])
+  await assignEmptyKey(query, { queue })
 }
 
-/** The keys of which a limit holds the most messages. */
+const listHeldKeys = statement<
+  { queue: number; inFlight: number | null; max: number },
+  SharedHeldKey
+>(`
+  SELECT key, messages, "isInFlight", sum(messages) OVER ()::bigint AS total
+  FROM (
+      SELECT key, bool_or(is_in_flight) AS "isInFlight"
+      FROM (
+        SELECT fair_key AS key, true AS is_in_flight FROM mpreg.message
+        WHERE queue + 0 = @queue AND ${TAKEN_FROM_LANE}
+        GROUP BY fair_key
+        HAVING count(*) >= @inFlight::integer
+        UNION ALL
+        SELECT key, false FROM mpreg.key_pace
+        WHERE queue + 0 = @queue AND paced > now()) limited
+      GROUP BY key) held,
+    LATERAL (
+      SELECT count(*) AS messages FROM mpreg.message
+      WHERE queue + 0 = @queue AND fair_key = held.key AND ${IN_LANE}) counted
+  WHERE messages > 0
+  ORDER BY messages DESC, key
+  LIMIT @max`)
+
+/** Returns the keys of which a limit holds back the most messages. */
 export function heldKeys(
   query: Query,
   queue: number,
   { inFlight }: SharedKeyLimits,
   max: number,
 ): Promise<readonly SharedHeldKey[]> {
-  return query<SharedHeldKey>(
-    `SELECT key, messages, "isInFlight", sum(messages) OVER ()::bigint AS total FROM (
-       SELECT key, bool_or(is_in_flight) AS "isInFlight" FROM (
-         SELECT fair_key AS key, true AS is_in_flight FROM mpreg.message
-           WHERE queue + 0 = $1 AND ${TAKEN_FROM_LANE} GROUP BY fair_key HAVING count(*) >= $2::integer
-         UNION ALL SELECT key, false FROM mpreg.key_pace WHERE queue + 0 = $1 AND paced > now()) limited GROUP BY key) held,
-       LATERAL (SELECT count(*) AS messages FROM mpreg.message WHERE queue + 0 = $1 AND fair_key = held.key AND ${IN_LANE}) counted
-     WHERE messages > 0 ORDER BY messages DESC, key LIMIT $3`,
-    [queue, inFlight, max],
-  )
+  return listHeldKeys(query, { queue, inFlight, max })
 }

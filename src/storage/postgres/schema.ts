@@ -21,6 +21,9 @@ const MIGRATION_MS = 24 * 60 * 60 * 1_000
  * statement of a running node.
  */
 const LOCK_TIMEOUT_MS = 500
+/** Autovacuum yields a table only to a session that has waited for `deadlock_timeout`. */
+const PATIENT_LOCK_TIMEOUT_MS = 1_500
+const PATIENT_EVERY = 4
 const PAUSE_SECONDS = 0.5
 const ATTEMPTS_MAX = 60
 const LOCK_CONFLICTS: readonly unknown[] = ['55P03', '40P01']
@@ -54,7 +57,8 @@ export async function migrate(
     try {
       await run('SET LOCAL statement_timeout = 0; SET LOCAL lock_timeout = 0')
       await run('SELECT pg_advisory_xact_lock($1)', [SCHEMA_LOCK])
-      await run(`SET LOCAL lock_timeout = ${LOCK_TIMEOUT_MS}`)
+      const timeoutMs = attempt % PATIENT_EVERY === 0 ? PATIENT_LOCK_TIMEOUT_MS : LOCK_TIMEOUT_MS
+      await run(`SET LOCAL lock_timeout = ${timeoutMs}`)
       await createBookkeeping(run, place)
       await applyMissing(run, migrations)
       await run('COMMIT')

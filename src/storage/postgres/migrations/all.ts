@@ -4,6 +4,7 @@ import { longKeys } from './003-long-keys.ts'
 import { fairQueuesAndTransactions } from './004-fair-queues-and-transactions.ts'
 import { jobs } from './005-jobs.ts'
 import { replicaIdentity } from './006-replica-identity.ts'
+import { autovacuum } from './007-autovacuum.ts'
 import { replicas } from './010-replicas.ts'
 import { coordination } from './011-coordination.ts'
 import { queueChanges } from './030-queue-changes.ts'
@@ -17,6 +18,7 @@ export const MIGRATIONS: readonly Migration[] = [
   fairQueuesAndTransactions,
   jobs,
   replicaIdentity,
+  autovacuum,
   replicas,
   coordination,
   queueChanges,

@@ -246,7 +246,7 @@ class SharedQueues {
       for (const one of replaced) this.#numbered(one.queue)?.engine.replaced(one)
     })
     this.#cancels.add(env.timers.every(SERVED_MS, () => void this.#reportDeliveries()))
-    this.#cancels.add(env.timers.every(TIDY_MS, () => void shared.tidy().catch(() => {})))
+    this.#cancels.add(env.timers.every(TIDY_MS, () => void shared.prune().catch(() => {})))
     this.#cancels.add(env.timers.every(TIDY_MS, () => void this.#reviewJobs()))
     void this.#reviewJobs()
     void this.#watch()

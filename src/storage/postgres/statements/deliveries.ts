@@ -1,0 +1,187 @@
+/** Statements about messages that are in flight, and about deadlines that have passed. */
+import type {
+  Claim,
+  SharedFailure,
+  SharedHeld,
+  SharedNote,
+  SharedOutcome,
+  SharedRemoved,
+} from '../shared-queue-store.ts'
+import { statement } from '../statement.ts'
+import { IN_FLIGHT } from './message-states.ts'
+
+/** One statement changes at most this many overdue messages of each queue. */
+const OVERDUE_AT_ONCE = 1_000
+
+export interface Claimed extends Claim {
+  readonly queue: number
+  /** The id of this run of this node. */
+  readonly owner: string
+}
+
+/** A message whose delivery has ended without an acknowledgement. */
+export interface LeftFlight {
+  readonly queue: number
+  readonly replaceKey: string | null
+}
+
+/**
+ * Matches a message whose consumer still has time, even if no poll has ended a late delivery yet.
+ * `coalesce` keeps the planner from searching by deadline instead of by name.
+ */
+const CLAIMED = `m.queue = @queue AND m.name = @id
+    AND m.consumers IS NOT NULL AND coalesce(m.due > now(), false)
+    AND (@attempt::integer IS NULL OR m.attempt = @attempt)
+    AND CASE
+      WHEN @consumer::text IS NULL THEN m.consumers = '{}' AND m.owner = @owner::text
+      ELSE @consumer = ANY (m.consumers)
+    END`
+
+const TIMEOUT_SECONDS = "CASE WHEN m.consumers = '{}' THEN m.pushed_for ELSE m.pulled_for END"
+
+/** Exponential back-off. Half of it is jitter, so that messages that failed together spread out. */
+const BACKOFF_SECONDS = `CASE
+      WHEN (q.config::json->>'retry_backoff_seconds')::float8 > 0
+      THEN (0.5 + random() / 2) * least(
+        (q.config::json->>'retry_backoff_max_seconds')::float8,
+        (q.config::json->>'retry_backoff_seconds')::float8 * 2 ^ least(m.attempt - 1, 30))
+      ELSE 0
+    END`
+
+/** The arrays have one entry for each acknowledgement, and `place` counts them from 1. */
+export const acknowledgeMessages = statement<
+  {
+    queues: number[]
+    ids: string[]
+    attempts: (number | null)[]
+    consumers: (string | null)[]
+    owner: string
+  },
+  SharedRemoved & { place: number }
+>(`
+  DELETE FROM mpreg.message m
+  USING unnest(@queues::integer[], @ids::text[], @attempts::integer[], @consumers::text[])
+    WITH ORDINALITY AS c (queue, name, attempt, consumer, place)
+  WHERE m.queue = c.queue AND m.name = c.name
+    AND m.consumers IS NOT NULL AND coalesce(m.due > now(), false)
+    AND (c.attempt IS NULL OR m.attempt = c.attempt)
+    AND CASE
+      WHEN c.consumer IS NULL THEN m.consumers = '{}' AND m.owner = @owner::text
+      ELSE c.consumer = ANY (m.consumers)
+    END
+  RETURNING place,
+    m.key IS NOT NULL AS "hasKey",
+    1000 * (date_part('epoch', now() - m.due) + ${TIMEOUT_SECONDS}) AS ms`)
+
+export const returnUndelivered = statement<{ queue: number; ids: readonly string[] }>(`
+  UPDATE mpreg.message
+  SET attempt = attempt - 1, owner = NULL, consumers = NULL, due = NULL
+  WHERE queue = @queue AND name = ANY (@ids::text[])
+    AND consumers IS NOT NULL AND died IS NULL AND deliveries_max > 0`)
+
+export const releaseMessage = statement<Claimed, LeftFlight>(`
+  UPDATE mpreg.message m
+  SET attempt = attempt - 1, owner = NULL, consumers = NULL, due = NULL
+  WHERE ${CLAIMED}
+    AND m.deliveries_max > 0
+  RETURNING m.queue, m.replace_key AS "replaceKey"`)
+
+export const extendDeadline = statement<Claimed & { seconds: number | undefined }>(`
+  UPDATE mpreg.message m
+  SET due = greatest(
+    m.due,
+    now() + coalesce(@seconds::float8, ${TIMEOUT_SECONDS}) * interval '1 s')
+  WHERE ${CLAIMED}
+  RETURNING m.id`)
+
+export const listHeld = statement<{ queue: number; consumer: string; max: number }, SharedHeld>(`
+  SELECT name AS id, attempt, attempt >= deliveries_max AS "isLast"
+  FROM mpreg.message
+  WHERE queue = @queue AND due IS NOT NULL AND @consumer::text = ANY (consumers) AND died IS NULL
+  ORDER BY due
+  LIMIT @max`)
+
+export const recordProgress = statement<Claimed & { reporter: string; progress: string }>(`
+  UPDATE mpreg.message m
+  SET progress = @progress::text, reporter = @reporter::text, reported = clock_timestamp()
+  WHERE ${CLAIMED}
+  RETURNING m.id`)
+
+export const listProgress = statement<{ queue: number; max: number }, SharedNote>(`
+  SELECT name AS id, reporter AS consumer, attempt, progress,
+    extract(epoch FROM reported)::float8 AS "reportedAt"
+  FROM mpreg.message
+  WHERE queue = @queue AND ${IN_FLIGHT} AND progress IS NOT NULL
+  ORDER BY reported DESC
+  LIMIT @max`)
+
+/**
+ * Continues a statement whose table `failure` has a row for each failed delivery. The message
+ * becomes a dead letter if it `dies`, and otherwise is delivered again after `wait` seconds.
+ */
+const APPLY_FAILURES = `
+  cancelled AS (
+    DELETE FROM mpreg.message m
+    USING failure f
+    WHERE m.id = f.id AND f.deliveries_max = 0
+    RETURNING m.queue, m.name),
+  failed AS (
+    UPDATE mpreg.message m
+    SET owner = NULL,
+        died = CASE WHEN f.dies THEN now() END,
+        reason = CASE WHEN f.dies THEN f.reason END,
+        detail = coalesce(f.detail, CASE WHEN NOT f.dies THEN f.reason END),
+        consumers = CASE WHEN f.dies THEN f.consumers END,
+        due = CASE WHEN NOT f.dies AND f.wait > 0 THEN now() + f.wait * interval '1 s' END
+    FROM failure f
+    WHERE m.id = f.id AND f.deliveries_max > 0
+    RETURNING m.queue, m.name, f.dies, m.replace_key)
+  SELECT queue, name AS id, dies AS "isDead", false AS "isCancelled", replace_key AS "replaceKey"
+  FROM failed
+  UNION ALL
+  SELECT queue, name, false, true, NULL
+  FROM cancelled`
+
+export const failDelivery = statement<Claimed & SharedFailure, SharedOutcome & LeftFlight>(`
+  WITH failure AS MATERIALIZED (
+    SELECT m.id, m.deliveries_max,
+      NOT @requeue::boolean OR m.attempt >= m.deliveries_max AS dies,
+      @reason::text AS reason,
+      @detail::text AS detail,
+      coalesce(@consumers::text[], m.consumers) AS consumers,
+      coalesce(@delaySeconds::float8, ${BACKOFF_SECONDS}) AS wait
+    FROM mpreg.message m
+    JOIN mpreg.queue q ON q.number = m.queue
+    WHERE ${CLAIMED}
+    FOR UPDATE OF m),
+  ${APPLY_FAILURES}`)
+
+/** Fails the deliveries that no consumer acknowledged in time. */
+export const reclaimOverdue = statement<object, SharedOutcome & LeftFlight>(`
+  WITH failure AS MATERIALIZED (
+    SELECT m.id, m.deliveries_max,
+      m.attempt >= m.deliveries_max AS dies,
+      'Max retries exceeded' AS reason,
+      'nobody acknowledged it in time' AS detail,
+      m.consumers,
+      ${BACKOFF_SECONDS} AS wait
+    FROM mpreg.queue q
+    CROSS JOIN LATERAL (
+      SELECT id, attempt, deliveries_max, consumers FROM mpreg.message
+      WHERE queue = q.number AND due <= now() AND consumers IS NOT NULL
+      LIMIT ${OVERDUE_AT_ONCE}
+      FOR UPDATE SKIP LOCKED) m),
+  ${APPLY_FAILURES}`)
+
+/** Makes the messages ready whose delay is over. */
+export const promoteDelayed = statement<object, { queue: number }>(`
+  UPDATE mpreg.message SET due = NULL
+  WHERE id IN (
+    SELECT m.id
+    FROM mpreg.queue q
+    CROSS JOIN LATERAL (
+      SELECT id FROM mpreg.message
+      WHERE queue = q.number AND due <= now() AND consumers IS NULL
+      LIMIT ${OVERDUE_AT_ONCE}
+      FOR UPDATE SKIP LOCKED) m)
+  RETURNING queue`)

@@ -1,0 +1,143 @@
+/** Statements that hand ready messages to consumers. */
+import type { SharedTaken } from '../shared-queue-store.ts'
+import { type Statement, statement } from '../statement.ts'
+import { READY } from './message-states.ts'
+
+/** If the first messages must wait for their order key, a fetch looks at this many further ones. */
+const LOOK_AHEAD = 1_000
+
+export interface Fetch {
+  readonly queue: number
+  readonly max: number
+  /** The consumer of each message, or null if subscribers of this node get them all. */
+  readonly consumers: readonly string[] | null
+  /** Regular expressions, one of which the topic must match. Null means any topic. */
+  readonly topics: readonly string[] | null
+  readonly lifetimeSeconds: number | null
+  readonly owner: string
+  readonly perSecond: number | null
+  readonly keyPerSecond: number | null | undefined
+  readonly keyInFlight: number | null | undefined
+}
+
+/** A fetch with a rate that finds no message returns one row that has only `wait`. */
+export interface Fetched extends SharedTaken {
+  readonly place: number | null
+  readonly hasKey: boolean | null
+  /** The seconds until the rate allows another delivery. */
+  readonly wait: number
+}
+
+const WANTED = `queue = @queue AND ${READY}
+      AND (@topics::text[] IS NULL OR topic || '.' ~ ANY (@topics))
+      AND (@lifetimeSeconds::float8 IS NULL OR sent > now() - @lifetimeSeconds * interval '1 s')
+      AND NOT (SELECT paused FROM mpreg.queue WHERE number = @queue)`
+
+/** No other message with the order key of the candidate `c` has begun, or comes before it. */
+const FIRST_OF_KEY = `(
+      c.key IS NULL
+      OR c.attempt > 0
+      OR NOT EXISTS (
+        SELECT FROM mpreg.message
+        WHERE queue = @queue AND key = c.key AND attempt > 0 AND died IS NULL)
+      AND NOT EXISTS (
+        SELECT FROM mpreg.message e
+        WHERE ${WANTED}
+          AND e.key = c.key
+          AND (e.rank > c.rank OR e.rank = c.rank AND e.id < c.id)))`
+
+const lockNext = (limit: string): string => `
+    SELECT id FROM mpreg.message c
+    WHERE ${WANTED}
+      AND ${FIRST_OF_KEY}
+    ORDER BY rank DESC, id
+    LIMIT ${limit}
+    FOR UPDATE SKIP LOCKED`
+
+/** A whole backlog may be waiting for one order key, so this variant reads only its front. */
+const lockNextOfFront = (limit: string): string => `
+    SELECT m.id
+    FROM (
+      SELECT id, rank, key, attempt FROM mpreg.message
+      WHERE ${WANTED}
+      ORDER BY rank DESC, id
+      LIMIT @max::bigint + ${LOOK_AHEAD}) c
+    JOIN mpreg.message m ON m.id = c.id
+    WHERE m.due IS NULL AND m.died IS NULL
+      AND ${FIRST_OF_KEY}
+    ORDER BY c.rank DESC, c.id
+    LIMIT ${limit}
+    FOR UPDATE OF m SKIP LOCKED`
+
+/** Continues a statement whose table `next` has the ids of the locked messages. */
+const DELIVER = `
+  placed AS (SELECT id, row_number() OVER () AS place FROM next),
+  taken AS (
+    UPDATE mpreg.message m
+    SET attempt = m.attempt + 1,
+        owner = @owner::text,
+        progress = NULL,
+        consumers = CASE
+          WHEN @consumers::text[] IS NULL THEN '{}'::text[]
+          ELSE ARRAY[(@consumers::text[])[place]]
+        END,
+        due = now() + interval '1 s' * CASE
+          WHEN @consumers::text[] IS NULL THEN m.pushed_for
+          ELSE m.pulled_for
+        END
+    FROM placed
+    WHERE m.id = placed.id
+    RETURNING place, m.attempt, m.body, m.key IS NOT NULL AS "hasKey")`
+
+const unlimited = (lock: typeof lockNext): Statement<Fetch, Fetched> =>
+  statement(`
+  WITH next AS (${lock('@max::bigint')}),
+  ${DELIVER}
+  SELECT place, attempt, body, "hasKey", 0::float8 AS wait
+  FROM taken
+  ORDER BY place`)
+
+/**
+ * Locks the row of the queue, so that its nodes fetch one after another. Timers fire late, so the
+ * rate may catch up by 20 ms.
+ */
+const rateLimited = (lock: typeof lockNext): Statement<Fetch, Fetched> =>
+  statement(`
+  WITH pace AS MATERIALIZED (
+    SELECT start,
+      CASE
+        WHEN start > clock THEN 0
+        ELSE floor(extract(epoch FROM clock - start) * @perSecond::float8)::bigint + 1
+      END AS allowed
+    FROM (
+      SELECT greatest(paced, clock_timestamp() - interval '20 ms') AS start,
+        clock_timestamp() AS clock
+      FROM mpreg.queue
+      WHERE number = @queue
+      FOR NO KEY UPDATE) q),
+  next AS (${lock('(SELECT least(@max::bigint, allowed) FROM pace)')}),
+  ${DELIVER},
+  moved AS (
+    UPDATE mpreg.queue
+    SET paced = pace.start + (SELECT count(*) FROM taken) * (interval '1 s' / @perSecond)
+    FROM pace
+    WHERE number = @queue AND EXISTS (SELECT FROM taken)
+    RETURNING paced)
+  SELECT place, attempt, body, "hasKey",
+    greatest(0, extract(epoch FROM coalesce((SELECT paced FROM moved), start) - clock_timestamp()))
+      ::float8 AS wait
+  FROM pace
+  LEFT JOIN taken ON true
+  ORDER BY place`)
+
+export const fetchMessages = unlimited(lockNext)
+export const fetchKeyedMessages = unlimited(lockNextOfFront)
+export const fetchAtRate = rateLimited(lockNext)
+export const fetchKeyedAtRate = rateLimited(lockNextOfFront)
+
+/** Migration 4 defines the function, which serves the keys of a fair queue in turn. */
+export const fetchFairly = statement<Fetch, Fetched>(`
+  SELECT * FROM mpreg.take_in_turn(
+    @queue, @max, @consumers, @topics, @lifetimeSeconds, @owner,
+    @perSecond, @keyPerSecond, @keyInFlight)
+  ORDER BY place`)
