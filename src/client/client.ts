@@ -27,6 +27,7 @@ import {
   type CommandInit,
   parseJson,
   type RawJson,
+  SIZE_LIMIT_TEXT,
   scanPlainResult,
 } from '../wire/browser.ts'
 import { outcomeOf, type ResponseFrame } from './answer.ts'
@@ -410,8 +411,8 @@ export class NodeClient extends ClientBase {
     const [pending] = [...this.#pending.values()]
       .filter(({ sent }) => sent)
       .sort((a, b) => b.characters - a.characters)
-    const bytesMax = Number(/over (\d+) bytes/.exec(reason)?.[1])
-    if (pending === undefined || Number.isNaN(bytesMax)) return undefined
+    const bytesMax = SIZE_LIMIT_TEXT.read(reason)
+    if (pending === undefined || bytesMax === undefined) return undefined
     const advice = `: ${this.#options.url} takes no more, by its client_message_bytes_max`
     return { pending, error: new MessageTooLargeError(pending.characters, bytesMax, advice) }
   }

@@ -9,6 +9,7 @@ import {
   messageWithCause,
   NODE_STOPPING,
   REPEAT_UNKNOWN,
+  RETRY_AFTER_TEXT,
   RPC_CODES,
   RpcError,
   type RpcErrorObject,
@@ -159,8 +160,7 @@ export class OverloadedError extends RpcError {
   constructor(error: { code: number; message: string; details?: unknown }, message?: string) {
     super(error, message)
     this.isStopping = String(error.details).startsWith(NODE_STOPPING)
-    this.retryAfterMs =
-      Number(/retry after ([\d.]+) s/.exec(String(error.details))?.[1] ?? 1) * 1000
+    this.retryAfterMs = (RETRY_AFTER_TEXT.read(String(error.details)) ?? 1) * 1000
   }
 }
 

@@ -19,7 +19,7 @@ const WRITES: ReadonlySet<string> = new Set(['add', 'define', 'put', 'revive', '
 
 export class SimMachine implements Machine {
   readonly #name: string
-  readonly #data = createMemoryData()
+  #data = createMemoryData()
   /**
    * The fraction of the heap limit that the process still uses after a garbage collection, from 0
    * to 1.
@@ -38,6 +38,11 @@ export class SimMachine implements Machine {
 
   constructor(name: string) {
     this.#name = name
+  }
+
+  /** Gives the machine an empty disk. Call this while its node is down. */
+  replaceDisk(): void {
+    this.#data = createMemoryData()
   }
 
   readonly probe: Machine['probe'] = {

@@ -23,6 +23,7 @@ export {
   RpcError,
   type RpcErrorObject,
 } from './errors.ts'
+export { MISSING_FUNCTION_TEXT, RETRY_AFTER_TEXT, SIZE_LIMIT_TEXT } from './fixed-texts.ts'
 export type { ClientLoss } from './monitoring/work.ts'
 export {
   BATCH_CHARACTERS_MAX,

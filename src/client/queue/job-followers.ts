@@ -3,7 +3,13 @@
  * `queue_job_status`.
  */
 import { type Cancel, type Env, isTransientError, LongPolls } from '../../base/index.ts'
-import { isOpenJob, type JobReport, RPC_CODES, RpcError } from '../../wire/browser.ts'
+import {
+  isOpenJob,
+  type JobReport,
+  MISSING_FUNCTION_TEXT,
+  RPC_CODES,
+  RpcError,
+} from '../../wire/browser.ts'
 import { CommandNotFoundError, TooManyPendingError } from '../errors.ts'
 import type { JobId } from './job-api.ts'
 
@@ -156,5 +162,8 @@ function isRetryable(error: unknown, wasSeen: boolean): boolean {
  */
 export function lacksJobs(error: unknown): boolean {
   if (error instanceof CommandNotFoundError) return true
-  return error instanceof RpcError && error.message.includes('it offers no queue_job_')
+  return (
+    error instanceof RpcError &&
+    MISSING_FUNCTION_TEXT.read(error.message)?.startsWith('queue_job_') === true
+  )
 }

@@ -6,6 +6,7 @@
  */
 import type { CloseInfo, Connection, OutboundObject } from '../../transport/index.ts'
 import {
+  CREDENTIAL_TEXTS,
   encodeRpcError,
   encodeServerReply,
   errorLine,
@@ -201,14 +202,14 @@ export class AcceptedPeer {
     if (role === 'client' || (this.#isTenant && role !== 'node')) {
       return {
         reason: 'identity_required',
-        message: `Connection rejected: ${describeCredential(this.#connection)} admits clients, not nodes.`,
+        message: `Connection rejected: ${describeCredential(this.#connection)} ${CREDENTIAL_TEXTS.forClients}.`,
       }
     }
     if (options.requirePeerIdentity !== true) return undefined
     if (method === 'none' || name === undefined) {
       return {
         reason: 'identity_required',
-        message: 'Connection rejected: a peer credential is required.',
+        message: `Connection rejected: ${CREDENTIAL_TEXTS.missing}.`,
       }
     }
     if (options.credentialPerNode === false) return undefined

@@ -2,7 +2,9 @@
  * Decides which clusters and nodes this node connects to. The same decision, with its reason, is
  * made before a new node becomes a peer and before a foreign node is dialed.
  */
+
 import { coversName, coversNodeUrl } from '../../base/index.ts'
+import { CLUSTER_MISMATCH_TEXT } from '../../wire/index.ts'
 
 export type FederationMode = 'strict_isolation' | 'explicit_bridging' | 'permissive_bridging'
 
@@ -80,7 +82,7 @@ export function decideFederation(
       return decision(
         'rejected_cluster_mismatch',
         'strict_isolation',
-        `Connection rejected: cluster_id mismatch. Local: ${localCluster}, Remote: ${remoteCluster}. Cross-federation connections not allowed in current federation mode.`,
+        `Connection rejected: ${CLUSTER_MISMATCH_TEXT.write({ local: localCluster, remote: remoteCluster })} Cross-federation connections not allowed in current federation mode.`,
       )
     case 'permissive_bridging':
       return decision('authorized_with_warning', 'permissive_mode')

@@ -28,7 +28,7 @@ import {
 } from '../../fabric/index.ts'
 import type { RoutingSettings, Settings } from '../../settings/index.ts'
 import type { Refusal } from '../../telemetry/index.ts'
-import { createEd25519 } from '../../wire/index.ts'
+import { createEd25519, ROUTE_SENDER_TEXT } from '../../wire/index.ts'
 import { NeighborGraph } from './neighbor-graph.ts'
 import { NeighborLinks } from './neighbor-links.ts'
 import type { NodeHost } from './node-host.ts'
@@ -469,7 +469,7 @@ export class Routing {
       // A bad signature is attributed to the advertiser, whichever destination the route is for.
       reason === 'signature' ? advertiser : destination,
       reason,
-      `${detail === '' ? reason : detail}, announced by ${sender} of cluster ${advertiser}`,
+      `${detail === '' ? reason : detail}, ${ROUTE_SENDER_TEXT.write({ sender, cluster: advertiser })}`,
     )
   }
 }

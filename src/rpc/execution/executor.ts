@@ -14,6 +14,7 @@ import {
   encodeRpcError,
   isConsumerTraffic,
   messageWithCause,
+  RETRY_AFTER_TEXT,
   RPC_CODES,
   RpcError,
   type RpcErrorObject,
@@ -285,6 +286,6 @@ function overloaded(why: string, retryAfterSeconds: number): RpcErrorObject {
   return {
     code: RPC_CODES.overloaded,
     message: 'overloaded',
-    details: `OverloadedError: ${why}; retry after ${retryAfterSeconds} s`,
+    details: `OverloadedError: ${why}; ${RETRY_AFTER_TEXT.write(retryAfterSeconds)}`,
   }
 }

@@ -192,7 +192,7 @@ export class JoinedQueues {
     const isSibling = this.fabric.siblings().includes(nodeId)
     const report = isSibling ? await this.ask(nodeId, { kind: 'absent' }) : undefined
     if (report === undefined) return
-    this.absent.learn(report as UnavailableReport)
+    this.absent.learn(report as UnavailableReport, nodeId)
     for (const { name } of queues.list()) {
       const deletedMs = this.absent.deletedMs(claims?.idOf(name) ?? '')
       if (deletedMs === undefined) continue

@@ -6,16 +6,21 @@ import { announcedConfig } from './core/config.ts'
 import type { Queue } from './core/queue.ts'
 import type { NodeQueues } from './local/node-queues.ts'
 import type { Claims } from './merging/claims.ts'
+import { countsOf, countsText, differMuch, type QueueCounts } from './remote/announced-counts.ts'
 import { troubleOf } from './remote/announced-faults.ts'
 
 const SHARED_GUARANTEES = ['fire_and_forget', 'at_least_once'] as const
 const DEGRADED_SHARE = 0.8
+/** A queue's counts are announced at most once in this many reviews, which are 5 s apart. */
+const REVIEWS_PER_COUNT = 3
 
 export class QueueOffers {
   readonly #queues: NodeQueues
   readonly #claims: Claims | undefined
   /** What is wrong with queues, as other nodes know it. */
   readonly #troubles = new Map<string, string | undefined>()
+  /** The counts of stored queues as they were announced, and the reviews since. */
+  readonly #counts = new Map<string, { readonly counts: QueueCounts; reviews: number }>()
   readonly #labels: { readonly scope: ReturnType<typeof normalizeScope>; readonly tags: string[] }
   /** Undefined before the start. */
   #announcer: FabricHost['announcer'] | undefined
@@ -51,12 +56,23 @@ export class QueueOffers {
     this.#announcer?.offer('queues', this.#offerOf(queue))
   }
 
-  /** Tells other nodes if what is wrong with a queue has changed. */
+  /** Tells other nodes if a queue's fault has changed, or if its counts have changed much. */
   review(queue: Queue): void {
     const trouble = troubleOf(queue, this.#queues.faultsOf(queue))
-    if (trouble === this.#troubles.get(queue.name)) return
+    if (!this.#recount(queue) && trouble === this.#troubles.get(queue.name)) return
     this.#troubles.set(queue.name, trouble)
     this.announce(queue)
+  }
+
+  /** Returns whether the queue has new counts to announce. */
+  #recount(queue: Queue): boolean {
+    if (this.#claims?.announced(queue.name).stored === undefined) return false
+    const known = this.#counts.get(queue.name)
+    if (known !== undefined && ++known.reviews < REVIEWS_PER_COUNT) return false
+    const counts = countsOf(queue)
+    if (!differMuch(known?.counts, counts)) return false
+    this.#counts.set(queue.name, { counts, reviews: 0 })
+    return true
   }
 
   created(queue: Queue): void {
@@ -68,6 +84,7 @@ export class QueueOffers {
   withdraw(queue: Queue): void {
     this.#announcer?.withdraw('queues', this.#offerOf(queue))
     this.#troubles.delete(queue.name)
+    this.#counts.delete(queue.name)
   }
 
   /** The node is taken out of service, or takes work again. */
@@ -92,6 +109,7 @@ export class QueueOffers {
 
   #offerOf(queue: Queue) {
     const trouble = this.#troubles.get(queue.name)
+    const counts = this.#counts.get(queue.name)?.counts
     return {
       queue_name: queue.name,
       delivery_guarantees:
@@ -104,6 +122,7 @@ export class QueueOffers {
         ...(queue.shared && { shared_id: queue.shared.id }),
         ...this.#claims?.announced(queue.name),
         ...(trouble !== undefined && { trouble }),
+        ...(counts !== undefined && { counts: countsText(counts) }),
       },
       ...this.#labels,
     }

@@ -18,6 +18,7 @@ import { type DeclaringNode, declareFunction } from './declarations/declare-func
 import { StandingDeclarations } from './declarations/standing-declarations.ts'
 import { JoinedQueues } from './joined-queues.ts'
 import type { NodeQueues } from './local/node-queues.ts'
+import { absentQueues } from './observability/facts.ts'
 import type { QueueSystemSnapshot } from './observability/metrics.ts'
 import type { ServedQueues } from './served-queues.ts'
 
@@ -82,8 +83,9 @@ export class RunningQueues implements System<NodeQueues, QueueSystemSnapshot>, D
 
   restore(): void | Promise<void> {
     if (this.#served !== undefined) return this.#served.claims?.restore()
-    const isSqlite = this.host.settings.persistenceConfig?.mode === 'sqlite'
-    return isSqlite && this.#declareFunctions.length > 0 ? this.#resume() : undefined
+    const isShared = this.host.settings.persistenceConfig?.mode === 'postgres'
+    if (isShared || this.#declareFunctions.length === 0) return undefined
+    return this.host.storage()?.isDurable === true ? this.#resume() : undefined
   }
 
   /**
@@ -178,6 +180,11 @@ export class RunningQueues implements System<NodeQueues, QueueSystemSnapshot>, D
   }
 
   facts(): Readonly<Record<string, unknown>> {
-    return this.#served?.facts() ?? NO_FACTS
+    const missed = this.#joined?.absent.missed() ?? []
+    const absent = absentQueues(missed, this.api?.list() ?? [])
+    return {
+      ...(this.#served?.facts() ?? NO_FACTS),
+      ...(absent.length > 0 && { absent_queues: absent }),
+    }
   }
 }

@@ -2,8 +2,10 @@
  * This node's view of the nodes in other clusters, assembled from links, dialling and failure
  * detection.
  */
+
 import type { Cancel, Clock } from '../../base/index.ts'
 import type { ConnectionEvent } from '../../fabric/index.ts'
+import { CLUSTER_MISMATCH_TEXT } from '../../wire/index.ts'
 import type { FabricHost } from '../contract/index.ts'
 import type { SeenNode } from './judgement.ts'
 
@@ -58,7 +60,7 @@ export class Sightings {
    * @param detail The message from a refused dial, which may name the cluster.
    */
   subjectOf(id: string, detail = ''): string {
-    const refusedBy = REFUSING_CLUSTER.exec(detail)?.[1]
+    const refusedBy = CLUSTER_MISMATCH_TEXT.read(detail)?.local
     if (refusedBy !== undefined && !this.#clusters.has(id)) remember(this.#clusters, id, refusedBy)
     return this.#clusters.get(id) ?? id
   }
@@ -138,11 +140,6 @@ export class Sightings {
 
 type Dial = ReturnType<FabricHost['dialing']['explain']>[number]
 type Link = ReturnType<FabricHost['peers']['links']>[number]
-
-/**
- * Matches the message with which an isolated node refuses a link, and captures that node's cluster.
- */
-const REFUSING_CLUSTER = /cluster_id mismatch\. Local: (\S+), Remote: /
 
 function remember<T>(map: Map<string, T>, key: string, value: T): void {
   map.set(key, value)

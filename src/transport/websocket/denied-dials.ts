@@ -1,4 +1,5 @@
 /** Explains the HTTP answer to a handshake that was not accepted, whether by a node or a proxy. */
+import { DIAL_STATUS_TEXT } from '../../wire/index.ts'
 import type { IncomingMessage } from 'node:http'
 import { printable } from '../../base/index.ts'
 import { AccessDeniedError } from '../errors.ts'
@@ -30,7 +31,7 @@ export function deniedError(
   const reason = reasonIn(headers[REASON_HEADER])
   const detail = reason === undefined || reason === REFUSED_CREDENTIAL.reason ? '' : ` (${reason})`
   const why = `${DENIALS[status] ?? NO_NODE}${detail}`
-  const message = `WebSocket connection failed: ${url} answered ${status}: ${why}`
+  const message = `WebSocket connection failed: ${url} ${DIAL_STATUS_TEXT.write(status)}: ${why}`
   return new AccessDeniedError(message, status, reason)
 }
 

@@ -24,6 +24,7 @@ import {
   WebSocketServer,
 } from 'ws'
 import { hostForUrl } from '../../base/index.ts'
+import { SIZE_LIMIT_TEXT } from '../../wire/index.ts'
 import {
   CLOSE_ABNORMAL,
   CLOSE_INVALID_TEXT,
@@ -279,7 +280,7 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
    * this text.
    */
   get tooLarge(): string {
-    return `Message too large: over ${this.#receivedBytesMax} bytes`
+    return SIZE_LIMIT_TEXT.write(this.#receivedBytesMax)
   }
 
   #recordRoundTrip(): void {

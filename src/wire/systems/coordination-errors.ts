@@ -4,6 +4,7 @@
  * back to the original class, so that applications catch the same class wherever they run.
  */
 import { MpregError } from '../errors.ts'
+import { UNREACHED_MEMBERS_TEXT } from '../fixed-texts.ts'
 
 /**
  * There is no leader, because fewer than a majority of the members can reach one another. The
@@ -17,7 +18,7 @@ export class NoMajorityError extends MpregError {
 
   constructor(message: string, options?: ErrorOptions) {
     super(message, options)
-    this.missing = /out of reach: ([^)]+)\)/.exec(message)?.[1]?.split(', ') ?? []
+    this.missing = UNREACHED_MEMBERS_TEXT.read(message) ?? []
   }
 }
 

@@ -3,7 +3,11 @@
  * answered or times out.
  */
 import type { Env } from '../../../base/index.ts'
-import { NoMajorityError, OutcomeUnknownError } from '../../../wire/index.ts'
+import {
+  NoMajorityError,
+  OutcomeUnknownError,
+  UNREACHED_MEMBERS_TEXT,
+} from '../../../wire/index.ts'
 import type { CoordinationMember } from '../coordination-member.ts'
 import { NodeStoppedError, NotLeaderError } from '../errors.ts'
 import { checkRequest } from './check-request.ts'
@@ -89,8 +93,8 @@ export function createLeaderClient(
 function noAnswerReason(member: OwnMember, timeoutMs: number): string {
   const { leader } = member
   const { members, missing } = member.unreachable()
-  const lost = missing.length === 0 ? '' : `out of reach: ${missing.join(', ')}`
+  const lost = missing.length === 0 ? '' : UNREACHED_MEMBERS_TEXT.write(missing)
   if (leader === undefined)
-    return `no majority of the ${members} members of coordination_members has a leader (${lost || 'all can be reached, and have not elected one yet'})`
-  return `${leader} leads, and has not answered within ${timeoutMs / 1000} seconds: it may have too much to do${lost && ` (${lost})`}`
+    return `no majority of the ${members} members of coordination_members has a leader ${lost || '(all can be reached, and have not elected one yet)'}`
+  return `${leader} leads, and has not answered within ${timeoutMs / 1000} seconds: it may have too much to do${lost && ` ${lost}`}`
 }

@@ -4,12 +4,13 @@
  */
 import { forNodes } from '../../../rpc/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
+import type { Claims } from '../merging/claims.ts'
 import { EXCHANGE_FUNCTION } from '../merging/node-questions.ts'
 import type { MoveRequest } from '../merging/queue-transfer.ts'
 import { declare } from './function-parts.ts'
 import type { QueueAccess } from './queue-access.ts'
 
-export function mergeFunction(access: QueueAccess): SystemFunction {
+export function mergeFunction(access: QueueAccess, claims: Claims | undefined): SystemFunction {
   return declare(
     EXCHANGE_FUNCTION,
     'For other nodes: takes the messages of a queue that arose apart under the same name, and says which queues are away.',
@@ -17,7 +18,8 @@ export function mergeFunction(access: QueueAccess): SystemFunction {
     { request: 'str', payloads: { type: 'Any', kind: 'var_positional', doc: 'of the messages' } },
     (_call: unknown, text: string, ...payloads: readonly unknown[]) => {
       const request = JSON.parse(text) as MoveRequest | { readonly kind: 'absent' }
-      if (request.kind === 'absent') return access.joined?.absent.report()
+      if (request.kind === 'absent')
+        return { ...access.joined?.absent.report(), storage_id: claims?.storageId }
       return access.joined?.merging?.serve(request, payloads) ?? 'no_queue'
     },
     {

@@ -5,7 +5,7 @@
 
 import type { Call, Caller } from '../../../rpc/index.ts'
 import { nearestName } from '../../../telemetry/index.ts'
-import { MpregError, type QueueEntry, RawJson } from '../../../wire/index.ts'
+import { MISSING_FUNCTION_TEXT, MpregError, type QueueEntry, RawJson } from '../../../wire/index.ts'
 import type { SystemHost } from '../../contract/index.ts'
 import { QueueSenderError } from '../core/errors.ts'
 import type { Queue } from '../core/queue.ts'
@@ -205,7 +205,7 @@ export class QueueAccess {
       throw new QueueUnreachableError(
         queue,
         node,
-        `it offers no ${call.fun}. A Python node only takes sends; start any other with --enable-queue, in this release`,
+        `${MISSING_FUNCTION_TEXT.write(call.fun)}. A Python node only takes sends; start any other with --enable-queue, in this release`,
       )
     }
     const answer = await fabric.callNode(entry, { kwargs }, call)
@@ -215,9 +215,10 @@ export class QueueAccess {
     return answer
   }
 
-  /** What other nodes announce of a queue, whether they can be reached or not. */
+  /** What other nodes announce of a queue, whether they can be reached or not, unless given up. */
   announced(queue: string): readonly QueueEntry[] {
-    return this.joined?.federation.directory.announced(queue) ?? []
+    const all = this.joined?.federation.directory.announced(queue) ?? []
+    return all.filter((entry) => this.joined?.absent.isGivenUp(entry) !== true)
   }
 
   /** Why a node cannot be reached; undefined: it can. */

@@ -50,7 +50,7 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
     ...topicFunctions(access, deps),
     ...scheduleFunctions(access, queues),
     ...clusterFunctions(access, queues),
-    mergeFunction(access),
+    mergeFunction(access, deps.claims),
   ]
   const replaced = new ReplacedProcess(host, access)
   return { functions: functions.map((fn) => replaced.awaiting(fn)), jobs, declaration }

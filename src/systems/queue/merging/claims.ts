@@ -14,6 +14,8 @@ interface OwnClaim {
   readonly to?: string | undefined
   /** The queue serves its consumers although the node of an older one is away. */
   readonly isForced?: true
+  /** See {@link OwnershipMetadata.replaces}. */
+  readonly replaces?: string
   /** When the queue was deleted while its node was away, Unix ms. */
   readonly deletedMs?: number
 }
@@ -59,6 +61,11 @@ export class Claims {
     return id
   }
 
+  /** Null if the node has no storage. */
+  get storageId(): string | null | undefined {
+    return this.#storage() === undefined ? null : this.#storageId
+  }
+
   /** Undefined: the queue is apart, or made by an older release. */
   idOf(queue: string): string | undefined {
     const id = this.#claims.get(queue)?.id
@@ -92,10 +99,15 @@ export class Claims {
     if (claim !== undefined) await this.#set(queue, { ...claim, to })
   }
 
-  /** Queues whose nodes are away do not count, until one is back. */
-  async force(queue: string): Promise<void> {
+  /**
+   * Queues whose nodes are away do not count, until one is back.
+   * @param replaced the absent queues that an operator has given up. Their jobs count as unknown
+   */
+  async force(queue: string, replaced: readonly string[] = []): Promise<void> {
     const claim = this.#claims.get(queue)
-    if (claim !== undefined) await this.#set(queue, { ...claim, isForced: true })
+    if (claim === undefined) return
+    const replaces = replaced.length > 0 && { replaces: replaced.join(' ') }
+    await this.#set(queue, { ...claim, isForced: true, ...replaces })
   }
 
   /**
@@ -116,6 +128,7 @@ export class Claims {
     return {
       ...(claim && { claim: claim.id }),
       ...(claim?.to !== undefined && { moves_to: claim.to }),
+      ...(claim?.replaces !== undefined && { replaces: claim.replaces }),
       ...(this.#storage() && { stored: 'yes' as const }),
       ...(this.#storageId !== undefined && { storage_id: this.#storageId }),
     }

@@ -18,6 +18,7 @@ import { EXCHANGE_FUNCTION } from './node-questions.ts'
 import {
   claimOf,
   compareClaims,
+  identityOf,
   isOfUnknownOrigin,
   isStored,
   ownerAmong,
@@ -137,7 +138,11 @@ export class QueueMerging {
    * away.
    */
   async force(name: string): Promise<void> {
-    await this.#deps.claims.force(name)
+    const { announce, claims, queues } = this.#deps
+    const replaced = this.#absent.of(name).map(({ entry }) => identityOf(entry))
+    await claims.force(name, replaced)
+    const queue = queues.get(name)
+    if (queue !== undefined) announce(queue)
     const move = this.#moves.get(name)
     if (move === undefined) return
     const isAway =

@@ -32,6 +32,11 @@ export interface OwnershipMetadata {
   readonly storage_id?: string
   /** The node to whose queue its messages are being moved. */
   readonly moves_to?: string
+  /**
+   * The claims of the absent queues that an operator has replaced with this one, with spaces
+   * between.
+   */
+  readonly replaces?: string
 }
 
 type Announced = Pick<QueueEntry, 'metadata' | 'node_id' | 'cluster_id'>
@@ -64,6 +69,20 @@ export function isSameQueue(a: Pick<QueueEntry, 'metadata'>, b: typeof a): boole
 /** The node that gets the messages of a queue; undefined: they stay where they are. */
 export function targetOf({ metadata }: Pick<QueueEntry, 'metadata'>): string | undefined {
   return typeof metadata.moves_to === 'string' ? metadata.moves_to : undefined
+}
+
+/** Whether an operator has chosen to continue with `successor` in place of the absent queue. */
+export function isReplacedBy(
+  absent: Pick<QueueEntry, 'metadata'>,
+  successor: typeof absent,
+): boolean {
+  const { replaces } = successor.metadata
+  return typeof replaces === 'string' && replaces.split(' ').includes(identityOf(absent))
+}
+
+/** A separate queue has no claim, but its name is unique within its storage. */
+export function identityOf(entry: Pick<QueueEntry, 'metadata'>): string {
+  return claimOf(entry) ?? String(entry.metadata.storage_id ?? APART)
 }
 
 /** Negative: `a` is the queue of the cluster rather than `b`. Both have claims. */

@@ -313,7 +313,7 @@ function countsLine(nodes: readonly string[], queue: QueueFacts): string {
 function moreConsumers({ held = 0, name, waiting }: QueueFacts): string {
   if (held * 2 > waiting)
     return `Limits for each key hold ${held} of the messages, so more consumers would not help: the info of '${name}' lists the keys. Slow down their senders.`
-  return `Start more consumers of '${name}', find out why they are slow, or raise max_size of the queue: ${shellCommand('mpreg queue update', name, ['--option', 'max_size=N'])}`
+  return `Start more consumers of '${name}', find out why they are slow, or run ${shellCommand('mpreg queue update', name, ['--option', 'max_size=N'])} to raise its limit.`
 }
 
 function waitText(count: number): string {

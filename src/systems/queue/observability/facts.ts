@@ -1,6 +1,9 @@
 /** The queues of a node as the doctor judges them. */
 import type { Queue } from '../core/queue.ts'
 import type { Claims } from '../merging/claims.ts'
+import { announcedCounts, totalOf } from '../remote/announced-counts.ts'
+import type { MissedQueue } from '../remote/unavailable-queues.ts'
+import type { AbsentQueue } from './absence-doctor.ts'
 import type { ConsumerWatch } from './consumer-watch.ts'
 import type { ReturnedQueue } from './division-doctor.ts'
 import type { QueueFacts } from './fact-types.ts'
@@ -61,4 +64,23 @@ export function returnedQueues(
     const { current_queue_size: waiting } = queue.statistics()
     return [{ name: queue.name, waiting, deleted_at: deletedMs / 1000 }]
   })
+}
+
+/** Describes the stored queues that this node misses, and which of its own jobs wait for them. */
+export function absentQueues(missed: readonly MissedQueue[], own: readonly Queue[]): AbsentQueue[] {
+  if (missed.length === 0) return []
+  const waits = own.flatMap(({ jobs, name }) =>
+    jobs.summary().waits.map(({ job_id, waits_for }) => ({ job: `${name}/${job_id}`, waits_for })),
+  )
+  return missed
+    .map(({ entry, since, state }): AbsentQueue => {
+      const { node_id: owner, queue_name: name } = entry
+      const counts = announcedCounts(entry)
+      const waiting_jobs = waits
+        .filter(({ waits_for }) => waits_for.some(({ queue_name }) => queue_name === name))
+        .map(({ job }) => job)
+      return { name, owner, state, since, waiting_jobs, ...(counts && { counts }) }
+    })
+    .filter(({ counts, state }) => state === 'unreachable' || (counts && totalOf(counts) > 0))
+    .slice(0, QUEUES_REPORTED_MAX)
 }

@@ -12,7 +12,15 @@ import type { Catalog, CatalogChange } from '../../../fabric/index.ts'
 import { intactEntries, type NodeStorage } from '../../../storage/index.ts'
 import type { QueueEntry } from '../../../wire/index.ts'
 import type { FabricHost } from '../../contract/index.ts'
-import { claimOf, isSameQueue, isStored, targetOf } from '../merging/ownership.ts'
+import {
+  AWAY_MS_MAX,
+  claimOf,
+  isReplacedBy,
+  isSameQueue,
+  isStored,
+  targetOf,
+} from '../merging/ownership.ts'
+import { ReplacedStorage } from './replaced-storage.ts'
 
 export interface UnavailableQueuesDeps {
   readonly env: Env
@@ -30,6 +38,14 @@ export interface UnavailableQueue {
   readonly problem: string
 }
 
+/** A stored queue that an operator should know about. The doctor explains the states. */
+export interface MissedQueue {
+  readonly entry: QueueEntry
+  readonly state: 'unreachable' | 'stranded' | 'lost'
+  /** Unix seconds. */
+  readonly since: number
+}
+
 /** A queue of another node. */
 interface Remembered {
   readonly entry: QueueEntry
@@ -42,6 +58,8 @@ export interface UnavailableReport {
   readonly absent: readonly { readonly entry: QueueEntry; readonly gone_ms: number }[]
   /** Claims of queues that were deleted while their nodes were away, and when, Unix ms. */
   readonly deleted: readonly (readonly [claim: string, ms: number])[]
+  /** The id of the reporting node's storage, or null if it has none. Older releases omit it. */
+  readonly storage_id?: string | null | undefined
 }
 
 /** Keys of the storage: queues of other nodes, by node and name. */
@@ -52,6 +70,8 @@ const REMEMBERED_MAX = 10_000
 const IN_MEMORY_MS = 10 * 60_000
 /** A deleted queue may come back for so long, ms. */
 const DELETED_MS = 365 * 86_400_000
+/** How long the doctor reports stranded messages while another queue serves their name. */
+const STRANDED_MS = 3_600_000
 const LEFT: readonly string[] = ['node_departed', 'node_left']
 
 export class UnavailableQueues {
@@ -62,10 +82,14 @@ export class UnavailableQueues {
   /** Queues of this node that are being withdrawn because their messages moved to another node. */
   readonly #merged = new Set<string>()
   readonly #stopObserving: () => void
+  readonly #replaced: ReplacedStorage
+  /** By failed node: when `missed` first found it failed, in Unix milliseconds. */
+  #failedMs = new Map<string, number>()
   #size = 0
 
   constructor(deps: UnavailableQueuesDeps) {
     this.#deps = deps
+    this.#replaced = new ReplacedStorage(deps.env.clock)
     this.#stopObserving = deps.fabric.catalog.observe((change) => this.#changed(change))
   }
 
@@ -109,8 +133,54 @@ export class UnavailableQueues {
     const isLate = (node: string): boolean =>
       this.#nowMs() - (this.#queues.get(queue)?.get(node)?.goneMs ?? 0) <= IN_MEMORY_MS
     return this.#gone(queue).filter(
-      ({ entry }) => !listed.has(entry.node_id) && isLate(entry.node_id),
+      ({ entry }) => !listed.has(entry.node_id) && isLate(entry.node_id) && !this.isGivenUp(entry),
     )
+  }
+
+  /** Whether the queue is away, and an operator has forced another one in its place. */
+  isGivenUp(entry: QueueEntry): boolean {
+    const { clusterId, fabric } = this.#deps
+    const { node_id: node, queue_name: name } = entry
+    if (fabric.nodeProblem(node) === undefined && fabric.catalog.node(node) !== undefined)
+      return false
+    return fabric.catalog.queues(name, clusterId).some((other) => isReplacedBy(entry, other))
+  }
+
+  /**
+   * Returns the stored queues whose node has failed, has been stopped for longer than a restart
+   * takes, or is back without its storage.
+   */
+  missed(): MissedQueue[] {
+    const { fabric } = this.#deps
+    const nowMs = this.#nowMs()
+    const failedBefore = this.#failedMs
+    this.#failedMs = new Map()
+    const missed: MissedQueue[] = []
+    for (const nodes of [...this.#queues.values()]) {
+      for (const [node, { entry, goneMs }] of [...nodes]) {
+        if (!isStored(entry)) continue
+        const hasFailed = fabric.nodeProblem(node)?.code === 'node_failed'
+        if (hasFailed) this.#failedMs.set(node, failedBefore.get(node) ?? goneMs ?? nowMs)
+        const sinceMs = this.#failedMs.get(node) ?? goneMs ?? nowMs
+        const isOverdue = hasFailed || nowMs - sinceMs > AWAY_MS_MAX
+        const state = isOverdue ? this.#stateOf(entry, nowMs - sinceMs) : undefined
+        if (state !== undefined) missed.push({ entry, state, since: sinceMs / 1000 })
+      }
+    }
+    for (const { at, entry } of this.#replaced.list()) missed.push({ entry, state: 'lost', since: at })
+    return missed
+  }
+
+  /** Returns undefined if the queue is back, or if its absence needs no more attention. */
+  #stateOf(entry: QueueEntry, awayMs: number): MissedQueue['state'] | undefined {
+    const { clusterId, fabric } = this.#deps
+    const isAway = this.of(entry.queue_name).some((one) => one.entry.node_id === entry.node_id)
+    if (!isAway || this.isGivenUp(entry)) return undefined
+    const isServed = fabric.catalog
+      .queues(entry.queue_name, clusterId)
+      .some(({ node_id: id }) => id === fabric.nodeId || fabric.nodeProblem(id) === undefined)
+    if (!isServed) return 'unreachable'
+    return awayMs > STRANDED_MS ? undefined : 'stranded'
   }
 
   /** Those that the catalog does not list any more. */
@@ -147,8 +217,9 @@ export class UnavailableQueues {
   }
 
   /** What another node knows. */
-  learn({ absent, deleted }: UnavailableReport): void {
+  learn({ absent, deleted, storage_id }: UnavailableReport, from?: string): void {
     const { clusterId, fabric } = this.#deps
+    if (from !== undefined && storage_id !== undefined) this.#replaced.seen(from, storage_id)
     for (const [claim, ms] of deleted) this.#noteDeleted(claim, ms)
     for (const { entry, gone_ms: goneMs } of absent) {
       const { cluster_id, node_id, queue_name } = entry
@@ -238,6 +309,8 @@ export class UnavailableQueues {
         this.#remember({ entry, goneMs: undefined })
       const known = this.#queues.get(entry.queue_name)?.size ?? 0
       if (known > Number(isElsewhere)) this.#refresh(entry.queue_name)
+      const { storage_id: storage } = entry.metadata
+      if (storage !== undefined) this.#replaced.seen(entry.node_id, storage)
     }
   }
 
@@ -280,10 +353,14 @@ export class UnavailableQueues {
       this.#size++
     }
     this.#queues.set(name, nodes.set(node, remembered))
+    if (before !== undefined && !isSameQueue(before.entry, entry))
+      this.#replaced.vanished(before.entry)
     if (isKept || !isStored(entry)) return
     if (before !== undefined && claimOf(before.entry) === claimOf(entry)) return
     // What is lost here only this node forgets.
-    this.#keys?.put(ELSEWHERE, keyOf(name, node), JSON.stringify(entry), null).catch(() => {})
+    // The counts are left out, because they would be outdated by the time that they are read.
+    const stored = { ...entry, metadata: { ...entry.metadata, counts: undefined } }
+    this.#keys?.put(ELSEWHERE, keyOf(name, node), JSON.stringify(stored), null).catch(() => {})
   }
 
   #forget(queue: string, node: string): void {
@@ -291,6 +368,8 @@ export class UnavailableQueues {
     const known = nodes?.get(node)
     if (nodes === undefined || known === undefined) return
     nodes.delete(node)
+    if (targetOf(known.entry) === undefined && !this.#hasMoved(known.entry))
+      this.#replaced.vanished(known.entry)
     this.#size--
     if (nodes.size === 0) this.#queues.delete(queue)
     if (isStored(known.entry)) this.#keys?.remove(ELSEWHERE, keyOf(queue, node)).catch(() => {})

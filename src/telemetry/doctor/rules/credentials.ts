@@ -1,6 +1,7 @@
 /** Nodes that others do not let in. Both are there, and starting either again mends nothing. */
 
 import { printable } from '../../../base/index.ts'
+import { isCredentialRefusal } from '../../../wire/index.ts'
 import { reasonWords } from '../../reason-words.ts'
 import { commands } from '../commands.ts'
 import { type Examination, refusalLine } from '../examination.ts'
@@ -42,7 +43,7 @@ function remedyFor(node: string, peer: string): string {
  * to a STATUS.
  */
 export function isCredentialRefused({ last_error }: PeerDialFacts): boolean {
-  return /answered 401\b|admits clients, not nodes|peer credential is required/.test(last_error)
+  return isCredentialRefusal(last_error)
 }
 
 /**

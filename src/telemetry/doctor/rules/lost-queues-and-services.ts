@@ -1,7 +1,9 @@
 /** What a node that is gone took along: functions, queues and services that no other node has. */
+import { memberAt } from '../../../base/index.ts'
 import { commands } from '../commands.ts'
 import type { Examination } from '../examination.ts'
 import { rule } from '../rule.ts'
+import { shellCommand } from '../shell-command.ts'
 import { subjects } from '../subjects.ts'
 import { type Loss, lossesIn, type Taken } from './lost-nodes.ts'
 
@@ -71,12 +73,22 @@ export const functionTaken = rule({
   causes: ({ thing: { name } }) => [`calls:${name}`],
 })
 
+/** The queue system has its own rule for stored queues, which also says what they held. */
+function isDescribed({ nodes }: Examination, cluster: string, name: string): boolean {
+  return nodes.some((node) => {
+    const absent = memberAt(node, 'absent_queues')
+    const isIt = (one: unknown) =>
+      memberAt(one, 'name') === name && memberAt(one, 'state') === 'unreachable'
+    return node.cluster_id === cluster && Array.isArray(absent) && absent.some(isIt)
+  })
+}
+
 export const queueAway = rule({
   code: 'queue_away',
   find: (exam: Examination) =>
     missingIn(
       exam,
-      ({ queues }) => queues,
+      ({ queues }) => queues.filter(({ cluster_id, name }) => !isDescribed(exam, cluster_id, name)),
       ({ cluster_id, name }) => `${cluster_id}/${name}`,
     ).slice(0, REPORTED_MAX),
   severity: 'critical',
@@ -88,7 +100,7 @@ export const queueAway = rule({
   evidence: (missing) =>
     witnesses(missing).map((by) => `${by}: last announced by ${namesOf(missing)}, which is gone`),
   remedy: (missing) =>
-    `Start ${namesOf(missing)} again: its messages are there. A new queue of this name would not have them.`,
+    `Start ${namesOf(missing)} again: if it has storage, the messages are there. To continue without them, run ${shellCommand('mpreg queue create --force', missing.thing.name)} instead.`,
   command: ({ losses: [{ node }] }) => commands.explainPeer(node),
 })
 

@@ -1,4 +1,5 @@
 /** Clusters that cannot be reached, and keys that keep routes from being believed. */
+import { ROUTE_SENDER_TEXT } from '../../../wire/index.ts'
 import { reasonWords } from '../../reason-words.ts'
 import type { Refusal } from '../../refusals.ts'
 import { commands } from '../commands.ts'
@@ -188,7 +189,7 @@ function effectsOfClocks(
         by === node && refusal.subject === cluster && refusal.reason === 'future_timestamp',
     )
     .flatMap(({ refusal }) => {
-      const sender = /announced by (\S+) of cluster/.exec(refusal.detail)?.[1]
+      const sender = ROUTE_SENDER_TEXT.read(refusal.detail)?.sender
       return sender === undefined ? [] : `clock:${sender}`
     })
 }

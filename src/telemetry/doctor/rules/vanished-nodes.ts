@@ -21,8 +21,7 @@ export const peerVanished = rule({
     `Node ${node}${cluster === undefined ? '' : ` of cluster ${cluster}`} has been gone for ${duration(seconds)}, without a goodbye${address === 'refused' ? ': its process has ended' : ''}.`,
   subjects: ({ cluster, node }) => [subjects.node(node), ...subjects.clusters(cluster)],
   evidence: ({ evidence }) => evidence,
-  remedy: ({ address }) =>
-    `${adviceFor(address)} If it is gone for good, do nothing: the others forget it after an hour.`,
+  remedy: (loss) => `${adviceFor(loss.address)} If it is gone for good, ${lastingAdvice(loss)}.`,
   command: ({ node }) => commands.explainPeer(node),
   causes: ({ exam, node }) => [`peer:${node}`, ...causesOfLoss(exam, node)],
   effects: ({ cluster, node }) => [
@@ -36,6 +35,20 @@ export const peerVanished = rule({
   refutedBy: ({ node }) => [node],
   alerts: (loss) => alertsOf(loss),
 })
+
+const QUEUES_NAMED = 3
+
+/** The name of a queue stays reserved for its node, so senders fail until an operator decides. */
+function lastingAdvice({ sightings: [witness], taken }: Loss): string {
+  const queues = taken?.queues ?? []
+  if (queues.length === 0 || witness === undefined)
+    return 'do nothing: the others forget it after an hour'
+  const named = queues
+    .slice(0, QUEUES_NAMED)
+    .map(({ name }) => commands.queueForce(name, witness.by.node_id))
+  const others = queues.length > QUEUES_NAMED ? ', and likewise for its other queues,' : ''
+  return `run ${named.join(' and ')}${others} to continue without its messages; jobs that wait for them then fail`
+}
 
 function adviceFor(address: Loss['address']): string {
   if (address === 'refused') return ENDED

@@ -1,0 +1,81 @@
+/**
+ * The phrases that carry data inside a message, because their channel has no field for it: the
+ * reason of a WebSocket close, the refusal of a link, the details of a failed call. Released nodes
+ * and clients, and Python nodes, write and read them too, so their wording is part of the protocol.
+ *
+ * Each phrase is written and read only here. Everything else in a message may be reworded. Queues
+ * have codes instead, and read the texts of older nodes in systems/queue-refusals.ts.
+ */
+
+interface FixedText<Data> {
+  write(data: Data): string
+  /** Returns undefined if the message does not contain the phrase. */
+  read(message: string): Data | undefined
+}
+
+const numberIn = (form: RegExp, message: string): number | undefined => {
+  const digits = form.exec(message)?.[1]
+  return digits === undefined ? undefined : Number(digits)
+}
+
+/** The size limit in bytes, as the reason for closing a connection. */
+export const SIZE_LIMIT_TEXT: FixedText<number> = {
+  write: (bytes) => `Message too large: over ${bytes} bytes`,
+  read: (message) => numberIn(/over (\d+) bytes/, message),
+}
+
+/** The seconds after which an overloaded node may be asked again. */
+export const RETRY_AFTER_TEXT: FixedText<number> = {
+  write: (seconds) => `retry after ${seconds} s`,
+  read: (message) => numberIn(/retry after ([\d.]+) s/, message),
+}
+
+/** The members of a coordination group that a node cannot reach. */
+export const UNREACHED_MEMBERS_TEXT: FixedText<readonly string[]> = {
+  write: (members) => `(out of reach: ${members.join(', ')})`,
+  read: (message) => /out of reach: ([^)]+)\)/.exec(message)?.[1]?.split(', '),
+}
+
+/** The function that the node with a queue does not have. */
+export const MISSING_FUNCTION_TEXT: FixedText<string> = {
+  write: (fun) => `it offers no ${fun}`,
+  read: (message) => /it offers no (\w+)/.exec(message)?.[1],
+}
+
+/** The clusters of a node that refuses links from other clusters, and of the refused node. */
+export const CLUSTER_MISMATCH_TEXT: FixedText<{ readonly local: string; readonly remote: string }> =
+  {
+    write: ({ local, remote }) => `cluster_id mismatch. Local: ${local}, Remote: ${remote}.`,
+    read(message) {
+      const [, local, remote = ''] =
+        /cluster_id mismatch\. Local: (\S+), Remote: (\S*?)\.?(?: |$)/.exec(message) ?? []
+      return local === undefined ? undefined : { local, remote }
+    },
+  }
+
+/** The node that sent a refused route, and the cluster that advertised the route. */
+export const ROUTE_SENDER_TEXT: FixedText<{ readonly sender: string; readonly cluster: string }> = {
+  write: ({ cluster, sender }) => `announced by ${sender} of cluster ${cluster}`,
+  read(message) {
+    const [, sender, cluster = ''] = /announced by (\S+) of cluster ?(\S*)/.exec(message) ?? []
+    return sender === undefined ? undefined : { sender, cluster }
+  },
+}
+
+/** The HTTP status with which a server refused a WebSocket connection. */
+export const DIAL_STATUS_TEXT: FixedText<number> = {
+  write: (status) => `answered ${status}`,
+  read: (message) => numberIn(/answered (\d{3})\b/, message),
+}
+
+/** Why a node refuses a link after the connection was accepted. */
+export const CREDENTIAL_TEXTS = {
+  forClients: 'admits clients, not nodes',
+  missing: 'a peer credential is required',
+} as const
+
+/** Returns whether a failed dial was refused for its credential, at the door or afterwards. */
+export function isCredentialRefusal(message: string): boolean {
+  const isAtDoor = DIAL_STATUS_TEXT.read(message) === 401
+  return isAtDoor || Object.values(CREDENTIAL_TEXTS).some((text) => message.includes(text))
+}
