@@ -14,9 +14,9 @@ interface Office {
   queues: { reports(report: { title: string; pages: number }): { file: string } }
 }
 
-const node = await createNode<Office>({ enableDefaultQueue: true, logLevel: 'ERROR' })
+const node = await createNode<Office>({ logLevel: 'ERROR' })
 await node.start()
-node.queues.create('reports', { maxRetries: 2 })
+await node.declareQueue('reports', { maxRetries: 2 })
 
 const worker = await connect<Office>(node.url)
 const consumer = worker.consume(

@@ -4,7 +4,7 @@
  *
  * @example
  * const app = fastify()
- * await app.register(fastifyMpreg, { settings: { enableDefaultQueue: true } })
+ * await app.register(fastifyMpreg, { settings: { databaseUrl: process.env.DATABASE_URL } })
  * app.mpreg.register('add', (a: number, b: number) => a + b)
  * app.mpreg.stopOnSignals()
  * await app.listen({ port: 3000 })

@@ -25,5 +25,5 @@ export interface Shop {
     'orders.created': Order
     'orders.invoiced': Order & { readonly by: string }
   }
-  queues: { invoices: Order; nightly: null }
+  queues: { [name: `invoices-${string}`]: Order; nightly: null }
 }

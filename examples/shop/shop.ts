@@ -17,7 +17,6 @@ import type { Order, Shop } from './shop-api.ts'
 const { PORT, SHOP_NIGHTLY = '0 2 * * *', SHOP_ROLES = 'prices,stock' } = process.env
 const node = await createNode<Shop>({
   ...settingsFromEnvironment(),
-  enableDefaultQueue: true,
   enableDefaultCache: true,
   // Every visitor can read this token, so it only allows subscribing to order events.
   authTokens: { pages: 'public' },
@@ -35,11 +34,12 @@ if (SHOP_ROLES.includes('stock')) node.register('stock.reserve', database.reserv
 const app = fastify()
 await app.register(fastifyMpreg, { node, dashboard: '/admin' })
 
-// Each process keeps its own queue of this name on its own disk, so it can keep processing orders
-// while another process restarts.
-node.queues.create('invoices', { maxRetries: 2, retryBackoffSeconds: 1 })
+// A queue in SQLite is unavailable while its process restarts, so each process has its own queue of
+// invoices. With PostgreSQL, one queue would serve them all.
+const invoices = `invoices-${name}` as const
+await node.declareQueue(invoices, { maxRetries: 2, retryBackoffSeconds: 1 })
 node.consume(
-  'invoices',
+  invoices,
   ({ attempt, payload: order }) => {
     // Fail on purpose to demonstrate a retry.
     if (order.item === 'pear' && attempt === 1) throw new Error('the printer is busy')
@@ -49,10 +49,11 @@ node.consume(
   { concurrency: 8 },
 )
 
-// Every process defines the schedule. Because they belong to one coordination group, each scheduled
-// message is sent only once.
-node.queues.create('nightly')
-await node.queues.schedule('nightly', 'close', { cron: SHOP_NIGHTLY, timeZone: 'Europe/Berlin' })
+// All processes declare the same queue, and one of them holds it. If that process is down, the
+// declaration is deferred, and the queue still has the schedule from an earlier start.
+const nightly = { cron: SHOP_NIGHTLY, timeZone: 'Europe/Berlin' }
+if ((await node.declareQueue('nightly')).status !== 'deferred')
+  await node.anywhere.queues.schedule('nightly', 'close', nightly)
 node.consume('nightly', ({ headers }) => database.closeDay(String(headers.due_at)))
 
 // Only one process at a time runs this callback. If that process stops, another one takes over.
@@ -77,7 +78,7 @@ app.post<{ Body: Pick<Order, 'count' | 'item'> }>('/orders', async ({ body }, re
   const { cents, item } = await node.call('prices.quote', body.item)
   await node.call('stock.reserve', item, body.count)
   const order = { id: randomUUID(), item, count: body.count, cents: cents * body.count }
-  await node.send('invoices', order)
+  await node.send(invoices, order)
   node.publish('orders.created', order)
   return reply.code(201).send(order)
 })

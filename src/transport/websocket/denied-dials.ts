@@ -1,7 +1,8 @@
 /** Explains the HTTP answer to a handshake that was not accepted, whether by a node or a proxy. */
-import { DIAL_STATUS_TEXT } from '../../wire/index.ts'
+
 import type { IncomingMessage } from 'node:http'
 import { printable } from '../../base/index.ts'
+import { DIAL_STATUS_TEXT } from '../../wire/index.ts'
 import { AccessDeniedError } from '../errors.ts'
 import { REASON_HEADER, REFUSED_CREDENTIAL } from '../security/access.ts'
 

@@ -167,7 +167,8 @@ export class UnavailableQueues {
         if (state !== undefined) missed.push({ entry, state, since: sinceMs / 1000 })
       }
     }
-    for (const { at, entry } of this.#replaced.list()) missed.push({ entry, state: 'lost', since: at })
+    for (const { at, entry } of this.#replaced.list())
+      missed.push({ entry, state: 'lost', since: at })
     return missed
   }
 
