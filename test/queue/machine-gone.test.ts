@@ -57,6 +57,23 @@ describe('a stored queue whose machine is gone', () => {
     expect(problem('queue_away')).toBeUndefined()
   })
 
+  it('does not run a job that was cancelled in the forced queue, when its node returns', async () => {
+    const { fabric, second } = await setUp()
+    await fabric.settle(second.submit('pages', 'refund', { messageId: 'refund-7' }))
+    await fabric.stop(0)
+    await fabric.advance(5_000)
+    await fabric.settle(second.callWith({ kwargs: { force: true } }, 'queue_create', 'pages'))
+    const job = await fabric.settle(second.submit('pages', 'refund', { messageId: 'refund-7' }))
+    expect(await fabric.settle(job.cancel('withdrawn'))).toBe(true)
+    await fabric.start(0)
+    await fabric.advance(20_000)
+    const handled: unknown[] = []
+    second.consume('pages', ({ payload }) => void handled.push(payload))
+    await fabric.advance(5_000)
+    expect(handled).toEqual([1, 2, 3])
+    expect(await fabric.settle(job.status())).toMatchObject({ state: 'cancelled' })
+  })
+
   it('is no problem during a restart, but is one if its node stays stopped', async () => {
     const { fabric, problem } = await setUp()
     await fabric.stop(0)

@@ -274,6 +274,9 @@ export class QueueMerging {
       return 'done'
     }
     if (request.kind === 'jobs') {
+      // A job that was submitted to both queues must not run here after it was cancelled there.
+      const cancelled = request.jobs.filter(([, { state }]) => state === 'cancelled')
+      await Promise.all(cancelled.map(([id, { error }]) => queue.jobs.cancel(id, error ?? '')))
       await moves.takeOverJobs(request.jobs)
       return 'done'
     }

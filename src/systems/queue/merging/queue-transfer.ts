@@ -168,6 +168,7 @@ export class QueueTransfer {
     if (begun === 'done') {
       // Not before: what is published meanwhile would come to neither queue.
       this.#sources = queues.takeSources(name)
+      await this.#sendCancellations()
       await this.#sendKeys()
     }
     const isPossible = begun === 'done' || (this.#isUndecided && !this.#isForced)
@@ -183,6 +184,19 @@ export class QueueTransfer {
     queues.end(this.#queue)
     await claims.drop(name)
     await this.#deps.ask(this.target, this.#about('end'))
+  }
+
+  /** These go first, because the other queue may have the same jobs and is delivering already. */
+  async #sendCancellations(): Promise<void> {
+    const cancelled = this.#moves.jobs().filter(([, { state }]) => state === 'cancelled')
+    if (cancelled.length === 0 || !this.#targetHasJobs) return
+    for (const jobs of batchesOf(cancelled, this.#deps.bytesMax))
+      await this.#answerTo(() => ({ ...this.#about('jobs'), jobs }))
+  }
+
+  get #targetHasJobs(): boolean {
+    const offers = this.#deps.fabric.catalog.functionsNamed('queue_job_status')
+    return offers.some(({ node_id }) => node_id === this.target)
   }
 
   /** Repetitions of messages come to the other node from now on. */
@@ -224,9 +238,7 @@ export class QueueTransfer {
     const { bytesMax, fabric } = this.#deps
     const jobs = this.#moves.jobs()
     if (jobs.length === 0) return true
-    const offers = fabric.catalog.functionsNamed('queue_job_status')
-    const isOld = !offers.some(({ node_id }) => node_id === this.target)
-    if (isOld && fabric.nodeProblem(this.target) === undefined) {
+    if (!this.#targetHasJobs && fabric.nodeProblem(this.target) === undefined) {
       const { blocked, outcomes_kept: outcomes } = this.#queue.jobs.summary()
       this.#log.warn(
         `queue ${this.#queue.name} loses ${blocked} blocked jobs and ${outcomes} outcomes: it is merged into that of ${this.target}, whose release has no jobs`,
