@@ -111,10 +111,12 @@ export const topCommands: readonly TopCommand[] = [
   },
   {
     name: 'queue',
-    summary: 'Create queues, send and receive messages, and inspect dead letters.',
+    summary: 'Declare queues, send and receive messages, and inspect dead letters.',
     declare: async (command) => (await import('./queue.ts')).declareQueueCommands(command),
     examples: {
-      create: 'mpreg queue create work --option max_retries=5',
+      declare: 'mpreg queue declare work --option max_retries=5',
+      update: 'mpreg queue update work --option max_size=50000',
+      create: 'mpreg queue create reports --force',
       send: 'mpreg queue send work \'{"job":1}\'',
       list: 'mpreg queue list',
       info: 'mpreg queue info work',

@@ -232,6 +232,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   'queue.purge': { subject: queue },
   'queue.redrive': { subject: queue },
   'queue.resume': { subject: queue },
+  'queue.update': { subject: queue, input: { option: 'max_retries', value: '7' } },
   'token.create': { subject: async () => 'ada' },
   'token.revoke': { subject: tokenOfAda },
   // This action comes last because it makes the node unreachable for a moment.
@@ -320,7 +321,7 @@ const OFFERED_AFTER: Readonly<Record<string, string>> = {
  * Actions that are not tested on the dashboard: other nodes cannot see a detached node, and
  * messages must be selected before they can be deleted.
  */
-const NOT_ON_PAGE = ['node.attach', 'queue.delete-messages']
+const NOT_ON_PAGE = ['node.attach', 'queue.delete-messages', 'queue.update']
 
 /** The title of the section of a node's page that offers the action. */
 const PART_OF: Readonly<Record<string, RegExp>> = {

@@ -6,7 +6,8 @@ import { systemDoctors } from '../../src/node/definitions.ts'
 import { FINDING_CODES } from '../../src/telemetry/doctor/finding.ts'
 
 const read = (file: string) => readFileSync(path.join(root, file), 'utf8')
-const codes = [...FINDING_CODES, ...systemDoctors.flatMap((doctor) => doctor.codes)]
+/** A system may have a more specific rule under the code of a general one. */
+const codes = [...new Set([...FINDING_CODES, ...systemDoctors.flatMap((doctor) => doctor.codes)])]
 
 describe('the rules of the doctor', () => {
   it('are each listed once in the guide, in the same order as in the code', () => {
