@@ -7,6 +7,7 @@ import type { SharedQueueStore } from './postgres/queues.ts'
 import type { ReplicaTable } from './postgres/replicas.ts'
 import type { SharedQueueState } from './postgres/shared-queue-store.ts'
 import type { SettingTable } from './postgres/shared-settings.ts'
+import type { Promised } from './promised.ts'
 import type { Added, NewMessage, QueueStore } from './queue-store.ts'
 
 /**
@@ -19,11 +20,7 @@ export interface Stores {
   readonly logs: LogStore
 }
 
-export type Promised<T> = {
-  readonly [M in keyof T]: T[M] extends (...args: infer Args) => infer Answer
-    ? (...args: Args) => Promise<Answer>
-    : never
-}
+export type { Promised }
 
 export type Outcome<T> = { readonly value: T } | { readonly error: unknown }
 

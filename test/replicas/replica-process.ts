@@ -1,8 +1,6 @@
 /** Runs replica-program.ts in a process of its own. Linux routes all of 127.0.0.0/8 to loopback. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 
@@ -21,9 +19,11 @@ export interface ReplicaProcess {
   /** Resolves with the node's URL, or rejects if the process ends before it has one. */
   readonly ready: Promise<string>
   signal(signal: NodeJS.Signals): void
-  /** Sends a signal, and resolves once the process has ended and its files are deleted. */
+  /** Sends a signal, and resolves once the process has ended. */
   end(signal?: NodeJS.Signals): Promise<void>
 }
+
+const COMPILE_CACHE = join(import.meta.dirname, '../../node_modules/.cache/replica-program')
 
 let started = 0
 
@@ -34,9 +34,8 @@ export function startReplica(
 ): ReplicaProcess {
   started++
   const host = `127.0.${1 + Math.floor(started / 250)}.${1 + (started % 250)}`
-  const home = mkdtempSync(join(tmpdir(), 'mpreg-replica-'))
   const child = spawn(process.execPath, [join(import.meta.dirname, 'replica-program.ts')], {
-    env: { ...process.env, ...env, HOST: host, HOME: home, XDG_STATE_HOME: home },
+    env: { ...process.env, ...env, HOST: host, NODE_COMPILE_CACHE: COMPILE_CACHE },
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   const ready = Promise.withResolvers<string>()
@@ -52,7 +51,6 @@ export function startReplica(
   const ended = once(child, 'close').then(([code]) => {
     if (code) console.error(`the replica at ${host} exited with code ${code}:\n${log}`)
     ready.reject(new Error(`the replica at ${host} did not start`))
-    rmSync(home, { recursive: true })
   })
   ready.promise.catch(() => {})
   return {

@@ -3,6 +3,7 @@
  * what it does as lines of JSON. Each replica listens on its own loopback address.
  */
 import { writeSync } from 'node:fs'
+import { flushCompileCache } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createNode } from '../../src/index.ts'
 import type { ReplicaEvent } from './replica-process.ts'
@@ -16,8 +17,11 @@ const node = await createNode({ databaseUrl: DATABASE_URL, host: HOST, clusterId
 node.stopOnSignals()
 await node.start()
 const { coordination, queues } = node.anywhere
-await node.declareQueue('work', { maxRetries: 100, defaultVisibilityTimeoutSeconds: 600 })
-await node.declareQueue('ticks', { maxRetries: 100, defaultVisibilityTimeoutSeconds: 600 })
+// Neither the visibility timeout nor the back-off may delay the jobs of a dead replica.
+const patient = { maxRetries: 100, defaultVisibilityTimeoutSeconds: 600 }
+const slow = LOAD === undefined && { retryBackoffSeconds: 600, retryBackoffMaxSeconds: 600 }
+await node.declareQueue('work', { ...patient, ...slow })
+await node.declareQueue('ticks', patient)
 if (LOAD !== undefined)
   await queues.schedule('ticks', 'even', { cron: '*/2 * * * * *', payload: null })
 
@@ -31,6 +35,8 @@ node.consume<{ id: string; ms: number }>(
   },
   { concurrency: LOAD === undefined ? 1 : 40 },
 )
+// A process that is killed would not save its compiled code for the next one.
+flushCompileCache()
 report({ what: 'ready', id: node.url })
 
 if (LOAD !== undefined) {

@@ -151,8 +151,8 @@ describe.runIf(isPostgresNeeded).concurrent('replicas', { timeout: 180_000 }, ()
       const { expect } = test
       const events: ReplicaEvent[] = []
       const [ada, victim] = [await start(test), spawn(test, events)]
-      await ada.declareQueue('work', { defaultVisibilityTimeoutSeconds: 600 })
       await victim.ready
+      await ada.declareQueue('work')
       const job = await ada.submit('work', { id: 'one', ms: 3_000 })
       await expect.poll(() => events.at(-1)?.what, { ...PATIENCE, interval: 10 }).toBe('began')
       victim.signal(signal)

@@ -32,7 +32,8 @@ import {
   errorLine,
   type Subject,
 } from '../../wire/index.ts'
-import { storageDirectory } from '../persistence/storage-directory.ts'
+import { givenName } from '../management/nodes/node-name.ts'
+import { type StorageSettings, storageDirectory } from '../persistence/storage-directory.ts'
 
 /** An attempt to change something, whether it succeeded or not. */
 export interface Attempt {
@@ -70,10 +71,14 @@ const TORN_SHOWN_MAX = 200
 const FOLDER = 'audit'
 const DAY_SECONDS = 86_400
 
+type AuditSettings = StorageSettings &
+  Pick<Settings, 'auditDays'> &
+  Partial<Pick<Settings, 'databaseUrl'>>
+
 export class Audit {
   readonly #clock: Env['clock']
   readonly #random: Env['random']
-  readonly #settings: Pick<Settings, 'auditDays' | 'clusterId' | 'name' | 'persistenceConfig'>
+  readonly #settings: AuditSettings
   readonly #nodeId: () => string
   readonly #log: LogScope
   readonly #latest = new BoundedQueue<AuditRecord>(LISTED_MAX)
@@ -87,7 +92,7 @@ export class Audit {
 
   constructor(
     { clock, log: root, random }: Pick<Env, 'clock' | 'log' | 'random'>,
-    settings: Pick<Settings, 'auditDays' | 'clusterId' | 'name' | 'persistenceConfig'>,
+    settings: AuditSettings,
     nodeId: () => string,
   ) {
     this.#clock = clock
@@ -95,9 +100,11 @@ export class Audit {
     this.#settings = settings
     this.#nodeId = nodeId
     this.#log = root.scope('fabric.monitoring')
-    const { persistenceConfig } = settings
+    const { databaseUrl = null, name, persistenceConfig } = settings
+    // Replicas without a name may have no disk, and those on one host would share one directory.
+    const isUnnamedReplica = databaseUrl !== null && givenName(name) === ''
     this.#directory =
-      persistenceConfig === null || persistenceConfig.mode === 'memory'
+      persistenceConfig === null || persistenceConfig.mode === 'memory' || isUnnamedReplica
         ? null
         : join(storageDirectory(settings), FOLDER)
   }

@@ -4,7 +4,7 @@
  */
 import { hash } from 'node:crypto'
 import type { KeyValue, KeyValueStore } from '../key-value-store.ts'
-import type { Promised } from '../storage.ts'
+import type { Promised } from '../promised.ts'
 import type { Query } from './query.ts'
 
 /** Namespace and key together. https://www.postgresql.org/docs/current/btree.html */

@@ -3,7 +3,7 @@
  * It holds addresses and public keys, and no secret.
  */
 import type { KeyValueStore } from '../key-value-store.ts'
-import type { Promised } from '../storage.ts'
+import type { Promised } from '../promised.ts'
 import { createPairTables } from './pairs.ts'
 import type { Query } from './query.ts'
 
@@ -46,13 +46,14 @@ const IS_LIVE = `EXISTS (
 /**
  * Declares silent replicas dead, and ends the deliveries to the consumers in their processes. Other
  * consumers keep their messages, because they can still acknowledge them through another node.
+ * An overdue delivery without an owner is repeated without the queue's back-off.
  */
 export const RESCUE_FROM_REPLICAS = `
   WITH dead AS (
     UPDATE mpreg.replica r SET ended = now() WHERE ended IS NULL AND NOT ${IS_LIVE}
     RETURNING id, cluster
   )
-  UPDATE mpreg.message m SET due = now()
+  UPDATE mpreg.message m SET due = now(), owner = NULL
   FROM dead JOIN mpreg.queue q USING (cluster)
   WHERE m.queue = q.number AND m.due IS NOT NULL AND m.died IS NULL
     AND starts_with(m.consumers[1], 'consumer_' || dead.id)`

@@ -156,7 +156,10 @@ export const failDelivery = statement<Claimed & SharedFailure, SharedOutcome & L
     FOR UPDATE OF m),
   ${APPLY_FAILURES}`)
 
-/** Fails the deliveries that no consumer acknowledged in time. */
+/**
+ * Fails the deliveries that no consumer acknowledged in time. Those of a dead replica have no
+ * owner, and have already waited long enough.
+ */
 export const reclaimOverdue = statement<object, SharedOutcome & LeftFlight>(`
   WITH failure AS MATERIALIZED (
     SELECT m.id, m.deliveries_max,
@@ -164,10 +167,10 @@ export const reclaimOverdue = statement<object, SharedOutcome & LeftFlight>(`
       'Max retries exceeded' AS reason,
       'nobody acknowledged it in time' AS detail,
       m.consumers,
-      ${BACKOFF_SECONDS} AS wait
+      CASE WHEN m.owner IS NULL THEN 0 ELSE ${BACKOFF_SECONDS} END AS wait
     FROM mpreg.queue q
     CROSS JOIN LATERAL (
-      SELECT id, attempt, deliveries_max, consumers FROM mpreg.message
+      SELECT id, attempt, deliveries_max, consumers, owner FROM mpreg.message
       WHERE queue = q.number AND due <= now() AND consumers IS NOT NULL
       LIMIT ${OVERDUE_AT_ONCE}
       FOR UPDATE SKIP LOCKED) m),
