@@ -24,6 +24,7 @@ import type { MessageHeaders } from './headers.ts'
 import type { BatchHandler, ConsumeBatchOptions } from './queue/batch-consumer.ts'
 import type { ConsumeOptions, Consumer } from './queue/consumer.ts'
 import type { Job, SubmitOptions } from './queue/job-api.ts'
+import type { JobListing } from './queue/job-listing.ts'
 import type { DeclaredQueue, QueueManagement, QueueOptions } from './queue/management-api.ts'
 import type { SendOptions } from './queue/queue-sender.ts'
 import type { QueuedMessage } from './queue/queued-message.ts'
@@ -387,6 +388,8 @@ export interface Client<F = Functions> extends Presence {
    * @throws {InvalidOptionError} If the queue name or the id is invalid.
    */
   job<R = unknown>(queue: string, id: string): Job<R>
+  /** Lists and inspects the jobs of a queue. */
+  readonly jobs: JobListing
   /**
    * Creates, inspects and controls queues, including their schedules, dead letters and topic
    * routes.

@@ -69,6 +69,7 @@ const CONSUME: OptionRules<ConsumeOptions> = {
   timeoutMs: is.positiveMilliseconds,
   signal: is.abortSignal,
   onError: is.callback,
+  onFailed: is.callback,
 }
 
 const transaction: OptionRule = {
@@ -149,7 +150,12 @@ const RULES = {
     waitMs: is.milliseconds,
   } satisfies OptionRules<ConsumeBatchOptions>,
   send: SEND,
-  submit: { ...SEND, user: is.text, after: is.list } satisfies OptionRules<SubmitOptions>,
+  submit: {
+    ...SEND,
+    user: is.text,
+    after: is.list,
+    onDependencyFailure: is.wordOf('fail', 'run', 'wait'),
+  } satisfies OptionRules<SubmitOptions>,
   result: {
     signal: is.abortSignal,
     timeoutMs: is.milliseconds,

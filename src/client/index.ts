@@ -42,7 +42,14 @@ export {
   TransportError,
   TransportTimeoutError,
 } from '../transport/browser.ts'
-export type { ProgramName } from '../wire/browser.ts'
+export type {
+  JobAttempt,
+  JobDetails,
+  JobPage,
+  JobQuery,
+  ListedJob,
+  ProgramName,
+} from '../wire/browser.ts'
 export {
   type CommandInit,
   CoordinationDeniedError,
@@ -111,7 +118,15 @@ export type { MessageHeaders } from './headers.ts'
 export type { Backoff } from './queue/backoff.ts'
 export type { Batch, BatchHandler, ConsumeBatchOptions } from './queue/batch-consumer.ts'
 export type { ConsumeOptions, Consumer } from './queue/consumer.ts'
-export type { Job, JobId, JobStatus, JobWaitOptions, SubmitOptions } from './queue/job-api.ts'
+export type {
+  FailedJob,
+  Job,
+  JobDependency,
+  JobId,
+  JobStatus,
+  JobWaitOptions,
+  SubmitOptions,
+} from './queue/job-api.ts'
 export {
   JobCancelledError,
   JobError,
@@ -120,6 +135,7 @@ export {
   JobNotFoundError,
   JobRemovedError,
 } from './queue/job-errors.ts'
+export type { JobListing } from './queue/job-listing.ts'
 export { JobResultError } from './queue/job-message.ts'
 export type {
   DeadMessage,

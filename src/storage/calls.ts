@@ -9,6 +9,15 @@ export type Call = readonly [store: keyof Stores, method: string, ...args: reado
 
 const METHODS = {
   keys: ['get', 'put', 'remove', 'list', 'page'],
+  jobs: [
+    'readJobs',
+    'openJobs',
+    'scanJobs',
+    'flaggedJobs',
+    'jobParts',
+    'jobPartSizes',
+    'pruneJobs',
+  ],
   logs: ['bounds', 'write', 'read', 'trim'],
   queues: [
     'queues',

@@ -18,12 +18,25 @@ export {
 } from './chains/chain-rows.ts'
 export { isNothingToReplace, StorageError, type StorageErrorCode } from './errors.ts'
 export { intactEntries, readIntact } from './intact.ts'
+export {
+  hasEnded,
+  JOB_PARTS,
+  type JobChange,
+  type JobPart,
+  type JobPartSize,
+  type JobRow,
+  type JobScan,
+  type JobTable,
+  type PrunedJobs,
+  type ScannedJob,
+} from './job-table.ts'
 export { journalsOf } from './journal/place.ts'
 export type { KeyValueStore } from './key-value-store.ts'
 export type { LogBounds, LogStore } from './log-store.ts'
+export { MemoryJobs } from './memory/jobs.ts'
 export { createMemoryData, openMemoryStorage } from './memory/storage.ts'
-export { JOB_BODY_START } from './postgres/job-schema.ts'
-export type { SharedJob, SharedJobCounts } from './postgres/jobs.ts'
+export type { SharedJob, SharedJobCounts } from './postgres/job-statements.ts'
+export { JOB_BODY_START } from './postgres/jobs.ts'
 export type { LeasePlace, LeaseRequest } from './postgres/leases.ts'
 export type { SharedQueueStore } from './postgres/queues.ts'
 export type { Replica, ReplicaTable } from './postgres/replicas.ts'

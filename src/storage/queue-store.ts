@@ -1,3 +1,5 @@
+import type { JobChange } from './job-table.ts'
+
 /**
  * Stores queue messages so that they survive a restart of their node.
  *
@@ -40,7 +42,8 @@ export interface QueueStore {
    */
   change(queue: string, changes: readonly QueueChange[], mayWait?: boolean): void
   /**
-   * Removes messages that the store holds and that were sent before `ms`.
+   * Removes messages that the store holds and that were sent before `ms`. A job keeps a copy of
+   * its message.
    * @returns The number removed. It is at most 1,000, so a larger backlog does not make a call take
    *   longer.
    */
@@ -169,6 +172,9 @@ export type QueueChange =
   | readonly ['bury', id: number, letter: string]
   /** Deletes a dead letter. */
   | readonly ['forget', id: number]
+  /** Copies a message to its job before it is removed, so that the job can be retried. */
+  | readonly ['keepForJob', id: number]
+  | JobChange
   /**
    * Writes a key-value pair that must change in the same transaction as the messages. A null value
    * removes the pair.

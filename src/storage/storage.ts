@@ -1,5 +1,6 @@
 /** The storage interfaces, which are independent of the back end. */
 import type { DiskSpace } from './disk-space.ts'
+import type { JobTable } from './job-table.ts'
 import type { KeyValueStore } from './key-value-store.ts'
 import type { LogStore } from './log-store.ts'
 import type { LeaseTable } from './postgres/leases.ts'
@@ -11,12 +12,13 @@ import type { Promised } from './promised.ts'
 import type { Added, NewMessage, QueueStore } from './queue-store.ts'
 
 /**
- * The three stores. Once a call returns or resolves, its effect is as durable as the storage
+ * The four stores. Once a call returns or resolves, its effect is as durable as the storage
  * itself. A call that fails changes nothing.
  */
 export interface Stores {
   readonly keys: KeyValueStore
   readonly queues: QueueStore
+  readonly jobs: JobTable
   readonly logs: LogStore
 }
 
@@ -74,6 +76,7 @@ export interface StateStorage {
 /** Storage that belongs to a single node. */
 export interface Storage extends StateStorage {
   readonly queues: PromisedQueues
+  readonly jobs: Promised<JobTable>
   /** The path of the database file, or undefined for in-memory storage. */
   readonly path: string | undefined
   /** Notices for the operator. The list is complete once the storage is open. */

@@ -96,12 +96,22 @@ export {
   OutcomeUnknownError,
 } from './systems/coordination-errors.ts'
 export {
+  type DependencyFailurePolicy,
+  type DependencyOutcome,
   isOpenJob,
+  JOB_FAILURE_LEASE_SECONDS,
   JOB_HEADER,
   JOB_PROGRESS_KEPT,
   JOB_RESULT_CHARACTERS_MAX,
+  JOB_RETRY_HEADER,
+  type JobAttempt,
+  type JobDetails,
+  type JobFailure,
+  type JobPage,
+  type JobQuery,
   type JobReport,
   type JobState,
+  type ListedJob,
 } from './systems/jobs.ts'
 export type { QueueConfig, QueueInfo, QueueSchedule, RouteStrategy } from './systems/queue.ts'
 export type {

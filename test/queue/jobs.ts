@@ -198,6 +198,176 @@ export function jobPromises(nodes: () => readonly [Node, Node]): void {
     await expect(sender.submit(queue, 5, { after })).rejects.toThrow(OperationRefusedError)
   })
 
+  it('retries a failed job, and the jobs of other queues that failed because of it', async () => {
+    const [pages, books] = [await newQueue({ maxRetries: 1 }, sender), await newQueue()]
+    const page = await sender.submit(pages, 'one', { orderKey: 'k' })
+    const book = await sender.submit(books, 'book', { after: [page] })
+    const shelf = await sender.submit(pages, 'shelf', { after: [book] })
+    let isBroken = true
+    const print = ({ payload }: { payload: unknown }) =>
+      isBroken ? Promise.reject(new Error('No paper')) : payload
+    worker.consume(pages, print, QUIET)
+    worker.consume(books, ({ results }) => results)
+    expect(await failureOf(shelf)).toBeInstanceOf(JobFailedError)
+    const attempt = {
+      worker: expect.stringMatching(/./),
+      error: 'No paper',
+      ended_at: expect.any(Number),
+    }
+    expect(await sender.jobs.details(pages, page.id)).toMatchObject({
+      state: 'failed',
+      key: 'k',
+      payload: 'one',
+      can_retry: true,
+      attempt_log: [
+        { ...attempt, attempt: 1 },
+        { ...attempt, attempt: 2 },
+      ],
+      parents: [{ queue_name: books, job_id: book.id }],
+    })
+    isBroken = false
+    expect(await page.retry()).toBe(true)
+    expect([await shelf.result(), await book.result()]).toEqual(['shelf', ['one']])
+    expect([await page.retry(), await sender.queues.deadLetters(pages)]).toEqual([false, []])
+    expect(await worker.jobs.details(pages, page.id)).toMatchObject({
+      payload: null,
+      result: 'one',
+      attempt_log: [attempt, attempt, { attempt: 1, error: null }],
+    })
+  })
+
+  it('makes a failed parent wait again when its child is redriven', async () => {
+    const [pages, books] = [await newQueue({ maxRetries: 0 }, sender), await newQueue()]
+    const book = await sender.submit(books, 1, { after: [await sender.submit(pages, 1)] })
+    let runs = 0
+    worker.consume(pages, () => (++runs === 1 ? Promise.reject(new Error('off')) : 'page'), QUIET)
+    expect(await failureOf(book)).toBeInstanceOf(JobFailedError)
+    await sender.queues.redrive(pages)
+    const bound = Promise.withResolvers()
+    worker.consume(books, ({ results }) => bound.resolve(results))
+    expect(await bound.promise).toEqual(['page'])
+  })
+
+  it('says when a submission did nothing, and retries cancelled and expired jobs', async () => {
+    const queue = await newQueue({ enableDeduplication: true })
+    const job = await sender.submit(queue, 'first', { messageId: 'once', delaySeconds: 600 })
+    await job.cancel()
+    const again = await sender.submit(queue, 'second', { messageId: 'once' })
+    expect([job.isNew, again.isNew, await again.retry()]).toEqual([true, false, true])
+    worker.consume(queue, ({ headers, payload }) => [payload, headers])
+    expect(await again.result()).toEqual(['first', {}])
+    const expired = await sender.submit(await newQueue({ messageTtlSeconds: 0.001 }), 7)
+    await failureOf(expired)
+    expect(await sender.jobs.details(expired.queue, expired.id)).toMatchObject({
+      payload: 7,
+      can_retry: true,
+    })
+  })
+
+  it('lets a parent run despite a failed child, or wait for its retry', async () => {
+    const [pages, books] = [await newQueue(), await newQueue()]
+    const page = await sender.submit(pages, 1)
+    await page.cancel('torn')
+    const waits = await sender.submit(books, 1, { after: [page], onDependencyFailure: 'wait' })
+    const runs = await sender.submit(books, 2, { after: [page], onDependencyFailure: 'run' })
+    worker.consume(books, ({ dependencies }) => dependencies())
+    expect(await runs.result()).toMatchObject([{ id: page.id, state: 'cancelled', error: 'torn' }])
+    expect(await waits.status()).toMatchObject({ state: 'blocked' })
+    await page.retry()
+    worker.consume(pages, () => 'glued')
+    expect(await waits.result()).toMatchObject([{ state: 'completed', result: 'glued' }])
+  })
+
+  it('gives a parent results that are too large to travel with its message', async () => {
+    const [pages, books] = [await newQueue(), await newQueue()]
+    const after = await Promise.all([...'abcdef'].map((letter) => sender.submit(pages, letter)))
+    const book = await sender.submit(books, 1, { after })
+    worker.consume<string>(pages, ({ payload }) => payload.repeat(200_000))
+    worker.consume(books, async ({ dependencies, results = [] }) => {
+      const some = await dependencies<string>({ offset: 4, limit: 1 })
+      return [
+        results.map((text) => (text as string)[0]).join(''),
+        some.map(({ result }) => result?.[0]),
+      ]
+    })
+    expect(await book.result()).toEqual(['abcdef', ['e']])
+  })
+
+  it('passes jobs that failed for good to onFailed, also those that failed before it started', async () => {
+    const queue = await newQueue({ maxRetries: 0, defaultVisibilityTimeoutSeconds: 0.01 })
+    const crashed = await sender.submit(queue, 'crashed')
+    const parent = await sender.submit(queue, 'parent', { after: [crashed] })
+    await worker.call('queue_receive', queue, 1, 20)
+    await failureOf(parent)
+    const failed: unknown[] = []
+    const both = Promise.withResolvers<void>()
+    const consumer = worker.consume(queue, () => {}, {
+      onFailed: ({ attempts, error, payload }) =>
+        failed.push([payload, attempts, error.code]) === 2 && both.resolve(),
+    })
+    await both.promise
+    await consumer.stop()
+    expect(failed.sort()).toEqual([
+      ['crashed', 1, 'job_failed'],
+      ['parent', 0, 'job_failed'],
+    ])
+    expect(await worker.call('queue_job_take_failure', queue)).toEqual({ failure: null })
+  })
+
+  it('lists jobs by state, id, key, error and time, a page at a time', async () => {
+    const queue = await newQueue()
+    const jobs: Job[] = []
+    for (const id of 'abcd')
+      jobs.push(await sender.submit(queue, id, { messageId: id, orderKey: `key-${id}` }))
+    await jobs[1]?.cancel('Out of Stock')
+    await worker.call('queue_receive', queue)
+    const ids = async (query: object) =>
+      (await sender.jobs.list(queue, query)).jobs.map(({ job_id }) => job_id).join('')
+    const first = await sender.jobs.list(queue, { limit: 3 })
+    const at = first.jobs[1]?.submitted_at
+    expect(first).toMatchObject({ jobs: { length: 3 }, is_partial: false })
+    const queries = [
+      {},
+      { cursor: first.cursor },
+      { state: 'waiting' },
+      { state: 'running' },
+      { id: 'c' },
+      { key: 'key-d' },
+      { error: 'of stock' },
+      { since: at, until: at, id: 'c' },
+      { until: 1 },
+    ]
+    expect(await Promise.all(queries.map(ids))).toEqual([
+      'dcba',
+      'a',
+      'dc',
+      'a',
+      'c',
+      'd',
+      'b',
+      'c',
+      '',
+    ])
+    await expect(ids({ limit: 0 })).rejects.toThrow('limit must be')
+    expect(await sender.jobs.details(queue, 'a')).toMatchObject({
+      attempt_log: [{ ended_at: null }],
+    })
+    expect(await sender.jobs.details(queue, 'none')).toBeUndefined()
+  })
+
+  it('carries any JSON value as progress, and lets a handler stop its own consumer', async () => {
+    const queue = await newQueue()
+    const job = await sender.submit(queue, 1)
+    const reports = progressOf(job)
+    const sent = [{ page: 1 }, 0.5, '{"a":1}', 'a\0b']
+    const consumer = worker.consume(queue, async ({ reportProgress }) => {
+      for (const progress of sent) reportProgress(progress)
+      await job.status()
+      await consumer.stop()
+    })
+    expect(await reports).toEqual(sent)
+  })
+
   it('serves programs that have only the functions, and passes their numbers on unchanged', async () => {
     const queue = await newQueue()
     const call = <T>(fun: string, kwargs: object) =>

@@ -187,6 +187,7 @@ type SameAsClient<F> = Pick<
   | 'send'
   | 'submit'
   | 'job'
+  | 'jobs'
   | 'consume'
   | 'consumeBatch'
   | 'queues'

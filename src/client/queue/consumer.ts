@@ -18,6 +18,7 @@ import { SendBufferFullError } from '../../transport/browser.ts'
 import {
   CONSUMER_STOPPED,
   consumerId,
+  type DependencyOutcome,
   JOB_HEADER,
   type ProgramName,
   type RawJson,
@@ -32,8 +33,11 @@ import {
   ResultUnknownError,
 } from '../errors.ts'
 import { type Backoff, retryOf } from './backoff.ts'
+import { FailureHandler } from './failure-handler.ts'
+import type { FailedJob } from './job-api.ts'
 import { JobFollowers, lacksJobs } from './job-followers.ts'
 import { JobMessage } from './job-message.ts'
+import { progressText } from './progress-text.ts'
 import { HandledMessage, type QueuedMessage } from './queued-message.ts'
 import { needsWatching, runHandler } from './run-handler.ts'
 import { createWorkExtender, type Work, type WorkExtender } from './work-extender.ts'
@@ -68,6 +72,12 @@ export interface ConsumeOptions {
    * logged.
    */
   readonly onError?: ((error: unknown, message?: QueuedMessage) => void) | undefined
+  /**
+   * Called at least once for each job of the queue that has failed for good or has expired, also if
+   * its last attempt crashed or a dependency failed. One of the consumers with this option gets the
+   * job. If the function throws or its process ends, the job is handed out again within 30 seconds.
+   */
+  readonly onFailed?: ((job: FailedJob) => unknown) | undefined
 }
 
 export interface Consumer extends AsyncDisposable {
@@ -76,7 +86,7 @@ export interface Consumer extends AsyncDisposable {
   readonly running: number
   /**
    * Stops receiving messages. Resolves when the messages in progress have been handled and
-   * acknowledged. Never rejects.
+   * acknowledged. Inside the consumer's own handler, it does not wait for them. Never rejects.
    */
   stop(): Promise<void>
 }
@@ -86,6 +96,10 @@ export interface ConsumerDeps {
   /** Identifies the application. It is undefined if that is unknown, as in a browser. */
   readonly program?: ProgramName | undefined
   readonly uniqueId?: (() => string) | undefined
+  /** Returns whether the present code runs inside this consumer's handler. */
+  isInOwnHandler?(): boolean
+  /** Restores the rich values in a payload or a result of a queue. */
+  decode?(queue: string, json: unknown): unknown
   call(
     options: { readonly kwargs: Readonly<Record<string, unknown>>; readonly timeoutMs: number },
     fun: string,
@@ -146,6 +160,7 @@ export class QueueConsumer<T> implements Consumer {
   readonly #stopped = Promise.withResolvers<void>()
   /** Watches running jobs to detect their cancellation. It is created for the first job. */
   #followers: JobFollowers | undefined
+  readonly #failures: FailureHandler | undefined
   #isStopping = false
   /** The open request for messages. It resolves when its messages have been passed on. */
   #receiving: Promise<void> | undefined
@@ -184,6 +199,7 @@ export class QueueConsumer<T> implements Consumer {
     this.#log = env.log.scope('client.api')
     this.#subscriberId = consumerId(deps.uniqueId?.() ?? env.random.ulid(), program)
     this.#extender = createWorkExtender(env, (work) => this.#extend(work))
+    this.#failures = options.onFailed && this.#handleFailures(options.onFailed)
     if (signal?.aborted === true) void this.stop()
     else signal?.addEventListener('abort', this.stop, { once: true })
     void this.#consume()
@@ -201,12 +217,14 @@ export class QueueConsumer<T> implements Consumer {
   readonly stop = (): Promise<void> => {
     if (!this.#isStopping) {
       this.#isStopping = true
+      this.#failures?.stop()
       this.#options.signal?.removeEventListener('abort', this.stop)
       for (const endWait of this.#outwaiting) endWait()
       if (this.#receiving !== undefined) this.#cancelling = this.#cancelReceive(this.#receiving)
       this.#endIfDone()
       this.#wake()
     }
+    if (this.#deps.isInOwnHandler?.() === true) return Promise.resolve(this.#cancelling)
     return this.#stopped.promise
   }
 
@@ -314,7 +332,7 @@ export class QueueConsumer<T> implements Consumer {
       headers,
       attempt,
       createdAt: taken.created_at,
-      reportProgress: (progress: string) => void this.#sendProgress(messageId, attempt, progress),
+      reportProgress: (progress: unknown) => void this.#sendProgress(messageId, attempt, progress),
     }
     const hasKey = options.order_key !== undefined || options.fair_key !== undefined
     const job = headers[JOB_HEADER] === undefined ? undefined : this.#jobOf(given)
@@ -322,6 +340,7 @@ export class QueueConsumer<T> implements Consumer {
     const work = this.#extender.begin(messageId, attempt, timeoutSeconds)
     work.handled = message
     try {
+      if (job?.lacksResults === true) await job.prefetchResults()
       const result = await this.#callHandler(message)
       work.handled = undefined
       if (job !== undefined) {
@@ -414,11 +433,38 @@ export class QueueConsumer<T> implements Consumer {
     })
   }
 
-  #jobOf(message: Omit<QueuedMessage<T>, 'signal'>): JobMessage<T> {
+  #jobOf(message: Omit<QueuedMessage<T>, 'dependencies' | 'signal'>): JobMessage<T> {
     const { attempt, messageId } = message
     this.#followers ??= new JobFollowers(this.#deps.env, (...call) => this.#deps.call(...call))
-    return new JobMessage(message, this.queue, this.#followers, (progress) =>
-      this.#sendProgress(messageId, attempt, progress),
+    return new JobMessage(message, {
+      queue: this.queue,
+      followers: this.#followers,
+      sendProgress: (progress) => this.#sendProgress(messageId, attempt, progress),
+      readDependencies: (offset) => this.#readDependencies(messageId, offset),
+    })
+  }
+
+  async #readDependencies(id: string, offset: number): Promise<DependencyOutcome<unknown>[]> {
+    const answer = await this.#askQueue('queue_job_dependencies', { job_id: id, offset })
+    return (answer as { readonly dependencies: DependencyOutcome<unknown>[] }).dependencies
+  }
+
+  #handleFailures(onFailed: (job: FailedJob) => unknown): FailureHandler {
+    const { decode = (_, json) => json, env } = this.#deps
+    return new FailureHandler({
+      timers: env.timers,
+      queue: this.queue,
+      ask: (fun, kwargs) => this.#askQueue(fun, kwargs),
+      onFailed: (job) => onFailed({ ...job, payload: decode(this.queue, job.payload) }),
+      onError: (error) => void (isConnectionError(error) || this.#report(error)),
+    })
+  }
+
+  /** Calls a function that takes no subscriber id. */
+  #askQueue(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown> {
+    return this.#deps.call(
+      { kwargs: { queue_name: this.queue, ...kwargs }, timeoutMs: TIMEOUT_MS },
+      fun,
     )
   }
 
@@ -465,8 +511,9 @@ export class QueueConsumer<T> implements Consumer {
     }
   }
 
-  async #sendProgress(messageId: string, attempt: number, progress: string): Promise<void> {
+  async #sendProgress(messageId: string, attempt: number, value: unknown): Promise<void> {
     try {
+      const progress = progressText(value)
       await this.#ask('queue_progress', { message_id: messageId, attempt, progress })
     } catch (error) {
       if (isConnectionError(error) || error instanceof ClientClosedError) return
@@ -574,7 +621,8 @@ export class QueueConsumer<T> implements Consumer {
   #endIfDone(): void {
     if (this.#open > 0 || this.#cancelling !== undefined) return
     this.#extender.close()
-    this.#stopped.resolve()
+    if (this.#failures?.isBusy === true) void this.#failures.stopped.then(this.#stopped.resolve)
+    else this.#stopped.resolve()
   }
 
   async #report(error: unknown, message?: QueuedMessage): Promise<void> {

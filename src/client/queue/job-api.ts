@@ -2,7 +2,8 @@
  * The types for jobs. A job is a message whose outcome the queue keeps, so that its sender or any
  * other application can wait for it.
  */
-import type { JobState } from '../../wire/browser.ts'
+import type { DependencyFailurePolicy, JobState } from '../../wire/browser.ts'
+import type { JobError } from './job-errors.ts'
 import type { SendOptions } from './queue-sender.ts'
 
 /** Identifies a job. A {@link Job} handle can be used as a `JobId`. */
@@ -14,7 +15,7 @@ export interface JobId {
 export interface SubmitOptions extends SendOptions {
   /**
    * The id of the job. As long as the queue remembers a job with this id, `submit` adds nothing and
-   * returns the existing job.
+   * returns the existing job, whose `isNew` is false.
    */
   readonly messageId?: string | undefined
   /**
@@ -29,6 +30,29 @@ export interface SubmitOptions extends SendOptions {
    * without running. `delaySeconds` counts from the moment the last one completes.
    */
   readonly after?: readonly JobId[] | undefined
+  /**
+   * What happens if a job in `after` ends without a result. With `fail`, the default, this job
+   * fails too. With `run`, it runs once all have ended, and `message.dependencies()` tells which
+   * failed. With `wait`, it stays blocked until that job has been retried and has completed.
+   */
+  readonly onDependencyFailure?: DependencyFailurePolicy | undefined
+}
+
+/** How a job in `after` has ended. */
+export interface JobDependency<Result = unknown> extends JobId {
+  readonly state: JobState
+  /** It is set only if the job has completed. */
+  readonly result: Result | undefined
+  readonly error: string | undefined
+}
+
+/** A job that has failed for good or has expired, as a consumer's `onFailed` receives it. */
+export interface FailedJob<T = unknown> extends JobId {
+  readonly payload: T
+  /** It is 0 if the job never ran, for example because a dependency failed. */
+  readonly attempts: number
+  /** The error with which the job's `result()` rejects. */
+  readonly error: JobError
 }
 
 export interface JobWaitOptions {
@@ -41,12 +65,12 @@ export interface JobWaitOptions {
   readonly timeoutMs?: number | undefined
 }
 
-export interface JobStatus<Result = unknown> {
+export interface JobStatus<Result = unknown, Progress = string> {
   readonly state: JobState
   /** How many times the job has been delivered so far. */
   readonly attempts: number
   /** The latest progress report from the job's handler. */
-  readonly progress: string | undefined
+  readonly progress: Progress | undefined
   /** The value that the handler returned. It is set only if the job has completed. */
   readonly result: Result | undefined
   /** The reason why the job ended without a result, if it did. */
@@ -57,6 +81,12 @@ export interface JobStatus<Result = unknown> {
 
 /** A handle for a job. It holds only the job's id, so discarding it has no effect on the job. */
 export interface Job<Result = unknown> extends JobId {
+  /**
+   * Whether `submit` added the job. It is false if the queue already knew the id. It is undefined
+   * for a handle from `job()`, for a job submitted in a transaction, and on a node of release
+   * 0.3.0.
+   */
+  readonly isNew?: boolean | undefined
   /**
    * Waits for the job to end, and resolves with the value that its handler returned. The wait
    * survives reconnects, and also restarts of the queue if it has storage.
@@ -69,13 +99,15 @@ export interface Job<Result = unknown> extends JobId {
    * Fetches the current status of the job, without waiting for it to end. Rejects with the same
    * errors as `call`.
    */
-  status(): Promise<JobStatus<Result>>
+  status<Progress = string>(): Promise<JobStatus<Result, Progress>>
   /**
    * Yields the reports that the handler makes with `reportProgress`, in order, until the job ends
    * for any reason. The queue keeps the latest 20 reports, so a reader that falls further behind
    * skips the older ones.
    */
-  progress(options?: Pick<JobWaitOptions, 'signal'>): AsyncIterableIterator<string>
+  progress<Progress = string>(
+    options?: Pick<JobWaitOptions, 'signal'>,
+  ): AsyncIterableIterator<Progress>
   /**
    * Yields the job's status now and after each change, until the job ends. A slow reader gets the
    * latest status and skips those in between. The loop survives reconnects.
@@ -88,4 +120,10 @@ export interface Job<Result = unknown> extends JobId {
    * @returns False if the job had already ended or is unknown.
    */
   cancel(reason?: string): Promise<boolean>
+  /**
+   * Runs a failed, cancelled or expired job again, with its payload and a fresh count of attempts.
+   * The jobs that have failed because of it wait for it again.
+   * @returns False if the job is in any other state, or is unknown.
+   */
+  retry(): Promise<boolean>
 }

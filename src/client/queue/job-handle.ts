@@ -3,11 +3,13 @@ import { type Cancel, type Env, inCurrentScope, unlessAborted } from '../../base
 import { InvalidOptionError, isOpenJob, JOB_HEADER, type JobReport } from '../../wire/browser.ts'
 import { checkName, checkOptions } from '../check-options.ts'
 import type { ContractChecks } from '../contract/checks.ts'
-import { OperationRefusedError, RequestTimeoutError } from '../errors.ts'
+import { RequestTimeoutError } from '../errors.ts'
 import type { Job, JobId, JobStatus, JobWaitOptions, SubmitOptions } from './job-api.ts'
 import { jobErrorOf } from './job-errors.ts'
 import { type CallForJobs, JobFollowers } from './job-followers.ts'
+import { progressIn } from './progress-text.ts'
 import { messageOptionsOf, type SendToQueue } from './queue-sender.ts'
+import { refusedSend } from './refused-send.ts'
 
 /**
  * The same rule that nodes apply to job ids. It is checked here because one invalid id would fail
@@ -31,9 +33,17 @@ export class Jobs {
     this.followers = new JobFollowers(env, call)
   }
 
-  /** @returns The id of the job. */
-  async submit(queue: string, payload: unknown, options: SubmitOptions): Promise<string> {
-    const { after = [], messageId = null, topic = null } = options
+  /**
+   * @param onAnswer Learns whether the job is new.
+   * @returns The id of the job.
+   */
+  async submit(
+    queue: string,
+    payload: unknown,
+    options: SubmitOptions,
+    onAnswer?: (isNew: boolean | undefined) => void,
+  ): Promise<string> {
+    const { after = [], messageId = null, onDependencyFailure: policy, topic = null } = options
     for (const job of after) checkJob('each job in the option after', job)
     if (options.transaction !== undefined) return this.#submitInTransaction(queue, payload, options)
     const kwargs = {
@@ -43,18 +53,27 @@ export class Jobs {
       options: messageOptionsOf(options),
       job_id: messageId,
       after: after.map((job) => ({ queue_name: job.queue, job_id: job.id })),
+      ...(policy !== undefined && { on_dependency_failure: policy }),
     }
     const answer = await this.call({ kwargs, idempotent: messageId !== null }, 'queue_job_submit')
-    const { error_message: problem, job_id: id } = answer as {
+    const {
+      error_code: code,
+      error_message: problem,
+      is_new: isNew,
+      job_id: id,
+    } = answer as {
+      readonly error_code?: string
+      readonly is_new?: boolean
       readonly job_id: string
       readonly error_message: string | null
     }
-    if (problem !== null) throw new OperationRefusedError(problem)
+    if (problem !== null) throw refusedSend(problem, code)
+    onAnswer?.(isNew)
     return id
   }
 
-  submitted<R>(queue: string, id: string): Job<R> {
-    return new JobHandle<R>(this, queue, id, true)
+  submitted<R>(queue: string, id: string, isNew?: boolean): Job<R> {
+    return Object.assign(new JobHandle<R>(this, queue, id, true), { isNew })
   }
 
   handle<R>(queue: string, id: string): Job<R> {
@@ -112,13 +131,13 @@ class JobHandle<R> implements Job<R> {
     }
   }
 
-  async status(): Promise<JobStatus<R>> {
+  async status<P = string>(): Promise<JobStatus<R, P>> {
     const kwargs = { queue_name: this.queue, job_ids: [this.id] }
     const answer = await this.#jobs.call({ kwargs, idempotent: true }, 'queue_job_status')
     return this.#statusOf((answer as [JobReport<unknown>])[0])
   }
 
-  #statusOf(report: JobReport<unknown>): JobStatus<R> {
+  #statusOf<P = string>(report: JobReport<unknown>): JobStatus<R, P> {
     const { attempts, error, progress, state, waits_for } = report
     const { checks } = this.#jobs
     const result =
@@ -126,20 +145,22 @@ class JobHandle<R> implements Job<R> {
     return {
       state,
       attempts,
-      progress: progress.at(-1),
+      progress: progress.slice(-1).map(progressIn)[0] as P | undefined,
       result: state === 'completed' ? (result as R) : undefined,
       error: error ?? undefined,
       waitsFor: waits_for.map(({ job_id, queue_name }) => ({ queue: queue_name, id: job_id })),
     }
   }
 
-  async *progress(options: Pick<JobWaitOptions, 'signal'> = {}): AsyncIterableIterator<string> {
+  async *progress<P = string>(
+    options: Pick<JobWaitOptions, 'signal'> = {},
+  ): AsyncIterableIterator<P> {
     let seen = 0
     for await (const { progress, progress_count: count } of this.#reports(options)) {
       // The count starts over when the queue's node restarts.
       const unseen = count < seen ? count : count - seen
       seen = count
-      if (unseen > 0) yield* progress.slice(-unseen)
+      if (unseen > 0) yield* progress.slice(-unseen).map(progressIn) as P[]
     }
   }
 
@@ -180,6 +201,12 @@ class JobHandle<R> implements Job<R> {
     const kwargs = { queue_name: this.queue, job_id: this.id, reason: reason ?? null }
     const answer = await this.#jobs.call({ kwargs }, 'queue_job_cancel')
     return (answer as { readonly cancelled: boolean }).cancelled
+  }
+
+  async retry(): Promise<boolean> {
+    const kwargs = { queue_name: this.queue, job_id: this.id }
+    const answer = await this.#jobs.call({ kwargs }, 'queue_job_retry')
+    return (answer as { readonly retried: boolean }).retried
   }
 
   #follow(

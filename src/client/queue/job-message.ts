@@ -4,18 +4,21 @@
  */
 import { type Cancel, describeThrown, type User } from '../../base/index.ts'
 import {
+  type DependencyOutcome,
   encodeJson,
   JOB_HEADER,
   JOB_PROGRESS_KEPT,
   JOB_RESULT_CHARACTERS_MAX,
+  JOB_RETRY_HEADER,
   MpregError,
   ownerOfJob,
   parseJson,
   RawJson,
 } from '../../wire/browser.ts'
+import type { JobDependency } from './job-api.ts'
 import { jobErrorOf } from './job-errors.ts'
 import type { JobFollowers } from './job-followers.ts'
-import { HandledMessage, type QueuedMessage } from './queued-message.ts'
+import { type DependencyRange, HandledMessage, type QueuedMessage } from './queued-message.ts'
 
 /**
  * The value that a job's handler returned cannot be stored, because it is too large or is not JSON.
@@ -26,18 +29,30 @@ export class JobResultError extends MpregError {
   readonly code = 'invalid_job_result'
 }
 
-export class JobMessage<T> extends HandledMessage<T> {
-  readonly results: readonly unknown[]
-  override readonly reportProgress = (progress: string): void => this.#report(progress)
-  readonly #queue: string
-  readonly #followers: JobFollowers
+/** Results up to this total are read before the handler starts, for `message.results`. */
+const PREFETCHED_CHARACTERS_MAX = 16_000_000
+
+/** How a job reaches its queue. */
+export interface JobLink {
+  readonly queue: string
+  readonly followers: JobFollowers
   /** Sends one progress report. Never rejects. */
-  readonly #sendProgress: (progress: string) => Promise<void>
+  sendProgress(progress: unknown): Promise<void>
+  /** Reads some outcomes from `offset` on. The list is empty after the last one. */
+  readDependencies(offset: number): Promise<readonly DependencyOutcome<unknown>[]>
+}
+
+export class JobMessage<T> extends HandledMessage<T> {
+  declare readonly results: readonly unknown[]
+  /** Whether {@link prefetchResults} must be awaited before the handler starts. */
+  readonly lacksResults: boolean
+  override readonly reportProgress = (progress: unknown): void => this.#report(progress)
+  readonly #link: JobLink
   /**
    * The reports waiting to be sent. They are sent one at a time so that they arrive in order. Only
    * as many are buffered as the queue would keep.
    */
-  readonly #unsent: string[] = []
+  readonly #unsent: unknown[] = []
   #sending: Promise<void> | undefined
   #stopFollowing: Cancel | undefined
   #hasEnded = false
@@ -49,20 +64,42 @@ export class JobMessage<T> extends HandledMessage<T> {
   /** Whether the handler returned a value that cannot be stored. */
   hasBadResult = false
 
-  constructor(
-    message: Omit<QueuedMessage<T>, 'signal'>,
-    queue: string,
-    followers: JobFollowers,
-    sendProgress: (progress: string) => Promise<void>,
-  ) {
+  constructor(message: Omit<QueuedMessage<T>, 'dependencies' | 'signal'>, link: JobLink) {
     // Remove the job header, so that a handler that forwards the headers does not turn its own
     // messages into jobs.
-    const { [JOB_HEADER]: results, ...headers } = message.headers
+    const { [JOB_HEADER]: text, [JOB_RETRY_HEADER]: _, ...headers } = message.headers
     super({ ...message, headers })
-    this.results = listIn(results)
-    this.#queue = queue
-    this.#followers = followers
-    this.#sendProgress = sendProgress
+    this.#link = link
+    const results = resultsIn(text)
+    this.lacksResults = typeof results === 'number' && results <= PREFETCHED_CHARACTERS_MAX
+    if (typeof results !== 'number') this.results = results
+    else if (!this.lacksResults)
+      Object.defineProperty(this, 'results', { get: () => refuseResults(results) })
+  }
+
+  override get dependencies(): QueuedMessage['dependencies'] {
+    return (range) => this.#readDependencies(range)
+  }
+
+  async prefetchResults(): Promise<void> {
+    const dependencies = await this.#readDependencies()
+    if (dependencies.length === 0)
+      throw new JobResultError('the results of its dependencies are lost')
+    Object.assign(this, { results: dependencies.map(({ result }) => result ?? null) })
+  }
+
+  async #readDependencies<R>(range: DependencyRange = {}): Promise<JobDependency<R>[]> {
+    const { limit = Number.POSITIVE_INFINITY, offset = 0 } = range
+    const all: JobDependency<R>[] = []
+    while (all.length < limit) {
+      const page = await this.#link.readDependencies(offset + all.length)
+      if (page.length === 0) break
+      for (const { error, job_id: id, queue_name: queue, result, state } of page) {
+        const value = state === 'completed' ? (result as R) : undefined
+        all.push({ queue, id, state, result: value, error: error ?? undefined })
+      }
+    }
+    return all.slice(0, limit)
   }
 
   get user(): User | undefined {
@@ -93,15 +130,15 @@ export class JobMessage<T> extends HandledMessage<T> {
   }
 
   #follow(): Cancel {
-    return this.#followers.follow(
-      { queue: this.#queue, id: this.messageId },
+    return this.#link.followers.follow(
+      { queue: this.#link.queue, id: this.messageId },
       {
         wantsChanges: false,
         wasSeen: true,
         onReport: (report) => {
           if (report.state !== 'cancelled' && report.state !== 'removed') return
           this.isWithdrawn = true
-          this.abort(jobErrorOf(this.#queue, report))
+          this.abort(jobErrorOf(this.#link.queue, report))
         },
         // The consumer's own calls fail with the same error, and it reports that.
         onError() {},
@@ -109,13 +146,13 @@ export class JobMessage<T> extends HandledMessage<T> {
     )
   }
 
-  #report(progress: string): void {
+  #report(progress: unknown): void {
     if (this.#unsent.push(progress) > JOB_PROGRESS_KEPT) this.#unsent.shift()
     this.#sending ??= this.#sendReports()
   }
 
   async #sendReports(): Promise<void> {
-    while (this.#unsent.length > 0) await this.#sendProgress(this.#unsent.shift() as string)
+    while (this.#unsent.length > 0) await this.#link.sendProgress(this.#unsent.shift())
     this.#sending = undefined
   }
 }
@@ -135,13 +172,21 @@ function encodedResult(result: unknown): RawJson {
   )
 }
 
+function refuseResults(characters: number): never {
+  throw new JobResultError(
+    `the results of the job's dependencies have ${characters} characters, too many for message.results: read them with message.dependencies({ offset, limit })`,
+  )
+}
+
 /**
- * Parses the results in the job header. Any sender can set that header, so it may contain anything.
+ * Returns the results in the job header, or their size if they must be read from the queue. Any
+ * sender can set that header, so it may contain anything.
  */
-function listIn(text = ''): readonly unknown[] {
+function resultsIn(text = ''): readonly unknown[] | number {
   try {
-    const value = parseJson(text)
-    return Array.isArray(value) ? value : []
+    const value = parseJson(text) as unknown[] | { readonly characters?: unknown }
+    if (Array.isArray(value)) return value
+    return typeof value.characters === 'number' ? value.characters : []
   } catch {
     return []
   }

@@ -22,9 +22,11 @@ import { type ConsumeOptions, type Consumer, QueueConsumer } from './consumer.ts
 import { HandlerScopes, type HandlerScopesDeps } from './handler-scopes.ts'
 import type { Job, SubmitOptions } from './job-api.ts'
 import { Jobs } from './job-handle.ts'
+import { createJobListing, type JobListing } from './job-listing.ts'
 import { withOwner } from './job-owner.ts'
 import { createQueueManagement, declareQueue } from './management.ts'
 import type { DeclaredQueue, QueueManagement, QueueOptions } from './management-api.ts'
+import { OwnHandler } from './own-handler.ts'
 import { QueueSender, type SendOptions } from './queue-sender.ts'
 import type { QueuedMessage } from './queued-message.ts'
 
@@ -96,10 +98,14 @@ export abstract class QueueClient {
   consume<T>(queue: string, handle: Handler<T>, options: ConsumeOptions = {}): Consumer {
     checkCallback('the handler of messages', handle)
     checkOptions('consume', options)
+    const own = new OwnHandler()
     const consumer = this.#startConsumer(
       queue,
-      new HandlerScopes(this.#scopeDeps, queue).single(this.valueWarnings.handling(queue, handle)),
+      new HandlerScopes(this.#scopeDeps, queue).single(
+        this.valueWarnings.handling(queue, own.track(handle)),
+      ),
       options,
+      own,
     )
     return this.adopt(consumer, consumer.stopped)
   }
@@ -111,13 +117,14 @@ export abstract class QueueClient {
   ): Consumer {
     checkCallback('the handler of batches', handle)
     checkOptions('consumeBatch', options)
+    const own = new OwnHandler()
     const { promise: stopped, resolve } = Promise.withResolvers<void>()
     const consume = (handleOne: Handler<T>, given: ConsumeOptions): Consumer => {
-      const single = this.#startConsumer(queue, handleOne, given)
+      const single = this.#startConsumer(queue, handleOne, given, own)
       resolve(single.stopped)
       return single
     }
-    const scoped = new HandlerScopes(this.#scopeDeps, queue).batch(handle)
+    const scoped = new HandlerScopes(this.#scopeDeps, queue).batch(own.track(handle))
     return this.adopt(new BatchConsumer<T>(this.#env, consume, scoped, options), stopped)
   }
 
@@ -143,11 +150,15 @@ export abstract class QueueClient {
     this.valueWarnings.sample('a message for queue', queue, payload)
     const owned = withOwner(options, this.#env.random)
     const span = sendSpan(this.#scopeDeps.tracer, queue)
+    let isNew: boolean | undefined
+    const onAnswer = (answer: boolean | undefined): void => {
+      isNew = answer
+    }
     const id = await this.#asPartOfTrace(queue, span, owned, async (given) => {
-      const submit = (kept: unknown) => this.#jobs.submit(queue, kept, given)
+      const submit = (kept: unknown) => this.#jobs.submit(queue, kept, given, onAnswer)
       return this.checks?.sending(queue, payload, submit) ?? submit(payload)
     })
-    return this.#jobs.submitted(queue, id)
+    return this.#jobs.submitted(queue, id, isNew)
   }
 
   /**
@@ -171,6 +182,10 @@ export abstract class QueueClient {
 
   job<R>(queue: string, id: string): Job<R> {
     return this.#jobs.handle(queue, id)
+  }
+
+  get jobs(): JobListing {
+    return createJobListing((options, fun) => this.callWith(options, fun))
   }
 
   get #jobs(): Jobs {
@@ -217,10 +232,26 @@ export abstract class QueueClient {
     return consumer
   }
 
-  #startConsumer<T>(queue: string, handle: Handler<T>, options: ConsumeOptions): QueueConsumer<T> {
+  #startConsumer<T>(
+    queue: string,
+    handle: Handler<T>,
+    asked: ConsumeOptions,
+    own: OwnHandler,
+  ): QueueConsumer<T> {
     checkName('the name of a queue', queue)
     const call = (given: CallOptions, fun: string): Promise<unknown> => this.callWith(given, fun)
-    const deps = { env: this.#env, program: this.#program, uniqueId: this.#uniqueId, call }
+    const options: ConsumeOptions = {
+      ...asked,
+      onFailed: asked.onFailed && own.track(asked.onFailed),
+    }
+    const deps = {
+      env: this.#env,
+      program: this.#program,
+      uniqueId: this.#uniqueId,
+      call,
+      isInOwnHandler: () => own.isRunning,
+      decode: (name: string, json: unknown) => this.checks?.decodeFor(name, json) ?? json,
+    }
     const checked = this.checks?.consuming(queue, handle as Handler<unknown>, options)
     const consumer = new QueueConsumer<T>(deps, queue, ...(checked ?? ([handle, options] as const)))
     this.#running.add(consumer)

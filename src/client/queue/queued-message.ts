@@ -1,4 +1,5 @@
 import type { User } from '../../base/index.ts'
+import type { JobDependency } from './job-api.ts'
 
 /** A queue message as its consumer receives it. */
 export interface QueuedMessage<T = unknown> {
@@ -11,11 +12,11 @@ export interface QueuedMessage<T = unknown> {
   /** When the queue accepted the message, in Unix seconds. */
   readonly createdAt: number
   /**
-   * Reports the progress of the work, as any text of up to 1,000 characters. The report is shown by
-   * `queue_info` and, for a job, passed to the callers that follow it. This never throws. If the
-   * report cannot be recorded, the failure is logged.
+   * Reports the progress of the work, as any JSON value of up to 1,000 characters. The report is
+   * shown by `queue_info` and, for a job, passed to the callers that follow it. This never throws.
+   * If the report cannot be recorded, the failure is logged.
    */
-  reportProgress(progress: string): void
+  reportProgress(progress: unknown): void
   /**
    * Aborts when the `timeoutMs` of the consumer is over, its job is cancelled, or the queue has
    * taken the message back. The function should end then.
@@ -23,13 +24,24 @@ export interface QueuedMessage<T = unknown> {
   readonly signal: AbortSignal
   /**
    * For a job, the results of the jobs that it depended on, in the order of `after`. It is
-   * undefined if the message is not a job.
+   * undefined if the message is not a job. Reading it throws if the results have more than 16
+   * million characters; use `dependencies` then.
    */
   readonly results?: readonly unknown[] | undefined
   /**
    * The application's user who submitted the job, or for whom it was submitted. It has no `data`.
    */
   readonly user?: User | undefined
+  /**
+   * Reads from the queue how the jobs in `after` have ended, in that order. The options select a
+   * range of them. The list is empty if there are none.
+   */
+  dependencies<R = unknown>(range?: DependencyRange): Promise<JobDependency<R>[]>
+}
+
+export interface DependencyRange {
+  readonly offset?: number | undefined
+  readonly limit?: number | undefined
 }
 
 /**
@@ -43,12 +55,12 @@ export class HandledMessage<T> implements QueuedMessage<T> {
   readonly headers: Readonly<Record<string, string>>
   readonly attempt: number
   readonly createdAt: number
-  readonly reportProgress: (progress: string) => void
+  readonly reportProgress: (progress: unknown) => void
   #controller: AbortController | undefined
   /** Set when the handler was given up while it still ran. Resolves when it has ended. */
   #running: Promise<void> | undefined
 
-  constructor(message: Omit<QueuedMessage<T>, 'signal'>) {
+  constructor(message: Omit<QueuedMessage<T>, 'dependencies' | 'signal'>) {
     this.messageId = message.messageId
     this.topic = message.topic
     this.payload = message.payload
@@ -61,6 +73,11 @@ export class HandledMessage<T> implements QueuedMessage<T> {
   get signal(): AbortSignal {
     this.#controller ??= new AbortController()
     return this.#controller.signal
+  }
+
+  /** It is a getter, so that a handler can take the function out of its message. */
+  get dependencies(): QueuedMessage['dependencies'] {
+    return async () => []
   }
 
   get stillRunning(): Promise<void> | undefined {

@@ -166,6 +166,8 @@ export interface Node extends NamedSystems, Presence {
   readonly submit: Client['submit']
   /** Returns the handle of a job that any application has submitted. See {@link Client.job}. */
   readonly job: Client['job']
+  /** Lists and inspects the jobs of a queue. See {@link Client.jobs}. */
+  readonly jobs: Client['jobs']
   /**
    * Consumes a queue anywhere in the fabric, as {@link Client.consume} does. The consumer starts
    * once the node has started. When the node stops, running handlers get `drainSeconds`, but at

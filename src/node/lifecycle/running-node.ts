@@ -369,6 +369,10 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   readonly submit: Node['submit'] = (...given) => this.#client.submit(...given)
 
   readonly job: Node['job'] = (...given) => this.#client.job(...given)
+  readonly jobs: Node['jobs'] = {
+    list: (...given) => this.#client.jobs.list(...given),
+    details: (...given) => this.#client.jobs.details(...given),
+  }
 
   readonly consume: Node['consume'] = (...given) => this.#client.consume(...given)
 

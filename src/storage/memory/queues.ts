@@ -1,4 +1,5 @@
 import { nothingToReplace, queueEnded } from '../errors.ts'
+import { JOB_PARTS } from '../job-table.ts'
 import type { KeyValueStore } from '../key-value-store.ts'
 import { firstIdOf, idAfter, sentMsOf } from '../message-id.ts'
 import type {
@@ -14,6 +15,7 @@ import type {
   Taken,
   TakenMessage,
 } from '../queue-store.ts'
+import type { MemoryJobs } from './jobs.ts'
 
 interface Message {
   readonly id: number
@@ -36,9 +38,11 @@ export type QueueData = Map<string, QueueState>
 export class MemoryQueues implements QueueStore {
   readonly #data: QueueData
   readonly #keys: KeyValueStore
+  readonly #jobs: MemoryJobs
   #lastId = 0
 
-  constructor(data: QueueData, keys: KeyValueStore) {
+  constructor(data: QueueData, keys: KeyValueStore, jobs: MemoryJobs) {
+    this.#jobs = jobs
     this.#data = data
     this.#keys = keys
     for (const { letters, messages } of data.values()) {
@@ -70,6 +74,7 @@ export class MemoryQueues implements QueueStore {
   drop(queue: string): void {
     this.#find(queue)
     this.#data.delete(queue)
+    this.#jobs.drop(queue)
   }
 
   add(queue: string, message: NewMessage): Added {
@@ -111,18 +116,19 @@ export class MemoryQueues implements QueueStore {
     if (of === undefined) return
     const { letters, messages } = of
     for (const change of changes) {
-      if (change[0] === 'pair') {
-        this.#setPair(change[1], change[2], change[3])
-        continue
-      }
-      const message = messages.get(change[1])
-      if (change[0] === 'forget') letters.delete(change[1])
-      if (message === undefined) continue
-      if (change[0] === 'note') Object.assign(message, { attempt: change[2], dueMs: change[3] })
-      else messages.delete(message.id)
-      if (change[0] === 'bury')
-        letters.set(message.id, { id: message.id, letter: change[2], body: message.body })
+      if (change[0] === 'pair') this.#setPair(change[1], change[2], change[3])
+      else if (change[0] === 'job' || change[0] === 'jobPart') this.#jobs.change(queue, change)
+      else if (change[0] === 'keepForJob') this.#keepForJob(queue, messages.get(change[1]))
+      else if (change[0] === 'forget') letters.delete(change[1])
+      else changeMessage(of, change)
     }
+  }
+
+  #keepForJob(queue: string, message: Message | undefined): void {
+    if (message?.body.startsWith('[ ') !== true) return
+    const { body } = message
+    const [id] = JSON.parse(body.slice(0, body.indexOf('\n'))) as [string]
+    this.#jobs.change(queue, ['jobPart', id, JOB_PARTS.message, body])
   }
 
   removeSentBefore(queue: string, ms: number): number {
@@ -131,7 +137,10 @@ export class MemoryQueues implements QueueStore {
       0,
       1_000,
     )
-    for (const { id } of old) of.messages.delete(id)
+    for (const message of old) {
+      this.#keepForJob(queue, message)
+      of.messages.delete(message.id)
+    }
     return old.length
   }
 
@@ -216,4 +225,16 @@ export class MemoryQueues implements QueueStore {
     if (!isTaken) messages.delete(id)
     return { id, name, isRemoved: !isTaken }
   }
+}
+
+function changeMessage(
+  { letters, messages }: QueueState,
+  change: Extract<QueueChange, { 0: 'bury' | 'note' | 'remove' }>,
+): void {
+  const message = messages.get(change[1])
+  if (message === undefined) return
+  if (change[0] === 'note') Object.assign(message, { attempt: change[2], dueMs: change[3] })
+  else messages.delete(message.id)
+  if (change[0] === 'bury')
+    letters.set(message.id, { id: message.id, letter: change[2], body: message.body })
 }

@@ -5,6 +5,7 @@
 import { answerOf, askedStores, type Call, calledStores } from '../calls.ts'
 import { storageClosed } from '../errors.ts'
 import type { Storage, Stores } from '../storage.ts'
+import { type JobData, MemoryJobs } from './jobs.ts'
 import { createKeyValueMap, type KeyValueData } from './key-values.ts'
 import { createLogMap, type LogData } from './logs.ts'
 import { MemoryQueues, type QueueData } from './queues.ts'
@@ -13,10 +14,11 @@ export interface MemoryData {
   readonly keys: KeyValueData
   readonly logs: LogData
   readonly queues: QueueData
+  readonly jobs: JobData
 }
 
 export function createMemoryData(): MemoryData {
-  return { keys: new Map(), logs: new Map(), queues: new Map() }
+  return { keys: new Map(), logs: new Map(), queues: new Map(), jobs: new Map() }
 }
 
 /**
@@ -28,10 +30,12 @@ export function openMemoryStorage(
   check: (call: Call) => void = () => {},
 ): Storage {
   const keys = createKeyValueMap(data.keys)
+  const jobs = new MemoryJobs(data.jobs)
   const stores: Stores = {
     keys,
+    jobs,
     logs: createLogMap(data.logs),
-    queues: new MemoryQueues(data.queues, keys),
+    queues: new MemoryQueues(data.queues, keys, jobs),
   }
   let isClosed = false
 

@@ -239,6 +239,7 @@ export class PostgresQueueTables {
 
   /** Acknowledges a message. Resolves with undefined if the consumer no longer has it. */
   remove(queue: number, claim: Claim): Promise<SharedRemoved | undefined> {
+    if (claim.result !== undefined) return this.jobs.complete(queue, claim)
     return this.#remove([queue, claim])
   }
 

@@ -133,6 +133,8 @@ export interface Claim {
   readonly consumer: string | undefined
   /** Undefined: whichever runs. */
   readonly attempt: number | undefined
+  /** Set when a consumer completes a job. It is the job's result as JSON text. */
+  readonly result?: string
 }
 
 export interface SharedHeld {

@@ -83,6 +83,12 @@ const LIGHT: ReadonlySet<string> = new Set([
   'queues',
   'bounds',
   'read',
+  'readJobs',
+  'openJobs',
+  'scanJobs',
+  'flaggedJobs',
+  'jobParts',
+  'jobPartSizes',
 ])
 
 function isFull(answer: Answer): boolean {
@@ -322,7 +328,12 @@ function openTables(path: string, options: SqliteOptions, undo: (() => void)[]) 
     const writesBack = writeAheadLog && synchronous === 'NORMAL'
     readIndexes(db)
     const queues = new SqliteQueueTables(db, (step) => undo.push(step))
-    const stores: Stores = { keys: createKeyValueTable(db), logs: createLogTable(db), queues }
+    const stores: Stores = {
+      keys: createKeyValueTable(db),
+      logs: createLogTable(db),
+      queues,
+      jobs: queues.jobs,
+    }
     return {
       db,
       limit: createSizeLimit(db, path, bytesMax, writesBack),

@@ -20,6 +20,7 @@ import type {
   TakenMessage,
 } from '../queue-store.ts'
 import { prepared } from './database.ts'
+import { SqliteJobTables } from './job-tables.ts'
 import { ReplaceKeys } from './replace-keys.ts'
 
 interface Served {
@@ -101,6 +102,7 @@ const STATEMENTS = {
  *   fails.
  */
 export class SqliteQueueTables implements QueueStore {
+  readonly jobs: SqliteJobTables
   readonly #onRollback: (undo: () => void) => void
   readonly #sql
   readonly #leftovers
@@ -113,6 +115,7 @@ export class SqliteQueueTables implements QueueStore {
     this.#onRollback = onRollback
     this.#sql = prepared(db, STATEMENTS)
     this.#replaceKeys = new ReplaceKeys(db)
+    this.jobs = new SqliteJobTables(db, (queue) => this.#served.get(queue)?.number ?? null)
     this.#leftovers = ['message', 'delivery', 'letter', 'replaceable'].map((table) =>
       db.prepare(
         `DELETE FROM ${table} WHERE id IN (SELECT id FROM ${table} WHERE queue = ? LIMIT ${REMOVED_AT_ONCE})`,
@@ -250,7 +253,9 @@ export class SqliteQueueTables implements QueueStore {
       if (change[0] === 'note') this.#sql.note.run(change[1], number, change[2], change[3], 1)
       else if (change[0] === 'bury') this.#bury(number, change[1], change[2])
       else if (change[0] === 'pair') this.#setPair(change[1], change[2], change[3])
-      else this.#sql.exhume.get(change[1])
+      else if (change[0] === 'forget') this.#sql.exhume.get(change[1])
+      else if (change[0] === 'keepForJob') this.jobs.keepMessage(change[1])
+      else this.jobs.change(number, change)
       at++
     }
   }
@@ -267,7 +272,10 @@ export class SqliteQueueTables implements QueueStore {
         firstIdOf(ms),
         REMOVED_AT_ONCE - removed,
       ) as { id: number }[]
-      for (const { id } of rows) this.#remove(id)
+      for (const { id } of rows) {
+        this.jobs.keepMessage(id)
+        this.#remove(id)
+      }
       removed += rows.length
       if (removed === REMOVED_AT_ONCE) break
     }
@@ -306,7 +314,7 @@ export class SqliteQueueTables implements QueueStore {
     const queue = this.#sql.ended.get() as { number: number } | undefined
     this.#hasEnded = queue !== undefined
     if (queue === undefined) return false
-    let removed = 0
+    let removed = this.jobs.removeSome(queue.number)
     for (const leftover of this.#leftovers) removed += Number(leftover.run(queue.number).changes)
     if (removed === 0) {
       this.#sql.pruneFingerprints.run(queue.number, Number.MAX_SAFE_INTEGER)

@@ -8,6 +8,7 @@ import { StorageError } from '../errors.ts'
 import { sentMsOf } from '../message-id.ts'
 import { withDatabase } from './database.ts'
 import { bringUpToDate, checkFormat } from './format.ts'
+import { JOB_TABLES } from './job-tables.ts'
 import { copyReadable, type DamagedTable, type Row, type Unreadable } from './readable-rows.ts'
 import { placeRestored, restoredCopy } from './restored.ts'
 import { storageError } from './sqlite-error.ts'
@@ -110,6 +111,7 @@ function copyAll(path: string, to: string): Losses {
       // No journal is needed, because the new file is not used until it is complete.
       target.exec('PRAGMA journal_mode = OFF; PRAGMA synchronous = FULL; BEGIN')
       copyQueues(source, target, losses)
+      copyJobs(source, target, losses)
       copyPairs(source, target, losses)
       copyLogs(source, target, losses)
       target.exec('COMMIT')
@@ -151,6 +153,19 @@ function copyQueues(source: DatabaseSync, target: DatabaseSync, { others }: Loss
     others.push(`delays and numbers of deliveries of messages ${sentBetween(deliveries)}`)
   if (copyReadable(source, target, { name: 'fingerprint' }) !== undefined)
     others.push('which messages were sent lately, so that a repetition may count as a new message')
+}
+
+function copyJobs(source: DatabaseSync, target: DatabaseSync, { others }: Losses): void {
+  // A file that only earlier releases have opened has no such tables.
+  if (source.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'job'").get() === undefined) return
+  target.exec(JOB_TABLES)
+  const lost = copyReadable(source, target, { name: 'job', index: 'job_state', known: 'queue' })
+  if (lost !== undefined)
+    others.push(...(lost.isAll ? lostOf(target, 'jobs', lost) : ['an unknown number of jobs']))
+  if (copyReadable(source, target, { name: 'job_part' }) !== undefined)
+    others.push('attempts, dependencies or payloads of some jobs')
+  // A row that was copied twice has been counted twice.
+  target.exec('REPLACE INTO job_count SELECT queue, sum(has_ended) FROM job GROUP BY queue')
 }
 
 /** Describes how many rows each queue lost, as far as the index shows. */

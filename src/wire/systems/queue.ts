@@ -63,6 +63,12 @@ export interface QueueConfig {
   readonly max_in_flight_per_key?: number | null | undefined
   /** Like `max_deliveries_per_second`, but for each `fair_key`. */
   readonly max_deliveries_per_second_per_key?: number | null | undefined
+  /**
+   * How long an ended job is kept. If null or absent, the setting `job_outcome_seconds` applies.
+   */
+  readonly keep_jobs_seconds?: number | null | undefined
+  /** How many ended jobs are kept. If null or absent, the setting `job_outcomes_max` applies. */
+  readonly keep_jobs_max?: number | null | undefined
 }
 
 export interface QueueSendResult {

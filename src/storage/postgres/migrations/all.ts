@@ -7,6 +7,7 @@ import { replicaIdentity } from './006-replica-identity.ts'
 import { autovacuum } from './007-autovacuum.ts'
 import { replicas } from './010-replicas.ts'
 import { coordination } from './011-coordination.ts'
+import { jobHistory } from './020-job-history.ts'
 import { queueChanges } from './030-queue-changes.ts'
 import type { Migration } from './migration.ts'
 
@@ -21,5 +22,6 @@ export const MIGRATIONS: readonly Migration[] = [
   autovacuum,
   replicas,
   coordination,
+  jobHistory,
   queueChanges,
 ]

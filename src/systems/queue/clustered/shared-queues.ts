@@ -29,7 +29,6 @@ import { SharedQueueError } from '../core/errors.ts'
 import { sendResult } from '../core/send-result.ts'
 import { changesBetween, isUnchanged, updatedConfig } from '../declarations/option-changes.ts'
 import { checkName } from '../declarations/queue-name.ts'
-import { OUTCOME_CHARACTERS_MAX, OUTCOME_LIMITS } from '../jobs/job-store.ts'
 import { checkFairKey } from '../keys/key-options.ts'
 import {
   type AnyQueueChanges,
@@ -64,6 +63,8 @@ const CONSUMERS_COUNTED = 100
 const LOOK_MS = 500
 /** Of its time a node spends no more than this part looking. */
 const LOOK_SHARE = 0.1
+/** The share of its time for which a node may keep the database counting jobs. */
+const COUNT_SHARE = 0.01
 const LOG_INTERVAL_MS = 10_000
 
 class SharedQueues {
@@ -91,6 +92,8 @@ class SharedQueues {
   readonly #cancels = new Set<Cancel>()
   #looking = Promise.resolve()
   #isClosed = false
+  /** Counting a million jobs takes a while, so a review does not start before this time. */
+  #nextReviewMs = 0
 
   constructor(deps: SharedQueuesDeps, config: QueuesConfig) {
     const { clock, log, timers } = deps.env
@@ -294,14 +297,17 @@ class SharedQueues {
    * the next time.
    */
   async #reviewJobs(): Promise<void> {
-    const { outcomes = OUTCOME_LIMITS } = this.#config
+    const { clock } = this.#deps.env
+    const startedMs = clock.monotonic()
+    if (startedMs < this.#nextReviewMs) return
     try {
-      const found = await this.#store.jobs.tidy({
-        ...outcomes,
-        charactersMax: OUTCOME_CHARACTERS_MAX,
-      })
-      const counts = new Map(found.map((one) => [one.queue, one]))
-      for (const { jobs, number } of this.#queues.values()) await jobs.review(counts.get(number))
+      const found = await this.#store.jobs.count()
+      const pauseMs = (clock.monotonic() - startedMs) / COUNT_SHARE
+      this.#nextReviewMs = startedMs + Math.min(pauseMs, 6 * TIDY_MS)
+      for (const counts of found) {
+        const jobs = this.#numbered(counts.queue)?.jobs
+        await jobs?.review(await jobs.prune(counts, this.#config.outcomes))
+      }
     } catch (error) {
       if (!this.#isClosed) this.#log.debug(`jobs not reviewed: ${errorLine(error)}`)
     }

@@ -41,6 +41,7 @@ export class SharedSettlements implements Settlements {
     this.jobs = new SharedJobs(state, store.jobs, {
       number,
       acknowledge: (...args) => this.acknowledge(...args),
+      complete: (claim) => this.#complete(claim),
       changed: () => wakeUps.wakeAllNodes(),
     })
   }

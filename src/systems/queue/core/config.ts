@@ -134,6 +134,8 @@ const CONFIG_RULES: { readonly [K in keyof QueueConfig]-?: OptionRule } = {
   max_size_per_key: orNull(countFrom(1)),
   max_in_flight_per_key: orNull(countFrom(1)),
   max_deliveries_per_second_per_key: orNull(rate),
+  keep_jobs_seconds: orNull(positiveSeconds),
+  keep_jobs_max: orNull(countFrom(1)),
 }
 
 const KEY_CHARACTERS_MAX = 255

@@ -15,7 +15,7 @@ import { QUEUES_PRESETS, queueConfig } from './config.ts'
 import { LocalQueue } from './local-queue.ts'
 import type { Queue } from './queue.ts'
 
-type Kept = Pick<Storage, 'keys' | 'now' | 'queues'>
+type Kept = Pick<Storage, 'jobs' | 'keys' | 'now' | 'queues'>
 
 /** Storage that outlives nodes, and the nodes. */
 function house(change: (storage: Storage) => Kept = (storage) => storage) {

@@ -5,7 +5,7 @@
 
 import { TransientMap } from '../../../base/index.ts'
 import { JobRecords } from '../jobs/job-records.ts'
-import { OUTCOME_LIMITS, type OutcomeLimits } from '../jobs/job-store.ts'
+import { type OutcomeLimits, outcomeLimitsOf } from '../jobs/job-store.ts'
 import { ProgressNotes } from '../observability/progress-notes.ts'
 import { Journal, type QueuePlace } from '../storage/journal.ts'
 import { DeadLetters } from './dead-letters.ts'
@@ -39,7 +39,8 @@ export class LocalQueueState extends QueueState {
 
   constructor(init: LocalQueueInit) {
     super(init)
-    const { env, name, outcomeLimits: limits = OUTCOME_LIMITS, place } = init
+    const { env, name, outcomeLimits, place } = init
+    const limits = () => outcomeLimitsOf(this.config, outcomeLimits)
     this.deadLetters = new DeadLetters(name)
     this.journal = place && new Journal(env, name, place)
     this.rounds = new RoundScheduler(env.timers, place !== undefined)

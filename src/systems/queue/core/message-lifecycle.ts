@@ -75,7 +75,7 @@ export class MessageLifecycle {
   restore(message: QueueMessage, fetched: FetchedMessage): void {
     const { env, jobs, journal, messages } = this.#state
     const { ageSeconds, attempt, delaySeconds, id, isSuspect, rank, wasInFlight } = fetched
-    if (!jobs.admits(message)) {
+    if (!jobs.admitsStored(message)) {
       journal?.record(['remove', id])
       return
     }
@@ -163,7 +163,7 @@ export class MessageLifecycle {
     stored.failure = undefined
     limits.begin()
     this.#pending.begin(stored)
-    this.#state.jobs.changed(stored.message)
+    this.#state.jobs.delivered(stored)
     if (stored.early === undefined) journal?.recordDelivery(stored)
   }
 
@@ -312,6 +312,7 @@ export class MessageLifecycle {
     const error = errorOf({ reason, detail })
     const nowMs = env.clock.monotonic()
     observer?.meters?.failed(name, measured(stored), error, nowMs - stored.deliveredMs)
+    this.#state.jobs.attemptFailed(stored.message, error)
     tally.attemptFailed(error, detail, stored.attempt)
   }
 

@@ -4,7 +4,7 @@
  * have already they acknowledge here. The node that asks for this is in merging/queue-transfer.ts.
  */
 import type { DeadLetter, QueueMessage } from '../../../wire/index.ts'
-import type { JobEntry } from '../jobs/job-records.ts'
+import type { JobEntry } from '../jobs/job-entries.ts'
 import type { MessageStore } from '../storage/message-store.ts'
 import { type Contents, inOrder } from './contents.ts'
 import type { Enqueuer } from './enqueuer.ts'
@@ -36,6 +36,8 @@ export class MessageTransfer {
   #found: StoredMessage[] = []
   /** Dead letters of other queues, in a queue that is in memory only. */
   #deadLettersTaken = 0
+  /** When {@link finalJobs} was last called. */
+  #finalJobsMs = 0
 
   constructor(
     state: LocalQueueState,
@@ -135,9 +137,19 @@ export class MessageTransfer {
     return this.#state.sends.keys()
   }
 
-  /** Blocked jobs and outcomes. They leave after the last message, for until then jobs end here. */
-  jobs(): readonly JobEntry[] {
-    return this.#state.jobs.leaving()
+  /**
+   * Yields the cancelled and completed jobs. They leave first, so that the other queue does not run
+   * a job of the same id in the meantime.
+   */
+  finalJobs(): AsyncIterable<readonly JobEntry[]> {
+    this.#finalJobsMs = this.#state.jobs.nowMs()
+    return this.#state.jobs.leaving(['cancelled', 'completed'])
+  }
+
+  /** Yields the other jobs without a message. They leave last, because until then jobs end here. */
+  async *remainingJobs(): AsyncIterable<readonly JobEntry[]> {
+    yield* this.#state.jobs.leaving(['cancelled', 'completed'], this.#finalJobsMs)
+    yield* this.#state.jobs.leaving(['blocked', 'failed', 'expired', 'removed'])
   }
 
   // --- messages that arrive ---
@@ -153,7 +165,7 @@ export class MessageTransfer {
    * {@link Enqueuer.takeOver}.
    */
   takeOver(messages: readonly QueueMessage[]): Promise<void> {
-    return this.#enqueuer.takeOver(messages)
+    return this.#enqueuer.takeOver(messages.filter((one) => this.#state.jobs.admitsMerged(one)))
   }
 
   /**

@@ -239,9 +239,9 @@ export class PendingMessages {
     stored.place = 'gone'
     this.#fairShare?.countWaiting(stored, -1)
     messages.delete(id)
+    this.#state.jobs.left(stored.message, 'expired', stored.attempt)
     journal?.record(['remove', stored.order])
     tally.expired(1)
-    this.#state.jobs.left(stored.message, 'expired', stored.attempt)
     if (log.debugOn) log.debug(`expired queue=${name} id=${id}`)
     this.end(stored)
   }

@@ -5,6 +5,8 @@
 
 import { type Call, originOf } from '../../../rpc/index.ts'
 import {
+  DEPENDENCY_FAILURE_POLICIES,
+  type DependencyFailurePolicy,
   encodeJson,
   JOB_RESULT_CHARACTERS_MAX,
   type JobReference,
@@ -31,6 +33,7 @@ import {
   optional,
   parsed,
 } from './function-parts.ts'
+import { jobRepairFunctions } from './job-repair-functions.ts'
 import { type QueueAccess, type QueueFunctionsDeps, QueueNotFoundError } from './queue-access.ts'
 import { queueFunction } from './queue-function.ts'
 
@@ -50,6 +53,7 @@ export function jobFunctions(
   return [
     submitFunction(access, jobs, deps),
     statusFunction(access, jobs, deps),
+    ...jobRepairFunctions(access, jobs),
     declare(
       'queue_job_cancel',
       'Cancels a job that is blocked, waits or runs. It is not delivered again.',
@@ -113,6 +117,7 @@ function submitFunction(
       job_id: optional('str | None', 'a job whose id the queue knows is not submitted again'),
       after: optional('list[dict] | None', 'jobs to wait for, each as {queue_name, job_id}'),
       local_only: localOnly,
+      on_dependency_failure: optional('str | None', 'fail (the default), run or wait'),
     },
     async (
       call: Call,
@@ -123,19 +128,25 @@ function submitFunction(
       id: string | null,
       after: Given<readonly unknown[]>,
       isLocal: boolean,
+      policy: DependencyFailurePolicy | null,
     ) => {
       access.checkSender(call)
+      if (policy !== null && !DEPENDENCY_FAILURE_POLICIES.includes(policy))
+        throw new JobArgumentError(queueName, 'on_dependency_failure', 'fail, run or wait')
       const job = {
         id: id === null ? null : checkMessageId(queueName, id),
         topic: topic ?? queueName,
         payload: new RawJson(encodeJson(payload)),
         options: parsed(options) ?? {},
         after: referencesIn(queueName, parsed(after) ?? []),
+        onDependencyFailure: policy ?? undefined,
       }
       // Nothing is awaited for a known queue, or a later message would overtake this job.
       const isKnown = queues.get(queueName) !== undefined || access.announced(queueName).length > 0
       if (queues.autoCreates && !isLocal && !isKnown) await createIfMissing(queueName)
-      const kwargs = () => ({ payload: job.payload, topic, options, job_id: id, after })
+      // Release 0.3.0 refuses an argument that it does not know.
+      const more = policy === null ? {} : { on_dependency_failure: policy }
+      const kwargs = () => ({ payload: job.payload, topic, options, job_id: id, after, ...more })
       return access.at(queueName, isLocal, call, kwargs, (queue) =>
         measuredSend(
           meters,

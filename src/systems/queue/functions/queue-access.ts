@@ -36,6 +36,9 @@ export class QueueUnreachableError extends MpregError {
   }
 }
 
+/** The node with the queue is of a release or an implementation that lacks the function. */
+export class QueueFunctionMissingError extends QueueUnreachableError {}
+
 export interface QueueFunctionsDeps {
   readonly host: SystemHost
   readonly queues: NodeQueues
@@ -202,7 +205,7 @@ export class QueueAccess {
       offered.find(({ node_id }) => node_id === node) ??
       (own && cluster && { ...own, node_id: node, cluster_id: cluster })
     if (fabric === undefined || !entry) {
-      throw new QueueUnreachableError(
+      throw new QueueFunctionMissingError(
         queue,
         node,
         `${MISSING_FUNCTION_TEXT.write(call.fun)}. A Python node only takes sends; start any other with --enable-queue, in this release`,
@@ -219,6 +222,11 @@ export class QueueAccess {
   announced(queue: string): readonly QueueEntry[] {
     const all = this.joined?.federation.directory.announced(queue) ?? []
     return all.filter((entry) => this.joined?.absent.isGivenUp(entry) !== true)
+  }
+
+  /** Returns the claim of this node's queue, if it has one. */
+  claimId(queue: string): string | undefined {
+    return this.#deps.claims?.idOf(queue)
   }
 
   /** Why a node cannot be reached; undefined: it can. */

@@ -10,7 +10,7 @@ import { jobOptions } from './job-store.ts'
 
 const ONE = new RawJson('1')
 const after = [{ queue_name: 'q', job_id: 'a' }]
-const blocked = { repeatKey: 'k', topic: 'q', payload: '1', options: {}, after, results: {} }
+const blocked = { repeatKey: 'k', topic: 'q', payload: '1', options: {}, after }
 
 /**
  * A run of a node with one queue.
@@ -27,12 +27,15 @@ function start(data = createMemoryData(), writesLeft = Number.POSITIVE_INFINITY,
   const place = { storage, messages, nowMs: () => env.clock.wall() * 1000 }
   const config: QueueConfig = { ...QUEUES_PRESETS.reliable.queue, ...more }
   const queue = new LocalQueue({ env, name: 'q', config, place })
-  new JobDependencies(env, async (_name, ids) => {
-    await new Promise<void>((resolve) => env.timers.after(10, resolve))
-    return (await queue.jobs.reports(ids)).filter(({ state }) => !isOpenJob(state))
+  new JobDependencies(env, {
+    resume: async () => {},
+    async awaitJobs(_name, ids) {
+      await new Promise<void>((resolve) => env.timers.after(10, resolve))
+      return (await queue.jobs.reports(ids)).filter(({ state }) => !isOpenJob(state))
+    },
   }).add(queue)
   const submit = (id: string, options = {}) =>
-    queue.durably.send('q', ONE, 'at_least_once', jobOptions(options, []), id)
+    queue.durably.send('q', ONE, 'at_least_once', jobOptions(options), id)
   /** Completes each job with the results that it got, for a second. */
   async function work(onCompleted: (id: string) => void): Promise<void> {
     for (let round = 0; round < 10; round++) {

@@ -6,10 +6,14 @@
  * Each step can be repeated. Nodes that share a queue all take them, and the queue accepts the
  * message once.
  */
-import { backOff, type Env, type LogScope, LongPolls } from '../../../base/index.ts'
+import { backOff, type Cancel, type Env, type LogScope, LongPolls } from '../../../base/index.ts'
+import { JOB_PARTS, type JobPart } from '../../../storage/index.ts'
 import {
+  type DependencyFailurePolicy,
   errorLine,
   isOpenJob,
+  isRetryableJob,
+  JOB_HEADER,
   JOB_RESULT_CHARACTERS_MAX,
   type JobReference,
   type JobReport,
@@ -17,25 +21,22 @@ import {
 } from '../../../wire/index.ts'
 import type { Queue } from '../core/queue.ts'
 import { QueueNotFoundError } from '../functions/queue-access.ts'
+import { type DependencySource, FailedParents } from './failed-parents.ts'
+import { dependencyPart, outcomeIn, outcomeText, placeOf } from './job-parts.ts'
 import { type BlockedJob, jobOptions, jobReport } from './job-store.ts'
-
-/**
- * Waits for jobs of a queue, wherever it is.
- * @returns those that have ended.
- * @throws QueueNotFoundError, and whatever keeps the answer away
- */
-export type AwaitJobs = (
-  queue: string,
-  ids: readonly string[],
-  waitMs: number,
-) => Promise<readonly JobReport[]>
 
 /** For so long a queue that no node announces may be that of a node which restarts. */
 const MISSING_MS_MAX = 10 * 60_000
-/** Of the results that one job gets. */
-const RESULTS_CHARACTERS_MAX = 4 * JOB_RESULT_CHARACTERS_MAX
+/** Results up to this total travel with the message. The consumer reads larger ones on demand. */
+const HEADER_CHARACTERS_MAX = 4 * JOB_RESULT_CHARACTERS_MAX
 /** Refusals of a queue that a later attempt would meet again. */
-const LASTING_REFUSAL = /^(Message has more bytes|Duplicate message)/
+const LASTING_REFUSALS: readonly unknown[] = [
+  'message_too_large',
+  'duplicate_message',
+  'queue_not_fair',
+]
+/** How often a job with the policy `wait` asks whether its failed dependency has been retried. */
+const RECHECK_MS = 1_000
 
 /** A blocked job that this node follows. */
 interface Followed {
@@ -45,10 +46,11 @@ interface Followed {
   readonly stopped: AbortController
   /** Dependencies that have not ended. */
   readonly open: Set<Dependency>
-  /** Results that have come and are not stored yet, by place. */
-  unsaved: Record<number, string>
+  /** Outcomes that have come and are not stored yet. */
+  readonly unsaved: (JobPart & { readonly id: string })[]
+  policy: DependencyFailurePolicy
   /** Why the job fails. */
-  failure: string | undefined
+  failure: { readonly error: string; readonly cause: JobReference } | undefined
   /** Wakes {@link JobDependencies.#advance}. */
   wake: () => void
 }
@@ -70,16 +72,21 @@ interface Source {
 export class JobDependencies {
   readonly #env: Env
   readonly #log: LogScope
-  readonly #awaitJobs: AwaitJobs
+  readonly #source: DependencySource
+  readonly #failedParents: FailedParents
+  /** Dependencies that have failed, and for whose retry a job waits. */
+  readonly #parked = new Set<Dependency>()
+  #cancelRecheck: Cancel | undefined
   /** By queue, then by id. */
   readonly #followed = new Map<Queue, Map<string, Followed>>()
   /** By name of the queue. */
   readonly #sources = new Map<string, Source>()
 
-  constructor(env: Env, awaitJobs: AwaitJobs) {
+  constructor(env: Env, source: DependencySource) {
     this.#env = env
     this.#log = env.log.scope('queue')
-    this.#awaitJobs = awaitJobs
+    this.#source = source
+    this.#failedParents = new FailedParents(env.timers, source)
   }
 
   /** Follows the blocked jobs of a queue from now on. */
@@ -90,14 +97,19 @@ export class JobDependencies {
       if (isBlocked) this.#start(queue, id)
       else this.#stop(queue, id)
     })
+    queue.jobs.followFailedParents(() => {
+      if (this.#followed.has(queue)) this.#failedParents.start(queue)
+    })
   }
 
   remove(queue: Queue): void {
     for (const id of this.#followed.get(queue)?.keys() ?? []) this.#stop(queue, id)
     this.#followed.delete(queue)
+    this.#failedParents.stop(queue)
   }
 
   close(): void {
+    this.#cancelRecheck?.()
     for (const queue of this.#followed.keys()) this.remove(queue)
   }
 
@@ -109,7 +121,8 @@ export class JobDependencies {
       id,
       stopped: new AbortController(),
       open: new Set(),
-      unsaved: {},
+      unsaved: [],
+      policy: 'fail',
       failure: undefined,
       wake() {},
     }
@@ -147,54 +160,81 @@ export class JobDependencies {
    * @throws what keeps it from that for now
    */
   async #advance(job: Followed): Promise<void> {
-    const { id, queue, stopped } = job
-    for (;;) {
-      const stored = await queue.jobs.blockedJob(id)
-      if (stored === undefined || stopped.signal.aborted) return
-      const { unsaved } = job
-      const results = { ...stored.results, ...unsaved }
-      const failure = job.failure ?? sizeProblem(results)
-      if (failure !== undefined) return queue.jobs.failBlocked(id, failure)
-      if (Object.keys(results).length === stored.after.length)
-        return this.#release(job, { ...stored, results })
-      if (job.open.size === 0) this.#open(job, { ...stored, results })
-      const woken = Promise.withResolvers<void>()
-      job.wake = woken.resolve
-      const saved = Object.keys(unsaved)
-      if (saved.length > 0) await queue.jobs.saveResults(id, { ...unsaved })
-      for (const place of saved) delete unsaved[Number(place)]
-      await woken.promise
+    const { id, open, queue, stopped, unsaved } = job
+    if (open.size === 0 && job.failure === undefined) await this.#open(job)
+    while (!stopped.signal.aborted) {
+      if (unsaved.length > 0) {
+        // The queues of the dependencies may prune them before the last one has ended.
+        const saved = [...unsaved]
+        await queue.jobs.addParts(saved)
+        unsaved.splice(0, saved.length)
+      } else if (job.failure !== undefined)
+        return queue.jobs.failBlocked(id, job.failure.error, job.failure.cause)
+      else if (open.size === 0) return this.#release(job)
+      else await new Promise<void>((resolve) => Object.assign(job, { wake: resolve }))
     }
   }
 
-  async #release({ id, queue }: Followed, job: BlockedJob): Promise<void> {
+  async #release({ id, queue }: Followed): Promise<void> {
     if (queue.moves?.isLeaving === true) throw new Error('its queue goes to another node')
-    const results = job.after.map((_, place) => job.results[place] as string)
-    const options = jobOptions(job.options, results)
-    const payload = new RawJson(job.payload)
-    const { repeatKey, topic } = job
-    const sent = await queue.durably.send(topic, payload, 'at_least_once', options, id, repeatKey)
-    const { error_message: refusal, message_id: sentId } = sent
+    const job = await queue.jobs.blockedJob(id)
+    if (job === undefined) return
+    const { options, payload, repeatKey, topic } = job
+    const send = (header: string) =>
+      queue.durably.send(
+        topic,
+        new RawJson(payload),
+        'at_least_once',
+        jobOptions(options, header),
+        id,
+        repeatKey,
+      )
+    const [header, fallback] = await headersOf(queue, id, job)
+    let sent = await send(header)
+    if (sent.error_code === 'message_too_large' && fallback !== undefined)
+      sent = await send(fallback)
+    const { error_code: code, error_message: refusal, message_id: sentId } = sent
     if (refusal === null && sentId === id) return queue.jobs.released(id)
-    if (refusal !== null && !LASTING_REFUSAL.test(refusal)) throw new Error(refusal)
+    if (refusal !== null && !LASTING_REFUSALS.includes(code)) throw new Error(refusal)
     // The queue has given the message another id, which no handle of the job has.
     if (refusal === null) await queue.jobs.cancel(sentId, 'its id was taken')
     const why = refusal ?? 'another message has its id'
     await queue.jobs.failBlocked(id, `its queue did not take it: ${why}`)
   }
 
-  #open(job: Followed, { after, results }: BlockedJob): void {
-    for (const [place, reference] of after.entries()) {
-      if (results[place] !== undefined) continue
+  /** Starts to wait for the dependencies whose outcomes the job has not stored. */
+  async #open(job: Followed): Promise<void> {
+    const { id, queue, stopped, unsaved } = job
+    const stored = await queue.jobs.blockedJob(id)
+    if (stored === undefined) return stopped.abort()
+    const parts = await queue.jobs.partSizes(id, JOB_PARTS.dependency)
+    if (stopped.signal.aborted) return
+    const known = new Set([...parts, ...unsaved].map(({ name }) => placeOf(name)))
+    job.policy = stored.onDependencyFailure ?? 'fail'
+    for (const [place, reference] of stored.after.entries()) {
+      if (known.has(place)) continue
       const dependency = { ...reference, job, place }
       job.open.add(dependency)
       this.#sourceOf(reference.queue_name).polls.add(dependency)
     }
   }
 
+  /** A long poll for an ended job returns at once, so the next one has to wait for a timer. */
+  #park(dependency: Dependency): void {
+    this.#close(dependency)
+    dependency.job.open.add(dependency)
+    this.#parked.add(dependency)
+    this.#cancelRecheck ??= this.#env.timers.after(RECHECK_MS, () => {
+      this.#cancelRecheck = undefined
+      for (const one of this.#parked) this.#sourceOf(one.queue_name).polls.add(one)
+      this.#parked.clear()
+    })
+  }
+
   #close(dependency: Dependency): void {
     const polls = this.#sources.get(dependency.queue_name)?.polls
     dependency.job.open.delete(dependency)
+    this.#parked.delete(dependency)
     polls?.delete(dependency)
     if (polls?.size === 0) this.#sources.delete(dependency.queue_name)
   }
@@ -223,7 +263,7 @@ export class JobDependencies {
     waitMs: number,
   ): Promise<readonly JobReport[]> {
     try {
-      const reports = await this.#awaitJobs(name, ids, waitMs)
+      const reports = await this.#source.awaitJobs(name, ids, waitMs)
       source.missingSinceMs = undefined
       source.isFailing = false
       return reports
@@ -244,11 +284,37 @@ export class JobDependencies {
   #note(dependency: Dependency, report: JobReport | undefined): void {
     const { job, place } = dependency
     if (report === undefined || isOpenJob(report.state) || !job.open.has(dependency)) return
+    if (job.policy === 'wait' && isRetryableJob(report.state)) return this.#park(dependency)
     this.#close(dependency)
-    if (report.result !== null) job.unsaved[place] = report.result.text
-    else job.failure ??= dependencyFailure(dependency, report)
+    if (report.result !== null || job.policy === 'run')
+      job.unsaved.push({ id: job.id, name: dependencyPart(place), value: outcomeText(report) })
+    else job.failure ??= { error: dependencyFailure(dependency, report), cause: dependency }
     job.wake()
   }
+}
+
+/** Returns the value of the job header, and a shorter one in case the message is too large. */
+async function headersOf(
+  { jobs }: Queue,
+  id: string,
+  { after, options }: BlockedJob,
+): Promise<[header: string, fallback?: string]> {
+  // A retried job that release 0.3.0 had released has its results only in its message.
+  if (after.length === 0) return [options.headers?.[JOB_HEADER] ?? '[]']
+  const sizes = await jobs.partSizes(id, JOB_PARTS.dependency)
+  const onDemand = JSON.stringify({ characters: sizes.reduce((sum, { size }) => sum + size, 0) })
+  const results: string[] = []
+  for (let afterName = '', characters = 0; results.length < after.length; ) {
+    const parts = await jobs.parts(id, JOB_PARTS.dependency, afterName)
+    if (parts.length === 0) throw new Error('the results of its dependencies are not stored')
+    for (const { name, value } of parts) {
+      results.push(outcomeIn(value).result?.text ?? 'null')
+      characters += value.length
+      afterName = name
+    }
+    if (characters > HEADER_CHARACTERS_MAX) return [onDemand]
+  }
+  return [`[${results.join(',')}]`, onDemand]
 }
 
 const ENDINGS: Partial<Record<JobReport['state'], string>> = {
@@ -263,11 +329,4 @@ function dependencyFailure(
   { error, state }: JobReport,
 ): string {
   return `it waited for job ${id} of queue ${queue}, which ${ENDINGS[state] ?? state}: ${error}`
-}
-
-function sizeProblem(results: BlockedJob['results']): string | undefined {
-  const characters = Object.values(results).reduce((sum, text) => sum + text.length, 0)
-  return characters > RESULTS_CHARACTERS_MAX
-    ? `the results of the jobs that it waited for have more than ${RESULTS_CHARACTERS_MAX} characters: return references to large data instead`
-    : undefined
 }

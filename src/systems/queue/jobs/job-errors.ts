@@ -13,6 +13,16 @@ export class JobMovingError extends MpregError {
   }
 }
 
+/** A job has ended without a result, but cannot be retried. */
+export class JobNotRetryableError extends MpregError {
+  override readonly name = 'JobNotRetryableError'
+  readonly code = 'job_not_retryable'
+
+  constructor(queue: string, id: string, why: string) {
+    super(`job ${id} of queue ${queue} was not retried: ${why}`)
+  }
+}
+
 /** An argument of a function for jobs is not what it may be. */
 export class JobArgumentError extends MpregError {
   override readonly name = 'JobArgumentError'

@@ -1,100 +1,100 @@
 /**
- * The records of the jobs of a queue that one node has. The queue reports here what happens to each
- * message; for one that is no job, that costs one look at its headers.
+ * The jobs of a queue that one node has. The queue reports here what happens to each message. For a
+ * message that is not a job, that costs one look at its headers.
  *
- * All records are in memory. A durable queue also passes each change to its journal, which writes
- * it together with the change of the message.
+ * The rows of open jobs are also in memory. Ended jobs, and the parts of all jobs, are only in the
+ * {@link JobArchive}.
  */
 import { type Cancel, copiedText, type Env } from '../../../base/index.ts'
-import { readIntact } from '../../../storage/index.ts'
-import { JOB_PROGRESS_KEPT, type JobEnd, type QueueMessage } from '../../../wire/index.ts'
-import type { Journal, QueuePlace } from '../storage/journal.ts'
 import {
-  type BlockedJob,
-  type BlockedListener,
-  isJob,
-  OUTCOME_CHARACTERS_MAX,
-  type OutcomeLimits,
-} from './job-store.ts'
+  hasEnded,
+  JOB_PARTS,
+  type JobPart,
+  type JobRow,
+  type JobScan,
+  readIntact,
+} from '../../../storage/index.ts'
+import {
+  type ConcreteQueueOptions,
+  JOB_PROGRESS_KEPT,
+  type JobEnd,
+  type QueueMessage,
+} from '../../../wire/index.ts'
+import type { StoredMessage } from '../core/stored-message.ts'
+import { storedText } from '../storage/message-format.ts'
+import { JobArchive, type JobArchiveInit } from './job-archive.ts'
+import { entryOf, type JobEntry, newRow, readEntry } from './job-entries.ts'
+import { keyOf, traceIdOf } from './job-parts.ts'
+import { type BlockedListener, isJob } from './job-store.ts'
 import { JobWatchers } from './job-watchers.ts'
+import { RunningAttempts } from './running-attempts.ts'
 
-/** Keys of the storage: the name of a queue, a line break, and the id of a job. */
+/** Release 0.3.0 stored jobs under these keys: the queue's name, a line break, and the job's id. */
 export const JOBS = 'queue.jobs'
+const LEAVING_AT_ONCE = 200
 const TIDY_MS = 10_000
 const ERROR_CHARACTERS_MAX = 2_000
+/** Equal to the options of no message, so that a kept message spells out its own. */
+const NO_DEFAULTS = {} as ConcreteQueueOptions
 
-/** Stored as JSON. */
-export interface JobRecord {
-  /** `queued`: its message waits or is in flight. */
-  readonly state: 'blocked' | 'queued' | JobEnd
-  /** When it got this state, by {@link JobRecords.nowMs}. */
-  readonly sinceMs: number
-  /** Of a queued job: the number of its message in the store. */
-  readonly row?: number | undefined
-  readonly blocked?: BlockedJob
-  readonly attempts?: number
-  /** JSON text. */
-  readonly result?: string | undefined
+export interface JobOutcome extends Partial<Pick<JobRow, 'attempts' | 'cause' | 'result'>> {
   readonly error?: string | undefined
-  /** Stored only with the outcome. */
-  progress?: readonly string[] | undefined
-  progressCount?: number | undefined
+  /** The job's message, if it is in memory. */
+  readonly message?: QueueMessage | undefined
 }
 
-export type JobEntry = readonly [id: string, record: JobRecord]
-
-export type JobOutcome = Pick<JobRecord, 'attempts' | 'error' | 'result'>
-
-export interface JobRecordsInit {
+export interface JobRecordsInit extends Omit<JobArchiveInit, 'nowMs'> {
   readonly env: Env
-  readonly name: string
-  readonly limits: OutcomeLimits
-  /** Both undefined: the queue is in memory only. */
-  readonly place: QueuePlace | undefined
-  readonly journal: Journal | undefined
 }
 
 export class JobRecords {
   readonly #init: JobRecordsInit
+  readonly archive: JobArchive
+  readonly attempts: RunningAttempts
   readonly watchers: JobWatchers
-  /** By id, each map in the order in which its jobs came to it. */
-  readonly blocked = new Map<string, JobRecord>()
-  readonly queued = new Map<string, JobRecord>()
-  readonly ended = new Map<string, JobRecord>()
-  #endedCharacters = 0
-  /** Outcomes that made room before their time. */
-  dropped = 0
+  /** The open jobs by id, in the order in which they got their state. */
+  readonly blocked = new Map<string, JobRow>()
+  readonly queued = new Map<string, JobRow>()
+  /** When blocked jobs were cancelled. Their messages may still be on the way into the queue. */
+  readonly #cancelledMs = new Map<string, number>()
   #blockedListener: BlockedListener | undefined
+  #onMerged: ((entries: readonly JobEntry[]) => void) | undefined
   #onTidy: (() => void) | undefined
-  /** Set while there are records. */
+  /** Set while there are jobs. */
   #cancelTidying: Cancel | undefined
 
   /**
-   * Loads the records of earlier runs.
+   * Loads the open jobs of earlier runs.
    * @throws StorageError
    */
   constructor(init: JobRecordsInit) {
     const { env, name, place } = init
+    const nowMs = () => this.nowMs()
     this.#init = init
+    this.archive = new JobArchive({ ...init, nowMs })
+    this.attempts = new RunningAttempts(env.timers, this.archive, nowMs)
     this.watchers = new JobWatchers(name)
-    const log = env.log.scope('queue')
-    const stored = (place?.storage.now.keys.list(JOBS, `${name}\n`, 0) ?? []).flatMap((pair) => {
-      const id = pair.key.slice(name.length + 1)
-      const read = () => JSON.parse(pair.value) as JobRecord
-      const record = readIntact(log, `job ${id} of queue ${name}`, read)
-      return record === undefined ? [] : [{ id, record }]
-    })
-    stored.sort((a, b) => a.record.sinceMs - b.record.sinceMs)
-    for (const { id, record } of stored) this.#index(id, record)
+    if (place === undefined) return
+    this.#migrate(place)
+    for (const row of this.archive.now.openJobs(name)) this.#index(row)
+    this.archive.pruneNow()
+    if (this.archive.kept > 0) this.#startTidying()
   }
 
   /** The time by which messages of the queue expire. */
   nowMs(): number {
-    return this.#init.place?.nowMs() ?? this.#init.env.clock.wall() * 1000
+    return Math.round(this.#init.place?.nowMs() ?? this.#init.env.clock.wall() * 1000)
   }
 
-  get(id: string): JobRecord | undefined {
-    return this.queued.get(id) ?? this.ended.get(id) ?? this.blocked.get(id)
+  /** Returns the row if it is at hand, null if there is none, and undefined if it must be read. */
+  peek(id: string): JobRow | null | undefined {
+    return this.queued.get(id) ?? this.blocked.get(id) ?? this.archive.peek(id)
+  }
+
+  /** Blocks the process if the row must be read from the storage. */
+  getNow(id: string): JobRow | undefined {
+    const row = this.peek(id)
+    return row === undefined ? this.archive.readNow(id) : (row ?? undefined)
   }
 
   followBlocked(listener: BlockedListener): void {
@@ -102,58 +102,82 @@ export class JobRecords {
     for (const id of this.blocked.keys()) listener(id, true)
   }
 
-  /** Calls the listener every few seconds while there are records. */
+  /** Calls the listener every few seconds while there are jobs. */
   onTidy(listener: () => void): void {
     this.#onTidy = listener
   }
 
   // --- what the queue reports ---
 
-  /**
-   * Whether a message may enter the queue. That of a cancelled or completed job may not: it was
-   * being stored while the job was cancelled, or was sent a second time after a crash.
-   */
+  /** Returns false for the message of a job that was cancelled while the message was stored. */
   admits(message: QueueMessage): boolean {
     if (!isJob(message)) return true
-    const state = this.ended.get(message.message_id)?.state
-    return state !== 'cancelled' && state !== 'completed'
+    const { message_id: id } = message
+    return !this.#cancelledMs.has(id) && !isFinal(this.peek(id))
+  }
+
+  /** Returns false for a stored message whose job has been cancelled or has completed. */
+  admitsStored(message: QueueMessage): boolean {
+    return !isJob(message) || !isFinal(this.getNow(message.message_id))
+  }
+
+  /** Returns false for a message of another queue whose job is open or has its outcome here. */
+  admitsMerged(message: QueueMessage): boolean {
+    const known = isJob(message) ? this.getNow(message.message_id) : undefined
+    return known === undefined || (hasEnded(known) && !isFinal(known))
   }
 
   /**
-   * A message has entered the queue: it is new, a redriven dead letter, or comes from another
-   * queue.
-   * @param row its number in the store
+   * A message has entered the queue. It is new, or a redriven dead letter, or from another queue.
+   * @param row Its id in the store.
    */
   entered(message: QueueMessage, row: number | undefined): void {
     if (!isJob(message)) return
-    const { message_id: id } = message
-    const known = this.queued.get(id)
-    if (known === undefined || known.row !== row)
-      this.set(id, { state: 'queued', sinceMs: this.nowMs(), row })
+    const { message_id: id, options } = message
+    if (this.queued.get(id)?.row === (row ?? null)) return
+    const key = this.peek(id)?.key ?? keyOf(options)
+    const traceId = traceIdOf(options)
+    this.set({ ...newRow(id, 'queued', this.nowMs()), key, traceId, row: row ?? null })
   }
 
-  /** A message was delivered, or waits again. */
+  delivered(stored: StoredMessage): void {
+    if (!isJob(stored.message)) return
+    this.attempts.begin(stored)
+    this.watchers.notify(stored.message.message_id)
+  }
+
+  attemptFailed(message: QueueMessage, error: string): void {
+    if (isJob(message)) this.attempts.end(message.message_id, shortened(error))
+  }
+
+  /** A message waits again. If its attempt has not failed, no handler has seen it. */
   changed(message: QueueMessage): void {
-    if (isJob(message)) this.watchers.notify(message.message_id)
-  }
-
-  progressed(message: QueueMessage, text: string): void {
-    const record = isJob(message) ? this.queued.get(message.message_id) : undefined
-    if (record === undefined) return
-    record.progress = [...(record.progress ?? []), copiedText(text)].slice(-JOB_PROGRESS_KEPT)
-    record.progressCount = (record.progressCount ?? 0) + 1
+    if (!isJob(message)) return
+    this.attempts.discard(message.message_id)
     this.watchers.notify(message.message_id)
   }
 
-  /** A message has left the queue. A job that has its outcome already keeps it. */
+  /** Progress is stored only with the outcome. */
+  progressed(message: QueueMessage, text: string): void {
+    const job = isJob(message) ? this.queued.get(message.message_id) : undefined
+    if (job === undefined) return
+    const progress = [...job.progress, copiedText(text)].slice(-JOB_PROGRESS_KEPT)
+    this.queued.set(job.id, { ...job, progress, progressCount: job.progressCount + 1 })
+    this.watchers.notify(job.id)
+  }
+
+  /**
+   * A message has left the queue. A job that already has its outcome keeps it. The removal of a
+   * failed or expired message must be recorded after this call, which copies the message.
+   */
   left(message: QueueMessage, state: JobEnd, attempts: number, error?: string): void {
     if (isJob(message) && this.queued.has(message.message_id))
-      this.end(message.message_id, state, { attempts, error })
+      this.end(message.message_id, state, { attempts, error, message })
   }
 
   /** A message has gone to the queue of another node, which makes a record of its own. */
   transferred(message: QueueMessage): void {
-    if (isJob(message)) this.#remove(message.message_id)
+    if (isJob(message)) this.remove(message.message_id)
   }
 
   /** The queue was purged. */
@@ -163,118 +187,134 @@ export class JobRecords {
     return ids.length
   }
 
-  // --- changes ---
+  // --- merging ---
 
-  end(id: string, state: JobEnd, { attempts = 0, error, result }: JobOutcome = {}): void {
-    const { progress, progressCount } = this.get(id) ?? {}
-    this.set(id, {
-      state,
-      sinceMs: this.nowMs(),
-      attempts,
-      result,
-      error: error && copiedText(error.slice(0, ERROR_CHARACTERS_MAX)),
-      progress,
-      progressCount,
-    })
+  /** Yields the jobs in the given states for the queue of another node, a page at a time. */
+  async *leaving(states: readonly string[], changedSinceMs = 0): AsyncGenerator<JobEntry[]> {
+    const { journal, name } = this.#init
+    const { table } = this.archive
+    let before: JobScan['before'] | undefined = { submittedMs: Number.MAX_SAFE_INTEGER, id: '' }
+    while (before !== undefined) {
+      await journal?.flushed()
+      const scan: JobScan = { states, before, sinceMs: 0, max: LEAVING_AT_ONCE }
+      const page = await table.scanJobs(name, scan)
+      const wanted = page.filter((job) => !hasEnded(job) || job.sinceMs >= changedSinceMs)
+      const rows = await table.readJobs(
+        name,
+        wanted.map(({ id }) => id),
+      )
+      const withParts = async (row: JobRow) => entryOf(row, await this.#partsBesidesResults(row.id))
+      if (rows.length > 0) yield await Promise.all(rows.map(withParts))
+      before = page[LEAVING_AT_ONCE - 1]
+    }
   }
 
-  set(id: string, record: JobRecord): void {
-    const wasBlocked = this.blocked.has(id)
-    const isBlocked = record.state === 'blocked'
-    // One that stays blocked keeps its place.
-    if (!isBlocked) this.#unindex(id)
-    this.#index(id, record)
-    this.#write(id, record)
-    this.#makeRoom()
+  async #partsBesidesResults(id: string): Promise<JobPart[]> {
+    const { attempt, children, message, parent } = JOB_PARTS
+    const read = (prefix: string) => this.archive.table.jobParts(this.#init.name, id, prefix, '')
+    return (await Promise.all([attempt, children, message, parent].map(read))).flat()
+  }
+
+  /** Sets the listener that decides about jobs from another queue. It may remove messages. */
+  onMerged(listener: (entries: readonly JobEntry[]) => void): void {
+    this.#onMerged = listener
+  }
+
+  takeOver(entries: readonly JobEntry[]): void {
+    this.#onMerged?.(entries)
+  }
+
+  // --- changes ---
+
+  /** Ends an open job. */
+  end(id: string, state: JobEnd, outcome: JobOutcome = {}): void {
+    const job = this.queued.get(id) ?? this.blocked.get(id)
+    if (job === undefined) return
+    const { attempts = 0, cause = null, message, result = null } = outcome
+    const error = outcome.error === undefined ? null : shortened(outcome.error)
+    const sinceMs = this.nowMs()
+    const isUnhandled = state === 'failed' || state === 'expired'
+    this.attempts.end(id, error)
+    if (isUnhandled || state === 'cancelled') this.#keepMessage(job, message)
+    if (job.state === 'blocked' && state === 'cancelled') this.#cancelledMs.set(id, sinceMs)
+    this.set({ ...job, state, sinceMs, attempts, cause, error, isUnhandled, result, row: null })
+    this.archive.countEnded()
+  }
+
+  set(job: JobRow, parts: readonly JobPart[] = []): void {
+    const { id } = job
+    const wasBlocked = this.blocked.delete(id)
+    const isBlocked = job.state === 'blocked'
+    if (isBlocked) this.#cancelledMs.delete(id)
+    this.queued.delete(id)
+    this.#index(job)
+    this.archive.write(['job', id, '', job])
+    this.archive.writeParts(id, parts)
     this.watchers.notify(id)
     if (wasBlocked !== isBlocked) this.#blockedListener?.(id, isBlocked)
   }
 
-  /** A blocked job could not be stored, and its sender gets the error. */
-  discardBlocked(id: string): void {
-    if (!this.blocked.has(id)) return
-    this.#remove(id)
-    this.#blockedListener?.(id, false)
+  remove(id: string): void {
+    this.queued.delete(id)
+    this.archive.write(['job', id, '', null])
+    this.watchers.notify(id)
+    if (this.blocked.delete(id)) this.#blockedListener?.(id, false)
   }
 
-  /** @throws StorageError: a crash would undo the latest change of this job */
-  checkSaved(id: string): void {
-    this.#init.journal?.checkSaved(JOBS, this.#keyOf(id))
-  }
-
-  /** Those without a message: the others go to the queue of another node with their messages. */
-  leaving(): JobEntry[] {
-    return [...this.blocked, ...this.ended]
-  }
-
-  /** Adds the records of another queue, but for ids that are known here. */
-  takeOver(entries: readonly JobEntry[]): void {
-    for (const [id, record] of entries) if (this.get(id) === undefined) this.set(id, record)
+  /** Ends jobs whose message is gone, and prunes ended jobs. */
+  tidy(): void {
+    this.#onTidy?.()
+    this.archive.prune()
+    for (const [id, cancelledMs] of this.#cancelledMs)
+      if (cancelledMs + TIDY_MS < this.nowMs()) this.#cancelledMs.delete(id)
+    if (this.blocked.size + this.queued.size + this.archive.kept + this.#cancelledMs.size > 0)
+      return
+    this.#cancelTidying?.()
+    this.#cancelTidying = undefined
   }
 
   close(): void {
     this.#cancelTidying?.()
+    this.attempts.close()
     this.watchers.notifyAll()
   }
 
-  #remove(id: string): void {
-    this.#unindex(id)
-    this.#write(id, undefined)
-    this.watchers.notify(id)
+  /** A durable queue copies the message within its store, because memory may lack the payload. */
+  #keepMessage({ id, row }: JobRow, message: QueueMessage | undefined): void {
+    if (row !== null) this.#init.journal?.record(['keepForJob', row])
+    else if (message !== undefined)
+      this.archive.write(['jobPart', id, JOB_PARTS.message, storedText(message, NO_DEFAULTS)])
   }
 
-  #write(id: string, record: JobRecord | undefined): void {
-    const { journal } = this.#init
-    journal?.record(['pair', JOBS, this.#keyOf(id), record ? JSON.stringify(record) : null])
+  #index(job: JobRow): void {
+    if (job.state === 'blocked' || job.state === 'queued') this[job.state].set(job.id, job)
+    this.#startTidying()
   }
 
-  #keyOf(id: string): string {
-    return `${this.#init.name}\n${id}`
-  }
-
-  #index(id: string, record: JobRecord): void {
-    const { state } = record
-    if (state === 'blocked' || state === 'queued') this[state].set(id, record)
-    else {
-      this.ended.set(id, record)
-      this.#endedCharacters += charactersOf(record)
-    }
+  #startTidying(): void {
     this.#cancelTidying ??= this.#init.env.timers.every(TIDY_MS, () => this.tidy())
   }
 
-  #unindex(id: string): void {
-    const outcome = this.ended.get(id)
-    if (outcome !== undefined) this.#endedCharacters -= charactersOf(outcome)
-    this.ended.delete(id)
-    this.queued.delete(id)
-    this.blocked.delete(id)
-  }
-
-  #makeRoom(): void {
-    const isFull = () =>
-      this.ended.size > this.#init.limits.countMax || this.#endedCharacters > OUTCOME_CHARACTERS_MAX
-    if (!isFull()) return
-    for (const id of this.ended.keys()) {
-      this.#remove(id)
-      this.dropped++
-      if (!isFull()) return
-    }
-  }
-
-  /** Ends jobs whose message is gone, and drops outcomes whose time is over. */
-  tidy(): void {
-    this.#onTidy?.()
-    const oldestMs = this.nowMs() - this.#init.limits.seconds * 1000
-    for (const [id, { sinceMs }] of this.ended) {
-      if (sinceMs > oldestMs) break
-      this.#remove(id)
-    }
-    if (this.blocked.size + this.queued.size + this.ended.size > 0) return
-    this.#cancelTidying?.()
-    this.#cancelTidying = undefined
+  /** Moves the jobs that release 0.3.0 has stored into the table, in one transaction. */
+  #migrate({ storage }: NonNullable<JobRecordsInit['place']>): void {
+    const { env, name } = this.#init
+    const changes = storage.now.keys.list(JOBS, `${name}\n`, 0).flatMap(({ key, value }) => {
+      const id = key.slice(name.length + 1)
+      const read = () => readEntry([id, JSON.parse(value)] as JobEntry)
+      const job = readIntact(env.log.scope('queue'), `job ${id} of queue ${name}`, read)
+      if (job === undefined) return []
+      const parts = job.parts.map((part) => ['jobPart', id, part.name, part.value] as const)
+      return [['job', id, '', job.row] as const, ...parts, ['pair', JOBS, key, null] as const]
+    })
+    if (changes.length > 0) storage.now.queues.change(name, changes)
   }
 }
 
-function charactersOf({ error = '', progress = [], result = '' }: JobRecord): number {
-  return progress.reduce((sum, text) => sum + text.length, error.length + result.length)
+/** A job with such an outcome never runs again, unless a caller retries it. */
+export function isFinal(job: JobRow | null | undefined): boolean {
+  return job?.state === 'cancelled' || job?.state === 'completed'
+}
+
+function shortened(error: string): string {
+  return copiedText(error.slice(0, ERROR_CHARACTERS_MAX))
 }

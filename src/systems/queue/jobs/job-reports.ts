@@ -20,6 +20,8 @@ export interface StatusRequest {
   readonly versions: Readonly<Record<string, string>>
   /** Reports that do not fit are left out. */
   readonly bytesMax: number
+  /** Whether to ignore a queue whose node is away, if another has been created in its place. */
+  readonly skipsReplaced?: boolean
 }
 
 /** Of a report besides its texts. */
@@ -75,7 +77,13 @@ export class JobReports {
       isOver = true
       changed.resolve()
     }
-    const unwatch = queue.jobs.watch(request.ids, () => changed.resolve())
+    /** Reports that the store has passed, which need not be read again. */
+    const passed = new Map<string, JobReport>()
+    const unwatch = queue.jobs.watch(request.ids, (report) => {
+      if (report !== undefined && !endsWait(report, request)) return
+      if (report !== undefined) passed.set(report.job_id, report)
+      changed.resolve()
+    })
     const cancelTimer = this.#timers.after(request.waitMs, end)
     signal.addEventListener('abort', end)
     try {
@@ -88,6 +96,7 @@ export class JobReports {
         const awaited = reports.filter((report) => endsWait(report, request))
         if (awaited.length > 0 || isOver) return awaited
         await changed.promise
+        if (passed.size > 0) return [...passed.values()]
       }
       return []
     } finally {

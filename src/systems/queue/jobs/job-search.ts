@@ -17,8 +17,13 @@ import {
   sliceAt,
 } from '../../../wire/index.ts'
 import type { Queue } from '../core/queue.ts'
-import { type QueueAccess, QueueUnreachableError } from '../functions/queue-access.ts'
+import {
+  type QueueAccess,
+  QueueFunctionMissingError,
+  QueueUnreachableError,
+} from '../functions/queue-access.ts'
 import type { NodeQueues } from '../local/node-queues.ts'
+import { claimOf } from '../merging/ownership.ts'
 import { queueOf } from '../remote/listing.ts'
 import { endsWait, fitting, type JobReports, type StatusRequest } from './job-reports.ts'
 
@@ -67,12 +72,12 @@ export class JobSearch {
     call: Call,
     request: StatusRequest,
   ): Promise<JobReport[]> {
-    const holders = await this.#holders(name, isLocal, call)
+    const holders = await this.#holders(name, isLocal, call, request)
     const reports = await this.#askAll(holders, call, request)
     if (isLocal || !reports.some(({ state }) => state === 'unknown')) return reports
     // A linked node may have a queue of the name that is not announced here yet.
     await this.#access.joined?.fabric.synced()
-    const now = await this.#holders(name, isLocal, call)
+    const now = await this.#holders(name, isLocal, call, request)
     return now.length > holders.length ? this.#askAll(now, call, request) : reports
   }
 
@@ -102,7 +107,12 @@ export class JobSearch {
   }
 
   /** One for each queue of the name, also for those whose node has just gone. Never empty. */
-  async #holders(name: string, isLocal: boolean, call: Call): Promise<Holder[]> {
+  async #holders(
+    name: string,
+    isLocal: boolean,
+    call: Call,
+    { skipsReplaced }: Pick<StatusRequest, 'skipsReplaced'> = {},
+  ): Promise<Holder[]> {
     const access = this.#access
     // It may have been made a moment ago.
     if (!isLocal && this.#queues.get(name) === undefined && access.announced(name).length === 0)
@@ -115,9 +125,16 @@ export class JobSearch {
       .filter(([identity]) => identity !== queue?.shared?.id)
       .map(([, all]) => all.find((one) => access.problemOf(one.node_id) === undefined) ?? all[0])
       .map((entry) => ({ entry: entry as QueueEntry }))
-    if (queue !== undefined) return [{ queue }, ...others]
-    if (others.length === 0) throw access.missing(name, undefined, call)
-    return others
+    const all: Holder[] = queue === undefined ? others : [{ queue }, ...others]
+    if (all.length === 0) throw access.missing(name, undefined, call)
+    if (skipsReplaced !== true) return all
+    // A younger queue of the name serves while an older one is away only if it was forced.
+    const isAway = (entry: QueueEntry): boolean =>
+      access.problemOf(entry.node_id) !== undefined || absent.some((one) => one.entry === entry)
+    const claims = [access.claimId(name), ...entries.filter((one) => !isAway(one)).map(claimOf)]
+    const isReplaced = (entry: QueueEntry): boolean =>
+      isAway(entry) && claims.some((claim = '') => claim > (claimOf(entry) ?? claim))
+    return all.filter((one) => 'queue' in one || !isReplaced(one.entry))
   }
 
   async #askAll(
@@ -206,7 +223,7 @@ function weightOf(report: JobReport | undefined): number {
  */
 function mayHideJobs(error: unknown): boolean {
   if (error instanceof RpcError && error.rpcCode === RPC_CODES.forbidden) return false
-  return !String(error).includes(`it offers no ${STATUS}`)
+  return !(error instanceof QueueFunctionMissingError)
 }
 
 /** Reads an answer of another node. Results stay text, so that their numbers pass unchanged. */

@@ -6,15 +6,20 @@
  * A job that waits for others is a record only. It holds the message until job-dependencies.ts
  * sends it to the queue.
  *
- * There are two implementations, as of `Queue`: local-jobs.ts and shared-jobs.ts.
+ * local-jobs.ts and shared-jobs.ts implement the store. job-inspection.ts builds lists and details
+ * on it, and node-jobs.ts builds retries.
  */
 import type { Cancel } from '../../../base/index.ts'
+import type { JobPart, JobPartSize, JobScan, ScannedJob } from '../../../storage/index.ts'
 import {
+  type DependencyFailurePolicy,
   JOB_HEADER,
+  type JobAttempt,
   type JobReference,
   type JobReport,
   type JobState,
   type JobsSummary,
+  type QueueConfig,
   type QueueMessage,
   type QueueSendOptions,
   RawJson,
@@ -27,10 +32,11 @@ export interface JobStore {
   /** True if the store can tell at once that no job has this id. Otherwise `reports` decides. */
   readonly isNew?: ((id: string) => boolean) | undefined
   /**
-   * Calls the listener when one of these jobs may have changed, and when the queue closes.
+   * Calls the listener when one of these jobs may have changed, and when the queue closes. A store
+   * that already has the new report passes it.
    * @throws TooManyJobWaitersError
    */
-  watch(ids: readonly string[], listener: () => void): Cancel
+  watch(ids: readonly string[], listener: JobWatcher): Cancel
   /** Acknowledges a job with its result. False as of `Queue.acknowledge`. */
   complete(
     id: string,
@@ -48,20 +54,43 @@ export interface JobStore {
   block(id: string, job: BlockedJob): Promise<string | undefined>
   /** Undefined: the job is not blocked. */
   blockedJob(id: string): Promise<BlockedJob | undefined>
-  /**
-   * Keeps results for a blocked job: their own queues may drop them before its last dependency
-   * completes.
-   */
-  saveResults(id: string, results: BlockedJob['results']): Promise<void>
   /** The queue has accepted the message of a blocked job, now or before a crash. */
   released(id: string): void
-  /** Fails a job, if it is still blocked. */
-  failBlocked(id: string, error: string): Promise<void>
+  /**
+   * Fails a job, if it is still blocked.
+   * @param cause The dependency because of which it fails.
+   */
+  failBlocked(id: string, error: string, cause?: JobReference): Promise<void>
+  /**
+   * Makes an ended job a blocked one, so that it is released like any other, and deletes its dead
+   * letter. Returns false if the job has changed since it was read, or its handler still runs.
+   */
+  reopen(ended: StoredJob, job: BlockedJob): Promise<boolean>
+  /** Returns the jobs that have failed because of a dependency, in the order of their ids. */
+  failedParents(afterId: string, max: number): Promise<readonly FailedParent[]>
+  /** Calls the listener whenever there may be such jobs. A store has one listener. */
+  followFailedParents(listener: () => void): void
   /**
    * Calls the listener with each job that is blocked, and from then on with each change. A store
    * has one listener.
    */
   followBlocked(listener: BlockedListener): void
+
+  /** Unlike the storage, this reports a queued job as `waiting` or `running`. */
+  scan(scan: JobScan): Promise<readonly ScannedJob[]>
+  runningIds(): Promise<readonly string[]>
+  stored(id: string): Promise<StoredJob | undefined>
+
+  /** Stores named parts under jobs that exist. Each name is written once. */
+  addParts(parts: readonly (JobPart & { readonly id: string })[]): Promise<void>
+  /** Returns a bounded number of parts in the order of their names. An empty list marks the end. */
+  parts(id: string, prefix: string, afterName: string): Promise<readonly JobPart[]>
+  partSizes(id: string, prefix: string): Promise<readonly JobPartSize[]>
+
+  /** Leases a job that has failed or expired, and that no failure handler has finished with. */
+  leaseFailure(): Promise<string | undefined>
+  /** Ends or renews that lease, if the job still has the outcome of `endedMs`. */
+  settleFailure(id: string, endedMs: number, status: 'busy' | 'handled'): Promise<void>
 
   /** Of a shared queue, as of the last look at the database. */
   summary(): JobsSummary
@@ -69,19 +98,33 @@ export interface JobStore {
 
 export type BlockedListener = (id: string, isBlocked: boolean) => void
 
-/** Stored as JSON. */
-export interface BlockedJob {
-  /**
-   * Under which its message is sent: the queue accepts it once, however many nodes or runs send it.
-   */
-  readonly repeatKey: string
+export type JobWatcher = (report?: JobReport) => void
+
+/** What a job sends to its queue. */
+export interface JobMessage {
   readonly topic: string
   /** JSON text. */
   readonly payload: string
   readonly options: QueueSendOptions
+  readonly onDependencyFailure?: DependencyFailurePolicy | undefined
+}
+
+export interface BlockedJob extends JobMessage {
+  /** The queue accepts the message once under this key, however many nodes or runs send it. */
+  readonly repeatKey: string
   readonly after: readonly JobReference[]
-  /** JSON texts of the results that have come, by their place in `after`. */
-  readonly results: Readonly<Record<number, string>>
+}
+
+export interface StoredJob extends ScannedJob {
+  readonly attemptLog: readonly JobAttempt[]
+  readonly children: readonly JobReference[]
+  /** It is undefined once the job has completed or was removed. */
+  readonly message: JobMessage | undefined
+}
+
+export interface FailedParent {
+  readonly id: string
+  readonly cause: JobReference
 }
 
 /** Of the outcomes of each queue. */
@@ -91,25 +134,26 @@ export interface OutcomeLimits {
 }
 
 export const OUTCOME_LIMITS: OutcomeLimits = { seconds: 86_400, countMax: 10_000 }
-/** Of the results, errors and progress reports in the outcomes of a queue. */
+/** The limit on the texts that the ended jobs of a queue in memory keep. */
 export const OUTCOME_CHARACTERS_MAX = 32_000_000
 /** Blocked jobs that a summary names. */
 export const WAITS_LISTED = 20
+
+/** The options of a queue override the settings of its node. */
+export function outcomeLimitsOf(config: QueueConfig, ofNode = OUTCOME_LIMITS): OutcomeLimits {
+  return {
+    seconds: config.keep_jobs_seconds ?? ofNode.seconds,
+    countMax: config.keep_jobs_max ?? ofNode.countMax,
+  }
+}
 
 export function isJob({ options }: QueueMessage): boolean {
   return options.headers[JOB_HEADER] !== undefined
 }
 
-/**
- * The options of the message of a job.
- * @param results JSON texts
- */
-export function jobOptions(given: QueueSendOptions, results: readonly string[]): QueueSendOptions {
-  return { ...given, headers: { ...given.headers, [JOB_HEADER]: `[${results.join(',')}]` } }
-}
-
-export function waitsOf({ after, results }: Pick<BlockedJob, 'after' | 'results'>): JobReference[] {
-  return after.filter((_, place) => results[place] === undefined)
+/** Returns the options of a job's message. See {@link JOB_HEADER} for the header's value. */
+export function jobOptions(given: QueueSendOptions, header = '[]'): QueueSendOptions {
+  return { ...given, headers: { ...given.headers, [JOB_HEADER]: header } }
 }
 
 /** What a store knows of a job besides its state. */
@@ -129,6 +173,10 @@ const STANDARD_ERRORS: Partial<Record<JobState, string>> = {
   unknown: 'there never was such a job, or its outcome is no longer kept',
 }
 
+export function errorOfJob(state: JobState, error: string | null | undefined): string | null {
+  return error ?? STANDARD_ERRORS[state] ?? null
+}
+
 export function jobReport(id: string, state: JobState, facts: JobFacts = {}): JobReport {
   const { attempts = 0, error, progress = [], progressCount = 0, result, waitsFor = [] } = facts
   return {
@@ -139,7 +187,7 @@ export function jobReport(id: string, state: JobState, facts: JobFacts = {}): Jo
     progress,
     progress_count: progressCount,
     result: state === 'completed' ? new RawJson(result ?? 'null') : null,
-    error: error ?? STANDARD_ERRORS[state] ?? null,
+    error: errorOfJob(state, error),
     waits_for: waitsFor,
   }
 }

@@ -1,13 +1,15 @@
 /** The calls that wait for jobs of one queue to change. */
 import type { Cancel } from '../../../base/index.ts'
+import type { JobReport } from '../../../wire/index.ts'
 import { TooManyJobWaitersError } from './job-errors.ts'
+import type { JobWatcher } from './job-store.ts'
 
 const WATCHERS_MAX = 10_000
 
 export class JobWatchers {
   readonly #queue: string
-  readonly #all = new Set<() => void>()
-  readonly #byJob = new Map<string, Set<() => void>>()
+  readonly #all = new Set<JobWatcher>()
+  readonly #byJob = new Map<string, Set<JobWatcher>>()
 
   constructor(queue: string) {
     this.#queue = queue
@@ -23,7 +25,7 @@ export class JobWatchers {
   }
 
   /** @throws TooManyJobWaitersError */
-  add(ids: readonly string[], listener: () => void): Cancel {
+  add(ids: readonly string[], listener: JobWatcher): Cancel {
     if (this.#all.size >= WATCHERS_MAX) throw new TooManyJobWaitersError(this.#queue, WATCHERS_MAX)
     this.#all.add(listener)
     for (const id of ids) this.#byJob.set(id, (this.#byJob.get(id) ?? new Set()).add(listener))
@@ -37,8 +39,8 @@ export class JobWatchers {
     }
   }
 
-  notify(id: string): void {
-    for (const listener of this.#byJob.get(id) ?? []) listener()
+  notify(id: string, report?: JobReport): void {
+    for (const listener of this.#byJob.get(id) ?? []) listener(report)
   }
 
   notifyAll(): void {

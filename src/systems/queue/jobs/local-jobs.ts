@@ -1,20 +1,40 @@
 /** The jobs of a queue that one node has, in memory or on its disk. */
 import { type Cancel, copiedText } from '../../../base/index.ts'
-import type { JobReport, JobsSummary } from '../../../wire/index.ts'
+import {
+  hasEnded,
+  JOB_PARTS,
+  type JobPart,
+  type JobPartSize,
+  type JobRow,
+  type JobScan,
+  type ScannedJob,
+} from '../../../storage/index.ts'
+import {
+  JOB_FAILURE_LEASE_SECONDS,
+  type JobReference,
+  type JobReport,
+  type JobState,
+  type JobsSummary,
+} from '../../../wire/index.ts'
 import type { Acknowledgements } from '../core/acknowledgements.ts'
 import type { Contents } from '../core/contents.ts'
 import type { LocalQueueState } from '../core/local-queue-state.ts'
 import type { MessageLifecycle } from '../core/message-lifecycle.ts'
 import type { Backlog } from '../storage/backlog.ts'
+import { storedText } from '../storage/message-format.ts'
+import { blockedParts, type JobEntry, newRow, readEntry } from './job-entries.ts'
 import { JobMovingError } from './job-errors.ts'
-import type { JobRecords } from './job-records.ts'
+import { jobMessageIn, keyOf, placeOf, referenceText, traceIdOf } from './job-parts.ts'
+import { isFinal, type JobRecords } from './job-records.ts'
 import {
   type BlockedJob,
   type BlockedListener,
+  type FailedParent,
   type JobStore,
+  type JobWatcher,
   jobReport,
+  type StoredJob,
   WAITS_LISTED,
-  waitsOf,
 } from './job-store.ts'
 
 export class LocalJobs implements JobStore {
@@ -25,6 +45,11 @@ export class LocalJobs implements JobStore {
   readonly #contents: Contents
   /** Undefined: the queue is in memory only. */
   readonly #backlog: Backlog | undefined
+  /** The dependencies that each blocked job still waits for, by their place in `after`. */
+  readonly #waits = new Map<string, Map<number, JobReference>>()
+  /** When the leases of failure handlers end. A restart ends them all. */
+  readonly #leasesMs = new Map<string, number>()
+  #onFailedParent: (() => void) | undefined
 
   constructor(
     state: LocalQueueState,
@@ -40,6 +65,7 @@ export class LocalJobs implements JobStore {
     this.#contents = contents
     this.#backlog = backlog
     this.#records.onTidy(() => this.#endLost(this.#records.queued.keys()))
+    this.#records.onMerged((entries) => this.#takeOver(entries))
   }
 
   /**
@@ -48,19 +74,21 @@ export class LocalJobs implements JobStore {
    */
   async reports(ids: readonly string[]): Promise<JobReport[]> {
     this.#endLost(ids)
-    const reports = ids.map((id) => this.#report(id))
+    const rows = await this.#rows(ids)
+    await Promise.all(ids.filter((id) => this.#lacksWaits(id)).map((id) => this.blockedJob(id)))
+    const reports = ids.map((id, at) => this.#report(id, rows[at]))
     await this.#state.journal?.flushed()
     // A queued job is safe without its record, because its message is stored.
     for (const { job_id: id } of reports)
-      if (!this.#records.queued.has(id)) this.#records.checkSaved(id)
+      if (!this.#records.queued.has(id)) this.#state.journal?.checkSaved(id, '')
     return reports
   }
 
   isNew(id: string): boolean {
-    return this.#records.get(id) === undefined
+    return this.#records.peek(id) === null
   }
 
-  watch(ids: readonly string[], listener: () => void): Cancel {
+  watch(ids: readonly string[], listener: JobWatcher): Cancel {
     return this.#records.watchers.add(ids, listener)
   }
 
@@ -87,81 +115,257 @@ export class LocalJobs implements JobStore {
     // The other queue may have it already.
     if (reserved.has(id) || (this.#state.gate.is('transferring') && stored?.place !== 'in_flight'))
       throw new JobMovingError(name, id)
-    this.#records.end(id, 'cancelled', { attempts: stored?.attempt ?? 0, error: reason })
-    if (stored?.place === 'in_flight') this.#lifecycle.withdraw(stored)
-    else if (stored !== undefined) this.#contents.remove(stored)
-    else if (record.row !== undefined) this.#backlog?.remove(record.row)
+    const outcome = { attempts: stored?.attempt ?? 0, error: reason, message: stored?.message }
+    this.#records.end(id, 'cancelled', outcome)
+    this.#withdraw(record)
     await journal?.written()
     return true
   }
 
+  /** Removes the message of a job that has ended. */
+  #withdraw({ id, row, state }: JobRow): void {
+    const stored = state === 'queued' ? this.#state.messages.get(id) : undefined
+    if (stored?.place === 'in_flight') this.#lifecycle.withdraw(stored)
+    else if (stored !== undefined) this.#contents.remove(stored)
+    else if (row !== null) this.#backlog?.remove(row)
+  }
+
   async block(id: string, job: BlockedJob): Promise<string | undefined> {
     const records = this.#records
-    if (records.get(id) !== undefined) {
+    const [known] = await this.#rows([id])
+    if (known !== undefined || records.peek(id)) {
       await this.reports([id])
       return undefined
     }
     const problem = this.#state.blockProblem(records.blocked.size, job)
     if (problem !== undefined) return problem
-    const blocked = { ...job, payload: copiedText(job.payload) }
-    records.set(id, { state: 'blocked', sinceMs: records.nowMs(), blocked })
+    const row = newRow(id, 'blocked', records.nowMs())
+    this.#records.set(
+      { ...row, key: keyOf(job.options), traceId: traceIdOf(job.options) },
+      blockedParts(job),
+    )
     try {
       await this.#state.journal?.written()
     } catch (error) {
-      records.discardBlocked(id)
+      if (records.blocked.has(id)) records.remove(id)
       throw error
     }
     return undefined
   }
 
-  async blockedJob(id: string): Promise<BlockedJob | undefined> {
-    return this.#records.blocked.get(id)?.blocked
+  async reopen(ended: StoredJob, job: BlockedJob): Promise<boolean> {
+    const { deadLetters, journal, messages } = this.#state
+    const { id, key, traceId } = ended
+    const [row] = await this.#rows([id])
+    const isSame = row?.state === ended.state && row.sinceMs === ended.sinceMs
+    const isOpen = this.#records.blocked.has(id) || messages.get(id) !== undefined
+    if (!isSame || isOpen || deadLetters.isReserved(id)) return false
+    this.#records.set(
+      { ...newRow(id, 'blocked', this.#records.nowMs()), key, traceId },
+      blockedParts(job),
+    )
+    this.#records.archive.kept--
+    this.#leasesMs.delete(id)
+    const letter = deadLetters.remove(id)
+    if (letter !== undefined) journal?.record(['forget', letter])
+    await journal?.written()
+    return true
   }
 
-  async saveResults(id: string, results: BlockedJob['results']): Promise<void> {
-    const record = this.#records.blocked.get(id)
-    if (record?.blocked === undefined) return
-    const blocked = { ...record.blocked, results: { ...record.blocked.results, ...results } }
-    this.#records.set(id, { ...record, blocked })
-    await this.#state.journal?.written()
+  async blockedJob(id: string): Promise<BlockedJob | undefined> {
+    const [message, children, outcomes] = await Promise.all([
+      this.#part(id, JOB_PARTS.message),
+      this.#part(id, JOB_PARTS.children),
+      this.#lacksWaits(id) ? this.partSizes(id, JOB_PARTS.dependency) : undefined,
+    ])
+    if (!this.#records.blocked.has(id)) return undefined
+    if (message === undefined || children === undefined)
+      throw new Error('its message is not stored')
+    const after = JSON.parse(children) as JobReference[]
+    if (outcomes !== undefined && this.#lacksWaits(id)) {
+      this.#waits.set(id, new Map(after.entries()))
+      for (const { name } of outcomes) this.#waits.get(id)?.delete(placeOf(name))
+    }
+    return { ...JSON.parse(message), after }
+  }
+
+  #lacksWaits(id: string): boolean {
+    return this.#records.blocked.has(id) && !this.#waits.has(id)
   }
 
   released(id: string): void {
-    const records = this.#records
-    if (records.blocked.has(id)) records.set(id, { state: 'queued', sinceMs: records.nowMs() })
+    const job = this.#records.blocked.get(id)
+    if (job !== undefined)
+      this.#records.set({ ...job, state: 'queued', sinceMs: this.#records.nowMs() })
   }
 
-  async failBlocked(id: string, error: string): Promise<void> {
-    if (this.#records.blocked.has(id)) this.#records.end(id, 'failed', { error })
+  async failBlocked(id: string, error: string, cause?: JobReference): Promise<void> {
+    if (!this.#records.blocked.has(id)) return
+    this.#records.end(id, 'failed', { error, cause: cause ? referenceText(cause) : null })
+    this.#onFailedParent?.()
     await this.#state.journal?.written()
   }
 
   followBlocked(listener: BlockedListener): void {
-    this.#records.followBlocked(listener)
+    this.#records.followBlocked((id, isBlocked) => {
+      if (!isBlocked) this.#waits.delete(id)
+      listener(id, isBlocked)
+    })
   }
 
-  summary(): JobsSummary {
-    const { blocked, dropped, ended } = this.#records
-    const oldest = [...blocked.keys().take(WAITS_LISTED)]
+  async failedParents(afterId: string, max: number): Promise<FailedParent[]> {
+    const jobs = await (await this.#table()).flaggedJobs(this.#state.name, 'cause', afterId, max)
+    return jobs.map(({ cause, id }) => ({ id, cause: JSON.parse(cause as string) }))
+  }
+
+  followFailedParents(listener: () => void): void {
+    this.#onFailedParent = listener
+    if (this.#records.archive.kept > 0) listener()
+  }
+
+  async scan(scan: JobScan): Promise<ScannedJob[]> {
+    const jobs = await (await this.#table()).scanJobs(this.#state.name, scan)
+    return jobs.map((job) => this.#withDelivery(job))
+  }
+
+  async runningIds(): Promise<string[]> {
+    return this.#records.attempts.ids()
+  }
+
+  async stored(id: string): Promise<StoredJob | undefined> {
+    const { defaults, name } = this.#state
+    this.#endLost([id])
+    this.#records.attempts.writeAll()
+    const [[row], attempts, children, kept] = await Promise.all([
+      this.#table().then((table) => table.readJobs(name, [id])),
+      this.parts(id, JOB_PARTS.attempt, ''),
+      this.#part(id, JOB_PARTS.children),
+      this.#part(id, JOB_PARTS.message),
+    ])
+    if (row === undefined) return undefined
+    const text = kept ?? (await this.#messageText(row))
     return {
-      blocked: blocked.size,
-      outcomes_kept: ended.size,
-      outcomes_dropped: dropped,
-      waits: oldest.map((id) => ({ job_id: id, waits_for: this.#report(id).waits_for })),
+      ...this.#withDelivery(row),
+      attemptLog: attempts.map(({ value }) => JSON.parse(value)),
+      children: JSON.parse(children ?? '[]'),
+      message: text === undefined ? undefined : jobMessageIn(text, defaults),
     }
   }
 
-  #report(id: string): JobReport {
-    const record = this.#records.get(id)
-    if (record === undefined) return jobReport(id, 'unknown')
-    if (record.state !== 'queued')
-      return jobReport(id, record.state, {
-        ...record,
-        waitsFor: record.blocked && waitsOf(record.blocked),
-      })
-    const stored = this.#state.messages.get(id)
+  /** Release 0.3.0 kept the message of a failed job only as a dead letter. */
+  async #messageText({ id, row, state }: JobRow): Promise<string | undefined> {
+    const { deadLetters, defaults, messages } = this.#state
+    if (row !== null) return this.#records.archive.messageBody(row)
+    const holder = state === 'queued' ? messages.get(id) : deadLetters.get(id)
+    return holder && storedText(holder.message, defaults)
+  }
+
+  async addParts(parts: readonly (JobPart & { readonly id: string })[]): Promise<void> {
+    for (const { id, name, value } of parts) {
+      this.#records.archive.write(['jobPart', id, name, copiedText(value)])
+      if (name.startsWith(JOB_PARTS.dependency)) this.#waits.get(id)?.delete(placeOf(name))
+    }
+    await this.#state.journal?.written()
+  }
+
+  async parts(id: string, prefix: string, afterName: string): Promise<readonly JobPart[]> {
+    return (await this.#table()).jobParts(this.#state.name, id, prefix, afterName)
+  }
+
+  async partSizes(id: string, prefix: string): Promise<readonly JobPartSize[]> {
+    return (await this.#table()).jobPartSizes(this.#state.name, id, prefix)
+  }
+
+  async leaseFailure(): Promise<string | undefined> {
+    const leases = this.#leasesMs
+    const table = await this.#table()
+    const nowMs = this.#records.nowMs()
+    for (const [id, endsMs] of leases) if (endsMs <= nowMs) leases.delete(id)
+    const jobs = await table.flaggedJobs(this.#state.name, 'isUnhandled', '', leases.size + 1)
+    const id = jobs.find((job) => !leases.has(job.id))?.id
+    if (id !== undefined) leases.set(id, nowMs + JOB_FAILURE_LEASE_SECONDS * 1000)
+    return id
+  }
+
+  async settleFailure(id: string, endedMs: number, status: 'busy' | 'handled'): Promise<void> {
+    const [row] = await this.#rows([id])
+    if (row?.isUnhandled !== true || row.sinceMs !== endedMs) return
+    this.#leasesMs.set(id, this.#records.nowMs() + JOB_FAILURE_LEASE_SECONDS * 1000)
+    if (status === 'busy') return
+    this.#records.set({ ...row, isUnhandled: false })
+    await this.#state.journal?.written()
+    this.#leasesMs.delete(id)
+  }
+
+  summary(): JobsSummary {
+    const { archive, blocked } = this.#records
+    const oldest = [...blocked.keys().take(WAITS_LISTED)]
+    return {
+      blocked: blocked.size,
+      outcomes_kept: archive.kept,
+      outcomes_dropped: archive.dropped,
+      waits: oldest.map((id) => ({ job_id: id, waits_for: this.#waitsOf(id) })),
+    }
+  }
+
+  /**
+   * Adds the jobs of a queue that is merged into this one. If both know an id, a cancellation or a
+   * result wins over any other state, because its caller may have acted on it.
+   */
+  #takeOver(entries: readonly JobEntry[]): void {
+    for (const { parts, row } of entries.map(readEntry)) {
+      const known = this.#records.getNow(row.id)
+      if (known !== undefined && (isFinal(known) || !isFinal(row))) continue
+      this.#records.attempts.end(row.id, 'the job had already ended in a merged queue')
+      this.#records.set(row, parts)
+      if (known !== undefined) this.#withdraw(known)
+      const letter =
+        this.#state.deadLetters.isReserved(row.id) || !isFinal(row)
+          ? undefined
+          : this.#state.deadLetters.remove(row.id)
+      if (letter !== undefined) this.#state.journal?.record(['forget', letter])
+      if (hasEnded(row)) this.#records.archive.countEnded()
+      if (row.cause !== null) this.#onFailedParent?.()
+    }
+  }
+
+  /** Returns the table once it has all changes so far. */
+  async #table() {
+    await this.#state.journal?.flushed()
+    return this.#records.archive.table
+  }
+
+  async #part(id: string, name: string): Promise<string | undefined> {
+    return (await this.parts(id, name, ''))[0]?.value
+  }
+
+  /** Returns the current row of each id. Only ended jobs are read from the storage. */
+  async #rows(ids: readonly string[]): Promise<(JobRow | undefined)[]> {
+    const records = this.#records
+    const before = ids.map((id) => records.peek(id))
+    const missing = ids.filter((_, at) => before[at] === undefined)
+    const read =
+      missing.length === 0 ? [] : await records.archive.table.readJobs(this.#state.name, missing)
+    const byId = new Map(read.map((row) => [row.id, row]))
+    return ids.map((id, at) => records.peek(id) ?? before[at] ?? byId.get(id))
+  }
+
+  #report(id: string, row: JobRow | undefined): JobReport {
+    if (row === undefined) return jobReport(id, 'unknown')
+    const { attempts, state } = this.#withDelivery(row)
+    return jobReport(id, state as JobState, { ...row, attempts, waitsFor: this.#waitsOf(id) })
+  }
+
+  #waitsOf(id: string): JobReference[] {
+    return [...(this.#waits.get(id)?.values() ?? [])]
+  }
+
+  /** Only the message knows whether a queued job waits or runs. */
+  #withDelivery(job: ScannedJob): ScannedJob {
+    if (job.state !== 'queued') return job
+    const stored = this.#state.messages.get(job.id)
     const state = stored?.place === 'in_flight' ? 'running' : 'waiting'
-    return jobReport(id, state, { ...record, attempts: stored?.attempt })
+    return { ...job, state, attempts: stored?.attempt ?? 0 }
   }
 
   /**

@@ -5,17 +5,26 @@
 import type { Env } from '../../../base/index.ts'
 import { type Call, ownCall, ownCaller } from '../../../rpc/index.ts'
 import {
+  type DependencyFailurePolicy,
+  errorLine,
   isOpenJob,
+  isRetryableJob,
+  JOB_RETRY_HEADER,
   type JobReference,
   type JobReport,
+  type JobState,
+  type QueueRefusalCode,
   type QueueSendOptions,
   type RawJson,
 } from '../../../wire/index.ts'
+import { isMessageId } from '../core/config.ts'
 import type { Queue } from '../core/queue.ts'
 import type { QueueAccess } from '../functions/queue-access.ts'
 import type { NodeQueues } from '../local/node-queues.ts'
 import { JobDependencies } from './job-dependencies.ts'
-import { JobMovingError } from './job-errors.ts'
+import { JobArgumentError, JobMovingError, JobNotRetryableError } from './job-errors.ts'
+import { parentsOf } from './job-inspection.ts'
+import { parentPart, referenceText } from './job-parts.ts'
 import { JobReports } from './job-reports.ts'
 import { JobSearch } from './job-search.ts'
 import { jobOptions } from './job-store.ts'
@@ -27,11 +36,22 @@ export interface Submission {
   readonly payload: RawJson
   readonly options: QueueSendOptions
   readonly after: readonly JobReference[]
+  readonly onDependencyFailure?: DependencyFailurePolicy | undefined
 }
 
 export interface SubmitAnswer {
   readonly job_id: string
   readonly error_message: string | null
+  readonly error_code?: QueueRefusalCode | undefined
+  /** It is false if the queue already knew the id, so that nothing was submitted. */
+  readonly is_new: boolean
+}
+
+export interface JobAddress {
+  readonly queueName: string
+  readonly id: string
+  /** Whether only a queue of this node counts. */
+  readonly isLocal: boolean
 }
 
 /** Of a call that waits, for its answer to arrive. */
@@ -56,6 +76,8 @@ export class NodeJobs {
   readonly #calls = new Set<AbortController>()
   /** By queue: the latest submission that waits for the lookup of an id. */
   readonly #lookups = new Map<Queue, Promise<boolean>>()
+  /** The ids that are being submitted, each after its queue's name. */
+  readonly #submitting = new Set<string>()
   /** Monotonic. */
   #startedMs = 0
 
@@ -65,7 +87,10 @@ export class NodeJobs {
     this.#access = access
     this.#reports = new JobReports(env.timers, queues, access)
     this.search = new JobSearch(env, queues, access, this.#reports)
-    this.#dependencies = new JobDependencies(env, (...request) => this.#awaitJobs(...request))
+    this.#dependencies = new JobDependencies(env, {
+      awaitJobs: (...request) => this.#awaitJobs(...request),
+      resume: (queue, id, cause) => this.retry(queue, id, cause),
+    })
   }
 
   get isStopping(): boolean {
@@ -93,21 +118,31 @@ export class NodeJobs {
    * @throws QueueOptionError, StorageError (by way of the promise)
    */
   async submit(queue: Queue, call: Call, job: Submission): Promise<SubmitAnswer> {
+    if (job.id === null) return this.#submit(queue, call, job)
+    // Two submissions of one id may both find it unknown. The queue takes the first.
+    const key = `${queue.name}\n${job.id}`
+    if (this.#submitting.has(key))
+      return { ...(await this.#submit(queue, call, job)), is_new: false }
+    this.#submitting.add(key)
+    return this.#submit(queue, call, job).finally(() => this.#submitting.delete(key))
+  }
+
+  async #submit(queue: Queue, call: Call, job: Submission): Promise<SubmitAnswer> {
     const { after, id, options, payload, topic } = job
     const turn = this.#turnOf(queue, id)
     if (turn !== undefined && (await turn) && id !== null)
-      return { job_id: id, error_message: null }
+      return { job_id: id, error_message: null, is_new: false }
     if (after.length > 0) return this.#block(queue, call, job)
-    const all = jobOptions(options, [])
+    const all = jobOptions(options)
     const sent = await queue.durably.send(topic, payload, 'at_least_once', all, id ?? undefined)
-    const { error_message: refusal, message_id: sentId } = sent
+    const { error_code, error_message: refusal, message_id: sentId } = sent
     // A queue on disk writes the record after the message, and answers `reports` once it has.
     // Without the record, a job would be unknown after a crash until the node reads its message.
     if (refusal === null && queue.shared === undefined) await queue.jobs.reports([])
     if (refusal !== null || id === null || (await isKnown(queue, sentId)))
-      return { job_id: sentId, error_message: refusal }
+      return { job_id: sentId, error_message: refusal, error_code, is_new: refusal === null }
     const problem = `a message with the id ${id} was sent within the last five minutes, and is not known as a job; choose another id`
-    return { job_id: id, error_message: problem }
+    return { job_id: id, error_message: problem, error_code: 'id_taken', is_new: false }
   }
 
   /**
@@ -141,21 +176,110 @@ export class NodeJobs {
     return { cancelled, state }
   }
 
+  /**
+   * Does something with the queue that has a job, or repeats the call at the node of that queue.
+   * @param kwargs The arguments of the call, besides the queue's name and the job's id.
+   */
+  async at<T>(
+    { id, isLocal, queueName }: JobAddress,
+    call: Call,
+    kwargs: Readonly<Record<string, unknown>>,
+    run: (queue: Queue) => Promise<T>,
+  ): Promise<unknown> {
+    if (!isMessageId(id)) throw new JobArgumentError(queueName, 'job_id', 'the id of a job')
+    const holder = await this.search.holderOf(queueName, isLocal, call, id)
+    if ('queue' in holder) return run(holder.queue)
+    return this.search.askNode(holder.entry, call, { job_id: id, ...kwargs })
+  }
+
+  /**
+   * Runs a failed, cancelled or expired job again. The jobs that have failed because of it wait
+   * again before this resolves, as far as their queues can be reached.
+   * @param cause If given, the job is retried only if it has failed because of this dependency.
+   * @throws JobNotRetryableError, JobMovingError
+   */
+  async retry(queue: Queue, id: string, cause?: JobReference): Promise<{ retried: boolean }> {
+    const job = await queue.jobs.stored(id)
+    if (job === undefined || !isRetryableJob(job.state as JobState)) return { retried: false }
+    if (cause !== undefined && job.cause !== referenceText(cause)) return { retried: false }
+    if (queue.moves?.isLeaving === true)
+      throw new JobNotRetryableError(
+        queue.name,
+        id,
+        'its queue is being merged; ask again in a moment',
+      )
+    if (job.message === undefined)
+      throw new JobNotRetryableError(queue.name, id, 'its payload was not kept; submit a new job')
+    const repeatKey = this.#env.random.ulid()
+    const { options } = job.message
+    const headers = { ...options.headers, [JOB_RETRY_HEADER]: repeatKey }
+    const again = {
+      ...job.message,
+      options: { ...options, headers },
+      repeatKey,
+      after: job.children,
+    }
+    if (!(await queue.jobs.reopen(job, again))) {
+      if ((await queue.jobs.stored(id))?.sinceMs !== job.sinceMs) return { retried: false }
+      throw new JobNotRetryableError(
+        queue.name,
+        id,
+        'its last handler is still running; ask again when that has ended',
+      )
+    }
+    const self = { queue_name: queue.name, job_id: id }
+    const parents = await parentsOf(queue.jobs, id)
+    await Promise.allSettled(parents.map((parent) => this.#resume(parent, self)))
+    return { retried: true }
+  }
+
+  /** Notes that a job waits for these jobs. */
+  link(queue: Queue, ids: readonly string[], parent: JobReference): Promise<void> {
+    return queue.jobs.addParts(ids.map((id) => ({ id, ...parentPart(parent) })))
+  }
+
+  #resume({ job_id: id, queue_name: queueName }: JobReference, cause: JobReference) {
+    const call = this.#ownCall('queue_job_retry')
+    const run = (queue: Queue) => this.retry(queue, id, cause)
+    return this.at({ queueName, id, isLocal: false }, call, { cause }, run)
+  }
+
   /** Dependencies must exist before the job does, which also rules out cycles. */
   async #block(queue: Queue, call: Call, job: Submission): Promise<SubmitAnswer> {
-    const { after, options, payload, topic } = job
+    const { after, onDependencyFailure, options, payload, topic } = job
     const { random } = this.#env
     const id = job.id ?? random.ulid()
-    for (const [name, references] of Map.groupBy(after, ({ queue_name }) => queue_name)) {
-      const ids = references.map(({ job_id }) => job_id)
+    const byQueue = [...Map.groupBy(after, ({ queue_name }) => queue_name)].map(
+      ([name, references]) => [name, references.map(({ job_id }) => job_id)] as const,
+    )
+    for (const [name, ids] of byQueue) {
       const unknown = (await this.#ask(name, call, ids, 0)).find(({ state }) => state === 'unknown')
       if (unknown === undefined) continue
       const problem = `the job would wait for job ${unknown.job_id} of queue ${name}, which is unknown: ${unknown.error}`
-      return { job_id: id, error_message: problem }
+      return { job_id: id, error_message: problem, is_new: false }
     }
     const message = { repeatKey: random.ulid(), topic, payload: payload.text, options }
-    const problem = await queue.jobs.block(id, { ...message, after, results: {} })
-    return { job_id: id, error_message: problem ?? null }
+    const problem = await queue.jobs.block(id, { ...message, after, onDependencyFailure })
+    if (problem !== undefined) return { job_id: id, error_message: problem, is_new: false }
+    const parent = { queue_name: queue.name, job_id: id }
+    await Promise.all(byQueue.map(([name, ids]) => this.#linkAnywhere(name, ids, parent)))
+    return { job_id: id, error_message: null, is_new: true }
+  }
+
+  /** A missing link only hides the parent from the details of a job, and delays its resumption. */
+  async #linkAnywhere(name: string, ids: readonly string[], parent: JobReference): Promise<void> {
+    const kwargs = () => ({ job_ids: ids, parent })
+    const run = (queue: Queue) => this.link(queue, ids, parent)
+    try {
+      await this.#access.at(name, false, this.#ownCall('queue_job_link'), kwargs, run)
+    } catch (error) {
+      this.#env.log.scope('queue').debug(`jobs not linked queue=${name} ${errorLine(error)}`)
+    }
+  }
+
+  #ownCall(fun: string): Call {
+    const caller = ownCaller(this.#access.clusterId)
+    return ownCall(this.#env, caller, fun, ANSWER_MS, new AbortController().signal)
   }
 
   async #awaitJobs(name: string, ids: readonly string[], waitMs: number): Promise<JobReport[]> {
@@ -177,7 +301,13 @@ export class NodeJobs {
 
   #ask(name: string, call: Call, ids: readonly string[], waitMs: number): Promise<JobReport[]> {
     const bytesMax = this.#access.bytesFor(call, null)
-    return this.search.status(name, false, call, { ids, waitMs, versions: {}, bytesMax })
+    return this.search.status(name, false, call, {
+      ids,
+      waitMs,
+      versions: {},
+      bytesMax,
+      skipsReplaced: true,
+    })
   }
 }
 

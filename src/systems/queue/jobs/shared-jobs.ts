@@ -1,25 +1,41 @@
 /**
- * The jobs of a queue that nodes share in PostgreSQL. The database keeps their records up to date
- * (storage/postgres/job-schema.ts). A node looks at the jobs that are watched whenever it is woken
- * for the queue, and twice a second.
+ * The jobs of a queue that nodes share in PostgreSQL, where triggers keep them up to date. A node
+ * checks the jobs that are watched whenever it is woken for the queue, and twice a second.
  */
 import type { Cancel } from '../../../base/index.ts'
-import type { SharedJob, SharedJobCounts, SharedQueueStore } from '../../../storage/index.ts'
+import type {
+  Claim,
+  JobPart,
+  JobPartSize,
+  JobScan,
+  ScannedJob,
+  SharedJob,
+  SharedJobCounts,
+  SharedQueueStore,
+} from '../../../storage/index.ts'
 import {
   type DeadLetterReason,
+  JOB_FAILURE_LEASE_SECONDS,
   JOB_PROGRESS_KEPT,
+  type JobAttempt,
+  type JobReference,
   type JobReport,
   type JobsSummary,
 } from '../../../wire/index.ts'
 import { errorOf } from '../core/dead-letters.ts'
 import type { QueueState } from '../core/queue-state.ts'
+import { jobMessageIn, keyOf, referenceText, traceIdOf, waitsOf } from './job-parts.ts'
 import {
   type BlockedJob,
   type BlockedListener,
+  type FailedParent,
   type JobStore,
+  type JobWatcher,
   jobReport,
+  type OutcomeLimits,
+  outcomeLimitsOf,
+  type StoredJob,
   WAITS_LISTED,
-  waitsOf,
 } from './job-store.ts'
 import { JobWatchers } from './job-watchers.ts'
 
@@ -27,6 +43,8 @@ import { JobWatchers } from './job-watchers.ts'
 export interface SharedJobsQueue {
   readonly number: number
   acknowledge(id: string, consumer: string, attempt: number | undefined): boolean | Promise<boolean>
+  /** Acknowledges a message that a consumer has received, with the result in its claim. */
+  complete(claim: Claim): Promise<boolean>
   /** Wakes this node and the others for the queue. */
   changed(): void
 }
@@ -44,6 +62,7 @@ export class SharedJobs implements JobStore {
   /** Ids of blocked jobs: those that were submitted here, and those that the last review found. */
   readonly #blocked = new Set<string>()
   #blockedListener: BlockedListener | undefined
+  #onFailedParent: (() => void) | undefined
   #outcomesKept = 0
   #outcomesDropped = 0
   #waits: JobsSummary['waits'] = []
@@ -56,36 +75,39 @@ export class SharedJobs implements JobStore {
   }
 
   async reports(ids: readonly string[]): Promise<JobReport[]> {
-    const found = new Map((await this.#store.read(this.#queue.number, ids)).map((j) => [j.id, j]))
-    return ids.map((id) => reportOf(id, found.get(id)))
+    const jobs = await this.#store.read(this.#queue.number, ids)
+    return ids.map((id, at) => reportOf(id, jobs[at] as SharedJob | undefined))
   }
 
-  watch(ids: readonly string[], listener: () => void): Cancel {
+  watch(ids: readonly string[], listener: JobWatcher): Cancel {
     return this.#watchers.add(ids, listener)
   }
 
-  /**
-   * The result counts only if the same attempt is acknowledged: if the node fails between the two
-   * steps, the job runs again.
-   */
   async complete(
     id: string,
     consumer: string,
     attempt: number | undefined,
     result: string,
   ): Promise<boolean> {
-    await this.#store.offerResult(this.#queue.number, { id, consumer, attempt }, result)
-    const isAcknowledged = await this.#queue.acknowledge(id, consumer, attempt)
+    const claim = { id, consumer, attempt, result }
+    // Only this node knows its own subscribers, so their jobs are completed in two steps.
+    const isCompleted =
+      (await this.#queue.complete(claim)) ||
+      ((await this.#store.offerResult(this.#queue.number, claim, result)) &&
+        (await this.#queue.acknowledge(id, consumer, attempt)))
     this.#queue.changed()
-    return isAcknowledged
+    return isCompleted
   }
 
   async cancel(id: string, reason: string): Promise<boolean> {
     const { number } = this.#queue
     // In this order: a job that is released between the two statements is found by the second.
     const isCancelled =
-      (await this.#store.endBlocked(number, id, 'cancelled', reason)) > 0 ||
-      (await this.#store.cancelQueued(number, id, reason))
+      (await this.#store.endBlocked(number, id, {
+        state: 'cancelled',
+        error: reason,
+        cause: null,
+      })) || (await this.#store.cancelQueued(number, id, reason))
     this.#setBlocked(id, false)
     if (isCancelled) this.#queue.changed()
     return isCancelled
@@ -94,36 +116,88 @@ export class SharedJobs implements JobStore {
   async block(id: string, job: BlockedJob): Promise<string | undefined> {
     const problem = this.#state.blockProblem(this.#blocked.size, job)
     if (problem !== undefined) return problem
-    const { after, results, ...message } = job
-    const texts = { after: JSON.stringify(after), message: JSON.stringify(message) }
-    if (await this.#store.block(this.#queue.number, id, texts, results)) this.#setBlocked(id, true)
+    const row = { ...textsOf(job), key: keyOf(job.options), traceId: traceIdOf(job.options) }
+    if (await this.#store.block(this.#queue.number, id, row)) this.#setBlocked(id, true)
     return undefined
+  }
+
+  async reopen({ id, sinceMs }: StoredJob, job: BlockedJob): Promise<boolean> {
+    if (!(await this.#store.reopen(this.#queue.number, id, sinceMs, textsOf(job)))) return false
+    // This node may not have noticed yet that another one had ended the job.
+    this.#setBlocked(id, false)
+    this.#setBlocked(id, true)
+    this.#queue.changed()
+    return true
   }
 
   async blockedJob(id: string): Promise<BlockedJob | undefined> {
     const found = await this.#store.blocked(this.#queue.number, id)
-    if (found !== undefined)
-      return {
-        ...JSON.parse(found.message),
-        after: JSON.parse(found.after),
-        results: found.results,
-      }
+    if (found !== undefined) return { ...JSON.parse(found.message), after: JSON.parse(found.after) }
     this.#setBlocked(id, false)
     return undefined
-  }
-
-  saveResults(id: string, results: BlockedJob['results']): Promise<void> {
-    return this.#store.saveResults(this.#queue.number, id, results)
   }
 
   released(id: string): void {
     this.#setBlocked(id, false)
   }
 
-  async failBlocked(id: string, error: string): Promise<void> {
-    await this.#store.endBlocked(this.#queue.number, id, 'failed', error)
+  async failBlocked(id: string, error: string, dependency?: JobReference): Promise<void> {
+    const cause = dependency === undefined ? null : referenceText(dependency)
+    await this.#store.endBlocked(this.#queue.number, id, { state: 'failed', error, cause })
     this.#setBlocked(id, false)
+    this.#onFailedParent?.()
     this.#queue.changed()
+  }
+
+  async failedParents(afterId: string, max: number): Promise<FailedParent[]> {
+    const jobs = await this.#store.failedParents(this.#queue.number, afterId, max)
+    return jobs.map(({ cause, id }) => ({ id, cause: JSON.parse(cause) }))
+  }
+
+  followFailedParents(listener: () => void): void {
+    this.#onFailedParent = listener
+  }
+
+  async scan(scan: JobScan): Promise<ScannedJob[]> {
+    const jobs = await this.#store.scan(this.#queue.number, scan)
+    return jobs.map((job) => ({ ...job, error: errorIn(job) }))
+  }
+
+  runningIds(): Promise<string[]> {
+    return this.#store.runningIds(this.#queue.number)
+  }
+
+  async stored(id: string): Promise<StoredJob | undefined> {
+    const job = await this.#store.stored(this.#queue.number, id)
+    if (job === undefined) return undefined
+    return {
+      ...job,
+      error: errorIn(job),
+      attemptLog: (JSON.parse(job.attemptLog) as LoggedAttempt[]).map(attemptOf),
+      children: JSON.parse(job.children ?? '[]'),
+      message: job.message === null ? undefined : jobMessageIn(job.message, this.#state.defaults),
+    }
+  }
+
+  addParts(parts: readonly (JobPart & { readonly id: string })[]): Promise<void> {
+    return this.#store.addParts(this.#queue.number, parts)
+  }
+
+  parts(id: string, prefix: string, afterName: string): Promise<JobPart[]> {
+    return this.#store.parts(this.#queue.number, id, prefix, afterName)
+  }
+
+  partSizes(id: string, prefix: string): Promise<JobPartSize[]> {
+    return this.#store.partSizes(this.#queue.number, id, prefix)
+  }
+
+  leaseFailure(): Promise<string | undefined> {
+    return this.#store.leaseFailure(this.#queue.number, JOB_FAILURE_LEASE_SECONDS)
+  }
+
+  settleFailure(id: string, endedMs: number, status: 'busy' | 'handled'): Promise<void> {
+    const seconds = status === 'busy' ? JOB_FAILURE_LEASE_SECONDS : null
+    return this.#store.settleFailure(this.#queue.number, id, endedMs, seconds)
   }
 
   followBlocked(listener: BlockedListener): void {
@@ -153,7 +227,7 @@ export class SharedJobs implements JobStore {
    * @returns how many jobs were blocked
    */
   async removeBlocked(): Promise<number> {
-    const removed = await this.#store.endBlocked(this.#queue.number, null, 'removed', null)
+    const removed = await this.#store.removeBlocked(this.#queue.number)
     for (const id of this.#blocked) this.#setBlocked(id, false)
     return removed
   }
@@ -165,14 +239,22 @@ export class SharedJobs implements JobStore {
     if (!this.#isLooking) void this.#lookWhileStale()
   }
 
+  /** Deletes the ended jobs beyond the limits, and returns the counts that remain. */
+  async prune(counts: SharedJobCounts, ofNode?: OutcomeLimits): Promise<SharedJobCounts> {
+    const limits = outcomeLimitsOf(this.#state.config, ofNode)
+    const { dropped, kept } = await this.#store.prune(counts, limits)
+    this.#outcomesDropped += dropped
+    return { ...counts, kept }
+  }
+
   /**
    * Learns of the jobs that other nodes have blocked or released. Every node follows every blocked
    * job, so none depends on the node that took it.
-   * @param counts undefined: the queue has neither blocked jobs nor outcomes
+   * @param counts It is undefined if the queue has been deleted.
    */
   async review(counts: SharedJobCounts | undefined): Promise<void> {
     this.#outcomesKept = counts?.kept ?? 0
-    this.#outcomesDropped += counts?.dropped ?? 0
+    if (counts?.hasFailedParents === true) this.#onFailedParent?.()
     if ((counts?.blocked ?? 0) + this.#blocked.size === 0) return
     const before = [...this.#blocked]
     const ids = await this.#store.blockedIds(this.#queue.number)
@@ -185,7 +267,7 @@ export class SharedJobs implements JobStore {
 
   /** As {@link review}, for an operator who asks now. */
   async refresh(): Promise<void> {
-    await this.review(await this.#store.count(this.#queue.number))
+    await this.review((await this.#store.count(this.#queue.number))[0])
   }
 
   close(): void {
@@ -206,12 +288,15 @@ export class SharedJobs implements JobStore {
       while (this.#isStale && !this.#watchers.isEmpty) {
         this.#isStale = false
         const ids = this.#watchers.ids()
-        const found = await this.#store.versions(this.#queue.number, ids)
         const before = this.#versions
-        this.#versions = new Map(found.map(({ id, version }) => [id, version]))
-        for (const id of ids)
-          if (!before.has(id) || before.get(id) !== this.#versions.get(id))
-            this.#watchers.notify(id)
+        const jobs = await this.#store.read(this.#queue.number, ids, before)
+        this.#versions = new Map()
+        for (const [at, id] of ids.entries()) {
+          const job = jobs[at]
+          const version = job === 'unchanged' ? before.get(id) : job?.version
+          if (version !== undefined) this.#versions.set(id, version)
+          if (job !== 'unchanged') this.#watchers.notify(id, job && reportOf(id, job))
+        }
       }
     } catch {
       // The queue logs that the database is away, and asks for the next look.
@@ -222,12 +307,26 @@ export class SharedJobs implements JobStore {
 
 function reportOf(id: string, job: SharedJob | undefined): JobReport {
   if (job === undefined) return jobReport(id, 'unknown')
-  const { after, completed, error, progress, reason, state } = job
+  const { after, outcomes, progress, state } = job
   return jobReport(id, state as JobReport['state'], {
     ...job,
     progress: JSON.parse(progress),
-    error: reason === null ? error : errorOf({ reason: reason as DeadLetterReason, detail: error }),
-    waitsFor:
-      after === null ? [] : waitsOf({ after: JSON.parse(after), results: JSON.parse(completed) }),
+    error: errorIn(job),
+    waitsFor: after === null ? [] : waitsOf(JSON.parse(after), JSON.parse(outcomes ?? '[]')),
   })
+}
+
+function errorIn({ error, reason }: Pick<SharedJob, 'error' | 'reason'>): string | null {
+  return reason === null ? error : errorOf({ reason: reason as DeadLetterReason, detail: error })
+}
+
+function textsOf({ after, ...message }: BlockedJob) {
+  return { after: JSON.stringify(after), message: JSON.stringify(message) }
+}
+
+type LoggedAttempt = [number, string | null, number, number | null, string | null]
+
+function attemptOf([attempt, worker, started_at, ended_at, detail]: LoggedAttempt): JobAttempt {
+  const error = detail === null ? null : errorOf({ reason: 'Max retries exceeded', detail })
+  return { attempt, worker: worker ?? '', started_at, ended_at, error }
 }

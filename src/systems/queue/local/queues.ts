@@ -72,7 +72,9 @@ export interface QueuesDeps {
    * Where queues are kept, asked for when the first one is needed; default, and where it answers
    * undefined: in memory only.
    */
-  readonly storage?: (() => Pick<Storage, 'keys' | 'now' | 'queues'> | undefined) | undefined
+  readonly storage?:
+    | (() => Pick<Storage, 'jobs' | 'keys' | 'now' | 'queues'> | undefined)
+    | undefined
   readonly sharing?: TopicRoutesDeps['sharing']
 }
 

@@ -11,7 +11,7 @@ import type { FabricHost } from '../../contract/index.ts'
 import type { LeavingMessage, MessageTransfer } from '../core/message-transfer.ts'
 import type { Queue } from '../core/queue.ts'
 import type { FollowQueue } from '../core/subscriptions.ts'
-import type { JobEntry } from '../jobs/job-records.ts'
+import type { JobEntry } from '../jobs/job-entries.ts'
 import type { LocalQueues } from '../local/queues.ts'
 import type { HeldQueue } from '../observability/division-doctor.ts'
 import type { QueueSources } from '../storage/queue-definitions.ts'
@@ -168,11 +168,11 @@ export class QueueTransfer {
     if (begun === 'done') {
       // Not before: what is published meanwhile would come to neither queue.
       this.#sources = queues.takeSources(name)
-      await this.#sendCancellations()
+      if (this.#mayTakeJobs) await this.#sendJobs(this.#moves.finalJobs())
       await this.#sendKeys()
     }
     const isPossible = begun === 'done' || (this.#isUndecided && !this.#isForced)
-    const isMoved = isPossible && (await this.#sendMessages()) && (await this.#sendJobs())
+    const isMoved = isPossible && (await this.#sendMessages()) && (await this.#sendRemainingJobs())
     if (this.#stopping.aborted) return
     if (this.#isDeleted) {
       await this.#deps.ask(this.target, this.#about('end'))
@@ -184,19 +184,6 @@ export class QueueTransfer {
     queues.end(this.#queue)
     await claims.drop(name)
     await this.#deps.ask(this.target, this.#about('end'))
-  }
-
-  /** These go first, because the other queue may have the same jobs and is delivering already. */
-  async #sendCancellations(): Promise<void> {
-    const cancelled = this.#moves.jobs().filter(([, { state }]) => state === 'cancelled')
-    if (cancelled.length === 0 || !this.#targetHasJobs) return
-    for (const jobs of batchesOf(cancelled, this.#deps.bytesMax))
-      await this.#answerTo(() => ({ ...this.#about('jobs'), jobs }))
-  }
-
-  get #targetHasJobs(): boolean {
-    const offers = this.#deps.fabric.catalog.functionsNamed('queue_job_status')
-    return offers.some(({ node_id }) => node_id === this.target)
   }
 
   /** Repetitions of messages come to the other node from now on. */
@@ -233,21 +220,30 @@ export class QueueTransfer {
     return false
   }
 
-  /** False: the other node does not take them. */
-  async #sendJobs(): Promise<boolean> {
-    const { bytesMax, fabric } = this.#deps
-    const jobs = this.#moves.jobs()
-    if (jobs.length === 0) return true
-    if (!this.#targetHasJobs && fabric.nodeProblem(this.target) === undefined) {
-      const { blocked, outcomes_kept: outcomes } = this.#queue.jobs.summary()
+  /** It is false if the other node is known to be of a release without jobs. */
+  get #mayTakeJobs(): boolean {
+    const { fabric } = this.#deps
+    const offers = fabric.catalog.functionsNamed('queue_job_status')
+    const isOffered = offers.some(({ node_id }) => node_id === this.target)
+    return isOffered || fabric.nodeProblem(this.target) !== undefined
+  }
+
+  /** Returns false if the other node does not take them. */
+  async #sendRemainingJobs(): Promise<boolean> {
+    if (this.#mayTakeJobs) return this.#sendJobs(this.#moves.remainingJobs())
+    const { blocked, outcomes_kept: outcomes } = this.#queue.jobs.summary()
+    if (blocked + outcomes > 0)
       this.#log.warn(
-        `queue ${this.#queue.name} loses ${blocked} blocked jobs and ${outcomes} outcomes: it is merged into that of ${this.target}, whose release has no jobs`,
+        `queue $this.#queue.nameloses $blockedblocked jobs and $outcomesoutcomes: it is merged into that of $this.target, whose release has no jobs`,
       )
-      return true
-    }
-    for (const batch of batchesOf(jobs, bytesMax))
-      if ((await this.#answerTo(() => ({ ...this.#about('jobs'), jobs: batch }))) !== 'done')
-        return false
+    return true
+  }
+
+  async #sendJobs(pages: AsyncIterable<readonly JobEntry[]>): Promise<boolean> {
+    for await (const jobs of pages)
+      for (const batch of batchesOf(jobs, this.#deps.bytesMax))
+        if ((await this.#answerTo(() => ({ ...this.#about('jobs'), jobs: batch }))) !== 'done')
+          return false
     return true
   }
 
@@ -321,9 +317,8 @@ export class QueueTransfer {
     await this.#stay().catch(() => {})
   }
 
-  #about<const K extends MoveRequest['kind']>(kind: K) {
+  #about<const K extends MoveRequest['kind']>(kind: K) 
     return { kind, queue: this.#queue.name, source: this.#source }
-  }
 
   #pause(ms: number): Promise<void> {
     return new Promise((resolve) => {

@@ -6,7 +6,7 @@
  * the message may be redelivered.
  */
 import type { Env } from '../../../base/index.ts'
-import type { QueueChange, Storage } from '../../../storage/index.ts'
+import type { JobRow, QueueChange, Storage } from '../../../storage/index.ts'
 import { logOncePer } from '../../../telemetry/index.ts'
 import { type DeadLetter, errorLine } from '../../../wire/index.ts'
 import type { StoredMessage } from '../core/stored-message.ts'
@@ -22,7 +22,7 @@ const LOG_INTERVAL_MS = 10_000
 
 /** Where the messages of a durable queue are stored. */
 export interface QueuePlace {
-  readonly storage: Pick<Storage, 'keys' | 'now' | 'queues'>
+  readonly storage: Pick<Storage, 'jobs' | 'keys' | 'now' | 'queues'>
   /** Messages that are there already. */
   readonly messages: number
   /** The time by which stored messages wait and expire. See {@link StoreClock}. */
@@ -111,7 +111,13 @@ export class Journal {
     await Promise.allSettled([this.#passed, this.#writing && this.written()])
   }
 
-  /** @throws StorageError: the latest change of this pair could not be written yet */
+  /** Returns the row of a job that is not written yet, or null for a deletion that is not. */
+  unsavedJob(id: string): JobRow | null | undefined {
+    const change = this.#pairs.latest(id, '')
+    return change?.[0] === 'job' ? change[3] : undefined
+  }
+
+  /** @throws StorageError if the latest change of this pair or job could not be written yet */
   checkSaved(namespace: string, key: string): void {
     const failure = this.#pairs.failureOf(namespace, key)
     if (failure !== undefined) throw failure

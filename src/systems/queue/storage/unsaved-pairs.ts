@@ -1,7 +1,7 @@
 /**
- * The latest change of each key-value pair that a journal has not written yet. Unlike other
- * changes, those of one pair overwrite each other, so the retry of a failed write must not follow a
- * newer one.
+ * The latest change of each key-value pair, job and part of a job that a journal has not written
+ * yet. Unlike other changes, those of one pair overwrite each other, so the retry of a failed write
+ * must not follow a newer one.
  */
 import type { QueueChange } from '../../../storage/index.ts'
 
@@ -16,7 +16,7 @@ export class UnsavedPairs {
   readonly #pairs = new Map<string, Unsaved>()
 
   recorded(change: QueueChange): void {
-    if (change[0] !== 'pair') return
+    if (!isKeyed(change)) return
     const name = nameOf(change[1], change[2])
     this.#pairs.set(name, { change, failure: this.#pairs.get(name)?.failure })
   }
@@ -24,7 +24,7 @@ export class UnsavedPairs {
   written(changes: readonly QueueChange[]): void {
     if (this.#pairs.size === 0) return
     for (const change of changes)
-      if (change[0] === 'pair' && !this.isSuperseded(change))
+      if (isKeyed(change) && !this.isSuperseded(change))
         this.#pairs.delete(nameOf(change[1], change[2]))
   }
 
@@ -33,9 +33,13 @@ export class UnsavedPairs {
     if (unsaved !== undefined) unsaved.failure = failure
   }
 
+  latest(namespace: string, key: string): QueueChange | undefined {
+    return this.#pairs.get(nameOf(namespace, key))?.change
+  }
+
   /** Whether a newer change of the same pair was recorded. */
   isSuperseded(change: QueueChange): boolean {
-    return change[0] === 'pair' && this.#find(change)?.change !== change
+    return isKeyed(change) && this.#find(change)?.change !== change
   }
 
   /** Whether the pair of this change still has to be written. */
@@ -49,10 +53,14 @@ export class UnsavedPairs {
   }
 
   #find(change: QueueChange): Unsaved | undefined {
-    return change[0] === 'pair' ? this.#pairs.get(nameOf(change[1], change[2])) : undefined
+    return isKeyed(change) ? this.#pairs.get(nameOf(change[1], change[2])) : undefined
   }
 }
 
 function nameOf(namespace: string, key: string): string {
   return `${namespace}\n${key}`
+}
+
+function isKeyed(change: QueueChange): change is Extract<QueueChange, { 1: string }> {
+  return typeof change[1] === 'string'
 }

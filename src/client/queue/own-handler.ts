@@ -1,0 +1,53 @@
+/**
+ * Tells whether code runs inside a consumer's own handler, where waiting for the consumer's
+ * handlers to end would never finish.
+ */
+import { isThenable } from '../../base/index.ts'
+
+interface Run {
+  readonly owner: OwnHandler
+  isOver: boolean
+}
+
+interface NodeProcess {
+  readonly versions?: { readonly node?: string }
+  getBuiltinModule?(name: 'async_hooks'): {
+    AsyncLocalStorage: new () => { run<T>(run: Run, work: () => T): T; getStore(): Run | undefined }
+  }
+}
+
+const { process } = globalThis as { process?: NodeProcess }
+const hooks = process?.getBuiltinModule?.('async_hooks')
+const storage = hooks && new hooks.AsyncLocalStorage()
+/** Before Node.js 24, the storage slows every promise of the process once it has been used. */
+const isStorageCheap = Number.parseInt(process?.versions?.node ?? '', 10) >= 24
+
+export class OwnHandler {
+  #isOnStack = false
+
+  get isRunning(): boolean {
+    const run = storage?.getStore()
+    return this.#isOnStack || (run?.owner === this && !run.isOver)
+  }
+
+  /**
+   * Wraps a handler. Where the storage is costly, it follows only handlers whose source has the
+   * word `stop`. Any other handler is recognised until its first `await`.
+   */
+  track<Args extends unknown[]>(handle: (...args: Args) => unknown): typeof handle {
+    const followed = isStorageCheap || /\bstop\b/.test(String(handle)) ? storage : undefined
+    return (...args) => {
+      const run = { owner: this, isOver: true }
+      this.#isOnStack = true
+      try {
+        const result =
+          followed === undefined ? handle(...args) : followed.run(run, () => handle(...args))
+        if (followed === undefined || !isThenable(result)) return result
+        run.isOver = false
+        return Promise.resolve(result).finally(() => Object.assign(run, { isOver: true }))
+      } finally {
+        this.#isOnStack = false
+      }
+    }
+  }
+}

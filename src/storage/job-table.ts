@@ -1,0 +1,146 @@
+/**
+ * Stores the jobs of the queues that belong to one node. A job has one row, and any number of named
+ * parts, such as its attempts and the results of its dependencies. A part is written on its own, so
+ * a job with many parts is never rewritten as a whole. Parts are deleted together with their job.
+ *
+ * This interface only reads and prunes. Rows and parts are written as {@link JobChange}s through
+ * `QueueStore.change`, in the same transaction as the messages that they describe.
+ */
+export interface JobTable {
+  /** Returns the rows of those ids that exist, in no particular order. */
+  readJobs(queue: string, ids: readonly string[]): readonly JobRow[]
+  /** Returns the blocked and the queued jobs, oldest first. */
+  openJobs(queue: string): readonly JobRow[]
+  scanJobs(queue: string, scan: JobScan): readonly ScannedJob[]
+  /** Returns the jobs that have a flag, in the order of their ids, starting after `afterId`. */
+  flaggedJobs(queue: string, flag: JobFlag, afterId: string, max: number): readonly ScannedJob[]
+  /**
+   * Returns the parts whose names start with `prefix` and sort after `afterName`, in that order. It
+   * stops after about {@link PART_CHARACTERS_MAX} characters, so an empty list marks the end.
+   */
+  jobParts(queue: string, id: string, prefix: string, afterName: string): readonly JobPart[]
+  /** Returns the name and the size of every part whose name starts with `prefix`. */
+  jobPartSizes(queue: string, id: string, prefix: string): readonly JobPartSize[]
+  /** Deletes one bounded batch of the jobs that ended first, if any exceed the limits. */
+  pruneJobs(queue: string, endedUntilMs: number, keptMax: number): PrunedJobs
+}
+
+export interface ScannedJob {
+  readonly id: string
+  /** `blocked`, `queued` (its message waits or is in flight), or the state in which it ended. */
+  readonly state: string
+  readonly key: string | null
+  readonly traceId: string | null
+  /** Unix milliseconds. Writing a row again never makes this time later. */
+  readonly submittedMs: number
+  /** When the job entered its state, in Unix milliseconds. */
+  readonly sinceMs: number
+  readonly attempts: number
+  readonly error: string | null
+  /** For a job that failed because of a dependency, that dependency as JSON. */
+  readonly cause: string | null
+}
+
+export interface JobRow extends ScannedJob {
+  /** For a queued job, the id of its message in the store. */
+  readonly row: number | null
+  /** Whether the job has failed for good, and no failure handler has finished with it yet. */
+  readonly isUnhandled: boolean
+  readonly progress: readonly string[]
+  readonly progressCount: number
+  /** JSON text. */
+  readonly result: string | null
+}
+
+export type JobFlag = 'cause' | 'isUnhandled'
+
+/**
+ * Selects jobs from the most recently submitted one backwards. Only one index is used: that of the
+ * ids, or else that of the key, or else that of the states. The caller applies the other filters.
+ */
+export interface JobScan {
+  readonly ids?: readonly string[] | undefined
+  readonly key?: string | undefined
+  readonly states: readonly string[]
+  /** The scan starts after this position. */
+  readonly before: Pick<ScannedJob, 'id' | 'submittedMs'>
+  readonly sinceMs: number
+  readonly max: number
+}
+
+export interface JobPart {
+  readonly name: string
+  readonly value: string
+}
+
+export interface JobPartSize {
+  readonly name: string
+  readonly size: number
+}
+
+export interface PrunedJobs {
+  /** The number of ended jobs that remain. */
+  readonly kept: number
+  /** The number of jobs that were deleted before their time, to make room. */
+  readonly dropped: number
+  readonly isMore: boolean
+}
+
+export type JobChange =
+  /** Writes a job's row. A null row deletes the job with its parts. */
+  | readonly ['job', id: string, part: '', row: JobRow | null]
+  /** Writes a part of a job, or deletes it if the value is null. */
+  | readonly ['jobPart', id: string, part: string, value: string | null]
+
+/** The names of parts, or the prefixes of their names. */
+export const JOB_PARTS = {
+  /** Only the last `JOB_ATTEMPTS_KEPT` parts with this prefix are kept. */
+  attempt: 'attempt/',
+  children: 'children',
+  parent: 'parent/',
+  /** Parts with this prefix are deleted when the job completes or is removed. */
+  input: 'input/',
+  /** The message that a blocked job will send, or that a retry sends again. */
+  message: 'input/message',
+  dependency: 'input/dependency/',
+} as const
+
+export const PART_CHARACTERS_MAX = 4_000_000
+export const JOBS_PRUNED_AT_ONCE = 1_000
+/** Sorts after every character in the name of a part. */
+export const LAST_NAME = '\u{10FFFF}'
+
+export function hasEnded({ state }: Pick<ScannedJob, 'state'>): boolean {
+  return state !== 'blocked' && state !== 'queued'
+}
+
+export function needsNoInput({ state }: Pick<ScannedJob, 'state'>): boolean {
+  return state === 'completed' || state === 'removed'
+}
+
+/** Applies the bounds, the order and the limit of a scan to its candidates. */
+export function scanned(
+  candidates: readonly ScannedJob[],
+  { before, max, sinceMs }: JobScan,
+): ScannedJob[] {
+  return candidates
+    .filter((job) => job.submittedMs >= sinceMs && newestFirst(before, job) < 0)
+    .sort(newestFirst)
+    .slice(0, max)
+}
+
+function newestFirst(a: JobScan['before'], b: JobScan['before']): number {
+  return b.submittedMs - a.submittedMs || (a.id > b.id ? -1 : Number(a.id < b.id))
+}
+
+/** Returns the first parts, up to the one that reaches {@link PART_CHARACTERS_MAX}. */
+export function firstParts(parts: Iterable<JobPart>): JobPart[] {
+  const first: JobPart[] = []
+  let characters = 0
+  for (const part of parts) {
+    first.push(part)
+    characters += part.value.length
+    if (characters >= PART_CHARACTERS_MAX) break
+  }
+  return first
+}

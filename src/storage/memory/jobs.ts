@@ -1,0 +1,149 @@
+import { JOB_ATTEMPTS_KEPT } from '../../wire/index.ts'
+import {
+  firstParts,
+  hasEnded,
+  JOB_PARTS,
+  type JobChange,
+  type JobFlag,
+  type JobPart,
+  type JobPartSize,
+  type JobRow,
+  type JobScan,
+  type JobTable,
+  needsNoInput,
+  type PrunedJobs,
+  type ScannedJob,
+  scanned,
+} from '../job-table.ts'
+
+interface Entry {
+  row: JobRow
+  readonly parts: Map<string, string>
+  /** What the job adds to {@link QueueJobs.endedCharacters}. */
+  characters: number
+}
+
+export interface QueueJobs {
+  readonly all: Map<string, Entry>
+  /** In the order in which the jobs ended. */
+  readonly ended: Set<Entry>
+  endedCharacters: number
+}
+
+export type JobData = Map<string, QueueJobs>
+
+/** The job table in memory. It serves both the memory storage and queues without any storage. */
+export class MemoryJobs implements JobTable {
+  readonly #data: JobData
+  readonly #charactersMax: number
+
+  /** @param charactersMax A further limit on the ended jobs of each queue. */
+  constructor(data: JobData = new Map(), charactersMax = Number.POSITIVE_INFINITY) {
+    this.#data = data
+    this.#charactersMax = charactersMax
+  }
+
+  readJobs(queue: string, ids: readonly string[]): JobRow[] {
+    const { all } = this.#of(queue)
+    return ids.flatMap((id) => all.get(id)?.row ?? [])
+  }
+
+  openJobs(queue: string): JobRow[] {
+    return this.#rows(queue).filter((row) => !hasEnded(row))
+  }
+
+  scanJobs(queue: string, scan: JobScan): ScannedJob[] {
+    const { ids, key, states } = scan
+    if (ids !== undefined) return scanned(this.readJobs(queue, ids), scan)
+    const isWanted = (row: JobRow) =>
+      key === undefined ? states.includes(row.state) : row.key === key
+    return scanned(this.#rows(queue).filter(isWanted), scan)
+  }
+
+  flaggedJobs(queue: string, flag: JobFlag, afterId: string, max: number): ScannedJob[] {
+    return this.#rows(queue)
+      .filter((row) => row[flag] && row.id > afterId)
+      .sort((a, b) => (a.id < b.id ? -1 : 1))
+      .slice(0, max)
+  }
+
+  jobParts(queue: string, id: string, prefix: string, afterName: string): JobPart[] {
+    return firstParts(this.#parts(queue, id, prefix).filter(({ name }) => name > afterName))
+  }
+
+  jobPartSizes(queue: string, id: string, prefix: string): JobPartSize[] {
+    return this.#parts(queue, id, prefix).map(({ name, value }) => ({ name, size: value.length }))
+  }
+
+  pruneJobs(queue: string, endedUntilMs: number, keptMax: number): PrunedJobs {
+    const jobs = this.#of(queue)
+    let dropped = 0
+    for (const { row } of jobs.ended) {
+      const isOld = row.sinceMs <= endedUntilMs
+      if (!isOld && jobs.ended.size <= keptMax && jobs.endedCharacters <= this.#charactersMax) break
+      if (!isOld) dropped++
+      this.#setRow(queue, row.id, null)
+    }
+    return { kept: jobs.ended.size, dropped, isMore: false }
+  }
+
+  change(queue: string, change: JobChange): void {
+    if (change[0] === 'job') this.#setRow(queue, change[1], change[3])
+    else this.#setPart(queue, change[1], change[2], change[3])
+  }
+
+  drop(queue: string): void {
+    this.#data.delete(queue)
+  }
+
+  #setRow(queue: string, id: string, row: JobRow | null): void {
+    const jobs = this.#of(queue)
+    const known = jobs.all.get(id)
+    // A job that keeps its outcome also keeps its place in the order of pruning.
+    const keepsPlace = row !== null && hasEnded(row) && row.sinceMs === known?.row.sinceMs
+    if (known !== undefined) {
+      jobs.endedCharacters -= known.characters
+      known.characters = 0
+      if (!keepsPlace) jobs.ended.delete(known)
+    }
+    if (row === null) return void jobs.all.delete(id)
+    const entry = known ?? { row, parts: new Map<string, string>(), characters: 0 }
+    entry.row = { ...row, submittedMs: Math.min(row.submittedMs, entry.row.submittedMs) }
+    jobs.all.set(id, entry)
+    if (!hasEnded(row)) return
+    if (needsNoInput(row))
+      for (const name of entry.parts.keys())
+        if (name.startsWith(JOB_PARTS.input)) entry.parts.delete(name)
+    const texts = [row.error ?? '', row.result ?? '', ...row.progress, ...entry.parts.values()]
+    entry.characters = texts.reduce((sum, text) => sum + text.length, 0)
+    jobs.endedCharacters += entry.characters
+    jobs.ended.add(entry)
+  }
+
+  #setPart(queue: string, id: string, name: string, value: string | null): void {
+    const parts = this.#of(queue).all.get(id)?.parts
+    if (parts === undefined) return
+    if (value === null) parts.delete(name)
+    else parts.set(name, value)
+    if (parts.size <= JOB_ATTEMPTS_KEPT || !name.startsWith(JOB_PARTS.attempt)) return
+    for (const old of this.#parts(queue, id, JOB_PARTS.attempt).slice(0, -JOB_ATTEMPTS_KEPT))
+      parts.delete(old.name)
+  }
+
+  #parts(queue: string, id: string, prefix: string): JobPart[] {
+    return [...(this.#of(queue).all.get(id)?.parts ?? [])]
+      .filter(([name]) => name.startsWith(prefix))
+      .map(([name, value]) => ({ name, value }))
+      .sort((a, b) => (a.name < b.name ? -1 : 1))
+  }
+
+  #rows(queue: string): JobRow[] {
+    return Array.from(this.#of(queue).all.values(), ({ row }) => row)
+  }
+
+  #of(queue: string): QueueJobs {
+    const jobs = this.#data.get(queue) ?? { all: new Map(), ended: new Set(), endedCharacters: 0 }
+    this.#data.set(queue, jobs)
+    return jobs
+  }
+}

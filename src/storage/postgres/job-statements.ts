@@ -1,0 +1,371 @@
+/** The statements that read and change jobs. Migrations 5 and 20 define the tables and triggers. */
+import type { JobPart, JobPartSize, ScannedJob } from '../job-table.ts'
+import type { SharedRemoved } from './shared-queue-store.ts'
+import { statement } from './statement.ts'
+
+export interface SharedJob {
+  readonly id: string
+  /** `blocked`, `waiting`, `running`, or the state in which the job ended. */
+  readonly state: string
+  /** Changes with the state, the attempts and the progress. */
+  readonly version: string
+  readonly attempts: number
+  /** A JSON list of strings. */
+  readonly progress: string
+  readonly progressCount: number
+  /** JSON text. */
+  readonly result: string | null
+  /** For a job that became a dead letter, the `detail` of the letter. */
+  readonly error: string | null
+  /** Why the job became a dead letter. */
+  readonly reason: string | null
+  /** For a blocked job, its dependencies as JSON. */
+  readonly after: string | null
+  /**
+   * For a blocked job, a JSON list of the names of the parts that hold outcomes of dependencies.
+   */
+  readonly outcomes: string | null
+}
+
+export interface SharedScannedJob extends ScannedJob, Pick<SharedJob, 'reason'> {}
+
+export interface SharedStoredJob extends SharedScannedJob {
+  /** A JSON list of `[attempt, worker, started, ended, error]`, including a running attempt. */
+  readonly attemptLog: string
+  /** JSON text. */
+  readonly children: string | null
+  /** The body of its message, or the JSON from which a blocked job's message is made. */
+  readonly message: string | null
+}
+
+export interface SharedJobCounts {
+  readonly queue: number
+  readonly blocked: number
+  /** The number of ended jobs. */
+  readonly kept: number
+  /** The age of the job that ended first. */
+  readonly oldestSeconds: number | null
+  readonly hasFailedParents: boolean
+}
+
+interface OneJob {
+  readonly queue: number
+  readonly id: string
+}
+
+type Name = { readonly name: string }
+
+const WITH_MESSAGE = `LEFT JOIN LATERAL (
+    SELECT * FROM mpreg.message
+    WHERE j.state = 'queued' AND queue = j.queue AND name = j.name LIMIT 1) m ON true`
+const STATE = `CASE WHEN j.state <> 'queued' THEN j.state
+  WHEN m.consumers IS NULL THEN 'waiting' ELSE 'running' END`
+const ATTEMPTS = 'coalesce(m.attempt, j.attempts)'
+const VERSION = `concat_ws(' ', ${STATE}, ${ATTEMPTS}, j.progress_count)`
+const STARTED = `coalesce(j.started,
+  mpreg.delivered_at(m.due, m.consumers, m.pulled_for, m.pushed_for))`
+const milliseconds = (time: string) => `round(extract(epoch FROM ${time}) * 1000000)::float8 / 1000`
+const timeAt = (ms: string) =>
+  `'epoch'::timestamptz + round(${ms}::float8 * 1000) * interval '1 us'`
+const SCANNED = `j.name AS id, ${STATE} AS state, j.key, j.trace AS "traceId", j.cause, j.error,
+  j.reason, ${ATTEMPTS} AS attempts, ${milliseconds('j.submitted')} AS "submittedMs",
+  ${milliseconds('coalesce(j.ended, j.submitted)')} AS "sinceMs"`
+
+/** Release 0.3.0 keeps the results of dependencies in the column `results` instead of in parts. */
+const partsOf = (queue: string, id: string) => `(
+    SELECT name, value FROM mpreg.job_part WHERE queue = ${queue} AND job = ${id}
+    UNION ALL
+    SELECT 'input/dependency/' || lpad(old.key, 4, '0') COLLATE "C", old.value
+    FROM mpreg.job o, jsonb_each_text(o.results) old
+    WHERE o.queue = ${queue} AND o.name = ${id} AND NOT EXISTS (
+      SELECT FROM mpreg.job_part
+      WHERE queue = o.queue AND job = o.name AND name = 'input/dependency/' || lpad(old.key, 4, '0'))
+  ) part`
+
+/** A job whose version equals the one given for it is left out. A missing job has a null id. */
+export const readJobs = statement<
+  { queues: number[]; ids: string[]; versions: (string | null)[] },
+  SharedJob & { readonly place: number }
+>(`
+  SELECT place, ${STATE} AS state, ${VERSION} AS version, j.name AS id,
+         ${ATTEMPTS} AS attempts, to_json(j.progress)::text AS progress,
+         j.progress_count AS "progressCount", j.result, j.error, j.reason, j.after,
+         CASE WHEN j.after IS NOT NULL THEN (
+           SELECT json_agg(name)::text FROM ${partsOf('j.queue', 'j.name')}
+           WHERE starts_with(name, 'input/dependency/')) END AS outcomes
+  FROM unnest(@queues::integer[], @ids::text[], @versions::text[])
+    WITH ORDINALITY AS wanted (queue, name, version, place)
+  LEFT JOIN LATERAL (
+    SELECT * FROM mpreg.job WHERE queue = wanted.queue AND name = wanted.name LIMIT 1) j ON true
+  ${WITH_MESSAGE}
+  WHERE wanted.version IS DISTINCT FROM ${VERSION}`)
+
+export const readStoredJob = statement<OneJob, SharedStoredJob>(`
+  SELECT ${SCANNED}, coalesce(j.after, j.children) AS children,
+         coalesce(j.message, (
+           SELECT body FROM mpreg.message
+           WHERE queue = j.queue AND name = j.name AND j.state IN ('queued', 'failed'))) AS message,
+         (j.attempt_log || CASE WHEN mpreg.is_delivered(m.consumers)
+           THEN jsonb_build_array(jsonb_build_array(
+             m.attempt, m.consumers[1], date_part('epoch', ${STARTED}), NULL, NULL))
+           ELSE '[]' END)::text AS "attemptLog"
+  FROM mpreg.job j ${WITH_MESSAGE}
+  WHERE j.queue = @queue AND j.name = @id`)
+
+export interface ScanParameters {
+  readonly queue: number
+  readonly values: readonly string[]
+  readonly beforeMs: number
+  readonly beforeId: string
+  readonly sinceMs: number
+  readonly max: number
+}
+
+/** Reads the newest jobs for each of the values, and merges them. */
+const scanBy = (condition: string) =>
+  statement<ScanParameters, SharedScannedJob>(`
+    SELECT ${SCANNED}
+    FROM (
+      SELECT one.* FROM unnest(@values::text[]) AS wanted (value), LATERAL (
+        SELECT queue, name, state, key, trace, cause, error, reason, attempts, submitted, ended
+        FROM mpreg.job
+        WHERE ${condition} AND submitted >= ${timeAt('@sinceMs')}
+          AND (submitted, name) < (${timeAt('@beforeMs')}, @beforeId::text)
+        ORDER BY submitted DESC, name DESC LIMIT @max) one
+      ORDER BY submitted DESC, name DESC LIMIT @max) j
+    ${WITH_MESSAGE}
+    ORDER BY j.submitted DESC, j.name DESC`)
+
+export const scanByIds = scanBy('queue = @queue AND name = wanted.value')
+export const scanByKeys = scanBy('queue + 0 = @queue AND key = wanted.value')
+export const scanByStates = scanBy('queue + 0 = @queue AND state = wanted.value')
+
+export const runningJobs = statement<{ queue: number }, Name>(`
+  SELECT name FROM mpreg.message
+  WHERE queue = @queue AND due IS NOT NULL AND consumers IS NOT NULL AND starts_with(body, '[ ')`)
+
+export const failedParents = statement<
+  { queue: number; afterId: string; max: number },
+  { readonly id: string; readonly cause: string }
+>(`
+  SELECT name AS id, cause FROM mpreg.job
+  WHERE queue + 0 = @queue AND cause IS NOT NULL AND name > @afterId
+  ORDER BY name LIMIT @max`)
+
+// --- parts ---
+
+export const readParts = statement<
+  OneJob & { prefix: string; afterName: string; bytesMax: number },
+  JobPart
+>(`
+  SELECT name, value FROM (
+    SELECT name, value, sum(octet_length(value)) OVER (ORDER BY name) - octet_length(value) AS before
+    FROM ${partsOf('@queue', '@id')}
+    WHERE starts_with(name, @prefix) AND name > @afterName) parts
+  WHERE before < @bytesMax::integer ORDER BY name`)
+
+export const readPartSizes = statement<OneJob & { prefix: string }, JobPartSize>(`
+  SELECT name, octet_length(value) AS size FROM ${partsOf('@queue', '@id')}
+  WHERE starts_with(name, @prefix) ORDER BY name`)
+
+/** A job that has completed or was removed needs no more input, so that is not written. */
+export const writeParts = statement<{
+  queue: number
+  ids: readonly string[]
+  names: readonly string[]
+  values: readonly string[]
+}>(`
+  INSERT INTO mpreg.job_part (queue, job, name, value)
+  SELECT @queue::integer, p.job, p.name, p.value
+  FROM unnest(@ids::text[], @names::text[], @values::text[]) AS p (job, name, value), LATERAL (
+    SELECT state FROM mpreg.job WHERE queue = @queue AND name = p.job LIMIT 1 FOR KEY SHARE) j
+  WHERE NOT (starts_with(p.name, 'input/') AND j.state IN ('completed', 'removed'))
+  ORDER BY p.job, p.name
+  ON CONFLICT DO NOTHING`)
+
+// --- attempts ---
+
+/** Acknowledges messages and stores the results of their jobs, so that each row changes once. */
+export const completeJobs = statement<
+  {
+    queues: number[]
+    ids: string[]
+    attempts: (number | null)[]
+    consumers: (string | null)[]
+    results: (string | null)[]
+  },
+  SharedRemoved & { readonly place: number }
+>(`
+  WITH m AS (
+    DELETE FROM mpreg.message m
+    USING unnest(@queues::integer[], @ids::text[], @attempts::integer[], @consumers::text[],
+      @results::text[]) WITH ORDINALITY AS c (queue, name, attempt, consumer, result, place)
+    WHERE m.queue = c.queue AND m.name = c.name AND m.died IS NULL
+      AND c.consumer = ANY (m.consumers) AND (c.attempt IS NULL OR m.attempt = c.attempt)
+    RETURNING c.place, c.result, m.queue, m.name, m.attempt, m.consumers, m.due, m.pulled_for,
+      m.pushed_for, m.key, m.deliveries_max > 0 AND starts_with(m.body, '[ ') AS is_open_job),
+  completed AS (
+    -- Every such message has a job, so this always updates. Unlike a join, it is sure to find each
+    -- job by its primary key, whatever the statistics say.
+    INSERT INTO mpreg.job AS j (queue, name, state, ended, attempts, result, attempt_log)
+    SELECT queue, name, 'completed', now(), attempt, result, mpreg.with_attempt('[]', attempt,
+      consumers, mpreg.delivered_at(due, consumers, pulled_for, pushed_for), NULL)
+    FROM m WHERE is_open_job
+    ON CONFLICT (queue, name) DO UPDATE
+    SET state = 'completed', ended = now(), attempts = excluded.attempts, result = excluded.result,
+        started = NULL, results = '{}',
+        attempt_log = CASE WHEN j.attempt_log = '[]' AND j.started IS NULL THEN excluded.attempt_log
+          ELSE mpreg.with_attempt(j.attempt_log, excluded.attempts,
+            ARRAY[excluded.attempt_log->0->>1],
+            coalesce(j.started, to_timestamp((excluded.attempt_log->0->2)::float8)), NULL) END
+    WHERE j.state = 'queued')
+  SELECT place, key IS NOT NULL AS "hasKey",
+         1000 * date_part('epoch', now() - due + pulled_for * interval '1 s') AS ms
+  FROM m`)
+
+/** The result becomes the outcome if a subscriber of a node acknowledges the same attempt. */
+export const offerResult = statement<OneJob & { attempt: number | undefined; result: string }>(`
+  UPDATE mpreg.job j SET result = @result, attempts = m.attempt
+  FROM mpreg.message m
+  WHERE j.queue = @queue AND j.name = @id AND j.state = 'queued'
+    AND m.queue = @queue AND m.name = @id AND m.died IS NULL AND m.consumers = '{}'
+    AND (@attempt::integer IS NULL OR m.attempt = @attempt)
+  RETURNING j.name`)
+
+export const addProgress = statement<OneJob & { text: string; kept: number }>(`
+  UPDATE mpreg.job
+  SET progress = progress[greatest(1, cardinality(progress) + 2 - @kept::integer):] || @text::text,
+      progress_count = progress_count + 1
+  WHERE queue = @queue AND name = @id AND state = 'queued'
+  RETURNING name`)
+
+/**
+ * Locks the message before the job, as the triggers do. A running message with a key stays without
+ * further deliveries, so that it holds the key until its handler has ended.
+ */
+export const cancelQueued = statement<OneJob & { reason: string }>(`
+  WITH m AS MATERIALIZED (
+    SELECT *, mpreg.is_delivered(consumers)
+      AND (key IS NOT NULL OR coalesce(fair_key, '') <> '') AS holds_key
+    FROM mpreg.message
+    WHERE queue = @queue AND name = @id AND died IS NULL AND deliveries_max > 0
+      AND EXISTS (SELECT FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'queued')
+    FOR UPDATE),
+  deleted AS (DELETE FROM mpreg.message WHERE id = (SELECT id FROM m WHERE NOT holds_key)),
+  held AS (UPDATE mpreg.message SET deliveries_max = 0 WHERE id = (SELECT id FROM m WHERE holds_key))
+  UPDATE mpreg.job j
+  SET state = 'cancelled', ended = now(), attempts = m.attempt, result = NULL, error = @reason,
+      message = m.body, started = NULL,
+      attempt_log = CASE WHEN mpreg.is_delivered(m.consumers)
+        THEN mpreg.with_attempt(j.attempt_log, m.attempt, m.consumers, ${STARTED}, @reason)
+        ELSE j.attempt_log END
+  FROM m
+  WHERE j.queue = @queue AND j.name = @id
+  RETURNING j.name`)
+
+// --- blocked jobs ---
+
+export interface SharedBlockedJob {
+  /** JSON text. */
+  readonly after: string
+  /** JSON text. */
+  readonly message: string
+}
+
+export const insertBlocked = statement<
+  OneJob & SharedBlockedJob & Pick<ScannedJob, 'key' | 'traceId'>
+>(`
+  INSERT INTO mpreg.job (queue, name, state, message, after, key, trace)
+  VALUES (@queue, @id, 'blocked', @message, @after, @key, @traceId)
+  ON CONFLICT DO NOTHING
+  RETURNING name`)
+
+export const readBlocked = statement<OneJob, SharedBlockedJob>(`
+  SELECT message, after FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'blocked'`)
+
+export const blockedIds = statement<{ queue: number }, Name>(`
+  SELECT name FROM mpreg.job WHERE queue = @queue AND state = 'blocked' ORDER BY submitted`)
+
+export const endBlocked = statement<
+  OneJob & { state: 'cancelled' | 'failed'; error: string; cause: string | null }
+>(`
+  UPDATE mpreg.job
+  SET state = @state, error = @error, cause = @cause, ended = now(), children = after, after = NULL,
+      failure_due = CASE WHEN @state = 'failed' THEN now() END
+  WHERE queue = @queue AND name = @id AND state = 'blocked'
+  RETURNING name`)
+
+export const removeBlocked = statement<{ queue: number }>(`
+  UPDATE mpreg.job
+  SET state = 'removed', ended = now(), children = after, after = NULL, message = NULL,
+      results = '{}'
+  WHERE queue = @queue AND state = 'blocked'
+  RETURNING name`)
+
+/** Deletes the dead letter first, because a redrive locks it before it locks the job. */
+export const reopenJob = statement<OneJob & SharedBlockedJob & { endedMs: number }>(`
+  WITH letter AS (
+    DELETE FROM mpreg.message
+    WHERE queue = @queue AND name = @id AND died IS NOT NULL AND EXISTS (
+      SELECT FROM mpreg.job WHERE queue = @queue AND name = @id AND ended = ${timeAt('@endedMs')})
+    RETURNING id)
+  UPDATE mpreg.job
+  SET state = 'blocked', message = @message, after = @after, ended = NULL, attempts = 0,
+      error = NULL, reason = NULL, cause = NULL, failure_due = NULL, progress = '{}',
+      progress_count = 0
+  WHERE queue = @queue AND name = @id AND ended = ${timeAt('@endedMs')}
+    AND NOT EXISTS (
+      SELECT FROM mpreg.message
+      WHERE queue = @queue AND name = @id AND id IS DISTINCT FROM (SELECT id FROM letter))
+  RETURNING name`)
+
+// --- failure handlers ---
+
+export const leaseFailure = statement<{ queue: number; seconds: number }, Name>(`
+  UPDATE mpreg.job SET failure_due = now() + @seconds::float8 * interval '1 s'
+  WHERE queue = @queue AND name = (
+    SELECT name FROM mpreg.job WHERE queue + 0 = @queue AND failure_due <= now()
+    ORDER BY failure_due LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED)
+  RETURNING name`)
+
+/** Null seconds mean that the failure is handled. */
+export const settleFailure = statement<OneJob & { endedMs: number; seconds: number | null }>(`
+  UPDATE mpreg.job SET failure_due = now() + @seconds::float8 * interval '1 s'
+  WHERE queue = @queue AND name = @id AND ended = ${timeAt('@endedMs')}
+    AND failure_due IS NOT NULL`)
+
+// --- pruning ---
+
+export const countJobs = statement<
+  { cluster: string; queue: number | undefined },
+  SharedJobCounts
+>(`
+  SELECT number AS queue, kept, date_part('epoch', now() - oldest) AS "oldestSeconds",
+         (SELECT count(*) FROM mpreg.job WHERE queue = number AND state = 'blocked') AS blocked,
+         EXISTS (SELECT FROM mpreg.job WHERE queue + 0 = number AND cause IS NOT NULL)
+           AS "hasFailedParents"
+  FROM mpreg.queue, LATERAL (
+    SELECT count(*) AS kept, min(ended) AS oldest FROM mpreg.job
+    WHERE queue = number AND ended IS NOT NULL) ended
+  WHERE cluster = @cluster AND (@queue::integer IS NULL OR number = @queue)`)
+
+/** Jobs that ended before this time exceed the count. Nodes that prune together agree on it. */
+export const oldestKept = statement<{ queue: number; keptMax: number }, { ms: number }>(`
+  SELECT ${milliseconds('ended')} AS ms FROM (
+    SELECT ended FROM mpreg.job WHERE queue = @queue AND ended IS NOT NULL
+    ORDER BY ended DESC OFFSET @keptMax::integer - 1 LIMIT 1) oldest`)
+
+export const pruneJobs = statement<
+  { queue: number; seconds: number; beforeMs: number; max: number },
+  { readonly deleted: number; readonly dropped: number }
+>(`
+  WITH gone AS (
+    DELETE FROM mpreg.job WHERE ctid = ANY (ARRAY(
+      SELECT ctid FROM mpreg.job
+      WHERE queue = @queue
+        AND ended < greatest(now() - @seconds::float8 * interval '1 s', ${timeAt('@beforeMs')})
+      ORDER BY ended LIMIT @max FOR UPDATE SKIP LOCKED))
+    RETURNING ended)
+  SELECT count(*) AS deleted,
+         count(*) FILTER (WHERE ended >= now() - @seconds * interval '1 s') AS dropped
+  FROM gone`)

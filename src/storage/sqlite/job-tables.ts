@@ -1,0 +1,238 @@
+/**
+ * Stores jobs in SQLite. The tables are not part of the versioned file format, so that the previous
+ * release can still open the file. That release ignores them.
+ */
+import type { DatabaseSync } from 'node:sqlite'
+import { JOB_ATTEMPTS_KEPT } from '../../wire/index.ts'
+import {
+  firstParts,
+  hasEnded,
+  JOB_PARTS,
+  JOBS_PRUNED_AT_ONCE,
+  type JobChange,
+  type JobFlag,
+  type JobPart,
+  type JobPartSize,
+  type JobRow,
+  type JobScan,
+  type JobTable,
+  LAST_NAME,
+  needsNoInput,
+  type PrunedJobs,
+  type ScannedJob,
+  scanned,
+} from '../job-table.ts'
+import { prepared } from './database.ts'
+
+/**
+ * The key and the error are stored as JSON strings, because they may contain U+0000. The large
+ * columns come last, so that a scan does not read their overflow pages.
+ */
+export const JOB_TABLES = `
+  CREATE TABLE IF NOT EXISTS job (
+    queue INTEGER NOT NULL, id TEXT NOT NULL, state TEXT NOT NULL, has_ended INTEGER NOT NULL,
+    submitted INTEGER NOT NULL, since INTEGER NOT NULL, key TEXT, trace TEXT,
+    attempts INTEGER NOT NULL, message INTEGER, is_unhandled INTEGER NOT NULL, cause TEXT,
+    error TEXT, progress_count INTEGER NOT NULL, progress TEXT, result TEXT,
+    UNIQUE (queue, id)
+  ) STRICT;
+  CREATE INDEX IF NOT EXISTS job_state ON job (queue, state, submitted, id);
+  CREATE INDEX IF NOT EXISTS job_key ON job (queue, key, submitted, id) WHERE key IS NOT NULL;
+  CREATE INDEX IF NOT EXISTS job_ended ON job (queue, since) WHERE has_ended = 1;
+  CREATE INDEX IF NOT EXISTS job_unhandled ON job (queue, id) WHERE is_unhandled = 1;
+  CREATE INDEX IF NOT EXISTS job_caused ON job (queue, id) WHERE cause IS NOT NULL;
+  CREATE TABLE IF NOT EXISTS job_part (
+    queue INTEGER NOT NULL, id TEXT NOT NULL, name TEXT NOT NULL, value TEXT NOT NULL,
+    UNIQUE (queue, id, name)
+  ) STRICT;
+
+  -- Counting a million rows for each round of pruning would take too long.
+  CREATE TABLE IF NOT EXISTS job_count (queue INTEGER PRIMARY KEY, ended INTEGER NOT NULL) STRICT;
+  CREATE TRIGGER IF NOT EXISTS job_inserted AFTER INSERT ON job WHEN NEW.has_ended = 1 BEGIN
+    INSERT INTO job_count VALUES (NEW.queue, 1) ON CONFLICT DO UPDATE SET ended = ended + 1;
+  END;
+  CREATE TRIGGER IF NOT EXISTS job_updated AFTER UPDATE ON job
+  WHEN NEW.has_ended <> OLD.has_ended BEGIN
+    INSERT INTO job_count VALUES (NEW.queue, NEW.has_ended)
+      ON CONFLICT DO UPDATE SET ended = ended + NEW.has_ended - OLD.has_ended;
+  END;
+  CREATE TRIGGER IF NOT EXISTS job_deleted AFTER DELETE ON job BEGIN
+    UPDATE job_count SET ended = ended - OLD.has_ended WHERE queue = OLD.queue;
+    DELETE FROM job_part WHERE queue = OLD.queue AND id = OLD.id;
+  END;
+  -- The number of a queue can be used again, also by a release that does not know these tables.
+  CREATE TRIGGER IF NOT EXISTS job_queue_deleted AFTER DELETE ON queue BEGIN
+    DELETE FROM job WHERE queue = OLD.number;
+    DELETE FROM job_part WHERE queue = OLD.number;
+    DELETE FROM job_count WHERE queue = OLD.number;
+  END`
+
+const SCANNED = `id, state, key, trace AS traceId, submitted AS submittedMs, since AS sinceMs,
+  attempts, error, cause`
+const WHOLE = `${SCANNED}, message AS row, is_unhandled AS isUnhandled, progress,
+  progress_count AS progressCount, result`
+const BACKWARDS = `submitted >= ? AND (submitted, id) < (?, ?)
+  ORDER BY submitted DESC, id DESC LIMIT ?`
+const PARTS = 'job_part WHERE queue = ? AND id = ? AND name >= ? AND name < ?'
+
+const STATEMENTS = {
+  read: `SELECT ${WHOLE} FROM job WHERE queue = ? AND id = ?`,
+  open: `SELECT ${WHOLE} FROM job INDEXED BY job_state
+    WHERE queue = ? AND state IN ('blocked', 'queued') ORDER BY state, submitted`,
+  byId: `SELECT ${SCANNED} FROM job WHERE queue = ? AND id = ?`,
+  byKey: `SELECT ${SCANNED} FROM job INDEXED BY job_key WHERE queue = ? AND key = ? AND ${BACKWARDS}`,
+  byState: `SELECT ${SCANNED} FROM job INDEXED BY job_state
+    WHERE queue = ? AND state = ? AND ${BACKWARDS}`,
+  cause: `SELECT ${SCANNED} FROM job INDEXED BY job_caused
+    WHERE queue = ? AND cause IS NOT NULL AND id > ? ORDER BY id LIMIT ?`,
+  isUnhandled: `SELECT ${SCANNED} FROM job INDEXED BY job_unhandled
+    WHERE queue = ? AND is_unhandled = 1 AND id > ? ORDER BY id LIMIT ?`,
+  write: `INSERT INTO job VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+    ON CONFLICT (queue, id) DO UPDATE SET
+      state = excluded.state, has_ended = excluded.has_ended,
+      submitted = min(submitted, excluded.submitted), since = excluded.since, key = excluded.key,
+      trace = excluded.trace, attempts = excluded.attempts, message = excluded.message,
+      is_unhandled = excluded.is_unhandled, cause = excluded.cause, error = excluded.error,
+      progress_count = excluded.progress_count, progress = excluded.progress,
+      result = excluded.result`,
+  remove: 'DELETE FROM job WHERE queue = ? AND id = ?',
+  removeSome: `DELETE FROM job
+    WHERE rowid IN (SELECT rowid FROM job WHERE queue = ? LIMIT ${JOBS_PRUNED_AT_ONCE})`,
+  count: 'SELECT ended FROM job_count WHERE queue = ?',
+  prune: `DELETE FROM job WHERE rowid IN (SELECT rowid FROM job INDEXED BY job_ended
+    WHERE queue = ? AND has_ended = 1 AND since <= ? ORDER BY since LIMIT ?)`,
+  parts: `SELECT name, value FROM ${PARTS} AND name <> ? ORDER BY name`,
+  partSizes: `SELECT name, octet_length(value) AS size FROM ${PARTS} ORDER BY name`,
+  removeParts: `DELETE FROM ${PARTS}`,
+  firstDropped: `SELECT name FROM ${PARTS} ORDER BY name DESC LIMIT 1 OFFSET ${JOB_ATTEMPTS_KEPT}`,
+  writePart: `INSERT OR REPLACE INTO job_part
+    SELECT queue, id, ?, ? FROM job WHERE queue = ? AND id = ?`,
+  removePart: 'DELETE FROM job_part WHERE queue = ? AND id = ? AND name = ?',
+  // The body of a job starts with "[ ", then its id as a JSON string, and a line break ends its
+  // head.
+  keepMessage: `INSERT OR REPLACE INTO job_part
+    SELECT job.queue, job.id, '${JOB_PARTS.message}', body FROM message CROSS JOIN job
+    WHERE message.id = ? AND job.queue = message.queue AND job.id = (
+      CASE WHEN substr(body, 1, 2) = '[ ' AND json_valid(substr(body, 1, instr(body, char(10))))
+      THEN substr(body, 1, instr(body, char(10))) ->> 0 END)`,
+}
+
+type Columns = Record<string, unknown>
+
+export class SqliteJobTables implements JobTable {
+  readonly #sql
+  readonly #numberOf: (queue: string) => number | null
+
+  /** @param numberOf Returns null for a queue that does not exist, which then has no jobs. */
+  constructor(db: DatabaseSync, numberOf: (queue: string) => number | null) {
+    db.exec(JOB_TABLES)
+    this.#sql = prepared(db, STATEMENTS)
+    this.#numberOf = numberOf
+  }
+
+  readJobs(queue: string, ids: readonly string[]): JobRow[] {
+    const number = this.#numberOf(queue)
+    return ids.flatMap((id) => this.#sql.read.all(number, id)).map(rowOf)
+  }
+
+  openJobs(queue: string): JobRow[] {
+    return this.#sql.open.all(this.#numberOf(queue)).map(rowOf)
+  }
+
+  scanJobs(queue: string, scan: JobScan): ScannedJob[] {
+    const { before, ids, key, max, sinceMs, states } = scan
+    const { byId, byKey, byState } = this.#sql
+    const number = this.#numberOf(queue)
+    const bounds = [sinceMs, before.submittedMs, before.id, max]
+    let rows: Columns[]
+    if (ids !== undefined) rows = ids.flatMap((id) => byId.all(number, id))
+    else if (key !== undefined) rows = byKey.all(number, JSON.stringify(key), ...bounds)
+    else rows = states.flatMap((state) => byState.all(number, state, ...bounds))
+    const first = scanned(rows as unknown as ScannedJob[], scan)
+    return (first as unknown as Columns[]).map(scannedOf)
+  }
+
+  flaggedJobs(queue: string, flag: JobFlag, afterId: string, max: number): ScannedJob[] {
+    return this.#sql[flag].all(this.#numberOf(queue), afterId, max).map(scannedOf)
+  }
+
+  jobParts(queue: string, id: string, prefix: string, afterName: string): JobPart[] {
+    const from = afterName > prefix ? afterName : prefix
+    const number = this.#numberOf(queue)
+    const parts = this.#sql.parts.iterate(number, id, from, prefix + LAST_NAME, afterName)
+    return firstParts(parts as Iterable<unknown> as Iterable<JobPart>)
+  }
+
+  jobPartSizes(queue: string, id: string, prefix: string): JobPartSize[] {
+    const sizes = this.#sql.partSizes.all(this.#numberOf(queue), id, prefix, prefix + LAST_NAME)
+    return sizes as unknown as JobPartSize[]
+  }
+
+  pruneJobs(queue: string, endedUntilMs: number, keptMax: number): PrunedJobs {
+    const { count, prune } = this.#sql
+    const number = this.#numberOf(queue)
+    const old = Number(prune.run(number, endedUntilMs, JOBS_PRUNED_AT_ONCE).changes)
+    const left = Number(count.get(number)?.ended ?? 0)
+    const extra = Math.min(left - keptMax, JOBS_PRUNED_AT_ONCE - old)
+    const dropped = extra > 0 ? Number(prune.run(number, Number.MAX_VALUE, extra).changes) : 0
+    return { kept: left - dropped, dropped, isMore: old + dropped === JOBS_PRUNED_AT_ONCE }
+  }
+
+  change(queue: number, change: JobChange): void {
+    const [, id] = change
+    if (change[0] === 'jobPart') this.#setPart(queue, id, change[2], change[3])
+    else if (change[3] === null) this.#sql.remove.run(queue, id)
+    else this.#setRow(queue, change[3])
+  }
+
+  /** Copies a message that is about to be removed to its job, if it has one. */
+  keepMessage(messageId: number): void {
+    this.#sql.keepMessage.run(messageId)
+  }
+
+  /** Deletes one batch of the jobs of a deleted queue, and returns their number. */
+  removeSome(queue: number): number {
+    return Number(this.#sql.removeSome.run(queue).changes)
+  }
+
+  #setRow(queue: number, job: JobRow): void {
+    const { error, id, key, progress } = job
+    this.#sql.write.run(
+      ...[queue, id, job.state, Number(hasEnded(job)), job.submittedMs, job.sinceMs],
+      ...[key === null ? null : JSON.stringify(key), job.traceId, job.attempts, job.row],
+      ...[Number(job.isUnhandled), job.cause, error === null ? null : JSON.stringify(error)],
+      ...[job.progressCount, progress.length === 0 ? null : JSON.stringify(progress), job.result],
+    )
+    if (needsNoInput(job))
+      this.#sql.removeParts.run(queue, id, JOB_PARTS.input, JOB_PARTS.input + LAST_NAME)
+  }
+
+  #setPart(queue: number, id: string, name: string, value: string | null): void {
+    const { firstDropped, removePart, removeParts, writePart } = this.#sql
+    if (value === null) return void removePart.run(queue, id, name)
+    writePart.run(name, value, queue, id)
+    const { attempt } = JOB_PARTS
+    if (!name.startsWith(attempt)) return
+    const dropped = firstDropped.get(queue, id, attempt, attempt + LAST_NAME)
+    if (dropped !== undefined) removeParts.run(queue, id, attempt, `${dropped.name} `)
+  }
+}
+
+function scannedOf(columns: Columns): ScannedJob {
+  const job = { ...columns, key: parsed(columns.key), error: parsed(columns.error) }
+  return job as unknown as ScannedJob
+}
+
+function rowOf(columns: Columns): JobRow {
+  const progress = parsed(columns.progress) ?? []
+  return { ...scannedOf(columns), isUnhandled: columns.isUnhandled === 1, progress } as JobRow
+}
+
+/** A damaged text must not keep the other jobs from being read, so it counts as absent. */
+function parsed(text: unknown): unknown {
+  try {
+    return text === null ? null : JSON.parse(text as string)
+  } catch {
+    return null
+  }
+}

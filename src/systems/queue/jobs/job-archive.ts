@@ -1,0 +1,119 @@
+/**
+ * The job table of one local queue, with the pruning of its ended jobs. A durable queue writes
+ * through its journal, so that a job changes in the same transaction as its message.
+ */
+import {
+  type JobChange,
+  type JobPart,
+  type JobRow,
+  type JobTable,
+  MemoryJobs,
+  type Promised,
+  type PrunedJobs,
+} from '../../../storage/index.ts'
+import type { Journal, QueuePlace } from '../storage/journal.ts'
+import { OUTCOME_CHARACTERS_MAX, type OutcomeLimits } from './job-store.ts'
+
+export interface JobArchiveInit {
+  readonly name: string
+  /** It is called for each round of pruning, because the options of a queue can change. */
+  limits(): OutcomeLimits
+  nowMs(): number
+  /** Both are undefined if the queue is in memory only. */
+  readonly place: QueuePlace | undefined
+  readonly journal: Journal | undefined
+}
+
+/** A stored queue may exceed its limit by this share, so that it prunes many jobs at a time. */
+const SLACK = 0.1
+const SLACK_MAX = 1_000
+
+export class JobArchive {
+  readonly #init: JobArchiveInit
+  readonly #memory: MemoryJobs | undefined
+  /** Reads from a storage block the process, so only rare paths use them. */
+  readonly now: JobTable
+  /** It sees a change once the journal has written it. */
+  readonly table: JobTable | Promised<JobTable>
+  /** The number of ended jobs. It is exact after each round of pruning. */
+  kept = 0
+  /** The number of jobs that were pruned before their time, to make room. */
+  dropped = 0
+  #isPruning = false
+
+  constructor(init: JobArchiveInit) {
+    const { place } = init
+    this.#init = init
+    this.#memory = place ? undefined : new MemoryJobs(undefined, OUTCOME_CHARACTERS_MAX)
+    this.now = place?.storage.now.jobs ?? (this.#memory as MemoryJobs)
+    this.table = place?.storage.jobs ?? this.now
+  }
+
+  write(change: JobChange): void {
+    this.#memory?.change(this.#init.name, change)
+    this.#init.journal?.record(change)
+  }
+
+  writeParts(id: string, parts: readonly JobPart[]): void {
+    for (const { name, value } of parts) this.write(['jobPart', id, name, value])
+  }
+
+  /** Returns the row if it is at hand, null if there is none, and undefined if it must be read. */
+  peek(id: string): JobRow | null | undefined {
+    if (this.#memory !== undefined) return this.readNow(id) ?? null
+    return this.#init.journal?.unsavedJob(id)
+  }
+
+  readNow(id: string): JobRow | undefined {
+    return this.now.readJobs(this.#init.name, [id])[0]
+  }
+
+  /** Reads the message of a queued job from the store of a durable queue. */
+  async messageBody(row: number): Promise<string | undefined> {
+    const { name, place } = this.#init
+    return (await place?.storage.queues.bodies(name, [row]))?.[0] ?? undefined
+  }
+
+  /** Notes that a job has ended. */
+  countEnded(): void {
+    const { countMax } = this.#init.limits()
+    const isFull = ++this.kept > countMax + Math.min(SLACK_MAX, countMax * SLACK)
+    if (isFull || this.#memory !== undefined) this.prune()
+  }
+
+  prune(): void {
+    if (this.#memory !== undefined) this.pruneNow()
+    else if (!this.#isPruning) void this.#pruneStored()
+  }
+
+  /** Prunes one batch, and counts the jobs that remain. */
+  pruneNow(): void {
+    this.#count(this.now.pruneJobs(...this.#bounds()), 0)
+  }
+
+  async #pruneStored(): Promise<void> {
+    this.#isPruning = true
+    try {
+      for (let isMore = true; isMore; ) {
+        await this.#init.journal?.flushed()
+        const before = this.kept
+        const pruned = await this.table.pruneJobs(...this.#bounds())
+        this.#count(pruned, this.kept - before)
+        isMore = pruned.isMore
+      }
+    } catch {
+      // The journal reports a storage that fails, and the next round prunes what is left.
+    }
+    this.#isPruning = false
+  }
+
+  #bounds(): Parameters<JobTable['pruneJobs']> {
+    const { countMax, seconds } = this.#init.limits()
+    return [this.#init.name, this.#init.nowMs() - seconds * 1000, countMax]
+  }
+
+  #count({ dropped, kept }: PrunedJobs, endedSince: number): void {
+    this.kept = kept + endedSince
+    this.dropped += dropped
+  }
+}

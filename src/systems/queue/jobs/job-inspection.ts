@@ -1,0 +1,158 @@
+/** Lists jobs and describes them, in the same way for every {@link JobStore}. */
+import { hasEnded, JOB_PARTS, type JobScan, type ScannedJob } from '../../../storage/index.ts'
+import {
+  type DependencyOutcome,
+  isRetryableJob,
+  type JobDetails,
+  type JobPage,
+  type JobQuery,
+  type JobReference,
+  type JobState,
+  type ListedJob,
+  RawJson,
+} from '../../../wire/index.ts'
+import { dependencyPart, outcomeIn, placeOf } from './job-parts.ts'
+import { errorOfJob, type JobStore } from './job-store.ts'
+
+/** The number of jobs that one request examines. It bounds the time of a search for a text. */
+const EXAMINED_MAX = 5_000
+const PARENTS_LISTED = 1_000
+const FAILED_STATES = ['failed', 'cancelled', 'expired', 'removed']
+const STORED_STATES = ['blocked', 'queued', 'completed', ...FAILED_STATES]
+/** The start of the year 10000, and a text that sorts after every id. */
+const LATEST = { submittedMs: 253_402_300_800_000, id: '\x7f' }
+
+/** The query must be valid. */
+export async function listJobs(store: JobStore, query: JobQuery): Promise<JobPage> {
+  const { cursor, id, key, limit = 50, since = 0, state, until } = query
+  const running = state === 'running' && id === undefined ? await store.runningIds() : undefined
+  const ids = id === undefined ? running : [id]
+  const filter = { ids, key, states: statesOf(query), sinceMs: millisecondsOf(since) }
+  let before = until === undefined ? LATEST : { ...LATEST, submittedMs: millisecondsOf(until) }
+  if (cursor !== undefined) before = positionIn(cursor)
+  const isWanted = matcherOf(query)
+  const found: ScannedJob[] = []
+  // The small first scan fills the page, unless a filter has no index.
+  for (const max of [limit + 1, EXAMINED_MAX - limit - 1]) {
+    const jobs = await store.scan({ ...filter, before, max })
+    found.push(...jobs.filter(isWanted))
+    const page = found.slice(0, limit)
+    const last = found.length > limit ? page.at(-1) : undefined
+    if (last !== undefined || jobs.length < max)
+      return { jobs: page.map(listed), cursor: last ? cursorOf(last) : null, is_partial: false }
+    before = jobs.at(-1) as ScannedJob
+  }
+  return { jobs: found.map(listed), cursor: cursorOf(before), is_partial: found.length < limit }
+}
+
+export function isJobCursor(given: unknown): boolean {
+  return typeof given === 'string' && /^\d{1,15}(\.\d{1,9})? [!-~]{1,128}$/.test(given)
+}
+
+/**
+ * Returns null if the queue does not know the job.
+ * @param options.withData Whether to include the payload and the result. Only operators and callers
+ *   that may consume the queue may see these.
+ */
+export async function describeJob(
+  store: JobStore,
+  id: string,
+  { withData }: { readonly withData: boolean },
+): Promise<JobDetails | null> {
+  const [job, [report], parents] = await Promise.all([
+    store.stored(id),
+    store.reports([id]),
+    parentsOf(store, id),
+  ])
+  if (job === undefined || report === undefined) return null
+  const { attemptLog, children, message } = job
+  return {
+    ...listed(job),
+    attempt_log: attemptLog,
+    progress: report.progress,
+    parents,
+    children,
+    waits_for: report.waits_for,
+    can_retry: isRetryableJob(job.state as JobState) && message !== undefined,
+    payload: withData && message !== undefined ? new RawJson(message.payload) : null,
+    result: withData ? report.result : null,
+  }
+}
+
+export async function parentsOf(store: JobStore, id: string): Promise<JobReference[]> {
+  const parts = await store.parts(id, JOB_PARTS.parent, '')
+  return parts.slice(0, PARENTS_LISTED).map(({ value }) => JSON.parse(value) as JobReference)
+}
+
+/**
+ * Returns the stored outcomes of a job's dependencies from place `offset` on, as many as fit in
+ * `bytesMax` but at least one. The list is empty after the last one.
+ */
+export async function dependenciesOf(
+  store: JobStore,
+  id: string,
+  offset: number,
+  bytesMax: number,
+): Promise<DependencyOutcome[]> {
+  const afterName = offset === 0 ? '' : dependencyPart(offset - 1)
+  const [job, parts] = await Promise.all([
+    store.stored(id),
+    store.parts(id, JOB_PARTS.dependency, afterName),
+  ])
+  const outcomes: DependencyOutcome[] = []
+  let bytes = 0
+  for (const { name, value } of parts) {
+    const child = job?.children[offset + outcomes.length]
+    if (child === undefined || placeOf(name) !== offset + outcomes.length) break
+    bytes += Buffer.byteLength(value) + Buffer.byteLength(JSON.stringify(child)) + 64
+    if (bytes > bytesMax && outcomes.length > 0) break
+    outcomes.push({ ...child, ...outcomeIn(value) })
+  }
+  return outcomes
+}
+
+function statesOf({ error, state }: JobQuery): string[] {
+  if (state === undefined) return error === undefined ? STORED_STATES : FAILED_STATES
+  return [state === 'waiting' || state === 'running' ? 'queued' : state]
+}
+
+function matcherOf({ error, key, state }: JobQuery): (job: ScannedJob) => boolean {
+  const text = error?.toLowerCase()
+  return (job) =>
+    (state === undefined || job.state === state) &&
+    (key === undefined || job.key === key) &&
+    (text === undefined || listedError(job)?.toLowerCase().includes(text) === true)
+}
+
+function listedError({ error, state }: ScannedJob): string | null {
+  return errorOfJob(state as JobState, error)
+}
+
+function listed(job: ScannedJob): ListedJob {
+  const { attempts, id, key, sinceMs, state, submittedMs, traceId } = job
+  const isOpen = state === 'waiting' || state === 'running' || !hasEnded(job)
+  return {
+    job_id: id,
+    state: state as JobState,
+    key,
+    trace_id: traceId,
+    submitted_at: submittedMs / 1000,
+    ended_at: isOpen ? null : sinceMs / 1000,
+    attempts,
+    error: listedError(job),
+  }
+}
+
+/** Rounds to microseconds, so that the `submitted_at` of a job selects exactly that job. */
+function millisecondsOf(seconds: number): number {
+  return Math.min(LATEST.submittedMs, Math.round(seconds * 1e6) / 1000)
+}
+
+function cursorOf({ id, submittedMs }: JobScan['before']): string {
+  return `${submittedMs} ${id}`
+}
+
+function positionIn(cursor: string): JobScan['before'] {
+  const [ms, id = ''] = cursor.split(' ')
+  return { submittedMs: Number(ms), id }
+}

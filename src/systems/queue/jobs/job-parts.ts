@@ -1,0 +1,70 @@
+/** The formats of the parts that a job keeps beside its row, which all storages share. */
+import { JOB_PARTS, type JobPart } from '../../../storage/index.ts'
+import {
+  type ConcreteQueueOptions,
+  type DependencyOutcome,
+  type JobReference,
+  type QueueSendOptions,
+  RawJson,
+} from '../../../wire/index.ts'
+import { messageIn } from '../storage/message-format.ts'
+import type { JobMessage } from './job-store.ts'
+
+/** The outcome of a dependency is stored as its result, or as this mark and `[state, error]`. */
+const FAILURE_MARK = '!'
+
+export function dependencyPart(place: number): string {
+  return JOB_PARTS.dependency + String(place).padStart(4, '0')
+}
+
+export function placeOf(name: string): number {
+  return Number(name.slice(JOB_PARTS.dependency.length))
+}
+
+export function outcomeText(
+  outcome: Pick<DependencyOutcome, 'error' | 'result' | 'state'>,
+): string {
+  return outcome.result?.text ?? FAILURE_MARK + JSON.stringify([outcome.state, outcome.error])
+}
+
+export function outcomeIn(text: string): Pick<DependencyOutcome, 'error' | 'result' | 'state'> {
+  if (!text.startsWith(FAILURE_MARK))
+    return { state: 'completed', result: new RawJson(text), error: null }
+  const [state, error] = JSON.parse(text.slice(FAILURE_MARK.length))
+  return { state, result: null, error }
+}
+
+export function referenceText({ job_id, queue_name }: JobReference): string {
+  return JSON.stringify({ queue_name, job_id })
+}
+
+export function parentPart(parent: JobReference): JobPart {
+  return { name: JOB_PARTS.parent + referenceText(parent), value: referenceText(parent) }
+}
+
+/** Returns the dependencies for which no part with an outcome exists. */
+export function waitsOf(after: readonly JobReference[], partNames: readonly string[]) {
+  const known = new Set(partNames.map(placeOf))
+  return after.filter((_, place) => !known.has(place))
+}
+
+/**
+ * Reads the message that a job has kept. It is the JSON of a {@link JobMessage} if the job never
+ * left the blocked state, and otherwise the stored text of its queue message. That message has
+ * already served its delay and replaced its predecessor, so a retry does neither again.
+ */
+export function jobMessageIn(text: string, defaults: ConcreteQueueOptions): JobMessage {
+  if (text.startsWith('{')) return JSON.parse(text) as JobMessage
+  const { options, payload, topic } = messageIn(text, defaults)
+  const { delay_seconds: _, replace_key: __, ...rest } = options
+  return { topic, payload: payload.text, options: rest }
+}
+
+export function keyOf(options: QueueSendOptions): string | null {
+  return options.order_key ?? options.fair_key ?? options.replace_key ?? null
+}
+
+/** https://www.w3.org/TR/trace-context/#traceparent-header */
+export function traceIdOf({ headers }: QueueSendOptions): string | null {
+  return headers?.traceparent?.match(/^..-([\da-f]{32})/)?.[1] ?? null
+}
