@@ -200,7 +200,7 @@ export const completeJobs = statement<
     DELETE FROM mpreg.message m
     USING unnest(@queues::integer[], @ids::text[], @attempts::integer[], @consumers::text[],
       @results::text[]) WITH ORDINALITY AS c (queue, name, attempt, consumer, result, place)
-    WHERE m.queue = c.queue AND m.name = c.name AND m.died IS NULL
+    WHERE m.queue = c.queue AND m.name = c.name AND coalesce(m.due > now(), false)
       AND c.consumer = ANY (m.consumers) AND (c.attempt IS NULL OR m.attempt = c.attempt)
     RETURNING c.place, c.result, m.queue, m.name, m.attempt, m.consumers, m.due, m.pulled_for,
       m.pushed_for, m.key, m.deliveries_max > 0 AND starts_with(m.body, '[ ') AS is_open_job),

@@ -98,6 +98,57 @@ describe('jobs of a durable queue', () => {
     expect(await start(data).states('a')).toEqual(['cancelled'])
   })
 
+  it('are taken over from the keys in which release 0.3.0 stored them', async () => {
+    const { data, env } = start()
+    const sinceMs = env.clock.wall() * 1000 + 0.5
+    const { keys } = openMemoryStorage(data).now
+    const put = (id: string, record: object) =>
+      keys.put('queue.jobs', `q\n${id}`, JSON.stringify({ sinceMs, ...record }), null)
+    put('done', { state: 'completed', attempts: 1, result: '5' })
+    put('b', { state: 'blocked', blocked: { ...blocked, results: { 0: '7' } } })
+    const { states, work } = start(data)
+    await work(() => {})
+    expect(await states('done', 'b')).toEqual(['5', '[7]'])
+    expect(keys.list('queue.jobs', '', 0)).toEqual([])
+  })
+
+  it('hand out a failure again until it is handled, also after a restart', async () => {
+    const first = start()
+    await first.submit('a')
+    await first.queue.receive({ subscriberId: 'c' })
+    await first.queue.durably.reject('a', 'c', { requeue: false })
+    const { jobs } = first.queue
+    expect([await jobs.leaseFailure(), await jobs.leaseFailure()]).toEqual(['a', undefined])
+    await first.env.advance(30_000)
+    expect(await jobs.leaseFailure()).toBe('a')
+    const second = start(first.data).queue.jobs
+    expect(await second.leaseFailure()).toBe('a')
+    await second.settleFailure('a', (await second.stored('a'))?.sinceMs ?? 0, 'handled')
+    expect(await start(first.data).queue.jobs.leaseFailure()).toBeUndefined()
+  })
+
+  it('are pruned by the options of their queue', async () => {
+    const limits = { keep_jobs_max: 1, keep_jobs_seconds: 60 }
+    const { env, states, submit, work } = start(undefined, undefined, limits)
+    for (const id of ['a', 'b']) await submit(id)
+    await work(() => {})
+    await env.advance(10_000)
+    expect(await states('a', 'b')).toEqual(['unknown', '[]'])
+    await env.advance(60_000)
+    expect(await states('b')).toEqual(['unknown'])
+  })
+
+  it('stay cancelled when their queue is merged with one that has the same ids', async () => {
+    const [older, younger] = [start(), start()]
+    await older.submit('a')
+    await younger.submit('a')
+    await younger.queue.jobs.cancel('a', 'no')
+    for await (const entries of younger.queue.moves.finalJobs())
+      await older.queue.moves.takeOverJobs(JSON.parse(JSON.stringify(entries)))
+    expect(await older.states('a')).toEqual(['cancelled'])
+    expect(await older.queue.receive({ subscriberId: 'c' })).toEqual([])
+  })
+
   it('are cancelled, purged and expire while their messages are in the store only', async () => {
     const first = start()
     for (const id of ['cancelled', 'purged']) await first.submit(id, { delay_seconds: 600 })
