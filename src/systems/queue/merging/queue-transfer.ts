@@ -234,7 +234,7 @@ export class QueueTransfer {
     const { blocked, outcomes_kept: outcomes } = this.#queue.jobs.summary()
     if (blocked + outcomes > 0)
       this.#log.warn(
-        `queue $this.#queue.nameloses $blockedblocked jobs and $outcomesoutcomes: it is merged into that of $this.target, whose release has no jobs`,
+        `queue ${this.#queue.name} loses ${blocked} blocked jobs and ${outcomes} outcomes: it is merged into that of ${this.target}, whose release has no jobs`,
       )
     return true
   }
@@ -317,8 +317,9 @@ export class QueueTransfer {
     await this.#stay().catch(() => {})
   }
 
-  #about<const K extends MoveRequest['kind']>(kind: K) 
+  #about<const K extends MoveRequest['kind']>(kind: K) {
     return { kind, queue: this.#queue.name, source: this.#source }
+  }
 
   #pause(ms: number): Promise<void> {
     return new Promise((resolve) => {
