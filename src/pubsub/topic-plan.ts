@@ -48,6 +48,8 @@ export class TopicPlans {
   readonly #catalog: TopicCatalog
   readonly #allowsCluster: (clusterId: string) => boolean
   readonly #plans = new Map<string, TopicPlan>()
+  /** The plans of topics with a single subscription, such as a user's, keyed by its node. */
+  readonly #plansOfNodes = new Map<string, TopicPlan>()
   /** The catalog's generation at the time when the cached plans were made. */
   #generation: number
   #sinceMs: number
@@ -71,6 +73,7 @@ export class TopicPlans {
     const nowMs = this.#clock.monotonic()
     if (this.#generation !== this.#catalog.generation || nowMs - this.#sinceMs >= PLAN_AGE_MAX_MS) {
       this.#plans.clear()
+      this.#plansOfNodes.clear()
       this.#generation = this.#catalog.generation
       this.#sinceMs = nowMs
     }
@@ -88,9 +91,18 @@ export class TopicPlans {
 
   #create(topic: string): TopicPlan {
     this.#plansMade++
+    const entries = this.#catalog.matchTopics(topic)
+    if (entries.length !== 1) return this.#planOf(entries)
+    const { node_id: nodeId } = entries[0] as TopicEntry
+    const plan = this.#plansOfNodes.get(nodeId) ?? this.#planOf(entries)
+    this.#plansOfNodes.set(nodeId, plan)
+    return plan
+  }
+
+  #planOf(entries: readonly TopicEntry[]): TopicPlan {
     const remote = new Map<string, TopicTarget>()
     let local = false
-    for (const { node_id, cluster_id } of this.#catalog.matchTopics(topic)) {
+    for (const { node_id, cluster_id } of entries) {
       if (node_id === this.#nodeId) local = true
       else if (!remote.has(node_id) && this.#allowsCluster(cluster_id)) {
         remote.set(node_id, { nodeId: node_id, clusterId: cluster_id, token: nodeToken(node_id) })

@@ -69,8 +69,8 @@ export class TopicSession {
   readonly #deps: SessionDeps
   readonly #answers: Answers
   readonly #notifier: Notifier
-  /** The running replays, keyed by subscription id. */
-  readonly #replays = new Map<string, Replay>()
+  /** The running replays, keyed by subscription id. An idle connection keeps no empty map. */
+  #replays: Map<string, Replay> | undefined
 
   constructor(owner: Owner, deps: SessionDeps, answers: Answers) {
     this.#owner = owner
@@ -82,7 +82,7 @@ export class TopicSession {
   /** The total length of the live messages that are queued behind replays. */
   get heldCharacters(): number {
     let characters = 0
-    for (const { liveCharacters } of this.#replays.values()) characters += liveCharacters
+    for (const { liveCharacters } of this.#replays?.values() ?? []) characters += liveCharacters
     return characters
   }
 
@@ -228,14 +228,14 @@ export class TopicSession {
     const known =
       topics.exchange.unsubscribe(this.#owner, subscriptionId) ||
       fabric.presence.unwatch(this.#owner, subscriptionId)
-    this.#replays.delete(subscriptionId)
+    this.#endReplay(subscriptionId)
     this.#answers.send(notice(known))
     this.#notifier.forget(subscriptionId)
     return known
   }
 
   deliver(message: Message, subscription: Subscription): void {
-    const replay = this.#replays.get(subscription.subscriptionId)
+    const replay = this.#replays?.get(subscription.subscriptionId)
     if (replay === undefined) {
       this.#deps.topics.batches.add(this.#notifier, message, subscription)
       return
@@ -254,6 +254,7 @@ export class TopicSession {
    */
   #holdBack(subscription: Subscription, missed: Message[]): Replay {
     const replay = new Replay(subscription, missed)
+    this.#replays ??= new Map()
     this.#replays.set(subscription.subscriptionId, replay)
     return replay
   }
@@ -262,7 +263,7 @@ export class TopicSession {
   #continueReplay(replay: Replay): void {
     const { subscription } = replay
     // The subscription has ended, or was replaced by another with the same id.
-    if (this.#replays.get(subscription.subscriptionId) !== replay) return
+    if (this.#replays?.get(subscription.subscriptionId) !== replay) return
     this.#deps.topics.batches.flush()
     while (!replay.isDone) {
       if (!this.#owner.connection.isOpen) return
@@ -273,6 +274,11 @@ export class TopicSession {
       const { message, origin } = replay.next()
       this.#notifier.send(message, subscription, origin)
     }
-    this.#replays.delete(subscription.subscriptionId)
+    this.#endReplay(subscription.subscriptionId)
+  }
+
+  #endReplay(subscriptionId: string): void {
+    this.#replays?.delete(subscriptionId)
+    if (this.#replays?.size === 0) this.#replays = undefined
   }
 }

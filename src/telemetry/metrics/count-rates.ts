@@ -17,6 +17,8 @@ export function createCountRates(clock: Pick<Clock, 'monotonic'>) {
     look(all: Iterable<readonly [name: string, ...counts: readonly number[]]>) {
       const atMs = clock.monotonic()
       const now: typeof known = new Map()
+      // Names with equal counts share one sample, because there may be a name for each user's topic.
+      const samples = new Map<string, Sample>()
       for (const [name, ...counts] of all) {
         // What was not there at the last look has been counted from zero.
         const before =
@@ -26,7 +28,10 @@ export function createCountRates(clock: Pick<Clock, 'monotonic'>) {
         const isSame =
           before.at(-1)?.counts.every((count, at) => count <= (counts[at] ?? 0)) === true
         const recent = isSame ? before.filter((one) => atMs - one.atMs <= RATE_MS) : []
-        now.set(name, [...recent, { atMs, counts }])
+        const key = counts.join()
+        const sample = samples.get(key) ?? { atMs, counts }
+        samples.set(key, sample)
+        now.set(name, recent.concat(sample))
       }
       known = now
       lookedMs = atMs
