@@ -26,6 +26,7 @@ import { benchRpc } from './rpc.ts'
 import { benchStartup } from './startup.ts'
 import { benchTopics } from './topics.ts'
 import { benchTracing } from './tracing.ts'
+import { benchUsers } from './users.ts'
 import { benchVersions } from './versions.ts'
 
 const benches: Readonly<
@@ -45,6 +46,10 @@ const benches: Readonly<
     run: benchStartup,
   },
   pubsub: { about: 'publications, beside a raw broadcaster and NATS', run: benchPubsub },
+  users: {
+    about: 'private messages to 10,000 users on two nodes, beside Socket.IO with Redis',
+    run: benchUsers,
+  },
   queue: {
     about: 'messages through queues, beside BullMQ, JetStream and bare SQLite',
     run: benchQueue,

@@ -10,6 +10,7 @@ import { freePorts } from '../src/testing/free-ports.ts'
 
 export interface RedisServer {
   readonly port: number
+  readonly pid: number
   stop(): Promise<void>
 }
 
@@ -45,7 +46,7 @@ export async function startRedis(
     await gone
     rmSync(folder, { recursive: true, force: true })
   }
-  if (isReady) return { port, stop }
+  if (isReady) return { port, pid: server.pid as number, stop }
   rmSync(folder, { recursive: true, force: true })
   return undefined
 }
