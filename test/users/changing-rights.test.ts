@@ -1,3 +1,6 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { type Client, connect, connectCluster, type UserGrant } from '../../src/index.ts'
 import { post } from '../web/web-world.ts'
@@ -52,6 +55,20 @@ describe('an order about a user', () => {
     })
     expect(response.status).toBe(401)
     expect((await late.logIn({ ...ADA, issuedAt: now() + 1 })).state).toBe('connected')
+  })
+
+  it('keeps a revocation in storage across a restart, for as long as it was given', async () => {
+    const dataDir = mkdtempSync(path.join(tmpdir(), 'mpreg-users-'))
+    onTestFinished(() => rmSync(dataDir, { recursive: true }))
+    const settings = { name: 'site', persistenceConfig: { mode: 'sqlite', dataDir } } as const
+    const before = await startSite({}, settings)
+    before.node.users.revoke('ada')
+    before.skip(-100)
+    before.node.users.revoke('bob', { seconds: 50 })
+    await before.node.stop()
+    const { logIn } = await startSite({}, settings)
+    await expect(logIn({ id: 'ada', issuedAt: 1 })).rejects.toThrow('revoked')
+    expect((await logIn({ id: 'bob', issuedAt: 1 })).state).toBe('connected')
   })
 
   it('also refuses a login that was being checked when it was given', async () => {

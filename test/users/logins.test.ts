@@ -1,4 +1,5 @@
 import { createServer } from 'node:http'
+import { NestFactory } from '@nestjs/core'
 import fastify from 'fastify'
 import { exportJWK, generateKeyPair, type JWTPayload, SignJWT } from 'jose'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -13,6 +14,7 @@ import {
   type Node,
   topic,
 } from '../../src/index.ts'
+import { MPREG_NODE, MpregModule } from '../../src/nestjs.ts'
 import { connected, listen, pagesServer, post, QUIET, startNode } from '../web/web-world.ts'
 import {
   authenticate,
@@ -88,6 +90,18 @@ describe('a login', () => {
     expect(await client.call('whoami')).toEqual(['(user)', { id: 'ada' }])
   })
 
+  it('works in NestJS', async () => {
+    const root = MpregModule.forRoot({ settings: QUIET, authenticate })
+    const app = await NestFactory.create(root, { logger: false, abortOnError: false })
+    onTestFinished(() => app.close())
+    await app.listen(0, '127.0.0.1')
+    offerWhoami(app.get<Node>(MPREG_NODE))
+    const url = `${(await app.getUrl()).replace('http', 'ws')}/mpreg`
+    await expect(connect(url)).rejects.toMatchObject({ status: 401 })
+    const client = await connected({ url, authToken: tokenOf(ADA) })
+    expect(await client.call('whoami')).toEqual(['(user)', { id: 'ada' }])
+  })
+
   it('may name a built-in function in full, and learns nothing from a missing function', async () => {
     const { logIn, node } = await startSite()
     node.register('app.secret', () => 1)
@@ -142,6 +156,34 @@ describe.each([
     await (await open({ url, authToken: tokenOf(ADA) })).close()
     await expect(open({ url, authToken: 'wrong' })).rejects.toMatchObject({ status: 401 })
     expect(urls).toEqual(['/mpreg', '/mpreg'])
+  })
+})
+
+describe("a proxy's answer to a handshake", () => {
+  it.each([
+    [301, 'redirects'],
+    [426, 'does not pass on the headers Upgrade'],
+    [502, 'cannot reach the node'],
+  ])('is explained if it is %i', async (status, explanation) => {
+    const proxy = createServer((_request, response) => response.writeHead(status).end())
+    await expect(connect(`ws://${await listen(proxy)}`)).rejects.toThrow(explanation)
+  })
+})
+
+describe("a browser's failed handshake", () => {
+  it.each([
+    ['a fixed token', { authToken: 'a' }, ['/', '/?access_token=a']],
+    ['a fixed token that must stay out of URLs', { authToken: 'a', tokenInUrl: false }, ['/']],
+    ['the token of a function', { authToken: () => 'a' }, ['/']],
+  ])('is repeated in the way of older nodes only if that is allowed: %s', async (_what, options, expected) => {
+    const urls: unknown[] = []
+    const proxy = createServer(({ url }, response) => {
+      urls.push(url)
+      response.writeHead(502).end()
+    })
+    const url = `ws://${await listen(proxy)}`
+    await expect(connectInBrowser({ url, ...options })).rejects.toThrow('connection failed')
+    expect(urls).toEqual(expected)
   })
 })
 

@@ -9,6 +9,7 @@ const CLUSTER_NAMESPACES: ReadonlySet<string> = new Set([
   'silences',
   'tokens.known',
   'tokens.revoked',
+  'users.revoked',
 ])
 
 export function withClusterKeys(storage: SharedStorage): SharedStorage {

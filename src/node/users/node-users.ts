@@ -29,6 +29,7 @@ import {
 import { RecordExchange } from '../exchange/record-exchange.ts'
 import { userIdRule } from './check-users.ts'
 import type { AdmittedLogin, Limits, Logins } from './logins.ts'
+import { StoredRevocations } from './stored-revocations.ts'
 import { type KeptOrder, ORDERS_MAX, UserOrders } from './user-orders.ts'
 import type { Login, RevokeOptions, UserOrderOptions, Users } from './users-api.ts'
 
@@ -72,6 +73,9 @@ export class NodeUsers implements Users {
   readonly #accounts = new Map<string, Account>()
   readonly #orders: UserOrders
   readonly #once: OncePer
+  readonly #storage: SystemHost['storage']
+  /** Undefined if the node has no storage, and while it reads the stored revocations. */
+  #stored: StoredRevocations | undefined
   #exchange: RecordExchange<UserOrder> | undefined
   /** The timer runs only while there are accounts. */
   #stopSweeping: Cancel | undefined
@@ -80,7 +84,8 @@ export class NodeUsers implements Users {
   #loginsRefused = 0
   #limited = 0
 
-  constructor({ env, settings, visibility }: SystemHost) {
+  constructor({ env, settings, storage, visibility }: SystemHost) {
+    this.#storage = storage
     this.#env = env
     this.#clusterId = settings.clusterId
     this.#rights = visibility.rights
@@ -172,6 +177,18 @@ export class NodeUsers implements Users {
     this.#connections--
   }
 
+  restore(): Promise<void> | undefined {
+    const keys = this.#storage()?.keys
+    if (keys === undefined) return undefined
+    const stored = new StoredRevocations(this.#env, keys)
+    return stored.read().then((orders) => {
+      // The application may have given orders before it started the node.
+      for (const order of this.#orders.all()) void stored.write(order)
+      for (const order of orders) this.#learn(order)
+      this.#stored = stored
+    })
+  }
+
   join({ links }: Pick<FabricHost, 'links'>): FabricPart {
     const isSibling = (nodeId: string): boolean => links.clusterOf(nodeId) === this.#clusterId
     const exchange = new RecordExchange<UserOrder>({
@@ -250,7 +267,9 @@ export class NodeUsers implements Users {
     const kept = { order, givenMs: this.#env.clock.monotonic() - order.age_ms }
     for (const connection of this.#accounts.get(order.user)?.connections ?? [])
       connection.obey(kept)
-    return this.#orders.add(kept)
+    const isKept = this.#orders.add(kept)
+    if (isKept) void this.#stored?.write(order)
+    return isKept
   }
 
   #accountOf(login: AdmittedLogin): Account {

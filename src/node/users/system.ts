@@ -32,6 +32,7 @@ export const usersSystem: SystemDefinition<NodeUsers, UsersSnapshot> = {
       const api = new NodeUsers(host)
       return {
         api,
+        restore: () => api.restore(),
         join: (fabric) => api.join(fabric),
         stop: () => api.stop(),
         snapshot: () => api.snapshot(),

@@ -102,8 +102,8 @@ export interface Users {
    */
   disconnect(userId: string, options?: UserOrderOptions): void
   /**
-   * Like `disconnect`, but also refuses the user's logins that were issued until now. Running nodes
-   * remember this, and tell the nodes that join.
+   * Like `disconnect`, but also refuses the user's logins that were issued until now. Nodes keep
+   * this in their storage, if they have one, and tell the nodes that join.
    */
   revoke(userId: string, options?: RevokeOptions): void
   /**
