@@ -44,7 +44,8 @@ export async function benchUsers({ runs }: BenchOptions): Promise<void> {
     const many = await measure(both, Math.min(runs, RUNS_MAX))
     for (const [at, { name }] of both.entries()) {
       const memory = at === 0 ? ourMemory : theirMemory
-      const of = (all: Run[][], key: keyof Run) => summarize(all.map((pair) => pair[at]?.[key] ?? 0))
+      const of = (all: Run[][], key: keyof Run) =>
+        summarize(all.map((pair) => pair[at]?.[key] ?? 0))
       report.result(`deliveries_${name}`, '1/s', of(many, 'perSecond'))
       report.result(`processor_at_${FEW}_users_${name}`, 'us', of(few, 'usPerMessage'))
       report.result(`processor_at_${USERS}_users_${name}`, 'us', of(many, 'usPerMessage'))
@@ -52,10 +53,16 @@ export async function benchUsers({ runs }: BenchOptions): Promise<void> {
       report.result(`rss_per_connection_${name}`, 'KB', summarize([memory.resident]))
     }
     const speed = many.map(([a, b]) => (a?.perSecond ?? 0) / (b?.perSecond ?? 1))
-    const growth = many.map(([a], run) => (a?.usPerMessage ?? 0) / (few[run]?.[0]?.usPerMessage ?? 1))
+    const growth = many.map(
+      ([a], run) => (a?.usPerMessage ?? 0) / (few[run]?.[0]?.usPerMessage ?? 1),
+    )
     report.ratio('deliveries_vs_socket_io', summarize(speed), '>= 2')
     report.ratio('heap_vs_socket_io', summarize([ourMemory.heap / theirMemory.heap]), '<= 0.5')
-    report.ratio('rss_vs_socket_io', summarize([ourMemory.resident / theirMemory.resident]), '<= 0.5')
+    report.ratio(
+      'rss_vs_socket_io',
+      summarize([ourMemory.resident / theirMemory.resident]),
+      '<= 0.5',
+    )
     report.ratio('processor_many_vs_few_users', summarize(growth), 'about 1')
     report.print()
   } finally {

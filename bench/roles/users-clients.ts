@@ -1,6 +1,7 @@
 /**
- * Stands in for the browsers of many users. It speaks each contender's protocol on plain sockets and
- * parses every message, so that the cost of the client libraries does not hide that of the servers.
+ * Stands in for the browsers of many users. It speaks each contender's protocol on plain sockets
+ * and parses every message, so that the cost of the client libraries does not hide that of the
+ * servers.
  */
 import { SignJWT } from 'jose'
 import { WebSocket } from 'ws'
@@ -10,7 +11,11 @@ import type { Contender } from './users-server.ts'
 
 const CONNECTING_AT_ONCE = 200
 
-const { contender, secret, urls } = roleInput<{ contender: Contender; secret: string; urls: string[] }>()
+const { contender, secret, urls } = roleInput<{
+  contender: Contender
+  secret: string
+  urls: string[]
+}>()
 let connected = 0
 let received = 0
 let awaited: { readonly messages: number; resolve(): void } | undefined

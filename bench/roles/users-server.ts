@@ -29,8 +29,16 @@ const server = createServer()
 async function startMpreg(): Promise<Started> {
   const { createNode, topic } = await import('../../src/index.ts')
   const credentials = { peerAuthToken: secret, peerAuthTokens: { nodes: secret } }
-  const node = await createNode({ ...credentials, peers, port: 0, monitoringPort: 0, logLevel: 'ERROR' })
-  node.attach(server, { jwt: { secret, grant: ({ id }) => ({ subscribe: [topic`user.${id}.#`] }) } })
+  const node = await createNode({
+    ...credentials,
+    peers,
+    port: 0,
+    monitoringPort: 0,
+    logLevel: 'ERROR',
+  })
+  node.attach(server, {
+    jwt: { secret, grant: ({ id }) => ({ subscribe: [topic`user.${id}.#`] }) },
+  })
   await node.start()
   return {
     forPeers: node.url,
@@ -53,7 +61,10 @@ async function startSocketIo(): Promise<Started> {
     }, next)
   })
   io.on('connection', (socket) => socket.join(`user.${socket.data.user}`))
-  return { forPeers: '', sendTo: (user, payload) => io.to(`user.${user}`).emit('progress', payload) }
+  return {
+    forPeers: '',
+    sendTo: (user, payload) => io.to(`user.${user}`).emit('progress', payload),
+  }
 }
 
 const { forPeers, sendTo } = await (contender === 'mpreg' ? startMpreg() : startSocketIo())

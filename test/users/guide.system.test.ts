@@ -7,7 +7,8 @@ import { freePorts } from '../../src/testing/free-ports.ts'
 import { samplesOf } from '../support/guide-samples.ts'
 
 it('the first program of the guide to users prints what the guide shows', async () => {
-  const [{ output, source } = { output: 'no sample', source: '' }] = samplesOf('docs/build/users.md')
+  const [{ output, source } = { output: 'no sample', source: '' }] =
+    samplesOf('docs/build/users.md')
   const program = source
     .replace("from 'mpreg'", `from '${pathToFileURL(`${root}/src/index.ts`)}'`)
     .replaceAll('3000', String((await freePorts(1))[0]))

@@ -175,16 +175,19 @@ describe("a browser's failed handshake", () => {
     ['a fixed token', { authToken: 'a' }, ['/', '/?access_token=a']],
     ['a fixed token that must stay out of URLs', { authToken: 'a', tokenInUrl: false }, ['/']],
     ['the token of a function', { authToken: () => 'a' }, ['/']],
-  ])('is repeated in the way of older nodes only if that is allowed: %s', async (_what, options, expected) => {
-    const urls: unknown[] = []
-    const proxy = createServer(({ url }, response) => {
-      urls.push(url)
-      response.writeHead(502).end()
-    })
-    const url = `ws://${await listen(proxy)}`
-    await expect(connectInBrowser({ url, ...options })).rejects.toThrow('connection failed')
-    expect(urls).toEqual(expected)
-  })
+  ])(
+    'is repeated in the way of older nodes only if that is allowed: %s',
+    async (_what, options, expected) => {
+      const urls: unknown[] = []
+      const proxy = createServer(({ url }, response) => {
+        urls.push(url)
+        response.writeHead(502).end()
+      })
+      const url = `ws://${await listen(proxy)}`
+      await expect(connectInBrowser({ url, ...options })).rejects.toThrow('connection failed')
+      expect(urls).toEqual(expected)
+    },
+  )
 })
 
 describe('an invalid grant', () => {

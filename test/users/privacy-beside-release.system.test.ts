@@ -19,7 +19,11 @@ describePrivacy('beside a node of 0.3.0', async () => {
   const peers = [old.url]
   const worker = await createNode({ ...settings, peers, enableDefaultQueue: true })
   await worker.start()
-  const entry = await createNode({ ...settings, peers: [old.url, worker.url], enableDefaultCache: true })
+  const entry = await createNode({
+    ...settings,
+    peers: [old.url, worker.url],
+    enableDefaultCache: true,
+  })
   await entry.start()
   await linked(entry, worker, old)
   const stop = () => Promise.all([entry.stop(), worker.stop(), old.stop()])

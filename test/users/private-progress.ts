@@ -8,6 +8,7 @@ import { createServer } from 'node:http'
 import { connect as connectTcp, type Socket } from 'node:net'
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
 import { SignJWT } from 'jose'
 import { rolldown } from 'rolldown'
 import { expect, onTestFinished, vi } from 'vitest'
@@ -105,7 +106,8 @@ class Front {
     this.server.on('request', async ({ socket, url }, response) => {
       if (!this.isOnline) socket.destroy()
       else if (url === '/token') response.end(await this.#token())
-      else if (url === '/client.js') response.setHeader('content-type', 'text/javascript').end(client)
+      else if (url === '/client.js')
+        response.setHeader('content-type', 'text/javascript').end(client)
       else response.setHeader('content-type', 'text/html').end(PAGE)
     })
     this.server.on('upgrade', ({ headers, url }, near: Socket) => {
@@ -129,20 +131,27 @@ class Front {
   #token(): Promise<string> {
     const exp = Math.ceil(Date.now() / 1000) + this.tokenSeconds
     if (this.tokenSeconds < 3600) this.shortTokensEndMs = exp * 1000
-    return new SignJWT({ sub: USER, exp }).setProtectedHeader({ alg: 'HS256' }).sign(Buffer.from(SECRET))
+    return new SignJWT({ sub: USER, exp })
+      .setProtectedHeader({ alg: 'HS256' })
+      .sign(Buffer.from(SECRET))
   }
 }
 
 async function startSite(peer: string) {
-  const program = path.join(import.meta.dirname, 'site-process.ts')
-  const child = spawn(process.execPath, [program, peer, SECRET], { stdio: ['pipe', 'pipe', 'inherit'] })
+  const program = fileURLToPath(new URL('./site-process.ts', import.meta.url))
+  const child = spawn(process.execPath, [program, peer, SECRET], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  })
   onTestFinished(() => void child.kill('SIGKILL'))
   const [line] = await once(child.stdout, 'data')
   return { child, port: Number(String(line)) }
 }
 
 async function bundledClient(): Promise<string> {
-  const build = await rolldown({ input: path.join(root, 'src/client/index.ts'), platform: 'browser' })
+  const build = await rolldown({
+    input: path.join(root, 'src/client/index.ts'),
+    platform: 'browser',
+  })
   const { output } = await build.generate({ format: 'esm' })
   await build.close()
   return output[0].code

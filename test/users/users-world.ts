@@ -7,7 +7,7 @@ import type { AttachOptions, Client, ClientOptions, Node, UserGrant } from '../.
 import { createNode, type SettingsInput } from '../../src/node/index.ts'
 import { connected, listen, pagesServer, QUIET } from '../web/web-world.ts'
 
-export const PATIENCE = { timeout: 20_000, interval: 10 }
+const PATIENCE = { timeout: 20_000, interval: 10 }
 export const PEER_TOKENS = { peerAuthToken: 'of-nodes', peerAuthTokens: { nodes: 'of-nodes' } }
 
 export function tokenOf(grant: UserGrant): string {

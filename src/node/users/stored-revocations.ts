@@ -18,7 +18,12 @@ export class StoredRevocations {
   async read(): Promise<UserOrder[]> {
     const { clock, log } = this.#env
     const nowMs = clock.wall() * 1000
-    const entries = await intactEntries<UserOrder>(this.#keys, NAMESPACE, nowMs, log.scope('server'))
+    const entries = await intactEntries<UserOrder>(
+      this.#keys,
+      NAMESPACE,
+      nowMs,
+      log.scope('server'),
+    )
     return entries.map(({ value }) => ({
       ...value,
       age_ms: Math.max(0, nowMs - (value.issued_until ?? 0) * 1000),

@@ -29,13 +29,18 @@ describe("a user's call", () => {
   it('is refused instead of being relayed to any other node', () => {
     const node = forwarderBeside(['a'])
     node.receive(requestOf({ target_node: 'b' }), OF_USER)
-    expect(node.sent).toMatchObject([{ to: 'a', body: { error: { error: 'fabric_route_not_found' } } }])
+    expect(node.sent).toMatchObject([
+      { to: 'a', body: { error: { error: 'fabric_route_not_found' } } },
+    ])
   })
 
   it('keeps its user only if the neighbour vouches for it', () => {
     const [trusting, distrusting] = [forwarderBeside(['a']), forwarderBeside([])]
     for (const node of [trusting, distrusting]) node.receive(requestOf(), OF_USER)
-    expect(trusting.runs[0]?.source.caller).toMatchObject({ identity: '(user)', user: { id: 'ada' } })
+    expect(trusting.runs[0]?.source.caller).toMatchObject({
+      identity: '(user)',
+      user: { id: 'ada' },
+    })
     expect(distrusting.runs[0]?.source.caller.user).toBe(UNPROVED_USER)
   })
 })

@@ -17,7 +17,8 @@ export function createCountRates(clock: Pick<Clock, 'monotonic'>) {
     look(all: Iterable<readonly [name: string, ...counts: readonly number[]]>) {
       const atMs = clock.monotonic()
       const now: typeof known = new Map()
-      // Names with equal counts share one sample, because there may be a name for each user's topic.
+      // Names with equal counts share one sample, because there may be a name for each user's
+      // topic.
       const samples = new Map<string, Sample>()
       for (const [name, ...counts] of all) {
         // What was not there at the last look has been counted from zero.
