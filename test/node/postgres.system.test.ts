@@ -289,7 +289,7 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
   it('reject blocking calls, and delivery guarantees that no node could provide', async () => {
     const node = await start('Ada')
     const { queues } = node
-    expect(() => queues.create('jobs')).toThrow('use node.queues.durable.create()')
+    expect(() => queues.create('jobs')).toThrow('use node.declareQueue()')
     await queues.durable.create('jobs')
     expect(() => queues.send('jobs', 't', 1)).toThrow('use node.queues.durable.send()')
     expect(() => queues.get('jobs')?.acknowledge('1', 'w')).toThrow(

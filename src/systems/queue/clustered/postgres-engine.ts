@@ -186,7 +186,7 @@ export class PostgresEngine implements QueueEngine {
     if (waiting > 0 && dead < 0) state.tally.redriven(waiting)
     counts.add('waiting', waiting)
     counts.add('dead', dead)
-    void (dead > 0 ? this.#letters.imported() : this.#letters.prune())
+    void (dead > 0 ? this.#letters.kept() : this.#letters.prune())
     this.wakeUps.wakeAllNodes()
   }
 

@@ -11,10 +11,10 @@ export class SharedLetters {
   /** The ids of failed messages to delete, because the queue keeps no dead letters. */
   #unwanted: string[] = []
   /**
-   * Whether this node has added a letter since it last trimmed them. A lowered limit alone drops no
-   * letter.
+   * The limit that applied when this node last added a letter, until a poll finds that it is kept.
+   * Lowering the limit therefore drops no letter before the next one comes.
    */
-  #hasAdded = false
+  #limitToKeep = Number.POSITIVE_INFINITY
   #pruning: Promise<void> = Promise.resolve()
 
   constructor(rows: SharedRows) {
@@ -42,14 +42,14 @@ export class SharedLetters {
 
   /** A message has become a dead letter. Resolves when the queue's limits have been applied. */
   added(id: string): Promise<void> {
-    if (this.#rows.state.config.enable_dead_letter_queue) this.#hasAdded = true
-    else this.#unwanted.push(id)
+    if (this.#rows.state.config.enable_dead_letter_queue) return this.kept()
+    this.#unwanted.push(id)
     return this.prune()
   }
 
-  /** A dead letter has come from another queue. */
-  imported(): Promise<void> {
-    this.#hasAdded = true
+  /** A dead letter that the queue keeps has been added, perhaps from another queue. */
+  kept(): Promise<void> {
+    this.#limitToKeep = this.#rows.state.config.dead_letters_max
     return this.prune()
   }
 
@@ -61,7 +61,8 @@ export class SharedLetters {
 
   async #prune(): Promise<void> {
     const { counts, number, state, store } = this.#rows
-    const { dead_letters_max: max, enable_dead_letter_queue: isEnabled } = state.config
+    const { dead_letters_max: limit, enable_dead_letter_queue: isEnabled } = state.config
+    const max = Math.max(limit, this.#limitToKeep)
     if (this.#unwanted.length > 0) {
       const ids = [...this.#unwanted]
       const removed = await store.removeLetters(number, ids)
@@ -69,7 +70,7 @@ export class SharedLetters {
       counts.add('dead', -removed)
       state.tally.droppedFailures(removed)
     }
-    if (this.#hasAdded && counts.dead > max) {
+    if (counts.dead > max) {
       const dropped = await store.trimLetters(number, max)
       counts.add('dead', -dropped)
       state.tally.droppedLetters(dropped, max)
@@ -80,6 +81,6 @@ export class SharedLetters {
   /** Applies the limit to the polled count, which includes the letters of the other nodes. */
   async polled(): Promise<void> {
     await this.prune()
-    if (this.#rows.counts.dead <= this.#rows.state.config.dead_letters_max) this.#hasAdded = false
+    if (this.#rows.counts.dead <= this.#limitToKeep) this.#limitToKeep = Number.POSITIVE_INFINITY
   }
 }

@@ -243,6 +243,7 @@ export class Admission {
   #dependsOnArrivals(send: Send, found: LookedUp): boolean {
     const { arrivals, isClosed } = this.#state
     if (arrivals.isIdle || isClosed) return false
+    if (arrivals.hasConditional && (send.repeatKey ?? send.fingerprint) !== undefined) return true
     if (this.#roomRefusal(send.options, found) !== undefined) return true
     return this.#intake.recognisesSends && this.#isNeverOffered(send, found)
   }

@@ -34,6 +34,11 @@ export class Arrivals {
     return this.#size + this.#replacing === 0
   }
 
+  /** Whether an arrival will be refused unless the storage finds a message for it to replace. */
+  get hasConditional(): boolean {
+    return this.#replacing > 0
+  }
+
   sizeOf(fairKey: string): number {
     return fairKey === NO_KEY ? this.#size - this.#keyed : (this.#byKey.get(fairKey) ?? 0)
   }

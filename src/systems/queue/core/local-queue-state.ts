@@ -1,6 +1,6 @@
 /**
- * What the parts of a {@link LocalQueue} share: its messages, and what decides whether they are
- * delivered now.
+ * The collaborators that the parts of a {@link LocalEngine} have in common, besides those of every
+ * queue. The references never change.
  */
 
 import { TransientMap } from '../../../base/index.ts'
