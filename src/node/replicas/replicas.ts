@@ -44,7 +44,7 @@ export class Replicas implements Registry {
   constructor(host: SystemHost) {
     const { env, settings } = host
     this.#host = host
-    this.#log = env.log.scope('fabric.replicas')
+    this.#log = env.log.scope('fabric.auto_discovery')
     this.#challenge = new Challenge(env, settings.clusterId)
     this.ended = new EndedReplicas(this.#challenge.id, settings, this.#log)
   }

@@ -8,9 +8,6 @@ import type { Replicas } from './replicas.ts'
 
 export const replicasSystem: SystemDefinition<Replicas, undefined> = {
   name: 'replicas',
-  logScopes: {
-    'fabric.replicas': { component: 'replicas that share a database', aliases: [] },
-  },
   doctor: replicasDoctor,
   isOn: ({ databaseUrl }) => databaseUrl !== null,
   async load() {
