@@ -1,10 +1,11 @@
 /**
- * What nodes decide together, each thing once: the first that is asked decides, and the others hear
- * what it decided. Each decision may depend on the one before, whichever node made that.
+ * Decisions that the nodes make once for all of them. The first node that is asked decides, and the
+ * others read its decision. Each decision may depend on the previous one, whichever node made that.
  */
 import { gathered } from './gather.ts'
 import type { Query } from './query.ts'
 import type { Decide } from './shared-queue-store.ts'
+import { statement } from './statement.ts'
 
 type Asked = readonly [key: string, decide: Decide]
 
@@ -13,24 +14,51 @@ const DECIDED_AT_ONCE = 1_000
 const TRIES = 100
 /** How long a decision is known. */
 const KNOWN_MS = 60_000
-const TIDY_MS = 10_000
-/** The clock of the server, for those of the nodes may differ. */
+const PRUNE_MS = 10_000
+/** The server's clock is used, because the clocks of the nodes may differ. */
 const SERVER_MS = 'floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint'
-/** Of what the next decision depends on. */
+/** The key of the state on which the next decision depends. */
 const STATE = ''
 
-/** @param home before the name of each group */
+const readChoices = statement<{ namespace: string; keys: string[] }, { key: string; value: string }>(`
+  SELECT key, value FROM mpreg.pair
+  WHERE namespace = @namespace AND key = ANY (@keys::text[])`)
+
+/** Writes nothing if another node has changed the state since it was read. */
+const writeChoices = statement<{
+  namespace: string
+  state: string | null
+  before: string | null
+  keys: string[]
+  values: string[]
+}>(`
+  WITH moved AS (
+    INSERT INTO mpreg.pair AS p (namespace, key, value)
+    VALUES (@namespace, '${STATE}', @state)
+    ON CONFLICT (namespace, key) DO UPDATE SET value = excluded.value
+    WHERE p.value = @before
+    RETURNING key)
+  INSERT INTO mpreg.pair (namespace, key, value, expires)
+  SELECT @namespace, c.key, c.value, ${SERVER_MS} + ${KNOWN_MS}
+  FROM unnest(@keys::text[], @values::text[]) AS c (key, value)
+  WHERE EXISTS (SELECT FROM moved)
+  ON CONFLICT DO NOTHING`)
+
+const pruneChoices = statement<{ home: string }>(`
+  DELETE FROM mpreg.pair
+  WHERE starts_with(namespace, @home) AND expires <= ${SERVER_MS}`)
+
+/** @param home The prefix of each group's name. */
 export function createChoices(
   query: Query,
   home: string,
 ): (group: string, key: string, decide: Decide) => Promise<string> {
   /** By group. */
   const lines = new Map<string, (asked: Asked) => Promise<string>>()
-  let tidiedMs = Number.NEGATIVE_INFINITY
+  let prunedMs = Number.NEGATIVE_INFINITY
 
   async function known(namespace: string, keys: readonly string[]): Promise<Map<string, string>> {
-    const sql = 'SELECT key, value FROM mpreg.pair WHERE namespace = $1 AND key = ANY ($2::text[])'
-    const found = await query<{ key: string; value: string }>(sql, [namespace, [STATE, ...keys]])
+    const found = await readChoices(query, { namespace, keys: [STATE, ...keys] })
     return new Map(found.map(({ key, value }) => [key, value]))
   }
 
@@ -48,24 +76,17 @@ export function createChoices(
         fresh.set(key, decided.choice)
       }
       if (fresh.size === 0) return asked.map(([key]) => choices.get(key) ?? '')
-      // Nothing is written if another node has decided since. If so, its decision counts.
-      await query(
-        `WITH moved AS (INSERT INTO mpreg.pair AS p VALUES ($1, '${STATE}', $2, NULL)
-           ON CONFLICT (namespace, key) DO UPDATE SET value = excluded.value WHERE p.value = $3 RETURNING key)
-         INSERT INTO mpreg.pair SELECT $1, c.key, c.value, ${SERVER_MS} + $6::bigint FROM unnest($4::text[], $5::text[]) AS c (key, value) WHERE EXISTS (SELECT FROM moved)
-         ON CONFLICT DO NOTHING`,
-        [namespace, state, before, [...fresh.keys()], [...fresh.values()], KNOWN_MS],
-      )
+      const [keys, values] = [[...fresh.keys()], [...fresh.values()]]
+      await writeChoices(query, { namespace, state, before, keys, values })
     }
     throw new Error(`other nodes decide ${namespace} again and again`)
   }
 
   async function run(namespace: string, asked: readonly Asked[]): Promise<readonly string[]> {
     const nowMs = performance.now()
-    if (nowMs - tidiedMs > TIDY_MS) {
-      tidiedMs = nowMs
-      const sql = `DELETE FROM mpreg.pair WHERE starts_with(namespace, $1) AND expires <= ${SERVER_MS}`
-      await query(sql, [home])
+    if (nowMs - prunedMs > PRUNE_MS) {
+      prunedMs = nowMs
+      await pruneChoices(query, { home })
     }
     return decideAll(namespace, asked)
   }

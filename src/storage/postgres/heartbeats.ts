@@ -6,6 +6,7 @@ import { failureOf } from '../errors.ts'
 import { sharedError } from './postgres-error.ts'
 import type { Query } from './query.ts'
 import { DEAD_SECONDS, RESCUE_FROM_REPLICAS } from './replicas.ts'
+import { statement } from './statement.ts'
 import type { Wakes } from './wakes.ts'
 
 const BEAT_MS = 3_000
@@ -17,15 +18,28 @@ const BEATS_BEFORE_VERDICT = 2
 /** A single one may have met a connection that had broken. */
 const FAILED_BEATS_MIN = 2
 
-/** $1 this run of this node, $2 the node. Returns how many others use the database. */
-const BEAT = `WITH mine AS (INSERT INTO mpreg.owner VALUES ($1, $2, now()) ON CONFLICT (id) DO UPDATE SET seen = now(), node = excluded.node)
-  SELECT count(*) AS count FROM mpreg.owner WHERE id <> $1 AND NOT ${DEAD}`
-/** Gives others what dead nodes had. */
-const VERDICT = `WITH forgotten AS (DELETE FROM mpreg.owner WHERE seen < now() - interval '1 hour')
-  UPDATE mpreg.message SET due = now() WHERE consumers = '{}' AND owner IN (SELECT id FROM mpreg.owner WHERE ${DEAD})`
-/** $1 this run of this node, which gives back what its subscribers had. */
-const LEAVE = `WITH gone AS (UPDATE mpreg.owner SET seen = now() - interval '${DEAD_SECONDS + 1} s' WHERE id = $1)
-  UPDATE mpreg.message SET owner = NULL, consumers = NULL, due = NULL WHERE owner = $1 AND consumers = '{}'`
+/** Returns how many other nodes use the database. */
+const writeHeartbeat = statement<{ owner: string; node: string }, { count: number }>(`
+  WITH mine AS (
+    INSERT INTO mpreg.owner (id, node, seen)
+    VALUES (@owner, @node, now())
+    ON CONFLICT (id) DO UPDATE SET seen = now(), node = excluded.node)
+  SELECT count(*) AS count FROM mpreg.owner
+  WHERE id <> @owner AND NOT ${DEAD}`)
+
+/** Ends the deliveries to the subscribers of dead nodes, so that other nodes get the messages. */
+const rescueFromDeadNodes = statement(`
+  WITH pruned AS (DELETE FROM mpreg.owner WHERE seen < now() - interval '1 hour')
+  UPDATE mpreg.message SET due = now()
+  WHERE consumers = '{}' AND owner IN (SELECT id FROM mpreg.owner WHERE ${DEAD})`)
+
+/** Marks this node as dead, and returns the messages that its subscribers had. */
+const leave = statement<{ owner: string }>(`
+  WITH gone AS (
+    UPDATE mpreg.owner SET seen = now() - interval '${DEAD_SECONDS + 1} s'
+    WHERE id = @owner)
+  UPDATE mpreg.message SET owner = NULL, consumers = NULL, due = NULL
+  WHERE owner = @owner AND consumers = '{}'`)
 
 export interface HeartbeatsInit {
   /** This run of this node. */
@@ -66,10 +80,8 @@ export class Heartbeats {
     this.#succeededInARow = 0
     await this.#wakes.listen()
     void this.#wakes.check()
-    const [owners] = await this.#query<{ count: number }>(BEAT, [
-      this.#init.owner,
-      this.#init.node(),
-    ])
+    const { node, owner } = this.#init
+    const [owners] = await writeHeartbeat(this.#query, { owner, node: node() })
     this.#wakes.counted(1 + (owners?.count ?? 0))
     const isSteady = performance.now() - this.#succeededMs < GAP_MS_MAX
     this.#succeededMs = performance.now()
@@ -78,13 +90,13 @@ export class Heartbeats {
     this.outage = undefined
     // When the server comes back, the others need a moment to show that they live.
     if (this.#succeededInARow <= BEATS_BEFORE_VERDICT) return
-    await this.#query(VERDICT)
+    await rescueFromDeadNodes(this.#query, {})
     await this.#query(RESCUE_FROM_REPLICAS)
   }
 
   /** Never rejects: if it fails, the others miss this node's heartbeats. */
   async leave(): Promise<void> {
-    await this.#query(LEAVE, [this.#init.owner]).catch(() => {})
+    await leave(this.#query, this.#init).catch(() => {})
   }
 
   #failed(error: unknown): void {

@@ -29,12 +29,21 @@ const superseding = (ids: string): string => `
   DELETE FROM mpreg.message WHERE id = ANY (ARRAY(SELECT id FROM old WHERE NOT is_in_flight))
   RETURNING queue, name AS id, died IS NOT NULL AS "wasDead"`
 
-const SUPERSEDE_ALL = superseding(
-  `${supersededAmong('mpreg.message m WHERE m.replace_key IS NOT NULL')} LIMIT ${AT_ONCE}`,
+const supersedeAll = statement<object, SharedReplaced>(
+  superseding(`
+    ${supersededAmong('mpreg.message m WHERE m.replace_key IS NOT NULL')}
+    LIMIT ${AT_ONCE}`),
 )
-const SUPERSEDE_KEYS = superseding(
-  supersededAmong(`(SELECT DISTINCT * FROM unnest($1::integer[], $2::text[])) AS k (queue, key),
-    LATERAL (SELECT * FROM mpreg.message WHERE queue + 0 = k.queue AND replace_key = k.key OFFSET 0) m`),
+
+const supersedeKeys = statement<{ queues: readonly number[]; keys: readonly string[] }, SharedReplaced>(
+  superseding(
+    supersededAmong(`
+      (SELECT DISTINCT * FROM unnest(@queues::integer[], @keys::text[])) AS k (queue, key),
+      LATERAL (
+        SELECT * FROM mpreg.message
+        WHERE queue + 0 = k.queue AND replace_key = k.key
+        OFFSET 0) m`),
+  ),
 )
 
 /**
@@ -47,9 +56,21 @@ export function removeSuperseded(
   query: Query,
   sent?: { readonly queues: readonly number[]; readonly keys: readonly string[] },
 ): Promise<readonly SharedReplaced[]> {
-  if (sent === undefined) return query<SharedReplaced>(SUPERSEDE_ALL)
-  return query<SharedReplaced>(SUPERSEDE_KEYS, [sent.queues, sent.keys])
+  return sent === undefined ? supersedeAll(query, {}) : supersedeKeys(query, sent)
 }
+
+const countByKey = statement<{ queue: number; keys: readonly string[]; max: number }, { key: string; count: number }>(`
+  SELECT k.key, (
+    SELECT count(*)
+    FROM (
+      SELECT FROM mpreg.message
+      WHERE queue + 0 = @queue AND fair_key = k.key AND ${IN_LANE}
+      UNION ALL
+      SELECT FROM mpreg.message
+      WHERE queue + 0 = @queue AND fair_key = k.key AND due IS NOT NULL AND consumers IS NULL
+      LIMIT @max) waiting
+  ) AS count
+  FROM unnest(@keys::text[]) AS k (key)`)
 
 /** Counts the waiting messages of each key, delayed ones included. It stops counting at `max`. */
 export async function waitingByKey(
@@ -58,16 +79,7 @@ export async function waitingByKey(
   keys: readonly string[],
   max: number,
 ): Promise<ReadonlyMap<string, number>> {
-  const rows = await query<{ key: string; count: number }>(
-    `SELECT k.key, (SELECT count(*) FROM (
-       SELECT FROM mpreg.message WHERE queue + 0 = $1 AND fair_key = k.key AND ${IN_LANE}
-       UNION ALL
-       SELECT FROM mpreg.message
-       WHERE queue + 0 = $1 AND fair_key = k.key AND due IS NOT NULL AND consumers IS NULL
-       LIMIT $3) waiting) AS count
-     FROM unnest($2::text[]) AS k (key)`,
-    [queue, keys, max],
-  )
+  const rows = await countByKey(query, { queue, keys, max })
   return new Map(rows.map(({ count, key }) => [key, count]))
 }
 

@@ -2,51 +2,77 @@
 import type { LogBounds, LogStore } from '../log-store.ts'
 import type { Promised } from '../storage.ts'
 import type { Query } from './query.ts'
+import { statement } from './statement.ts'
 
-/** @param home before each name */
+const EMPTY: LogBounds = { first: 1, next: 1, state: null }
+
+const readBounds = statement<{ log: string }, LogBounds>(`
+  SELECT first, next, state FROM mpreg.log
+  WHERE name = @log`)
+
+const createLog = statement<{ log: string }>(`
+  INSERT INTO mpreg.log (name, first, next)
+  VALUES (@log, 1, 1)
+  ON CONFLICT DO NOTHING`)
+
+/**
+ * Replaces the entries from a position on. It is one statement, so it happens whole or not at all.
+ */
+const writeEntries = statement<
+  { log: string; from: number | undefined; entries: readonly string[]; state: string | undefined },
+  LogBounds
+>(`
+  WITH held AS (
+    SELECT first, greatest(first, least(coalesce(@from::bigint, next), next)) AS start
+    FROM mpreg.log
+    WHERE name = @log
+    FOR UPDATE),
+  cut AS (
+    DELETE FROM mpreg.entry e
+    USING held
+    WHERE e.log = @log AND e.position >= held.start + cardinality(@entries::text[])),
+  written AS (
+    INSERT INTO mpreg.entry (log, position, body)
+    SELECT @log, held.start + n - 1, body
+    FROM held, unnest(@entries::text[]) WITH ORDINALITY AS e (body, n)
+    ON CONFLICT (log, position) DO UPDATE SET body = excluded.body)
+  UPDATE mpreg.log
+  SET next = held.start + cardinality(@entries::text[]), state = coalesce(@state::text, state)
+  FROM held
+  WHERE name = @log
+  RETURNING log.first, next, state`)
+
+const readEntries = statement<{ log: string; position: number; max: number }, { body: string }>(`
+  SELECT body FROM mpreg.entry
+  WHERE log = @log AND position >= @position
+  ORDER BY position
+  LIMIT @max`)
+
+const trimLog = statement<{ log: string; position: number }>(`
+  WITH moved AS (
+    UPDATE mpreg.log SET first = greatest(first, least(@position::bigint, next))
+    WHERE name = @log
+    RETURNING first)
+  DELETE FROM mpreg.entry
+  USING moved
+  WHERE log = @log AND position < moved.first`)
+
+/** @param home The prefix of each name, which keeps the logs of different nodes apart. */
 export function createLogTables(query: Query, home: string): Promised<LogStore> {
-  const bounds = async (log: string): Promise<LogBounds> =>
-    (
-      await query<LogBounds>('SELECT first, next, state FROM mpreg.log WHERE name = $1', [
-        home + log,
-      ])
-    )[0] ?? {
-      first: 1,
-      next: 1,
-      state: null,
-    }
-
   return {
-    bounds,
+    async bounds(log) {
+      return (await readBounds(query, { log: home + log }))[0] ?? EMPTY
+    },
     async write(log, { entries, from, state }) {
-      await query('INSERT INTO mpreg.log VALUES ($1, 1, 1, NULL) ON CONFLICT DO NOTHING', [
-        home + log,
-      ])
-      // One statement: all of it, or nothing.
-      const [after] = await query<LogBounds>(
-        `WITH held AS (SELECT first, greatest(first, least(coalesce($2, next), next)) AS start FROM mpreg.log WHERE name = $1 FOR UPDATE),
-           cut AS (DELETE FROM mpreg.entry e USING held WHERE e.log = $1 AND e.position >= held.start + cardinality($3::text[])),
-           written AS (INSERT INTO mpreg.entry SELECT $1, held.start + n - 1, body FROM held, unnest($3::text[]) WITH ORDINALITY AS e (body, n)
-             ON CONFLICT (log, position) DO UPDATE SET body = excluded.body)
-         UPDATE mpreg.log SET next = held.start + cardinality($3::text[]), state = coalesce($4, state) FROM held WHERE name = $1
-         RETURNING log.first, next, state`,
-        [home + log, from ?? null, entries, state ?? null],
-      )
+      await createLog(query, { log: home + log })
+      const [after] = await writeEntries(query, { log: home + log, from, entries, state })
       return after as LogBounds
     },
     async read(log, position, max) {
-      const sql =
-        'SELECT body FROM mpreg.entry WHERE log = $1 AND position >= $2 ORDER BY position LIMIT $3'
-      return (await query<{ body: string }>(sql, [home + log, position, max])).map(
-        ({ body }) => body,
-      )
+      return (await readEntries(query, { log: home + log, position, max })).map(({ body }) => body)
     },
     async trim(log, position) {
-      await query(
-        `WITH moved AS (UPDATE mpreg.log SET first = greatest(first, least($2, next)) WHERE name = $1 RETURNING first)
-         DELETE FROM mpreg.entry USING moved WHERE log = $1 AND position < moved.first`,
-        [home + log, position],
-      )
+      await trimLog(query, { log: home + log, position })
     },
   }
 }

@@ -6,91 +6,121 @@ import { hash } from 'node:crypto'
 import type { KeyValue, KeyValueStore } from '../key-value-store.ts'
 import type { Promised } from '../promised.ts'
 import type { Query } from './query.ts'
+import { statement } from './statement.ts'
 
-/** Namespace and key together. https://www.postgresql.org/docs/current/btree.html */
+/** The limit for namespace and key together. https://www.postgresql.org/docs/current/btree.html */
 const INDEXED_BYTES_MAX = 2_600
-/** Of a character (UTF-16 code unit) in UTF-8. */
+/** The most bytes that a UTF-16 code unit takes in UTF-8. */
 const CHARACTER_BYTES_MAX = 3
 
-const ALIVE = '(expires IS NULL OR expires > $3)'
+const ALIVE = '(expires IS NULL OR expires > @nowMs)'
 
-/** @param home before each namespace */
+interface Key {
+  readonly namespace: string
+  readonly key: string
+  /** It stands for a long key in the index, and is undefined for a short key. */
+  readonly hash: string | undefined
+}
+interface Entry extends Key {
+  readonly value: string
+  readonly expiresMs: number | null
+}
+
+const getShort = statement<Key & { nowMs: number }, { value: string }>(`
+  SELECT value FROM mpreg.pair
+  WHERE namespace = @namespace AND key = @key AND ${ALIVE}`)
+
+const putShort = statement<Entry>(`
+  INSERT INTO mpreg.pair (namespace, key, value, expires)
+  VALUES (@namespace, @key, @value, @expiresMs)
+  ON CONFLICT (namespace, key) DO UPDATE SET value = excluded.value, expires = excluded.expires`)
+
+const deleteShort = statement<Key>(`
+  DELETE FROM mpreg.pair
+  WHERE namespace = @namespace AND key = @key
+  RETURNING key`)
+
+// An index compresses its entries, so release 0.2.0 could store some long keys among the short
+// ones. The statements for long keys therefore use both tables.
+
+const getLong = statement<Key & { nowMs: number }, { value: string }>(`
+  SELECT value FROM mpreg.long_pair
+  WHERE namespace = @namespace AND hash = @hash AND ${ALIVE}
+  UNION ALL
+  SELECT value FROM mpreg.pair
+  WHERE namespace = @namespace AND key = @key AND ${ALIVE}`)
+
+const putLong = statement<Entry>(`
+  WITH moved AS (DELETE FROM mpreg.pair WHERE namespace = @namespace AND key = @key)
+  INSERT INTO mpreg.long_pair (namespace, hash, key, value, expires)
+  VALUES (@namespace, @hash, @key, @value, @expiresMs)
+  ON CONFLICT (namespace, hash) DO UPDATE SET value = excluded.value, expires = excluded.expires`)
+
+const deleteLong = statement<Key>(`
+  WITH short AS (
+    DELETE FROM mpreg.pair WHERE namespace = @namespace AND key = @key RETURNING key),
+  long AS (
+    DELETE FROM mpreg.long_pair WHERE namespace = @namespace AND hash = @hash RETURNING key)
+  SELECT key FROM short
+  UNION ALL
+  SELECT key FROM long`)
+
+const pruneExpired = statement<{ namespace: string; nowMs: number }>(`
+  WITH long AS (DELETE FROM mpreg.long_pair WHERE namespace = @namespace AND expires <= @nowMs)
+  DELETE FROM mpreg.pair WHERE namespace = @namespace AND expires <= @nowMs`)
+
+const listByPrefix = statement<{ namespace: string; prefix: string }, KeyValue>(`
+  SELECT key, value FROM mpreg.pair
+  WHERE namespace = @namespace AND starts_with(key, @prefix)
+  UNION ALL
+  SELECT key, value FROM mpreg.long_pair
+  WHERE namespace = @namespace AND starts_with(key, @prefix)
+  ORDER BY key`)
+
+const listPage = statement<{ namespace: string; after: string; max: number; nowMs: number }, KeyValue>(`
+  (SELECT key, value FROM mpreg.pair
+    WHERE namespace = @namespace AND key > @after AND ${ALIVE}
+    ORDER BY key
+    LIMIT @max)
+  UNION ALL
+  (SELECT key, value FROM mpreg.long_pair
+    WHERE namespace = @namespace AND key > @after AND ${ALIVE}
+    ORDER BY key
+    LIMIT @max)
+  ORDER BY key
+  LIMIT @max`)
+
+/** @param home The prefix of each namespace, which keeps the pairs of different nodes apart. */
 export function createPairTables(query: Query, home: string): Promised<KeyValueStore> {
-  /** What stands for a long key in its table; undefined: the key is short. */
-  function hashOf(namespace: string, key: string): string | undefined {
-    const characters = home.length + namespace.length + key.length
-    if (characters * CHARACTER_BYTES_MAX <= INDEXED_BYTES_MAX) return undefined
-    if (Buffer.byteLength(home + namespace + key) <= INDEXED_BYTES_MAX) return undefined
-    return hash('sha256', key)
+  function keyOf(name: string, key: string): Key {
+    const namespace = home + name
+    const isShort =
+      (namespace.length + key.length) * CHARACTER_BYTES_MAX <= INDEXED_BYTES_MAX ||
+      Buffer.byteLength(namespace + key) <= INDEXED_BYTES_MAX
+    return { namespace, key, hash: isShort ? undefined : hash('sha256', key) }
   }
 
+  // The column `expires` takes whole numbers only, and clocks have fractions.
   return {
     async get(namespace, key, nowMs) {
-      const hash = hashOf(namespace, key)
-      const values = [home + namespace, key, Math.floor(nowMs)]
-      const short = `SELECT value FROM mpreg.pair WHERE namespace = $1 AND key = $2 AND ${ALIVE}`
-      const [found] =
-        hash === undefined
-          ? await query<{ value: string }>(short, values)
-          : await query<{ value: string }>(
-              `SELECT value FROM mpreg.long_pair WHERE namespace = $1 AND hash = $4 AND ${ALIVE} UNION ALL ${short}`,
-              [...values, hash],
-            )
-      return found?.value
+      const at = keyOf(namespace, key)
+      const get = at.hash === undefined ? getShort : getLong
+      return (await get(query, { ...at, nowMs: Math.floor(nowMs) }))[0]?.value
     },
     async put(namespace, key, value, expiresMs) {
-      const hash = hashOf(namespace, key)
-      const replace = 'DO UPDATE SET value = excluded.value, expires = excluded.expires'
-      // The column takes whole numbers only, and clocks have fractions.
-      const endsMs = expiresMs === null ? null : Math.ceil(expiresMs)
-      const values = [home + namespace, key, value, endsMs]
-      if (hash === undefined)
-        await query(
-          `INSERT INTO mpreg.pair VALUES ($1, $2, $3, $4) ON CONFLICT (namespace, key) ${replace}`,
-          values,
-        )
-      // An index compresses its entries, so the last release could store some long keys with the
-      // short ones.
-      else
-        await query(
-          `WITH moved AS (DELETE FROM mpreg.pair WHERE namespace = $1 AND key = $2)
-           INSERT INTO mpreg.long_pair VALUES ($1, $5, $2, $3, $4) ON CONFLICT (namespace, hash) ${replace}`,
-          [...values, hash],
-        )
+      const at = keyOf(namespace, key)
+      const put = at.hash === undefined ? putShort : putLong
+      await put(query, { ...at, value, expiresMs: expiresMs === null ? null : Math.ceil(expiresMs) })
     },
     async remove(namespace, key) {
-      const hash = hashOf(namespace, key)
-      const short = 'DELETE FROM mpreg.pair WHERE namespace = $1 AND key = $2 RETURNING key'
-      const removed =
-        hash === undefined
-          ? await query(short, [home + namespace, key])
-          : await query(
-              `WITH short AS (${short}), long AS (DELETE FROM mpreg.long_pair WHERE namespace = $1 AND hash = $3 RETURNING key)
-               SELECT key FROM short UNION ALL SELECT key FROM long`,
-              [home + namespace, key, hash],
-            )
-      return removed.length > 0
+      const at = keyOf(namespace, key)
+      return (await (at.hash === undefined ? deleteShort : deleteLong)(query, at)).length > 0
     },
     async list(namespace, prefix, nowMs) {
-      await query(
-        `WITH long AS (DELETE FROM mpreg.long_pair WHERE namespace = $1 AND expires <= $2)
-         DELETE FROM mpreg.pair WHERE namespace = $1 AND expires <= $2`,
-        [home + namespace, Math.floor(nowMs)],
-      )
-      const from = (table: string) =>
-        `SELECT key, value FROM mpreg.${table} WHERE namespace = $1 AND starts_with(key, $2)`
-      return query<KeyValue>(`${from('pair')} UNION ALL ${from('long_pair')} ORDER BY key`, [
-        home + namespace,
-        prefix,
-      ])
+      await pruneExpired(query, { namespace: home + namespace, nowMs: Math.floor(nowMs) })
+      return listByPrefix(query, { namespace: home + namespace, prefix })
     },
-    page(namespace, after, max, nowMs) {
-      const from = (table: string) =>
-        `(SELECT key, value FROM mpreg.${table} WHERE namespace = $1 AND key > $2 AND ${ALIVE} ORDER BY key LIMIT $4)`
-      return query<KeyValue>(
-        `${from('pair')} UNION ALL ${from('long_pair')} ORDER BY key LIMIT $4`,
-        [home + namespace, after, Math.floor(nowMs), max],
-      )
-    },
+    page: (namespace, after, max, nowMs) =>
+      listPage(query, { namespace: home + namespace, after, max, nowMs: Math.floor(nowMs) }),
   }
 }
