@@ -17,10 +17,10 @@ const SYSTEMS = ['send', 'submit', ...PEERS] as const
 type System = (typeof SYSTEMS)[number]
 
 const BYTES = 100
-const WARM_UP_SECONDS = 1
-const ROUNDS_MAX = 3
-/** A slow consumer can need many times the length of a run to work off the backlog. */
-const RUNS_PER_ROUND = 2
+const WARM_UP_MS = 3_000
+const WARM_UP_BURST_SECONDS = 0.3
+const ROUNDS_MAX = 2
+const RUNS_PER_ROUND = 3
 const PERIOD_SECONDS = 30
 const BURST_SECONDS = 2
 /** Linux counts the times in `/proc/PID/stat` in hundredths of a second. */
@@ -60,7 +60,7 @@ async function compare(server: PostgresServer, { only = '', runs, seconds }: Ben
       for (const system of round % 2 === 0 ? systems : systems.toReversed()) {
         const contender = await start(server, system, inFlight)
         try {
-          await contender.measure(WARM_UP_SECONDS)
+          await warmUp(contender)
           for (let run = 0; run < RUNS_PER_ROUND; run++) {
             const { costUs, rate } = await contender.measure(seconds)
             results.get(system)?.rates.push(rate)
@@ -101,7 +101,7 @@ async function sustain(server: PostgresServer, { minutes = 0, only = 'send' }: B
   const database = new Pool({ connectionString: contender.url })
   const rates: number[] = []
   try {
-    await contender.measure(WARM_UP_SECONDS)
+    await warmUp(contender)
     console.log('second  messages/s  autovacuums so far  dead rows  size of the tables')
     const startedMs = performance.now()
     const elapsed = (): number => (performance.now() - startedMs) / 1000
@@ -128,6 +128,12 @@ async function sustain(server: PostgresServer, { minutes = 0, only = 'send' }: B
   const report = new Report('postgres')
   report.result(`${system}_sustained`, 'messages/s', summarize(rates))
   report.print()
+}
+
+/** Uses short bursts, because a slow consumer needs many times their length to catch up. */
+async function warmUp(contender: Contender): Promise<void> {
+  const endMs = performance.now() + WARM_UP_MS
+  while (performance.now() < endMs) await contender.measure(WARM_UP_BURST_SECONDS)
 }
 
 /** Starts a system in a new database, which is dropped when the system stops. */

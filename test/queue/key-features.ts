@@ -50,7 +50,7 @@ export function keyFeatures(nodes: () => readonly [Node, Node]): void {
     const [taken] = await receive()
     await send('old', { replaceKey: 'a', delaySeconds: 600 })
     await send('other', { replaceKey: 'b' })
-    await ask('queue_nack', { message_id: taken?.message_id })
+    await ask('queue_nack', { message_id: taken?.message_id }, nodes()[0])
     await send('new', { replaceKey: 'a' })
     expect(await payloads()).toEqual(['other', 'new'])
     expect(await ask('queue_info', {}, nodes()[0])).toMatchObject({

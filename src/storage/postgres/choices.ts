@@ -20,7 +20,10 @@ const SERVER_MS = 'floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint'
 /** The key of the state on which the next decision depends. */
 const STATE = ''
 
-const readChoices = statement<{ namespace: string; keys: string[] }, { key: string; value: string }>(`
+const readChoices = statement<
+  { namespace: string; keys: string[] },
+  { key: string; value: string }
+>(`
   SELECT key, value FROM mpreg.pair
   WHERE namespace = @namespace AND key = ANY (@keys::text[])`)
 

@@ -35,7 +35,10 @@ const supersedeAll = statement<object, SharedReplaced>(
     LIMIT ${AT_ONCE}`),
 )
 
-const supersedeKeys = statement<{ queues: readonly number[]; keys: readonly string[] }, SharedReplaced>(
+const supersedeKeys = statement<
+  { queues: readonly number[]; keys: readonly string[] },
+  SharedReplaced
+>(
   superseding(
     supersededAmong(`
       (SELECT DISTINCT * FROM unnest(@queues::integer[], @keys::text[])) AS k (queue, key),
@@ -59,7 +62,10 @@ export function removeSuperseded(
   return sent === undefined ? supersedeAll(query, {}) : supersedeKeys(query, sent)
 }
 
-const countByKey = statement<{ queue: number; keys: readonly string[]; max: number }, { key: string; count: number }>(`
+const countByKey = statement<
+  { queue: number; keys: readonly string[]; max: number },
+  { key: string; count: number }
+>(`
   SELECT k.key, (
     SELECT count(*)
     FROM (

@@ -77,7 +77,10 @@ const listByPrefix = statement<{ namespace: string; prefix: string }, KeyValue>(
   WHERE namespace = @namespace AND starts_with(key, @prefix)
   ORDER BY key`)
 
-const listPage = statement<{ namespace: string; after: string; max: number; nowMs: number }, KeyValue>(`
+const listPage = statement<
+  { namespace: string; after: string; max: number; nowMs: number },
+  KeyValue
+>(`
   (SELECT key, value FROM mpreg.pair
     WHERE namespace = @namespace AND key > @after AND ${ALIVE}
     ORDER BY key
@@ -110,7 +113,11 @@ export function createPairTables(query: Query, home: string): Promised<KeyValueS
     async put(namespace, key, value, expiresMs) {
       const at = keyOf(namespace, key)
       const put = at.hash === undefined ? putShort : putLong
-      await put(query, { ...at, value, expiresMs: expiresMs === null ? null : Math.ceil(expiresMs) })
+      await put(query, {
+        ...at,
+        value,
+        expiresMs: expiresMs === null ? null : Math.ceil(expiresMs),
+      })
     },
     async remove(namespace, key) {
       const at = keyOf(namespace, key)
