@@ -133,7 +133,7 @@ export interface OutcomeLimits {
   readonly countMax: number
 }
 
-export const OUTCOME_LIMITS: OutcomeLimits = { seconds: 86_400, countMax: 10_000 }
+const OUTCOME_LIMITS: OutcomeLimits = { seconds: 86_400, countMax: 10_000 }
 /** The limit on the texts that the ended jobs of a queue in memory keep. */
 export const OUTCOME_CHARACTERS_MAX = 32_000_000
 /** Blocked jobs that a summary names. */
