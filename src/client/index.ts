@@ -123,6 +123,7 @@ export type {
   Job,
   JobDependency,
   JobId,
+  JobListing,
   JobStatus,
   JobWaitOptions,
   SubmitOptions,
@@ -135,7 +136,6 @@ export {
   JobNotFoundError,
   JobRemovedError,
 } from './queue/job-errors.ts'
-export type { JobListing } from './queue/job-listing.ts'
 export { JobResultError } from './queue/job-message.ts'
 export type {
   DeadMessage,

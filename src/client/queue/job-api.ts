@@ -2,7 +2,13 @@
  * The types for jobs. A job is a message whose outcome the queue keeps, so that its sender or any
  * other application can wait for it.
  */
-import type { DependencyFailurePolicy, JobState } from '../../wire/browser.ts'
+import type {
+  DependencyFailurePolicy,
+  JobDetails,
+  JobPage,
+  JobQuery,
+  JobState,
+} from '../../wire/browser.ts'
 import type { JobError } from './job-errors.ts'
 import type { SendOptions } from './queue-sender.ts'
 
@@ -126,4 +132,17 @@ export interface Job<Result = unknown> extends JobId {
    * @returns False if the job is in any other state, or is unknown.
    */
   retry(): Promise<boolean>
+}
+
+export interface JobListing {
+  /**
+   * Lists the jobs that match all given filters, the most recently submitted one first. Pass the
+   * `cursor` of a page to get the next one. Payloads and results are not included.
+   */
+  list(queue: string, query?: JobQuery): Promise<JobPage>
+  /**
+   * Describes one job with its attempts, parents, children, payload and result. It needs the right
+   * to consume. Resolves with undefined if the queue does not know the job.
+   */
+  details(queue: string, id: string): Promise<JobDetails<unknown> | undefined>
 }
