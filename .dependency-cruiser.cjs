@@ -138,13 +138,17 @@ module.exports = {
     },
     {
       name: 'no-dev-dependencies-in-src',
-      comment: 'Code that ships must not need a devDependency (types excepted).',
+      comment:
+        'Code that ships must not need a devDependency, except for its types and the libraries that scripts/join-modules.ts bundles.',
       severity: 'error',
       from: { path: '^src/', pathNot: tests },
       to: {
         dependencyTypes: ['npm-dev', 'npm-no-pkg'],
         dependencyTypesNot: ['type-only', 'npm-peer'],
-        pathNot: '/node_modules/@types/|^node_modules/@types/',
+        pathNot: [
+          '(?:^|/)node_modules/@types/',
+          '(?:^|/)node_modules/(?:@noble/hashes|@opentelemetry/otlp-[a-z-]+|commander|smol-toml)/',
+        ],
       },
     },
     {

@@ -8,6 +8,7 @@ import path from 'node:path'
 import { root } from './bootstrap.mjs'
 import { documentSettings } from './document-settings.ts'
 import { joinModules } from './join-modules.ts'
+import { pruneDeclarations } from './prune-declarations.ts'
 
 const dist = path.join(root, 'dist')
 // Start with an empty folder, so that files renamed or removed since the last build are not
@@ -20,6 +21,7 @@ let status = run(tsc, '--project', 'tsconfig.build.json')
 if (status === 0) {
   documentSettings(dist)
   await joinModules(dist)
+  pruneDeclarations(dist)
   status = run(path.join(root, 'scripts', 'build-page.mjs'))
 }
 process.exitCode = status ?? 1

@@ -31,11 +31,16 @@ const FOR_BROWSERS: readonly string[] = ['client/index', 'client/lite', 'react']
 
 /**
  * The libraries whose used parts are bundled into the package, each with the name of its licence
- * file. Unbundled, they would add 730 modules to a node's startup. Libraries that read from the
- * network remain dependencies, so that users can update them.
+ * file. Unbundled, they would add 730 modules to a node's startup, and 30 MB to an installation.
+ * Libraries that read what other hosts send remain dependencies, so that users can update them. The
+ * OpenTelemetry exporter reads only the answers of the user's own collector. TypeBox is also a
+ * dependency, because the published types refer to it.
  */
 const INCLUDED: Readonly<Record<string, string>> = {
   '@noble/hashes': 'LICENSE',
+  '@opentelemetry/core': 'LICENSE',
+  '@opentelemetry/otlp-exporter-base': 'LICENSE',
+  '@opentelemetry/otlp-transformer': 'LICENSE',
   commander: 'LICENSE',
   'smol-toml': 'LICENSE',
   typebox: 'license',
@@ -51,6 +56,11 @@ export async function joinModules(dist: string): Promise<void> {
   const bundle = await rolldown({
     input: Object.fromEntries(entries.map((name) => [name, path.join(dist, `${name}.js`)])),
     platform: 'node',
+    // Unused parts can be dropped only from the ES modules of a library.
+    resolve: {
+      conditionNames: ['module', 'import', 'node', 'default'],
+      mainFields: ['module', 'main'],
+    },
     // Grouping requires this option. It adds no exports to any entry point, because the code that
     // entry points share is in the groups.
     preserveEntrySignatures: 'allow-extension',

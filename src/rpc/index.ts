@@ -48,6 +48,7 @@ export { type FunctionNames, resolveAlias, resolveAliases } from './functions/al
 export * from './functions/builtin-functions.ts'
 export * from './functions/declare-function.ts'
 export * from './functions/function.ts'
+export { DEFAULT_VERSION } from './functions/function.ts'
 export * from './functions/mismatches.ts'
 export type { Absence, Candidate, NotFoundExplanation } from './functions/not-found.ts'
 export * from './functions/object-parameter.ts'

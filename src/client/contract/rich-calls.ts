@@ -1,9 +1,7 @@
 /** The caller's side of rich values: it encodes arguments, and decodes results and their parts. */
 import type { ResultStream } from '../../base/index.ts'
 import type { CommandInit } from '../../wire/browser.ts'
-import type { Client, Response } from '../api.ts'
 import type { CallTarget } from '../call-frame.ts'
-import type { PartReceiver } from '../followed-requests.ts'
 import { fromTagged, toTagged } from './rich-values.ts'
 
 /** Makes one call. The options may have further members, which are passed on. */
@@ -15,18 +13,30 @@ export type CallWith<O extends CallTarget = CallTarget, R = unknown> = (
 
 type OpenStream<O> = (options: O, fun: string, ...args: unknown[]) => ResultStream
 
-/** The methods of a client that carry arguments or results. */
-export interface CallingClient
-  extends Pick<Client, 'call' | 'callRaw' | 'callTraced' | 'callWith' | 'request' | 'requestFull'> {
+type Results = Readonly<Record<string, unknown>>
+
+interface PartReceiver {
+  received(parts: readonly unknown[], ...more: unknown[]): void
+}
+
+/** The methods of a client that carry arguments or results. A cluster client does not trace. */
+export interface CallingClient {
+  call(fun: string, ...args: unknown[]): Promise<unknown>
+  readonly callWith: CallWith
+  readonly callRaw: CallWith
+  readonly callTraced?: CallWith
   callFollowed(
     options: CallTarget,
     fun: string,
     args: readonly unknown[],
     receiver: PartReceiver,
   ): Promise<unknown>
+  request(cmds: readonly CommandInit[], options?: object): Promise<Results>
+  requestFull(
+    cmds: readonly CommandInit[],
+    options?: object,
+  ): Promise<{ readonly results: Results }>
 }
-
-type Results = Response['results']
 
 export class RichCalls {
   readonly #functions: ReadonlySet<string>
@@ -54,12 +64,12 @@ export class RichCalls {
   }
 
   /** Replaces the methods of a client. Each kind of client implements them in its own way. */
-  extend(client: Omit<CallingClient, 'callTraced'> & Partial<CallingClient>): void {
+  extend(client: CallingClient): void {
     const callWith = this.calling(client.callWith.bind(client))
     const callFollowed = client.callFollowed.bind(client)
     const request = client.request.bind(client)
     const requestFull = client.requestFull.bind(client)
-    const methods: Partial<CallingClient> = {
+    const methods: CallingClient = {
       callWith,
       call: (fun, ...args) => callWith({}, fun, ...args),
       callRaw: this.#sending(client.callRaw.bind(client)),

@@ -18,6 +18,7 @@ import type { Explainer } from '../diagnosis/explainer.ts'
 import type { NodeFacts } from '../diagnosis/node-facts.ts'
 import type { WorkerFunction } from '../placement/worker-pool.ts'
 import type { OwnSubscribeOptions } from '../presence/program-presence.ts'
+import type { ScopeMethods } from '../program/node-scopes.ts'
 import type { Anywhere } from '../program/program-client.ts'
 import type { Machine } from '../runtime/machine.ts'
 import type { StopOptions } from '../runtime/stop-on-signals.ts'
@@ -98,6 +99,14 @@ export interface Node extends NamedSystems, Presence {
     target: ((...args: never[]) => unknown) | WorkerFunction,
     options?: FunctionOptions,
   ): void
+  /**
+   * Returns a view of this node that remembers what is registered through it. It first removes the
+   * functions, consumers, subscriptions and middleware of the previous scope with this name. See
+   * `hotNode`.
+   */
+  scope<Self>(this: Self, name: string): Self & ScopeMethods
+  /** Where the node is in its life. It starts only once. */
+  readonly state: 'created' | 'starting' | 'running' | 'stopping' | 'stopped'
   /** Removes one version of a function, or all versions. Returns the number of versions removed. */
   unregister(name: string, version?: string): number
   /** Adds hooks that run around every call, in the order in which they were added. */

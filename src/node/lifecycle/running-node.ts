@@ -67,6 +67,7 @@ import {
   withInspectedResults,
   withOutgoingResults,
 } from '../program/function-values.ts'
+import { NodeScopes } from '../program/node-scopes.ts'
 import { type Anywhere, createProgramClient, finishHandlers } from '../program/program-client.ts'
 import { type NodeQueues, programQueues } from '../program/program-queues.ts'
 import { replicasSystem } from '../replicas/system.ts'
@@ -144,7 +145,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   #monitoringUrl: string | null = null
   readonly #inForce: SettingsInForce
   #startedMs: number | undefined
-  #state: 'created' | 'starting' | 'running' | 'stopping' | 'stopped' = 'created'
+  #state: Node['state'] = 'created'
+  #scopes: NodeScopes<RunningNode> | undefined
   #starting: Promise<void> | undefined
   #stopping: Promise<void> | undefined
   /** Undefined if the application handles signals itself. */
@@ -311,6 +313,20 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   usePublish(middleware: PublishMiddleware): void {
     checkHooks('publications', middleware)
     this.#host.publishMiddleware.push(middleware)
+  }
+
+  removeMiddleware(middleware: unknown): void {
+    for (const list of [this.#host.callMiddleware, this.#host.publishMiddleware] as unknown[][])
+      if (list.includes(middleware)) list.splice(list.lastIndexOf(middleware), 1)
+  }
+
+  scope(name: string): never {
+    this.#scopes ??= new NodeScopes<RunningNode>(this, this.#env.log.scope('server'))
+    return this.#scopes.open(name) as never
+  }
+
+  get state(): Node['state'] {
+    return this.#state
   }
 
   publish(topic: string, payload: unknown, headers?: Readonly<Record<string, unknown>>): number {
@@ -651,6 +667,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     const reason = supervised?.isReplaced === true ? 'maintenance' : 'graceful_shutdown'
     if (wasRunning) await this.#fabric?.fabric.leave(reason)
     await this.#release()
+    this.#programStop?.release()
     supervised?.stopped()
     if (wasRunning) this.#env.log.scope('server').info(`node stopped id=${this.url}`)
   }

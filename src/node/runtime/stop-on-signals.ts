@@ -148,6 +148,17 @@ export class ProgramStop {
     this.#waitingFor = 'the node'
   }
 
+  /**
+   * Stops listening when the node has stopped without a signal. The listeners stay if the
+   * application has listed other things for a signal to stop.
+   */
+  release(): void {
+    if (this.#ended !== undefined || LISTS.some((list) => this.#lists[list].length > 0)) return
+    for (const signal of SIGNALS) process.off(signal, this.#onSignal)
+    process.off('SIGHUP', this.#onHangUp)
+    this.#isListening = false
+  }
+
   readonly #onSignal = (): void => {
     // With no listener left, a second signal ends the process even if its thread is blocked.
     for (const signal of SIGNALS) process.off(signal, this.#onSignal)

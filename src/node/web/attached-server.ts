@@ -60,7 +60,7 @@ export class AttachedServer implements Attachment, Interceptor {
     this.#livePath = options.path ?? LIVE_PATH
     this.#gatewayPaths = options.gateway && new GatewayPaths(options.gateway)
     intercept(server, this)
-    server.on('listening', () => this.#reopen())
+    server.on('listening', this.#reopen)
   }
 
   get live(): Pick<LiveClients, 'has' | 'total'> | undefined {
@@ -115,12 +115,13 @@ export class AttachedServer implements Attachment, Interceptor {
 
   close(): Promise<void> {
     this.#isEnded = true
+    this.server.off('listening', this.#reopen)
     this.#closing ??= this.#closeParts()
     return this.#closing
   }
 
   /** A server can listen again after it has closed, for example after finding its port in use. */
-  #reopen(): void {
+  readonly #reopen = (): void => {
     if (this.#isEnded || this.#closing === undefined) return
     this.#closing = undefined
     this.#dashboard = undefined

@@ -3,7 +3,7 @@
  * settings, and what operators do.
  */
 import { type Cancel, counted } from '../../base/index.ts'
-import type { RegisteredFunction } from '../../rpc/index.ts'
+import { DEFAULT_VERSION, type RegisteredFunction } from '../../rpc/index.ts'
 import type { KeyValueStore, Promised } from '../../storage/index.ts'
 import type { AuditRecord, Subject, WorkSubject } from '../../wire/index.ts'
 import type { Audit } from '../audit/audit.ts'
@@ -22,7 +22,6 @@ interface StoredRun {
 
 const NAMESPACE = 'last-run'
 const KEY = 'run'
-const DEFAULT_VERSION = '1.0.0'
 /** Functions that are registered within this time form one change. */
 const GATHER_MS = 200
 const SUBJECTS_MAX = 100

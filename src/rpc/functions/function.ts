@@ -25,6 +25,9 @@ import { type Invoke, type RegisteredFunction, RegistrationError } from './regis
 import { buildSpec, type DocInit, type ExampleInit, type RpcSpec } from './spec.ts'
 import { type TypeInit, typeSpecOf } from './type-spec.ts'
 
+/** The version of a function that is registered without one. */
+export const DEFAULT_VERSION = '1.0.0'
+
 /** Controls when calls of a function get a cached result instead of running the function. */
 export interface ResultCaching {
   /** How long a result stays fresh. By default it never expires. */
@@ -167,7 +170,7 @@ export function describeFunction(
       },
     )
   }
-  const version = versionOf(name, options.version ?? '1.0.0')
+  const version = versionOf(name, options.version ?? DEFAULT_VERSION)
   const versionText = formatVersion(version)
   const functionId = options.functionId ?? name
   const resources = new Set(namesOf(options.resources))

@@ -233,7 +233,7 @@ export class Registry {
       )
     if (versions.some((other) => other.versionText === versionText))
       throw new RegistrationError(
-        `Function '${name}' is already registered (version ${versionText}).`,
+        `Function '${name}' is already registered (version ${versionText}). If a development server has loaded its module again, create the node with hotNode.`,
         { code: 'already_registered' },
       )
     const full = this.#deps.full?.()
