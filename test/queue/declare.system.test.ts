@@ -75,7 +75,7 @@ describe('a declared queue', () => {
     for (const maxRetries of [1, 1, 2]) await node.declareQueue('mails', { maxRetries })
 
     const updated = await run('queue', 'update', 'mails', '--option', 'max_in_flight=5')
-    const inputs = ['--input', 'option=max_retries', '--input', 'value=7']
+    const inputs = ['--input', 'option=max_retries', '--input', 'value=7', '--yes']
     const acted = await run('act', 'queue', 'update', 'mails', ...inputs)
 
     expect(JSON.parse(updated.stdout).changes).toEqual({ max_in_flight: { from: 10_000, to: 5 } })
