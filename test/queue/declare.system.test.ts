@@ -71,7 +71,8 @@ describe('a declared queue', () => {
   it('is changed by operators, and only real changes are in the audit log', async () => {
     const token = 'of-the-operators-in-this-test'
     const node = await start({ mgmtEnabled: true, monitoringToken: token })
-    const run = (...args: string[]) => mpreg(args, { MPREG_URL: node.url, MPREG_MONITORING_TOKEN: token })
+    const run = (...args: string[]) =>
+      mpreg(args, { MPREG_URL: node.url, MPREG_MONITORING_TOKEN: token })
     for (const maxRetries of [1, 1, 2]) await node.declareQueue('mails', { maxRetries })
 
     const updated = await run('queue', 'update', 'mails', '--option', 'max_in_flight=5')
@@ -79,7 +80,7 @@ describe('a declared queue', () => {
     const acted = await run('act', 'queue', 'update', 'mails', ...inputs)
 
     expect(JSON.parse(updated.stdout).changes).toEqual({ max_in_flight: { from: 10_000, to: 5 } })
-    expect(acted).toMatchObject({ code: 0, stderr: '' })
+    expect(acted).toMatchObject({ code: 0, stderr: expect.stringContaining('value=2') })
     const summaries = async (path: string) => {
       const headers = { authorization: `Bearer ${token}` }
       const text = await (await fetch(`${node.monitoringUrl}/mgmt/v1/${path}`, { headers })).text()
