@@ -8,7 +8,7 @@ import fc from 'fast-check'
 import type { QueueConfig } from '../../../src/wire/index.ts'
 import type { Send } from './reference-queue.ts'
 
-export const HOUR = 3_600
+const HOUR = 3_600
 /**
  * The steps, in seconds, in which an hour passes. Lifetimes end in the first step, timeouts and
  * delays in the second, and the back-off after a timeout in the third.

@@ -302,6 +302,8 @@ export class MessageLifecycle {
   #release(stored: StoredMessage): void {
     stored.attempt--
     if (stored.isReplaced) return this.#dropReplaced(stored)
+    // A message that has had no attempt does not hold its order key.
+    if (stored.attempt === 0) this.#pending.end(stored)
     this.#state.journal?.recordRetry(stored, 0)
     this.#state.jobs.changed(stored.message)
     this.#pending.add(stored)
