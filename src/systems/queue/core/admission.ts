@@ -28,14 +28,8 @@ import { andThen } from './and-then.ts'
 import { sendOptions } from './config.ts'
 import { fingerprintOf } from './deduplication.ts'
 import { deliverAtOnce } from './fire-and-forget.ts'
-import type {
-  Admitted,
-  BlockingCalls,
-  Intake,
-  LookedUp,
-  MaybePromise,
-  Send,
-} from './queue-engine.ts'
+import type { Admitted, Intake, LookedUp, MaybePromise, Send } from './intake.ts'
+import type { BlockingCalls } from './queue-engine.ts'
 import type { QueueState } from './queue-state.ts'
 import { dependsOnKey, fairKeyIn, roomRefusal } from './room.ts'
 

@@ -19,10 +19,10 @@ import type { MessageStore } from '../storage/message-store.ts'
 import type { Contents } from './contents.ts'
 import type { DeliveryRounds } from './delivery-rounds.ts'
 import { EarlyDelivery } from './early-delivery.ts'
+import type { Admitted, Intake, LookedUp, MaybePromise } from './intake.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
 import type { MessageLifecycle } from './message-lifecycle.ts'
 import type { PendingMessages } from './pending-messages.ts'
-import type { Admitted, Intake, LookedUp, MaybePromise } from './queue-engine.ts'
 
 export class Enqueuer implements Intake {
   readonly #state: LocalQueueState

@@ -8,16 +8,11 @@
  * with StorageError if the storage fails.
  */
 import type {
-  ConcreteQueueOptions,
   DeadLetter,
   HeldByKey,
   QueueConfig,
-  QueueMessage,
-  QueueMessageGuarantee,
   QueueProgress,
-  QueueRefusal,
   QueueSendResult,
-  RawJson,
   ReceivedQueueMessage,
   WaitingQueueMessage,
 } from '../../../wire/index.ts'
@@ -25,12 +20,11 @@ import type { JobStore } from '../jobs/job-store.ts'
 import type { CountedError } from '../observability/error-counts.ts'
 import type { MessageOperations } from '../operations/message-operations.ts'
 import type { Extension } from './acknowledgements.ts'
+import type { Admitted, Intake, MaybePromise } from './intake.ts'
 import type { MessageTransfer } from './message-transfer.ts'
 import type { DurableCalls, Queue, SharedView, UnfinishedMessages } from './queue.ts'
 import type { ReceiveRequest } from './receivers.ts'
 import type { HeldMessages } from './stored-message.ts'
-
-export type MaybePromise<T> = T | Promise<T>
 
 export interface QueueEngine {
   readonly intake: Intake
@@ -88,63 +82,6 @@ export interface MessageCounts {
   readonly delayed: number
   readonly inFlight: number
   readonly dead: number
-}
-
-/** The part of an engine that tells `Admission` what there is, and adds what was admitted. */
-export interface Intake {
-  /** The number of waiting messages, without the queue's `Arrivals`. */
-  readonly waiting: number
-  /** The same for one key of a fair queue. It is undefined if that takes a {@link lookUp}. */
-  waitingOf(fairKey: string): number | undefined
-  /**
-   * Whether the storage recognises repeated ids and duplicate contents when it adds a message.
-   * Otherwise the node remembers them.
-   */
-  readonly recognisesSends: boolean
-  /** Returns false if it is certain that no message with this key waits for its first delivery. */
-  mayReplace(replaceKey: string): boolean
-  /** Asks the storage about each of the sends. */
-  lookUp(sends: readonly Send[]): Promise<readonly LookedUp[]>
-  /** Returns the id that the sender asked for, or a new one if that is known to be taken. */
-  freeId(asked: string | undefined): string
-  /** @throws SharedQueueError if the engine does not give this guarantee. */
-  checkGuarantee?(guarantee: QueueMessageGuarantee): void
-  /** Adds a message. A failure of the storage is answered as a refusal. */
-  add(admitted: Admitted): MaybePromise<QueueSendResult>
-  /** Adds messages that have no keys and no options. Each has its own answer. */
-  addAll(admitted: readonly Admitted[]): MaybePromise<readonly QueueSendResult[]>
-}
-
-/** A request to send a message, with checked options. */
-export interface Send {
-  readonly topic: string
-  readonly payload: RawJson
-  readonly guarantee: QueueMessageGuarantee
-  readonly options: ConcreteQueueOptions
-  /** The id that the sender asks for. */
-  readonly id: string | undefined
-  /** The key under which the sender may repeat the message. */
-  readonly repeatKey: string | undefined
-  /** Set only if the queue deduplicates. */
-  readonly fingerprint: string | undefined
-}
-
-export interface LookedUp {
-  /** An earlier message with the same repeat key or, if `isRepeated` is false, the same content. */
-  readonly earlier?: { readonly id: string; readonly isRepeated: boolean } | undefined
-  readonly waitingOfKey?: number | undefined
-}
-
-/** A message that has passed the checks, with what the storage must remember about it. */
-export interface Admitted {
-  readonly message: QueueMessage
-  readonly fingerprint: { readonly text: string; readonly forMs: number } | undefined
-  readonly repeatKey: string | undefined
-  readonly replaceKey: string | undefined
-  /** If true, there is no room, and the message is added only in place of one with its key. */
-  readonly mustReplace: boolean
-  /** The answer if `mustReplace` is true and there is nothing to replace. */
-  readonly noRoom: QueueRefusal | undefined
 }
 
 /** What consumers report about the messages that they have. */
