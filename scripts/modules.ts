@@ -201,6 +201,7 @@ export const layers: readonly Layer[] = [
     sees: [
       'base',
       'files',
+      'wire',
       'telemetry',
       'storage',
       'systems/ledger',

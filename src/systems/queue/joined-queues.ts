@@ -2,19 +2,22 @@
  * How a node takes part in the queues of the fabric: what it sends, receives and knows of other
  * nodes. It is made when the node joins.
  */
+import type { NodeStorage } from '../../storage/index.ts'
 import type { FabricHost, FabricPart, SystemHost } from '../contract/index.ts'
 import { ClusterSends } from './cross-cluster/cluster-sends.ts'
 import { explainDispatch } from './cross-cluster/explain-dispatch.ts'
 import { VOTE_TOPICS } from './cross-cluster/vote-exchange.ts'
+import type { NodeQueues } from './local/node-queues.ts'
+import type { Claims } from './merging/claims.ts'
 import type { QueueMerging } from './merging/merging.ts'
 import { type AskNode, createNodeQuestions, EXCHANGE_FUNCTION } from './merging/node-questions.ts'
 import { explainQueue } from './observability/explain.ts'
+import type { QueueOffers } from './queue-offers.ts'
 import { QueueFederation } from './remote/federation.ts'
 import { HubLookups } from './remote/hub-lookups.ts'
 import { LostQueues } from './remote/lost-queues.ts'
 import type { QueueCatalog } from './remote/queue-directory.ts'
 import { UnavailableQueues, type UnavailableReport } from './remote/unavailable-queues.ts'
-import type { ServedQueues } from './served-queues.ts'
 
 /**
  * After a link was made, until its node is asked for queues that are away: it has to announce
@@ -26,6 +29,15 @@ const FIRST_LINK_MS = 3_000
 const FIRST_LINK_POLL_MS = 25
 /** The number of linked nodes that are asked for absent queues before a queue is created. */
 const ASKED_MAX = 3
+
+/** The parts of a node whose own queues are on, as far as this file uses them. */
+interface ServedQueues {
+  readonly queues: NodeQueues
+  readonly offers: QueueOffers
+  readonly claims: Claims | undefined
+  readonly merging: QueueMerging | undefined
+  storage(): NodeStorage | undefined
+}
 
 export class JoinedQueues {
   readonly #host: SystemHost

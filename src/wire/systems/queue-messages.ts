@@ -3,11 +3,8 @@
  * a dead letter.
  */
 import type { RawJson } from '../codec/json.ts'
-import type {
-  DeadLetterReason,
-  QueueMessageGuarantee,
-  QueueMessageOptions,
-} from './queue-payloads.ts'
+import type { QueueMessageGuarantee } from './queue-guarantees.ts'
+import type { DeadLetterReason, QueueMessageOptions } from './queue-payloads.ts'
 
 /**
  * The options that a sender may set. An option that is null or absent takes the queue's default.

@@ -4,8 +4,7 @@
  * log all follow from this table. Clients import only its types.
  */
 import type { QueueConfig, QueueInfo, RouteStrategy } from './queue.ts'
-import type { QueueSendOptions } from './queue-messages.ts'
-import type { QueueMessageGuarantee } from './queue-payloads.ts'
+import type { QueueMessageGuarantee } from './queue-guarantees.ts'
 import type { CreationRefusal } from './queue-refusals.ts'
 
 /** A parameter as the function's specification lists it. `T` is its type in TypeScript. */
@@ -280,7 +279,7 @@ export const QUEUE_OPERATIONS = {
         null,
       ),
       delivery_guarantee,
-      options: optional<QueueSendOptions | null>('dict | None', 'of the message', null),
+      options: optional<object | null>('dict | None', 'of the message', null),
       target_cluster,
       local_only,
     },

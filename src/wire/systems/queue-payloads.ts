@@ -1,15 +1,8 @@
 /** The payloads that nodes exchange to operate queues. */
 import * as t from '../codec/fields.ts'
 import { payloadCodec } from '../codec/payload-codec.ts'
+import { QUEUE_MESSAGE_GUARANTEES } from './queue-guarantees.ts'
 
-/** Guarantees that a message between clusters may request. */
-export const QUEUE_MESSAGE_GUARANTEES = [
-  'fire_and_forget',
-  'at_least_once',
-  'broadcast',
-  'quorum',
-] as const
-export type QueueMessageGuarantee = (typeof QUEUE_MESSAGE_GUARANTEES)[number]
 const guarantee = t.oneOf(QUEUE_MESSAGE_GUARANTEES, 'at_least_once')
 
 /**
