@@ -27,6 +27,7 @@ export {
   type JobRow,
   type JobScan,
   type JobTable,
+  numberedPart,
   type PrunedJobs,
   type ScannedJob,
 } from './job-table.ts'

@@ -103,7 +103,14 @@ export const JOB_PARTS = {
   /** The message that a blocked job will send, or that a retry sends again. */
   message: 'input/message',
   dependency: 'input/dependency/',
+  /** The parts with these two prefixes are numbered from 0, without gaps. */
+  step: 'step/',
+  signal: 'signal/',
 } as const
+
+export function numberedPart(prefix: string, place: number): string {
+  return prefix + String(place).padStart(8, '0')
+}
 
 export const PART_CHARACTERS_MAX = 4_000_000
 export const JOBS_PRUNED_AT_ONCE = 1_000

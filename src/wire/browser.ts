@@ -96,6 +96,19 @@ export {
   OutcomeUnknownError,
 } from './systems/coordination-errors.ts'
 export {
+  JOB_RELAY_HEADER,
+  JOB_RELAY_PREFIX,
+  JOB_STEPS_MAX,
+  type JobHistoryPage,
+  type JobSignal,
+  type JobStep,
+  type SignalRecord,
+  type StepKind,
+  type StepRecord,
+  type Suspension,
+  workflowQueue,
+} from './systems/job-steps.ts'
+export {
   type DependencyFailurePolicy,
   type DependencyOutcome,
   isOpenJob,

@@ -3,6 +3,7 @@
  * return these records.
  */
 import type { RawJson } from '../codec/json.ts'
+import type { JobSignal, JobStep } from './job-steps.ts'
 
 /**
  * The header that marks a message as a job. Its value is a JSON array with the results of the jobs
@@ -30,6 +31,7 @@ export const JOB_PROGRESS_KEPT = 20
  * - `blocked`: it is waiting for other jobs
  * - `waiting`: it is waiting for a consumer, for its delay to pass, or for its next attempt
  * - `running`: a consumer is working on it
+ * - `suspended`: it is a run of a workflow that sleeps, or waits for a signal or for a job
  * - `failed`: its last attempt failed, or a job that it depended on did not complete
  * - `expired`: it waited longer than `message_ttl_seconds`
  * - `removed`: it was purged, deleted, replaced or moved to another queue, or its queue was
@@ -39,7 +41,7 @@ export const JOB_PROGRESS_KEPT = 20
 export type JobState = (typeof OPEN_STATES)[number] | JobEnd | 'unknown'
 export type JobEnd = 'completed' | 'failed' | 'cancelled' | 'expired' | 'removed'
 
-const OPEN_STATES = ['blocked', 'waiting', 'running'] as const
+const OPEN_STATES = ['blocked', 'waiting', 'running', 'suspended'] as const
 
 /** The states that a known job can have. */
 export const JOB_STATES = [
@@ -181,6 +183,11 @@ export interface JobDetails<Value = RawJson | null> extends ListedJob {
   readonly children: readonly JobReference[]
   /** For a blocked job, the children that it still waits for. */
   readonly waits_for: readonly JobReference[]
+  /** For a run of a workflow, its latest 1,000 steps in the order in which they began. */
+  readonly steps: readonly JobStep[]
+  readonly step_count: number
+  /** The latest 1,000 signals that the run has received, oldest first. */
+  readonly signals: readonly JobSignal[]
   readonly can_retry: boolean
   /** It is null once the job has completed or was removed, and if no data was asked for. */
   readonly payload: Value

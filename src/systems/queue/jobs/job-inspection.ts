@@ -13,6 +13,7 @@ import {
 } from '../../../wire/index.ts'
 import { dependencyPart, outcomeIn, placeOf } from './job-parts.ts'
 import { errorOfJob, type JobStore } from './job-store.ts'
+import { describeSteps } from './step-history.ts'
 
 /** The number of jobs that one request examines. It bounds the time of a search for a text. */
 const EXAMINED_MAX = 5_000
@@ -59,15 +60,17 @@ export async function describeJob(
   id: string,
   { withData }: { readonly withData: boolean },
 ): Promise<JobDetails | null> {
-  const [job, [report], parents] = await Promise.all([
+  const [job, [report], parents, steps] = await Promise.all([
     store.stored(id),
     store.reports([id]),
     parentsOf(store, id),
+    describeSteps(store, id, { withData }),
   ])
   if (job === undefined || report === undefined) return null
   const { attemptLog, children, message } = job
   return {
     ...listed(job),
+    ...steps,
     attempt_log: attemptLog,
     progress: report.progress,
     parents,

@@ -1,0 +1,75 @@
+/** Reads the steps and signals of a job, which are numbered parts of it. */
+import { JOB_PARTS, numberedPart } from '../../../storage/index.ts'
+import {
+  JOB_ATTEMPTS_KEPT,
+  JOB_RELAY_PREFIX,
+  type JobDetails,
+  type JobStep,
+  parseJson,
+  type SignalRecord,
+  type StepRecord,
+} from '../../../wire/index.ts'
+import type { JobStore } from './job-store.ts'
+
+/** The details of a job must fit in one answer, so they show only so much of it. */
+const LISTED_MAX = 1_000
+const RESULT_CHARACTERS_MAX = 2_000
+const RESULTS_CHARACTERS_MAX = 200_000
+
+export async function describeSteps(
+  store: JobStore,
+  id: string,
+  { withData }: { readonly withData: boolean },
+): Promise<Pick<JobDetails, 'signals' | 'step_count' | 'steps'>> {
+  const signals = await signalsOf(store, id)
+  const steps = new Map<string, JobStep>()
+  let characters = 0
+  for await (const text of partsOf(store, id, JOB_PARTS.step))
+    for (const record of parseJson(text) as StepRecord[]) {
+      if (record.followed_by !== undefined) continue
+      const isSmall = text.length <= RESULT_CHARACTERS_MAX
+      characters += isSmall ? text.length : 0
+      const isShown = withData && isSmall && characters <= RESULTS_CHARACTERS_MAX
+      const result = record.kind === 'wait' ? signals[record.signal ?? -1]?.value : record.result
+      steps.set(record.name, stepOf(record, steps.get(record.name), isShown ? result : null))
+    }
+  return {
+    steps: [...steps.values()].sort((a, b) => a.started_at - b.started_at).slice(-LISTED_MAX),
+    step_count: steps.size,
+    signals: signals
+      .filter(({ name }) => !name.startsWith(JOB_RELAY_PREFIX))
+      .slice(-LISTED_MAX)
+      .map(({ at, name }) => ({ name, at })),
+  }
+}
+
+async function signalsOf(store: JobStore, id: string): Promise<SignalRecord[]> {
+  const signals: SignalRecord[] = []
+  for await (const text of partsOf(store, id, JOB_PARTS.signal)) {
+    const signal = parseJson(text) as SignalRecord
+    signals.push(text.length <= RESULT_CHARACTERS_MAX ? signal : { ...signal, value: null })
+  }
+  return signals
+}
+
+function stepOf(record: StepRecord, before: JobStep | undefined, result: unknown): JobStep {
+  const { at, attempt, job = null, kind, name, started_at, state, wake_at = null } = record
+  const error = record.error?.message ?? null
+  const ended = attempt === undefined ? [] : [{ started_at, ended_at: at, error }]
+  return {
+    ...{ name, kind, state, started_at: before?.started_at ?? started_at, error, job },
+    ended_at: state === 'waiting' ? null : at,
+    wake_at: state === 'waiting' ? wake_at : null,
+    attempts: [...(before?.attempts ?? []), ...ended].slice(-JOB_ATTEMPTS_KEPT),
+    result: result ?? null,
+  }
+}
+
+async function* partsOf(store: JobStore, id: string, prefix: string): AsyncGenerator<string> {
+  for (let count = 0; ; ) {
+    const parts = await store.parts(id, prefix, count === 0 ? '' : numberedPart(prefix, count - 1))
+    if (parts.length === 0) return
+    count += parts.length
+    for (const { value } of parts) yield value
+  }
+}

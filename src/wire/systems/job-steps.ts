@@ -1,0 +1,111 @@
+/**
+ * The steps and signals of a job. A run of a workflow is a job of the queue `workflow.NAME`, and
+ * its worker appends a {@link StepRecord} to the job whenever a step changes.
+ */
+
+/** The number of steps, and also the number of signals, that one job can have. */
+export const JOB_STEPS_MAX = 10_000
+
+/**
+ * Marks a blocked job that is never delivered. When its one dependency has ended, the node signals
+ * the outcome to the job that the header names, and forgets the blocked job.
+ */
+export const JOB_RELAY_HEADER = 'x-mpreg-job-relay'
+/** The start of the ids of such jobs. The id is also the name of the signal. */
+export const JOB_RELAY_PREFIX = 'mpreg-relay/'
+
+export function workflowQueue(workflow: string): string {
+  return `workflow.${workflow}`
+}
+
+/** `step` runs code, `call` a function and `job` another job. `wait` waits for a signal. */
+export type StepKind = 'step' | 'call' | 'job' | 'sleep' | 'wait'
+
+/**
+ * A step is `waiting` for a time, a signal, a job or its next attempt. Only a `wait` can be
+ * `timed_out`. An attempt is recorded when it ends, so a running step has no record yet.
+ */
+export type StepState = 'waiting' | 'completed' | 'failed' | 'timed_out'
+
+/** All times are Unix seconds on the clock of the job's storage. */
+export interface StepRecord {
+  readonly name: string
+  readonly kind: StepKind
+  readonly state: StepState
+  /** When the attempt or the wait began. */
+  readonly started_at: number
+  /** When the record was made. */
+  readonly at: number
+  /** How many of the job's records the workflow had seen when the step began. */
+  readonly after: number
+  /** The number of the attempt that has ended, for the kinds `step` and `call`. */
+  readonly attempt?: number | undefined
+  readonly result?: unknown
+  readonly error?: { readonly name: string; readonly message: string; readonly code?: string }
+  readonly wake_at?: number | undefined
+  /** The place of the job's signal with which the step has ended. */
+  readonly signal?: number | undefined
+  readonly job?: { readonly queue_name: string; readonly job_id: string } | undefined
+  /** The name of the signal that will bring the outcome of `job`. */
+  readonly relay?: string | undefined
+  /** Whether `job` is known to have been submitted. */
+  readonly is_submitted?: boolean | undefined
+  /** The value of the job's retry header, if it has been retried. */
+  readonly retry?: string | undefined
+  /** Set when the run has failed with this step's error. It names a step that ran in between. */
+  readonly followed_by?: string | undefined
+}
+
+export interface SignalRecord {
+  readonly name: string
+  readonly at: number
+  readonly value?: unknown
+}
+
+/** The answer of `queue_job_history`. Its members are JSON texts, as they were stored. */
+export interface JobHistoryPage {
+  /** Each text is a list of {@link StepRecord}s that were stored together. */
+  readonly steps: readonly string[]
+  /** Each text is a {@link SignalRecord}. */
+  readonly signals: readonly string[]
+  readonly is_complete: boolean
+  /** The time of the storage before it was read. */
+  readonly now: number
+}
+
+/** `signalled`: the job has a signal that its worker has not seen. `lost`: the attempt is over. */
+export type Suspension = 'suspended' | 'signalled' | 'lost'
+
+/** A step in the details of a job. */
+export interface JobStep<Value = unknown> {
+  readonly name: string
+  readonly kind: StepKind
+  readonly state: StepState
+  /** Unix seconds. */
+  readonly started_at: number
+  /** It is null while the step waits. */
+  readonly ended_at: number | null
+  /** For a waiting step, when its sleep ends, its wait times out, or its next attempt begins. */
+  readonly wake_at: number | null
+  /** The error of the latest attempt, unless the step has completed. */
+  readonly error: string | null
+  /** The attempts of a `step` or a `call`, oldest first. At most 50 are listed. */
+  readonly attempts: readonly StepAttempt[]
+  /** For the kind `job`, the job that it has submitted. */
+  readonly job: { readonly queue_name: string; readonly job_id: string } | null
+  /** It is null if no data was asked for, and for large results. */
+  readonly result: Value | null
+}
+
+export interface StepAttempt {
+  readonly started_at: number
+  readonly ended_at: number
+  readonly error: string | null
+}
+
+/** A signal in the details of a job. */
+export interface JobSignal {
+  readonly name: string
+  /** When it arrived, in Unix seconds. */
+  readonly at: number
+}
