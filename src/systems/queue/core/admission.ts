@@ -225,6 +225,7 @@ export class Admission {
     if (send.repeatKey === undefined && send.fingerprint === undefined) return false
     return (
       send.guarantee === 'fire_and_forget' ||
+      found.earlier?.isRepeated === false ||
       (send.fingerprint !== undefined && this.#state.deduplication.isDuplicate(send.fingerprint)) ||
       this.#roomRefusal(send.options, found) !== undefined ||
       this.#state.contentRefusal(send) !== undefined
