@@ -11,6 +11,7 @@ import { benchCacheMemory } from './cache-memory.ts'
 import { benchCacheWire } from './cache-wire.ts'
 import { benchCoordination } from './coordination.ts'
 import { benchFabric } from './fabric.ts'
+import { benchFrames } from './frames.ts'
 import { benchIdle } from './idle.ts'
 import { benchLedger } from './ledger.ts'
 import { benchMonitoring } from './monitoring.ts'
@@ -40,6 +41,7 @@ const benches: Readonly<
     about: 'the share of calls that a slow or failing replica gets, beside Moleculer and NATS',
     run: benchBalancing,
   },
+  frames: { about: 'reading WebSocket frames, beside the ws library alone', run: benchFrames },
   idle: { about: 'memory of 5,000 idle connections', run: benchIdle },
   startup: {
     about: 'start of an installed package until its URL is printed, and its memory',

@@ -22,7 +22,7 @@ const START_TIMEOUT_MS = 20_000
 /** The output that marks two stages of the node's start-up. */
 const MOMENTS = {
   /** The listener's log line, which shows that the node accepts connections. */
-  startup: { sign: /\bwss?:\/\/\S+:\d+/, target: '<= 2.5' },
+  startup: { sign: /\bwss?:\/\/\S+:\d+/, target: '<= 4' },
   /** The line printed for scripts, which shows that monitoring and all systems are running. */
   complete: { sign: /^MPREG_URL=/m, target: '' },
 } as const

@@ -15,6 +15,7 @@ import type {
   Network,
 } from './transport.ts'
 import { parseDialUrl } from './url.ts'
+import { dialOnBun, IS_BUN, refuseBun } from './websocket/bun.ts'
 import {
   acceptUpgrades,
   dialWebSocket,
@@ -65,6 +66,7 @@ export function createSocketNetwork(options: SocketNetworkOptions): SocketNetwor
       listenOptions: ListenOptions,
       accept: (connection: Connection) => void,
     ): Promise<Listener> {
+      refuseBun()
       const { protocol } = listenOptions
       const open = protocol === 'ws' || protocol === 'wss' ? listenWebSocket : listenTcp
       const listener = await open(context, listenOptions, accept)
@@ -77,18 +79,22 @@ export function createSocketNetwork(options: SocketNetworkOptions): SocketNetwor
       return listener
     },
 
-    upgrades: (upgradeOptions, accept) => acceptUpgrades(context, upgradeOptions, accept),
+    upgrades(upgradeOptions, accept) {
+      refuseBun()
+      return acceptUpgrades(context, upgradeOptions, accept)
+    },
 
     async dial(url: string, dialOptions: DialOptions = {}): Promise<Connection> {
       const target = parseDialUrl(url)
       // The rest of the URL may hold a token.
       if (log.debugOn)
         log.debug(`dialling transport=${target.scheme} host=${target.host} port=${target.port}`)
+      const isWebSocket = target.scheme === 'ws' || target.scheme === 'wss'
+      if (isWebSocket && IS_BUN) return dialOnBun(url, dialOptions)
       try {
-        const connection =
-          target.scheme === 'ws' || target.scheme === 'wss'
-            ? await dialWebSocket(context, target.url, dialOptions, onClosed)
-            : await dialTcp(context, target, dialOptions, onClosed)
+        const connection = isWebSocket
+          ? await dialWebSocket(context, target.url, dialOptions, onClosed)
+          : await dialTcp(context, target, dialOptions, onClosed)
         context.counters.dialed++
         if (connection.isOpen) dialed.add(connection)
         return connection

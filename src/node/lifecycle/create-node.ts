@@ -24,6 +24,7 @@ import {
 } from '../../settings/index.ts'
 import type { SystemDefinition } from '../../systems/contract/index.ts'
 import { createDiagnostics, createLog } from '../../telemetry/index.ts'
+import { refuseBun } from '../../transport/index.ts'
 import { InvalidOptionError } from '../../wire/index.ts'
 import {
   type CacheOn,
@@ -165,9 +166,7 @@ async function assemble(
   deps: NodeDeps,
 ): Promise<Node> {
   const { contract, machine, network } = deps
-  if (contract !== undefined && !contractRule.holds(contract))
-    throw new InvalidOptionError(`the contract of a node must be ${contractRule.wanted}`)
-  if (deps.users !== undefined) checkOwnPortUsers(deps.users)
+  checkDeps(deps)
   const own = await withAddress(resolved.settings, deps)
   const supervised =
     network === undefined && isSupervisedProcess()
@@ -217,6 +216,13 @@ async function assemble(
       supervised,
     }),
   )
+}
+
+function checkDeps({ contract, network, users }: NodeDeps): void {
+  if (network === undefined) refuseBun()
+  if (contract !== undefined && !contractRule.holds(contract))
+    throw new InvalidOptionError(`the contract of a node must be ${contractRule.wanted}`)
+  if (users !== undefined) checkOwnPortUsers(users)
 }
 
 /** A replica on a real network must know the address at which the others reach it. */

@@ -6,8 +6,12 @@
  * which costs more than a small call does. The library still gets all other bytes: control frames,
  * fragments, frames that span chunks, and everything invalid or too large. It therefore remains the
  * only code that decides what is an error. A test compares the two paths.
+ *
+ * This is the only file that uses private members of the library. `npm run bench -- frames` shows
+ * the gain. With a version that lacks one of them, the library reads all frames by itself.
  */
 import { Writable } from 'node:stream'
+import * as ws from 'ws'
 import { applyMask } from './masking.ts'
 
 export interface MessageSink {
@@ -59,8 +63,52 @@ const WHOLE_TEXT = 0x81
 const WHOLE_BINARY = 0x82
 const MASKED = 0x80
 const LENGTH_16 = 126
+/** The library's default limit for a message. */
+const LIBRARY_PAYLOAD_MAX = 100 * 1024 * 1024
 /** An all-zero masking key, for which the library skips unmasking. */
 const NO_MASK = Buffer.alloc(4)
+
+/** Whether the installed library has the private members that this file uses. */
+function isKnownLibrary(): boolean {
+  isKnown ??= hasPrivateMembers()
+  return isKnown
+}
+
+let isKnown: boolean | undefined
+
+function hasPrivateMembers(): boolean {
+  try {
+    const { Receiver } = ws as unknown as { Receiver: new () => object }
+    const receiver = new Receiver()
+    // The library's server creates its sockets in this way. Such a socket connects to nothing.
+    const socket = new ws.WebSocket(null as never, undefined, {})
+    return '_receiver' in socket && PRIVATE_MEMBERS.every((name) => name in receiver)
+  } catch {
+    return false
+  }
+}
+
+/** Returns the receiver of an open socket, or undefined if the library's version is unknown. */
+export function receiverOf(socket: ws.WebSocket): LibraryReceiver | undefined {
+  return isKnownLibrary() ? (socket as { _receiver?: LibraryReceiver })._receiver : undefined
+}
+
+/**
+ * Changes the largest message that a socket accepts. The library sets its limit only when it
+ * creates a socket. It checks the limit against the frame header, before the payload arrives.
+ */
+export function limitPayload(socket: ws.WebSocket, bytesMax: number): void {
+  const receiver = receiverOf(socket)
+  if (receiver !== undefined) receiver._maxPayload = bytesMax
+}
+
+/**
+ * Returns the limit with which to create a socket. If it cannot be raised later, it must already
+ * allow the large messages of nodes, and the connection checks each message after it has arrived.
+ */
+export function initialPayloadMax(bytesMax: number): number {
+  return isKnownLibrary() ? bytesMax : Math.max(bytesMax, LIBRARY_PAYLOAD_MAX)
+}
 
 /**
  * Installs the fast path, so that common frames go to `sink` and bypass the receiver. The receiver

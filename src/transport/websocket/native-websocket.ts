@@ -146,15 +146,16 @@ class NativeWebSocketConnection implements Connection {
   close(code: number = CLOSE_NORMAL, reason = ''): void {
     if (!this.#isOpen) return
     this.#isOpen = false
+    // A browser waits a minute for a dead peer to answer the close, so report the close to the
+    // owner sooner.
+    const overdue = setTimeout(() => this.#closed(CLOSE_ABNORMAL, ''), CLOSE_TIMEOUT_MS)
+    // Bun emits the event during `close`, so the listener is added first.
+    this.#socket.addEventListener('close', () => clearTimeout(overdue))
     // Browsers allow only close code 1000 and application-defined codes from 3000 up.
     this.#socket.close(
       code === CLOSE_NORMAL || code >= 3000 ? code : CLOSE_NORMAL,
       closeReason(reason),
     )
-    // A browser waits a minute for a dead peer to answer the close, so report the close to the
-    // owner sooner.
-    const overdue = setTimeout(() => this.#closed(CLOSE_ABNORMAL, ''), CLOSE_TIMEOUT_MS)
-    this.#socket.addEventListener('close', () => clearTimeout(overdue))
   }
 
   #drop(code: number, error: Error): void {

@@ -78,7 +78,7 @@ import type {
 import { withoutQuery } from '../url.ts'
 import { closeReason } from './close-reason.ts'
 import { deniedError } from './denied-dials.ts'
-import { type LibraryReceiver, readAheadOf } from './frame-reader.ts'
+import { initialPayloadMax, limitPayload, readAheadOf, receiverOf } from './frame-reader.ts'
 import { createHttpServer, createHttpsServer } from './http-servers.ts'
 import {
   offersRenewal,
@@ -109,10 +109,6 @@ class OwnedWebSocket extends WebSocket {
     if (Buffer.isBuffer(reason) && !isUtf8(reason)) return super.close(CLOSE_INVALID_TEXT)
     const isTooLarge = code === CLOSE_TOO_BIG && reason === undefined
     super.close(code, isTooLarge ? this.connection?.tooLarge : reason)
-  }
-
-  get receiver(): LibraryReceiver {
-    return (this as unknown as { readonly _receiver: LibraryReceiver })._receiver
   }
 }
 
@@ -152,7 +148,8 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
     this.#ws = ws
     this.#receivedBytesMax = receivedBytesMaxOf(init.limits)
     ws.connection = this
-    readAheadOf(ws.receiver, this)
+    const receiver = receiverOf(ws)
+    if (receiver !== undefined) readAheadOf(receiver, this)
     ws.on('message', onMessage)
     ws.on('pong', onPong)
     ws.on('error', onError)
@@ -170,10 +167,7 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
 
   receiveUpTo(bytesMax: number): void {
     this.#receivedBytesMax = bytesMax
-    // The library sets its limit only when it creates a socket, so its private field is changed
-    // here. The limit must be checked against the length in the frame header, before the payload
-    // arrives.
-    this.#ws.receiver._maxPayload = bytesMax
+    limitPayload(this.#ws, bytesMax)
   }
 
   async sendStream(source: StreamSource): Promise<void> {
@@ -255,6 +249,19 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
     this.deliver(chunk, start, end)
   }
 
+  /** The size is checked again, because an unknown version of the library has a higher limit. */
+  receivedByLibrary(payload: Buffer, isText: boolean): void {
+    if (payload.length <= this.#receivedBytesMax)
+      return this.received(payload, 0, payload.length, isText)
+    this.#failAsTooLarge()
+    this.startClose(CLOSE_TOO_BIG, this.tooLarge)
+  }
+
+  #failAsTooLarge(): void {
+    this.context.counters.oversized++
+    this.fail(CLOSE_TOO_BIG, new TransportError(this.tooLarge, { code: 'MESSAGE_TOO_LARGE' }))
+  }
+
   /** An invalid binary message is only lost. Invalid text ends the connection (RFC 6455 §8.1). */
   protected override deliverMalformed(error: Error): void {
     if (!this.#isText) return super.deliverMalformed(error)
@@ -291,8 +298,7 @@ class WebSocketConnection extends SocketConnection implements KeepAliveSubject {
 
   socketFailed(error: Error & { code?: string }): void {
     if (error.code === 'WS_ERR_UNSUPPORTED_MESSAGE_LENGTH') {
-      this.context.counters.oversized++
-      this.fail(CLOSE_TOO_BIG, new TransportError(this.tooLarge, { code: 'MESSAGE_TOO_LARGE' }))
+      this.#failAsTooLarge()
     } else if (error.code?.startsWith('WS_ERR')) {
       this.fail(CLOSE_PROTOCOL_ERROR, new ProtocolViolationError(firstLine(error)))
     } else {
@@ -335,8 +341,7 @@ function receivedBytesMaxOf({
 }
 
 function onMessage(this: WebSocket, data: RawData, isBinary: boolean): void {
-  const payload = data as Buffer
-  ;(this as OwnedWebSocket).connection?.received(payload, 0, payload.length, !isBinary)
+  ;(this as OwnedWebSocket).connection?.receivedByLibrary(data as Buffer, !isBinary)
 }
 
 function onPong(this: WebSocket, data: Buffer): void {
@@ -407,7 +412,7 @@ export function acceptUpgrades(
     noServer: true,
     perMessageDeflate: false,
     clientTracking: false,
-    maxPayload: receivedBytesMaxOf(limits),
+    maxPayload: initialPayloadMax(receivedBytesMaxOf(limits)),
     // The connection checks each message itself, while it decodes it.
     skipUTF8Validation: true,
     closeTimeout: CLOSE_TIMEOUT_MS,
@@ -617,7 +622,7 @@ export async function dialWebSocket(
   let wasAccepted = false
   const clientOptions: ClientOptions & WithCloseTimeout = {
     perMessageDeflate: false,
-    maxPayload: receivedBytesMaxOf(limits),
+    maxPayload: initialPayloadMax(receivedBytesMaxOf(limits)),
     skipUTF8Validation: true,
     closeTimeout: CLOSE_TIMEOUT_MS,
     headers: {
