@@ -200,6 +200,8 @@ export class ProgramStop {
     if (!this.#hasOtherListeners) await this.#finishRequests()
     await Promise.all([servers, this.#runList('cleanup')])
     clearTimeout(limit)
+    // PM2 listens on this channel, which would keep the process alive until PM2 kills it.
+    if (supervisorOf(null) === 'pm2') process.channel?.unref()
     later(LINGER_MS, () => this.#exitUnlessWorking())?.unref()
   }
 
