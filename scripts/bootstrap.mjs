@@ -84,6 +84,7 @@ export function importSources() {
     mkdirSync(path.dirname(file), { recursive: true })
     for (const extension of ['.js', '.d.ts'])
       writeFileSync(file + extension, `export * from '${source}'\n`)
+    writeFileSync(`${file}.cjs`, `module.exports = require('${source}')\n`)
   }
 }
 

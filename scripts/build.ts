@@ -1,5 +1,5 @@
 /**
- * `npm run build` compiles src/ into dist/ for publishing, and builds the dashboard into dist/ui. A
+ * `npm run build` compiles src/ into dist/ for publishing, together with the dashboard. A
  * checkout never needs a build, because it runs the sources directly.
  */
 import { spawnSync } from 'node:child_process'
@@ -18,10 +18,10 @@ const tsc = path.join(root, 'node_modules', 'typescript', 'bin', 'tsc')
 const run = (...args: string[]) =>
   spawnSync(process.execPath, args, { cwd: root, stdio: 'inherit' }).status
 let status = run(tsc, '--project', 'tsconfig.build.json')
+if (status === 0) status = run(path.join(root, 'scripts', 'build-page.mjs'))
 if (status === 0) {
   documentSettings(dist)
   await joinModules(dist)
   pruneDeclarations(dist)
-  status = run(path.join(root, 'scripts', 'build-page.mjs'))
 }
 process.exitCode = status ?? 1

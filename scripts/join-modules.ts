@@ -2,20 +2,26 @@
  * Bundles the modules in dist/ into a few files. A node needs six hundred modules, and each one
  * costs 25 KB of memory and some startup time, regardless of its content.
  *
+ * The files are CommonJS, and each entry point also has an ES module that re-exports it. An
+ * application therefore gets one copy of the code, whether it uses `import`, `require` or both, and
+ * also under loaders such as tsx and Jest, which treat the two formats differently. Browsers get
+ * their own copy of the client as ES modules, from which bundlers can drop unused code.
+ *
  * The package's exported entry points, its command, the entry files of threads and processes, and
  * all type declarations keep their paths.
  */
-import { cpSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
-import { type Plugin, rolldown } from 'rolldown'
+import { type OutputChunk, type Plugin, type RolldownOutput, rolldown } from 'rolldown'
+import { asCommonJs, commonJsName, importingCommonJs, refuseImportCycles } from './as-commonjs.ts'
 import { root } from './bootstrap.mjs'
-import { withoutBuiltInImports } from './built-in-modules.ts'
+import { embedDashboard, embedJose, embedThreads, hasEmbeddedThread } from './embedded-files.ts'
 import { inAscii } from './in-ascii.ts'
 import { loadGroups } from './load-groups.ts'
 
 /** The prefix of a placeholder for the path that a module had before it was bundled. */
 const PATH_PLACEHOLDER = 'place-of:'
-const PATH_PLACEHOLDERS = new RegExp(`(["'\`])${PATH_PLACEHOLDER}([^"'\`]+)\\1`, 'g')
+const PATH_PLACEHOLDERS = new RegExp(`globalThis\\["${PATH_PLACEHOLDER}([^"]+)"\\]`, 'g')
 /**
  * Matches the expression with which a module refers to the entry file of a thread or process: `.ts`
  * in a checkout and `.js` in the package.
@@ -28,6 +34,12 @@ const STARTED_FILES = /\.endsWith\('\.ts'\) \? '[^']+' : '\.\/([^']+)\.js'/g
  */
 const VERSION_CHECK = 'platform/node-version.js'
 const FOR_BROWSERS: readonly string[] = ['client/index', 'client/lite', 'react']
+const COMMAND = 'cli/main'
+/**
+ * This entry point is a real ES module for `import`, because it must get the same copy of NestJS as
+ * the application.
+ */
+const NESTJS = 'nestjs'
 
 /**
  * The libraries whose used parts are bundled into the package, each with the name of its licence
@@ -46,15 +58,31 @@ const INCLUDED: Readonly<Record<string, string>> = {
   typebox: 'license',
 }
 
+const OUTPUT = {
+  format: 'esm',
+  comments: false,
+  entryFileNames: '[name].js',
+  chunkFileNames: 'parts/[name]-[hash].js',
+} as const
+
 export async function joinModules(dist: string): Promise<void> {
   const modules = globSync('**/*.js', { cwd: dist, exclude: ['ui/**'] })
-  // The temporary folder is inside dist/, which every build removes first, so the leftovers of a
-  // failed build are never published.
-  const joined = path.join(dist, '.joined')
-  const entries = entriesOf(dist, modules)
-  const beginWithCheck = exportedEntries().filter((name) => !FOR_BROWSERS.includes(name))
+  const check = asCommonJs(readFileSync(path.join(dist, VERSION_CHECK), 'utf8'), VERSION_CHECK)
+  const files = new Map([[commonJsName(VERSION_CHECK), check]])
+  for (const chunk of await bundleForServers(dist, modules))
+    for (const [name, code] of filesOf(chunk)) files.set(name, code)
+  for (const { code, fileName } of await bundleForBrowsers(dist)) files.set(fileName, code)
+  for (const name of [...modules, 'ui']) rmSync(path.join(dist, name), { recursive: true })
+  for (const [name, code] of files) {
+    mkdirSync(path.dirname(path.join(dist, name)), { recursive: true })
+    writeFileSync(path.join(dist, name), inAscii(code))
+  }
+  copyLicences(dist)
+}
+
+async function bundleForServers(dist: string, modules: readonly string[]): Promise<OutputChunk[]> {
   const bundle = await rolldown({
-    input: Object.fromEntries(entries.map((name) => [name, path.join(dist, `${name}.js`)])),
+    input: inputOf(dist, entriesOf(dist, modules)),
     platform: 'node',
     // Unused parts can be dropped only from the ES modules of a library.
     resolve: {
@@ -65,39 +93,59 @@ export async function joinModules(dist: string): Promise<void> {
     // entry points share is in the groups.
     preserveEntrySignatures: 'allow-extension',
     external: isExternal,
-    plugins: [keepModulePaths(dist)],
+    plugins: [
+      embedThreads(dist, isExternal),
+      embedDashboard(dist),
+      embedJose(),
+      keepModulePaths(dist),
+    ],
   })
-  const { output } = await bundle.generate()
-  const groups = loadGroups(
-    dist,
-    output.filter((file) => file.type === 'chunk'),
+  const groups = loadGroups(dist, chunksOf(await bundle.generate()))
+  const chunks = chunksOf(
+    await bundle.generate({
+      ...OUTPUT,
+      codeSplitting: {
+        includeDependenciesRecursively: false,
+        groups: [{ debugName: 'programs', name: (id) => groups.get(id) ?? null }],
+      },
+    }),
   )
-  await bundle.write({
-    dir: joined,
-    format: 'esm',
-    comments: false,
-    entryFileNames: '[name].js',
-    chunkFileNames: 'parts/[name]-[hash].js',
-    codeSplitting: {
-      includeDependenciesRecursively: false,
-      groups: [{ debugName: 'programs', name: (id) => groups.get(id) ?? null }],
-    },
+  refuseImportCycles(chunks)
+  return chunks
+}
+
+async function bundleForBrowsers(dist: string): Promise<OutputChunk[]> {
+  const bundle = await rolldown({
+    input: inputOf(dist, FOR_BROWSERS),
+    platform: 'browser',
+    external: isExternal,
   })
-  for (const name of globSync('**/*.js', { cwd: joined })) {
-    const file = path.join(joined, name)
-    writeFileSync(file, inAscii(withoutBuiltInImports(readFileSync(file, 'utf8'))))
-  }
-  for (const name of modules) if (name !== VERSION_CHECK) rmSync(path.join(dist, name))
-  cpSync(joined, dist, { recursive: true })
-  rmSync(joined, { recursive: true })
-  copyLicences(dist)
-  for (const name of beginWithCheck) {
-    const file = path.join(dist, `${name}.js`)
-    writeFileSync(
-      file,
-      `import './${path.posix.relative(path.posix.dirname(name), VERSION_CHECK)}'\n${readFileSync(file, 'utf8')}`,
-    )
-  }
+  return chunksOf(await bundle.generate(OUTPUT))
+}
+
+function inputOf(dist: string, entries: readonly string[]): Record<string, string> {
+  return Object.fromEntries(entries.map((name) => [name, path.join(dist, `${name}.js`)]))
+}
+
+function chunksOf({ output }: RolldownOutput): OutputChunk[] {
+  return output.filter((file) => file.type === 'chunk')
+}
+
+/** Returns the name and the code of each file that a chunk becomes in the package. */
+function filesOf({ code, exports, fileName, isEntry, name }: OutputChunk): [string, string][] {
+  const commonJs = (text: string): [string, string] => [
+    commonJsName(fileName),
+    asCommonJs(text, fileName, { mayAwait: name === COMMAND }),
+  ]
+  if (isEntry && name === COMMAND) return [commonJs(code), [fileName, 'import "./main.cjs";\n']]
+  if (!isEntry || FOR_BROWSERS.includes(name)) return [commonJs(code)]
+  if (!exportedEntries().includes(name)) return [[fileName, importingCommonJs(code)]]
+  const check = path.posix.relative(path.posix.dirname(name), VERSION_CHECK)
+  const checked = `import "./${check}";\n${code}`
+  const wrapper = `import entry from "./${commonJsName(path.posix.basename(fileName))}";
+export const { ${exports.join(', ')} } = entry;
+`
+  return [commonJs(checked), [fileName, name === NESTJS ? importingCommonJs(checked) : wrapper]]
 }
 
 function isExternal(id: string): boolean {
@@ -107,7 +155,7 @@ function isExternal(id: string): boolean {
 }
 
 function copyLicences(dist: string): void {
-  for (const [name, licence] of Object.entries(INCLUDED)) {
+  for (const [name, licence] of Object.entries({ ...INCLUDED, jose: 'LICENSE.md' })) {
     const copy = path.join(dist, 'vendor', `${name.replace('/', '-')}.LICENSE`)
     cpSync(path.join(root, 'node_modules', name, licence), copy)
   }
@@ -122,8 +170,9 @@ function exportedEntries(): string[] {
 }
 
 function entriesOf(dist: string, modules: readonly string[]): string[] {
-  const entries = new Set(['cli/main', ...exportedEntries()])
+  const entries = new Set([COMMAND, ...exportedEntries()])
   for (const module of modules) {
+    if (hasEmbeddedThread(dist, path.join(dist, module))) continue
     const text = readFileSync(path.join(dist, module), 'utf8')
     for (const [, name] of text.matchAll(STARTED_FILES))
       entries.add(path.posix.join(path.posix.dirname(module), name as string))
@@ -133,23 +182,25 @@ function entriesOf(dist: string, modules: readonly string[]): string[] {
 
 /**
  * Returns a plugin that preserves each module's original `import.meta.url`. Some modules locate
- * files in the package relative to their own path.
+ * files in the package relative to their own path. The URL is undefined in an application's bundle
+ * that has no `__dirname`.
  */
 function keepModulePaths(dist: string): Plugin {
   return {
     name: 'keep-places',
     transform(code, id) {
-      if (!code.includes('import.meta.url')) return undefined
+      if (!id.startsWith(dist) || !code.includes('import.meta.url')) return undefined
       const place = path.relative(dist, id).split(path.sep).join('/')
-      return code.replaceAll(
-        'import.meta.url',
-        `new URL("${PATH_PLACEHOLDER}${place}", import.meta.url).href`,
-      )
+      return code.replaceAll('import.meta.url', `globalThis["${PATH_PLACEHOLDER}${place}"]`)
     },
-    renderChunk(code, { fileName }) {
-      return code.replace(PATH_PLACEHOLDERS, (_, _quote, place: string) =>
-        JSON.stringify(`./${path.posix.relative(path.posix.dirname(fileName), place)}`),
-      )
+    renderChunk(code, { fileName, isEntry, name }) {
+      const isModule = isEntry && name !== COMMAND && !exportedEntries().includes(name)
+      return code.replace(PATH_PLACEHOLDERS, (_, place: string) => {
+        const relative = path.posix.relative(path.posix.dirname(fileName), place)
+        if (isModule) return `new URL("./${relative}", import.meta.url).href`
+        const url = `globalThis.process.getBuiltinModule("node:url").pathToFileURL(__dirname + "/${relative}").href`
+        return `(typeof __dirname === "string" ? ${url} : undefined)`
+      })
     },
   }
 }

@@ -219,6 +219,8 @@ async function serve(node: Node, onHangUp?: () => void): Promise<void> {
   })
   if (onHangUp !== undefined) process.on('SIGHUP', onHangUp)
   if (!isSupervisedProcess()) printEndpoint(node)
+  // bin/mpreg now caches the code that the start has compiled.
+  process.emit('mpreg:started' as never)
   await stopped
 }
 

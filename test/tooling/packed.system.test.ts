@@ -1,11 +1,22 @@
 import { execFile, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  globSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import path from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 import { PAGES, samplesOf } from '../support/guide-samples.ts'
 import { type PackedProject, packCheckout } from './packed.ts'
+import { describeCheckoutTools } from './tools/checkout-tools.ts'
+import { Application } from './tools/programs.ts'
 
 const run = promisify(execFile)
 const { version } = JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8')) as {
@@ -117,6 +128,25 @@ describe('the packed package', () => {
     expect((await node([command, '--version'])).stdout).toBe(`mpreg, version ${version}\n`)
   })
 
+  it('starts a server from its code cache, and replaces a cache that is damaged', async () => {
+    const cache = path.join(project.folder, 'compile-cache')
+    const app = new Application(project.folder, 'server', {})
+    async function start() {
+      const args = [path.join(project.folder, command), 'server', 'start']
+      await using _ = await app.start(args, /MPREG_URL=/, { NODE_COMPILE_CACHE: cache }, 'SIGTERM')
+    }
+    const files = () => globSync(path.join(cache, '*', 'mpreg-*'))
+    const written = () => files().map((file) => statSync(file).mtimeMs)
+    await start()
+    const first = written()
+    expect(first.length).toBeGreaterThan(0)
+    await start()
+    expect(written()).toEqual(first)
+    for (const file of files()) writeFileSync(file, readFileSync(file).subarray(0, 100))
+    await start()
+    expect(files().filter((file) => statSync(file).size === 100)).toEqual([])
+  })
+
   it('runs applications that import it, with one copy of each class across entry points, and includes the dashboard', async () => {
     writeFileSync(path.join(project.folder, 'entries.mjs'), entries)
     expect((await node(['entries.mjs'])).stdout).toBe(
@@ -132,6 +162,8 @@ describe('the packed package', () => {
       [],
     )
   })
+
+  describeCheckoutTools(() => project.folder)
 
   it('includes the help text of each setting for editors', () => {
     const types = readFileSync(

@@ -7,7 +7,7 @@ import { createColors } from 'picocolors'
 import { printable } from './lines.ts'
 import { isDecorated } from './outcome.ts'
 
-const require = createRequire(import.meta.url)
+const requireHere = createRequire(import.meta.url)
 
 type Paint = (text: string) => string
 
@@ -40,7 +40,7 @@ export interface TableContent {
 /** Renders a table, without a trailing newline. */
 export function tableText({ head, rows, title }: TableContent): string {
   // Load the library lazily: it consists of eleven modules, and most commands draw no table.
-  const Table: typeof import('cli-table3') = require('cli-table3')
+  const Table: typeof import('cli-table3') = requireHere('cli-table3')
   const table = new Table({ head: head.map(colors.bold), style: { head: [], border: [] } })
   // The library takes minutes to draw a cell with a thousand lines. So each line is drawn as its
   // own row, and the borders between those rows are removed afterwards.

@@ -11,8 +11,14 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { RequestRefusal } from '../errors.ts'
 import { takes } from './answers.ts'
 
-/** Resolves with the directory of the built dashboard, or with undefined if there is none. */
-export type PageFolder = () => Promise<string | undefined>
+/** Resolves with the built dashboard, or with undefined if there is none. */
+export type PageFolder = () => Promise<Place | undefined>
+
+/**
+ * A checkout has the dashboard in a directory. The package has it in its code, with each file in
+ * Base64, so that it survives an application's bundler.
+ */
+type Place = string | ReadonlyMap<string, string>
 
 interface PageFile {
   readonly plain: Buffer
@@ -74,17 +80,16 @@ export function servePage(app: FastifyInstance, folder: PageFolder, prefix = '')
       throw new RequestRefusal(503, 'this node has no dashboard: its package was built without one')
     const isHashed = name.startsWith(HASHED)
     if (isHashed) {
-      const at = path.join(place, name)
-      const reading = known.get(at) ?? read(at)
+      const reading = known.get(name) ?? read(place, name)
       const file = await reading
       if (file === undefined) return undefined
-      known.set(at, reading)
+      known.set(name, reading)
       return { name, file }
     }
-    const file = name === '' || name === INDEX ? undefined : await read(path.join(place, name))
+    const file = name === '' || name === INDEX ? undefined : await read(place, name)
     if (file !== undefined) return { name, file }
     // Every dashboard view has its own URL, so any other path serves index.html.
-    const index = await read(path.join(place, INDEX), prefix)
+    const index = await read(place, INDEX, prefix)
     return index && { name: INDEX, file: index }
   }
 
@@ -127,19 +132,27 @@ const ADDRESS = /="(?=\/(?:ui|mgmt)\/)/g
  * Reads and compresses a file. Resolves with undefined if it does not exist.
  * @param prefix Inserted before each URL that {@link ADDRESS} matches.
  */
-async function read(file: string, prefix = ''): Promise<PageFile | undefined> {
-  let plain: Buffer
-  try {
-    plain = await readFile(file)
-  } catch (error) {
-    if (['ENOENT', 'EISDIR', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? ''))
-      return undefined
-    throw error
-  }
+async function read(place: Place, name: string, prefix = ''): Promise<PageFile | undefined> {
+  let plain = await bytesOf(place, name)
+  if (plain === undefined) return undefined
   if (prefix !== '') plain = Buffer.from(plain.toString().replace(ADDRESS, `="${prefix}`))
   return {
     plain,
     compressed: await compress(plain),
     tag: `"${createHash('sha1').update(plain).digest('base64url')}"`,
+  }
+}
+
+async function bytesOf(place: Place, name: string): Promise<Buffer | undefined> {
+  if (typeof place !== 'string') {
+    const text = place.get(name)
+    return text === undefined ? undefined : Buffer.from(text, 'base64')
+  }
+  try {
+    return await readFile(path.join(place, name))
+  } catch (error) {
+    if (['ENOENT', 'EISDIR', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? ''))
+      return undefined
+    throw error
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Where the built dashboard is. A package has it; a checkout builds it when it is first asked for,
- * and again when its sources have changed.
+ * Locates the built dashboard in a checkout. It is built when it is first requested, and again when
+ * its sources have changed. In the package, scripts/embedded-files.ts replaces this module.
  */
 import { execFile } from 'node:child_process'
 import { existsSync, readdirSync, statSync } from 'node:fs'
@@ -8,7 +8,6 @@ import path from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 
-/** Of the package, for compiled files and for sources alike. */
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 const built = path.join(root, 'dist', 'ui')
 const builder = path.join(root, 'scripts', 'build-page.mjs')

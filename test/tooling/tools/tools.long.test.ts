@@ -1,0 +1,202 @@
+/**
+ * Runs the packed package in the tools that the checkout does not install. The first run downloads
+ * them. The tests for Bun and Deno need those programs on the PATH.
+ */
+import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { connect } from '../../../src/client-node.ts'
+import { createNode } from '../../../src/index.ts'
+import { freePorts } from '../../../src/testing/free-ports.ts'
+import { startChromium } from '../../support/chromium.ts'
+import { findProgram, lacksProgram } from '../../support/installed-programs.ts'
+import { installPackage, installTools } from './installed-tools.ts'
+import {
+  Application,
+  guideFiles,
+  IMPORTS,
+  PRINTS_SHOP,
+  REQUIRES,
+  SHOP,
+  SHOP_RESULT,
+} from './programs.ts'
+
+let project: string
+beforeAll(() => {
+  project = installTools()
+  installPackage(project)
+}, 600_000)
+
+const tool = (file: string) => path.join(project, 'node_modules', file)
+
+function temporaryFolder(): string {
+  const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-tools-'))
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }))
+  return folder
+}
+
+it.for(['commonjs', 'module'])('runs in tsx in a project of the type %s', async (type) => {
+  const files = { 'package.json': JSON.stringify({ type }), 'main.ts': IMPORTS + PRINTS_SHOP }
+  const app = new Application(project, 'tsx', files)
+  const { stderr, stdout } = await app.run([tool('tsx/dist/cli.mjs'), 'main.ts'])
+  expect([JSON.parse(stdout), stderr]).toEqual([SHOP_RESULT, ''])
+})
+
+it('passes tests in Jest with its default configuration, in real and in virtual time', async () => {
+  const test = `${REQUIRES}${SHOP}
+test('shop', async () => expect(await shop()).toStrictEqual(${JSON.stringify(SHOP_RESULT)}), 120_000)
+test('fabric', async () => {
+  const fabric = await require('mpreg/testing').createTestFabric({ nodes: 2, seed: 1 })
+  await expect(fabric.call(0, 'unknown')).rejects.toBeInstanceOf(mpreg.RpcError)
+  await fabric.close()
+}, 120_000)`
+  const app = new Application(project, 'jest', { 'shop.test.js': test })
+  const { stderr } = await app.run([tool('jest/bin/jest.js')])
+  expect(stderr).toMatch(/Tests: +2 passed/)
+  expect(stderr).not.toMatch(/did not exit/)
+})
+
+describe('the Next.js application of the guide', () => {
+  const NO_TELEMETRY = { NEXT_TELEMETRY_DISABLED: '1' }
+  const next = () => tool('next/dist/bin/next')
+  const LAYOUT = 'export default ({ children }) => <html><body>{children}</body></html>'
+
+  async function create(more: Record<string, string> = {}) {
+    const [port, nodePort] = (await freePorts(2)).map(String) as [string, string]
+    const names = ['lib/node.js', 'instrumentation.js', 'app/orders/route.js', 'app/page.js']
+    const files = Object.fromEntries(
+      Object.entries(guideFiles(...names)).map(([name, text]) => [
+        name,
+        text.replace('7400', nodePort),
+      ]),
+    )
+    const app = new Application(project, 'next', { ...files, 'app/layout.js': LAYOUT, ...more })
+    const url = `http://127.0.0.1:${port}`
+    async function order(item: string): Promise<string> {
+      return (await fetch(`${url}/orders`, { method: 'POST', body: item })).text()
+    }
+    const address = ['--hostname', '127.0.0.1', '--port', port]
+    return { address, app, files, nodeUrl: `ws://127.0.0.1:${nodePort}`, order, port, url }
+  }
+
+  it('runs the new consumer after an edit in development, and keeps its clients', async () => {
+    const { address, app, files, nodeUrl, order } = await create()
+    await using server = await app.start([next(), 'dev', ...address], /Ready/, NO_TELEMETRY)
+    expect(await order('fig'), server.output()).toBe('{"result":"shipped fig"}')
+    await using client = await connect({ url: nodeUrl, reconnect: false })
+    app.write({ 'lib/node.js': `${files['lib/node.js']}`.replace('`shipped', '`delivered') })
+    await expect.poll(() => order('fig'), { interval: 500 }).toBe('{"result":"delivered fig"}')
+    expect(await client.call('price', 'fig')).toBe(75)
+    expect(server.output()).not.toMatch(/warning|error|⚠/i)
+  })
+
+  it('builds, and runs with next start and as a standalone server', async () => {
+    const config = { 'next.config.mjs': "export default { output: 'standalone' }" }
+    const { address, app, nodeUrl, order, port, url } = await create(config)
+    const { stderr, stdout } = await app.run([next(), 'build'], NO_TELEMETRY)
+    expect(stdout + stderr).not.toMatch(/warning|error|⚠/i)
+    const copy = temporaryFolder()
+    const built = path.join(app.folder, '.next', 'standalone')
+    cpSync(built, copy, { recursive: true, verbatimSymlinks: true })
+    {
+      await using server = await app.start([next(), 'start', ...address], /Ready/, NO_TELEMETRY)
+      expect(await order('fig'), server.output()).toBe('{"result":"shipped fig"}')
+      await using browser = await startChromium()
+      const page = await browser.newPage()
+      await page.goto(url)
+      await page.getByText('Shipped: fig').waitFor()
+    }
+    const standalone = path.join(copy, path.relative(project, app.folder), 'server.js')
+    await using server = await app.start([standalone], /Ready/, {
+      PORT: port,
+      HOSTNAME: '127.0.0.1',
+    })
+    expect(await order('plum'), server.output()).toBe('{"result":"shipped plum"}')
+    await using client = await connect(nodeUrl)
+    expect(await client.call('price', 'fig')).toBe(75)
+  })
+})
+
+it.for([
+  ['fork', 1],
+  ['cluster', 2],
+] as const)('finishes a running call when PM2 stops it in %s mode', async ([mode, instances]) => {
+  const [port] = await freePorts(1)
+  const source = `${IMPORTS}import { createServer } from 'node:http'
+import { once } from 'node:events'
+const node = await mpreg.createNode({ logLevel: 'ERROR', drainSeconds: 30 })
+node.register('pid', () => process.pid)
+const interrupted = once(process, 'SIGINT')
+node.register('slow', () => interrupted.then(() => new Promise((resolve) => setTimeout(resolve, 2000, 'done'))))
+await node.start()
+node.attach(createServer().listen(${port}, '127.0.0.1', () => process.send('ready')), { path: '/live' })
+node.stopOnSignals()`
+  const timeouts = { kill_timeout: 20_000, listen_timeout: 60_000, wait_ready: true }
+  const apps = [{ name: 'shop', script: 'shop.mjs', exec_mode: mode, instances, ...timeouts }]
+  const app = new Application(project, 'pm2', {
+    'shop.mjs': source,
+    'ecosystem.config.cjs': `module.exports = ${JSON.stringify({ apps })}`,
+  })
+  // PM2's own folder gives the test a daemon of its own, which asks no server for updates.
+  const env = {
+    PM2_HOME: temporaryFolder(),
+    PM2_DISCRETE_MODE: 'true',
+    PM2_DISABLE_VERSION_CHECK: 'true',
+  }
+  const pm2 = (...args: string[]) => app.run([tool('pm2/bin/pm2'), ...args], env)
+  onTestFinished(async () => void (await pm2('kill')))
+  await pm2('start', 'ecosystem.config.cjs')
+  const url = `ws://127.0.0.1:${port}/live`
+  const pids = new Set<unknown>()
+  await expect
+    .poll(async () => {
+      await using client = await connect(url)
+      return pids.add(await client.call('pid')).size
+    })
+    .toBe(instances)
+  await using client = await connect({ url, reconnect: false })
+  const slow = client.call('slow')
+  await client.call('pid')
+  expect((await Promise.all([slow, pm2('stop', 'shop')]))[0]).toBe('done')
+  expect(readFileSync(path.join(env.PM2_HOME, 'pm2.log'), 'utf8')).not.toContain('SIGKILL')
+})
+
+describe.for([
+  ['bun', ['run']],
+  ['deno', ['run', '--allow-all']],
+] as const)('on %s', ([runtime, args]) => {
+  const quiet = { DENO_NO_UPDATE_CHECK: '1', DO_NOT_TRACK: '1' }
+  function run(source: string) {
+    const app = new Application(project, runtime, { 'main.mjs': source })
+    return app.run([...args, 'main.mjs'], quiet, findProgram(runtime))
+  }
+
+  it.skipIf(lacksProgram(runtime))('a client calls, subscribes and consumes', async () => {
+    const node = await createNode({
+      logLevel: 'ERROR',
+      authTokens: { app: 'the-token-of-the-test' },
+    })
+    onTestFinished(() => node.stop())
+    node.register('price', (item: string) => item.length * 25)
+    await node.start()
+    await node.declareQueue('orders')
+    const { stderr, stdout } = await run(`import { connect } from 'mpreg/client'
+const client = await connect({ url: '${node.url}', authToken: 'the-token-of-the-test' })
+const { promise: heard, resolve } = Promise.withResolvers()
+await client.subscribe('news', ({ payload }) => resolve(payload))
+await client.publish('news', 'ripe')
+client.consume('orders', ({ payload }) => 'shipped ' + payload)
+const job = await client.submit('orders', 'fig')
+console.log(await client.call('price', 'fig'), await heard, await job.result())
+await client.close()`)
+    expect([stdout, stderr]).toEqual(['75 ripe shipped fig\n', ''])
+  })
+
+  if (runtime === 'bun')
+    it.skipIf(lacksProgram(runtime))('createNode refuses in one sentence', async () => {
+      const { stdout } = await run(`import { createNode } from 'mpreg'
+await createNode().catch((error) => console.log(error.message))`)
+      expect(stdout).toMatch(/^A node cannot run on Bun: [^\n]+\n$/)
+    })
+})
