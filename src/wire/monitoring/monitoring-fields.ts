@@ -11,6 +11,10 @@ export const text = Type.String()
 export const time = Type.Number({ description: 'Unix seconds' })
 export const flag = Type.Boolean()
 export const anything = Type.Unknown()
-export const { Array: list, Enum: oneOf, Object: record, Optional: optional } = Type
+// Destructuring `Type` would make the bundler keep all of TypeBox, which slows a node's start.
+export const list = Type.Array
+export const oneOf = Type.Enum
+export const record = Type.Object
+export const optional = Type.Optional
 export const mapOf = <S extends TSchema>(member: S) => Type.Record(Type.String(), member)
 export const nullable = <S extends TSchema>(schema: S) => Type.Union([schema, Type.Null()])

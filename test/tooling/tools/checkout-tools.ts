@@ -88,6 +88,22 @@ session.close()
 await app.close()
 `
 
+const ON_DEMAND = `${IMPORTS}import { once } from 'node:events'
+import { createServer } from 'node:http'
+
+const collector = createServer((request, response) => request.resume().on('end', () => response.end()))
+await once(collector.listen(0, '127.0.0.1'), 'listening')
+const exported = once(collector, 'request')
+const node = await mpreg.createNode({ logLevel: 'ERROR', otlpEndpoint: 'http://127.0.0.1:' + collector.address().port })
+node.register('price', (item) => item.length * 25)
+await node.start()
+await node.call('price', 'fig')
+const { openapi } = await (await fetch(node.monitoringUrl + '/openapi.json')).json()
+console.log(openapi, (await exported)[0].url)
+await node.stop()
+collector.close()
+`
+
 /** Sends a large message from a node, which is allowed, and one from a client, which is not. */
 const LIMITS = `${IMPORTS}
 const near = await mpreg.createNode({ logLevel: 'ERROR', clientMessageBytesMax: 100_000 })
@@ -143,6 +159,11 @@ mpreg.createNode({ logLevel: 'ERROR' }).then(async (node) => {
 })`,
       }).run(['main.cjs'])
       expect(stdout).toBe('42\n')
+    })
+
+    it('exports spans and describes its HTTP API, with libraries that it loads on demand', async () => {
+      const { stdout } = await application('on-demand', { 'main.mjs': ON_DEMAND }).run(['main.mjs'])
+      expect(stdout).toBe('3.1.0 /v1/traces\n')
     })
 
     it('passes a test in Vitest', async () => {

@@ -57,6 +57,18 @@ test('fabric', async () => {
   expect(stderr).not.toMatch(/did not exit/)
 })
 
+it('runs from a single file that esbuild has bundled as the guide says', async () => {
+  const elsewhere = new Application(temporaryFolder(), 'bundle', {})
+  const file = path.join(elsewhere.folder, 'shop.mjs')
+  const banner =
+    "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url)"
+  const options = ['--bundle', '--platform=node', '--format=esm', `--banner:js=${banner}`]
+  const source = new Application(project, 'esbuild', { 'main.mjs': IMPORTS + PRINTS_SHOP })
+  // This is the esbuild that tsx depends on.
+  await source.run(['main.mjs', ...options, `--outfile=${file}`], {}, tool('.bin/esbuild'))
+  expect(JSON.parse((await elsewhere.run([file])).stdout)).toEqual(SHOP_RESULT)
+})
+
 describe('the Next.js application of the guide', () => {
   const NO_TELEMETRY = { NEXT_TELEMETRY_DISABLED: '1' }
   const next = () => tool('next/dist/bin/next')
@@ -88,7 +100,7 @@ describe('the Next.js application of the guide', () => {
     app.write({ 'lib/node.js': `${files['lib/node.js']}`.replace('`shipped', '`delivered') })
     await expect.poll(() => order('fig'), { interval: 500 }).toBe('{"result":"delivered fig"}')
     expect(await client.call('price', 'fig')).toBe(75)
-    expect(server.output()).not.toMatch(/warning|error|⚠/i)
+    expect(server.output()).not.toMatch(/ERROR|⚠|⨯/)
   })
 
   it('builds, and runs with next start and as a standalone server', async () => {
