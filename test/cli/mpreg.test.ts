@@ -335,7 +335,7 @@ describe('mpreg client', () => {
       `Error 1001: Command not found: gpu\n  gpu 2.1.0 on ${node.url}: does not offer the resource 'tpu'\n`,
     )
     expect((await client('call', 'queue_list')).stderr).toContain(
-      "no node registers 'queue_list': start a node with --enable-queue",
+      "no node registers 'queue_list': declare a queue first (in a program: declareQueue), or start a node with --enable-queue",
     )
     expect((await client('call', 'ad')).stderr).toBe(
       "Error 1001: Command not found: ad\n  no node registers 'ad'; did you mean 'add'?\n",

@@ -43,7 +43,10 @@ describe('messages sent to a queue in the same event loop turn', () => {
     expect(calls).toEqual(['queue_send_many jobs 1 "bad" 2 {}', 'queue_send other 1.0 {}'])
     expect(outcomes).toEqual([
       { status: 'fulfilled', value: 'm1' },
-      { status: 'rejected', reason: new OperationRefusedError('it is full') },
+      {
+        status: 'rejected',
+        reason: new OperationRefusedError('it is full', { errorCode: 'send_failed' }),
+      },
       { status: 'fulfilled', value: 'm3' },
       { status: 'fulfilled', value: 'm2' },
     ])

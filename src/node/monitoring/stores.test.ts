@@ -54,7 +54,7 @@ function setup() {
         work: new WorkTable(env, () => 'here'),
         env,
         settings,
-        systems: { meters: new Map() },
+        systems: { meters: new Map(), onTurnedOn: () => () => {} },
         executor: { snapshot: () => ({ requests_in_flight: 0 }) },
         refusals: { of: () => [], record() {} },
       },

@@ -106,7 +106,7 @@ function telemetryBesidePeers(
         env,
         settings,
         work,
-        systems: { meters: new Map() },
+        systems: { meters: new Map(), onTurnedOn: () => () => {} },
         executor: { snapshot: () => ({ requests_in_flight: 0 }) },
         refusals: { of: () => [], record() {} },
       },

@@ -92,6 +92,7 @@ export class Systems {
       const { events, exchange, registry, visibility } = host
       const { access, policy, viewers } = visibility
       bindMethods(events, exchange, exchange.backlog, registry, visibility, access, policy, viewers)
+      bindMethods(visibility.rights)
     }
     const running = all.map((definition) => ({
       definition,

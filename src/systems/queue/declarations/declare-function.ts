@@ -3,27 +3,16 @@
  * declaration is what turns them on. Only `enable_default_queue = false` removes it.
  */
 import type { Call } from '../../../rpc/index.ts'
-import { MpregError, type QueueDeclared, type QueueInput } from '../../../wire/index.ts'
+import type { QueueDeclared, QueueInput } from '../../../wire/index.ts'
 import type { FabricHost, SystemFunction, SystemHost } from '../../contract/index.ts'
 import { QUEUES_PRESETS, queueConfig } from '../core/config.ts'
 import { operation } from '../functions/queue-operation.ts'
 import type { ClusterDeclaration } from './cluster-declaration.ts'
 import type { CreatorChoice } from './creator-choice.ts'
+import { NoQueueNodeError } from './no-queue-node-error.ts'
 import { checkName } from './queue-name.ts'
 import { askToDeclare, queueNodes, STORAGE_TAG } from './queue-nodes.ts'
 import type { StandingDeclarations } from './standing-declarations.ts'
-
-/** No node of a cluster can create a queue. */
-export class NoQueueNodeError extends MpregError {
-  override readonly name = 'NoQueueNodeError'
-  readonly code = 'no_queue_node'
-
-  constructor(cluster: string) {
-    super(
-      `no node of cluster ${cluster} is known here that makes queues; start one with --enable-queue, or name a target_cluster that has some`,
-    )
-  }
-}
 
 /** The part of the queue system that declarations use. */
 export interface DeclaringNode {

@@ -12,7 +12,7 @@ import {
 } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import { andThen } from '../core/and-then.ts'
-import { NoQueueNodeError } from '../declarations/declare-function.ts'
+import { NoQueueNodeError } from '../declarations/no-queue-node-error.ts'
 import { ownerAmong, targetOf } from '../merging/ownership.ts'
 import type { QueueAccess, QueueArguments, QueueFunctionsDeps } from './queue-access.ts'
 import { operation, operationAtQueue } from './queue-operation.ts'

@@ -60,7 +60,7 @@ export const maxBytes = optional(
   'of the answer, for links on the way that carry less',
 )
 export const localOnly = optional('bool', 'do not ask another node that has the queue', false)
-export const ownCluster = optional('str | None', "cluster of the queue; the caller's if left out")
+const ownCluster = optional('str | None', "cluster of the queue; the caller's if left out")
 
 /** Of a message that is sent. */
 export const messageTopic = optional(

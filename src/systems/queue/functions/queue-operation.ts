@@ -16,7 +16,7 @@ type Params = Readonly<Record<string, ParameterInit>>
 type Answer<Name extends QueueOperationName> = QueueOutput<Name> | Promise<QueueOutput<Name>>
 
 /** Gives names to the positional values with which a function is invoked. */
-export function inputOf<Name extends QueueOperationName>(
+function inputOf<Name extends QueueOperationName>(
   fun: Name,
   values: readonly unknown[],
 ): QueueInput<Name> {

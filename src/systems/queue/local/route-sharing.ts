@@ -34,7 +34,7 @@ interface Group {
   chosen: string | undefined
 }
 
-export const ROUTE_STRATEGIES: readonly RouteStrategy[] = [
+const ROUTE_STRATEGIES: readonly RouteStrategy[] = [
   'fanout_all',
   'round_robin',
   'priority_weighted',
