@@ -1,6 +1,6 @@
 /**
- * How a node takes part in the queues of the fabric: what it sends, receives and knows of other
- * nodes. It is made when the node joins.
+ * A node's part in the queues of the fabric: what it sends, what it receives, and what it knows
+ * about other nodes. It is created when the node joins.
  */
 import type { NodeStorage } from '../../storage/index.ts'
 import type { FabricHost, FabricPart, SystemHost } from '../contract/index.ts'
@@ -20,8 +20,8 @@ import type { QueueCatalog } from './remote/queue-directory.ts'
 import { UnavailableQueues, type UnavailableReport } from './remote/unavailable-queues.ts'
 
 /**
- * After a link was made, until its node is asked for queues that are away: it has to announce
- * itself first.
+ * The delay between a new link and asking that node about unreachable queues. The node must
+ * announce itself first.
  */
 const LEARN_MS = 500
 /** How long after joining a node waits for its first link, before it creates a declared queue. */
@@ -44,7 +44,9 @@ export class JoinedQueues {
   /** Returns undefined while the node's own queues are off. */
   readonly #served: () => ServedQueues | undefined
   readonly fabric: FabricHost
-  /** Queues that only hubs know; undefined: this node knows all clusters itself. */
+  /**
+   * Looks up queues that only hubs know. It is undefined if this node knows all clusters itself.
+   */
   readonly #found: HubLookups | undefined
   readonly ask: AskNode
   readonly #stopping = new AbortController()
@@ -100,8 +102,8 @@ export class JoinedQueues {
   }
 
   /**
-   * Learns which queues the cluster has, including those whose nodes are away. A node that has just
-   * started calls this before it creates a queue, so that it rarely creates a second one.
+   * Learns which queues the cluster has, including those whose nodes are unreachable. A node that
+   * has just started calls this before it creates a queue, so that it rarely creates a duplicate.
    */
   async catchUp(): Promise<void> {
     const { env, settings } = this.#host
@@ -119,9 +121,8 @@ export class JoinedQueues {
   }
 
   /**
-   * Resolves when linked nodes know of what has changed here, and this node of what has changed
-   * there.
-   * @param sought a queue that is not known here: a hub may know it
+   * Resolves when this node and its linked nodes know about each other's changes.
+   * @param sought A queue that is unknown here, and that a hub may know.
    */
   synced(sought?: string): Promise<void> | undefined {
     const synced = this.fabric.synced()
@@ -130,7 +131,7 @@ export class JoinedQueues {
       : Promise.all([synced, this.#found.find(sought)]).then(() => {})
   }
 
-  /** What the node calls from now on. */
+  /** Returns the handlers that the node calls after it has joined. */
   part(): FabricPart {
     const { clusters, fabric, federation, lost } = this
     const host = this.#host
@@ -172,7 +173,7 @@ export class JoinedQueues {
     this.federation.close()
   }
 
-  /** Of the fabric, with queues that only hubs know. */
+  /** Returns the fabric's catalog, extended with the queues that only hubs know. */
   #catalog(): QueueCatalog {
     const { catalog } = this.fabric
     const found = this.#found
@@ -198,7 +199,7 @@ export class JoinedQueues {
       this.#host.env.timers.after(LEARN_MS, () => void this.#learn(nodeId).catch(() => {}))
   }
 
-  /** Asks another node for queues that are away: this one may have missed some. */
+  /** Asks another node about unreachable queues, because this node may have missed some. */
   async #learn(nodeId: string): Promise<void> {
     const { claims, offers, queues } = this.#served() as ServedQueues
     const isSibling = this.fabric.siblings().includes(nodeId)

@@ -1,4 +1,4 @@
-/** What a node announces of its queues, so that others send to them and list them. */
+/** Announces a node's queues, so that other nodes can send to them and list them. */
 
 import { normalizeScope, QUEUE_MESSAGE_GUARANTEES, type QueueHealth } from '../../wire/index.ts'
 import type { FabricHost, SystemHost, Unfinished } from '../contract/index.ts'
@@ -17,14 +17,14 @@ const REVIEWS_PER_COUNT = 3
 export class QueueOffers {
   readonly #queues: NodeQueues
   readonly #claims: Claims | undefined
-  /** What is wrong with queues, as other nodes know it. */
+  /** The announced fault of each queue. */
   readonly #troubles = new Map<string, string | undefined>()
-  /** The counts of stored queues as they were announced, and the reviews since. */
+  /** The announced counts of each durable queue, and the number of reviews since. */
   readonly #counts = new Map<string, { readonly counts: QueueCounts; reviews: number }>()
   readonly #labels: { readonly scope: ReturnType<typeof normalizeScope>; readonly tags: string[] }
-  /** Undefined before the start. */
+  /** Undefined until the node has started. */
   #announcer: FabricHost['announcer'] | undefined
-  /** The node is being taken out of service. */
+  /** Whether the node is being taken out of service. */
   #isOut = false
 
   constructor(
@@ -37,14 +37,14 @@ export class QueueOffers {
     this.#labels = { scope: normalizeScope(nodeScope), tags: [...nodeTags].sort() }
   }
 
-  /** Announces queues that are made from now on. */
+  /** Sets the announcer for queues that are created from now on. */
   connect(announcer: FabricHost['announcer']): void {
     this.#announcer = announcer
   }
 
   /**
-   * What only this node has stays known: its messages have to be acknowledged, and others could not
-   * keep them.
+   * Lists the offers. A node that is out of service keeps offering its local queues, because their
+   * messages must be acknowledged here and no other node could take them over.
    */
   list() {
     return this.#all
@@ -56,7 +56,9 @@ export class QueueOffers {
     this.#announcer?.offer('queues', this.#offerOf(queue))
   }
 
-  /** Tells other nodes if a queue's fault has changed, or if its counts have changed much. */
+  /**
+   * Announces a queue again if its fault has changed, or if its counts have changed significantly.
+   */
   review(queue: Queue): void {
     const trouble = troubleOf(queue, this.#queues.faultsOf(queue))
     if (!this.#recount(queue) && trouble === this.#troubles.get(queue.name)) return
@@ -87,13 +89,13 @@ export class QueueOffers {
     this.#counts.delete(queue.name)
   }
 
-  /** The node is taken out of service, or takes work again. */
+  /** Takes the node's queues out of service, or returns them to service. */
   takeOut(isOut: boolean): void {
     this.#isOut = isOut
     for (const queue of this.#all) queue.hold(isOut)
   }
 
-  /** What has to end before the node can stop without loss. */
+  /** Lists the work that must finish before the node can stop without loss. */
   unfinished(): Unfinished[] {
     return this.#all.flatMap(({ name, unfinished: { delivered, unsaved } }) =>
       [
@@ -114,7 +116,7 @@ export class QueueOffers {
       queue_name: queue.name,
       delivery_guarantees:
         queue.shared === undefined ? QUEUE_MESSAGE_GUARANTEES : SHARED_GUARANTEES,
-      // Where another node has a queue of that name too, senders prefer that one.
+      // If another node also has a queue with this name, senders then prefer that one.
       health: this.#isOut ? ('degraded' as const) : healthOf(queue),
       current_subscribers: queue.subscriptionCount,
       metadata: {
@@ -129,7 +131,7 @@ export class QueueOffers {
   }
 }
 
-/** By how full it is: senders prefer a queue that has room. */
+/** Rates a queue by how full it is, so that senders prefer a queue that has room. */
 function healthOf(queue: Queue): QueueHealth {
   const share = queue.statistics().current_queue_size / queue.config.max_size
   if (share >= 1) return 'unavailable'

@@ -1,6 +1,6 @@
 /**
- * The queue system of a running node. Every node passes on the queue messages of others. Its own
- * queues are turned on by the setting `enable_default_queue`, or else by the first declaration.
+ * The queue system of a running node. Every node forwards the queue messages of other nodes. Its
+ * own queues are turned on by the setting `enable_default_queue`, or else by the first declaration.
  */
 
 import type {
@@ -123,7 +123,7 @@ export class RunningQueues implements System<NodeQueues, QueueSystemSnapshot>, D
     return (await this.#turningOn).declaration
   }
 
-  /** Takes the node's queues through the steps of the start that the node has already passed. */
+  /** Runs the node's queues through the startup steps that the node has already completed. */
   async #serve(): Promise<ServedQueues> {
     const { host } = this
     const served = new (loaded ?? (await loadOwnQueues()))(host)

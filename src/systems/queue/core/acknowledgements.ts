@@ -1,6 +1,7 @@
 /**
- * What consumers report of the messages they have: acknowledged, rejected, more time, progress. It
- * counts at once; of a durable queue, the consumer gets its answer when the outcome is stored.
+ * Handles what consumers report about their messages: acknowledgements, rejections, deadline
+ * extensions and progress. A report takes effect immediately. In a durable queue, the consumer gets
+ * its reply once the outcome is stored.
  */
 import type { Cancel } from '../../../base/index.ts'
 import { GIVEN_BACK } from './dead-letters.ts'
@@ -9,18 +10,18 @@ import type { LocalQueueState } from './local-queue-state.ts'
 import type { MessageLifecycle } from './message-lifecycle.ts'
 import type { Rejection, StoredMessage } from './stored-message.ts'
 
-/** More time for a message in flight. */
+/** A request to extend the deadline of a message in flight. */
 export interface Extension {
   readonly seconds?: number | undefined
-  /** Only if this is the attempt that runs. */
+  /** If set, the extension applies only while this attempt is running. */
   readonly attempt?: number | undefined
 }
 
 export type MessageAttempt = readonly [messageId: string, attempt: number]
 
 /**
- * How long the answer to an acknowledgement may wait for the next delivery, if its consumer has
- * asked for messages meanwhile.
+ * How long the reply to an acknowledgement may wait for the next delivery, if the consumer has
+ * meanwhile asked for more messages.
  */
 const ANSWER_DELAY_MS = 5
 
@@ -28,16 +29,16 @@ export class Acknowledgements {
   readonly #state: LocalQueueState
   readonly #lifecycle: MessageLifecycle
   /**
-   * Answers to acknowledgements that are stored. They wait for the next delivery or round, and
-   * leave together with the messages of their consumer: that saves the node a write, and the
-   * consumer a wake-up.
+   * Pending replies to acknowledgements that have been stored. They wait for the next delivery or
+   * round, so that they are sent together with the consumer's next messages. That saves the node a
+   * write and the consumer a wake-up.
    */
   #answers: (() => void)[] = []
-  /** Cancels the timer that sends the answers if no delivery comes. */
+  /** Cancels the timer that sends the pending replies if no delivery happens. */
   #cancelDelay: Cancel | undefined
   /**
-   * The consumer that has asked for messages since the latest acknowledgement. It goes on without
-   * the answer, so the answer can wait.
+   * The consumer that has asked for messages since the latest acknowledgement. It is not blocked on
+   * the reply, so the reply can be delayed.
    */
   #receiving: string | undefined
 
@@ -46,7 +47,7 @@ export class Acknowledgements {
     this.#lifecycle = lifecycle
   }
 
-  /** Of a durable queue the answer is a promise. */
+  /** Acknowledges a message. A durable queue returns a promise. */
   acknowledge(
     messageId: string,
     subscriberId: string,
@@ -59,7 +60,7 @@ export class Acknowledgements {
     return early === undefined ? this.#whenWritten(true) : early.removed().then(() => true)
   }
 
-  /** @returns the ids of messages that were not in flight to the consumer */
+  /** @returns The ids of the messages that were not in flight to this consumer. */
   acknowledgeMany(
     messages: readonly MessageAttempt[],
     subscriberId: string,
@@ -85,7 +86,7 @@ export class Acknowledgements {
     return stored.then(() => this.#withNextDelivery(late, subscriberId))
   }
 
-  /** Of a durable queue the answer is a promise. */
+  /** Rejects a message. A durable queue returns a promise. */
   reject(
     messageId: string,
     subscriberId: string,
@@ -97,12 +98,12 @@ export class Acknowledgements {
   }
 
   /**
-   * Blocks the process until it is stored.
-   * @throws StorageError
+   * Acknowledges a message, and blocks the process until that is stored.
+   * @throws {StorageError} If the write fails.
    */
   acknowledgeNow(messageId: string, subscriberId: string, attempt?: number): boolean {
     const stored = this.#find(messageId, subscriberId, attempt)
-    // While it is being stored it has no number yet by which it could be removed.
+    // A message that is still being stored has no row number yet, so it cannot be removed.
     const isDone = stored !== undefined && stored.early === undefined
     if (isDone) this.#acknowledge(stored, subscriberId)
     this.#state.journal?.writeNow()
@@ -110,8 +111,8 @@ export class Acknowledgements {
   }
 
   /**
-   * Blocks the process until it is stored.
-   * @throws StorageError
+   * Rejects a message, and blocks the process until that is stored.
+   * @throws {StorageError} If the write fails.
    */
   rejectNow(messageId: string, subscriberId: string, rejection: Rejection): boolean {
     const isDone =
@@ -140,7 +141,7 @@ export class Acknowledgements {
     this.#receiving = subscriberId
   }
 
-  /** Answers consumers whose acknowledgements are stored by now. */
+  /** Sends the pending replies to acknowledgements that have been stored. */
   answerStored(): void {
     if (this.#answers.length === 0) return
     const answers = this.#answers
@@ -153,7 +154,10 @@ export class Acknowledgements {
     this.answerStored()
   }
 
-  /** A message that is in flight to the consumer, in this attempt if one is named. */
+  /**
+   * Returns the message if it is in flight to this consumer and, if `attempt` is given, in that
+   * attempt.
+   */
   #find(
     messageId: string,
     subscriberId: string,

@@ -1,17 +1,17 @@
 /**
- * Decides whether a queue accepts a message. The checks are the same on every storage, and the
- * first one that applies gives the answer:
+ * Decides whether a queue accepts a message. The checks are the same for every storage, and the
+ * first one that applies determines the result:
  *
  * 1. A repeat of an accepted id succeeds, and adds nothing.
  * 2. The queue is closed.
  * 3. The content is a duplicate.
- * 4. The message has a key that the queue does not serve, or is too large.
- * 5. The queue, or the message's key in it, has no room.
+ * 4. The message has a key that the queue does not support, or is too large.
+ * 5. The queue, or the message's key in it, is full.
  * 6. The message is `fire_and_forget`, and the queue is paused.
  *
- * Most sends are decided at once. Near a limit, the answer can depend on messages that are still
- * being stored, or on facts that only the storage has. Such a send waits in a line, and later sends
- * wait behind it, so a burst gets the same answers as the same sends made one after another.
+ * Most sends are decided immediately. Near a limit, the result can depend on messages that are
+ * still being stored, or on data that only the storage has. Such a send waits, and later sends wait
+ * behind it, so a burst gets the same results as the same sends made one after another.
  */
 import { isThenable } from '../../../base/index.ts'
 import {
@@ -41,8 +41,8 @@ interface WaitingSend {
 }
 
 /**
- * How long the line waits for messages that are being stored. An open transaction of an application
- * can hold one of them up for any time.
+ * How long waiting sends wait for messages that are being stored. An application's open transaction
+ * can block such a message indefinitely.
  */
 const ARRIVALS_TIMEOUT_MS = 1_000
 const LOOKED_UP_AT_ONCE = 1_000
@@ -60,8 +60,9 @@ export class Admission {
   }
 
   /**
-   * Checks the options of a message, and fills in the queue's defaults.
-   * @throws QueueOptionError, SharedQueueError
+   * Validates the options of a message, and fills in the queue's defaults.
+   * @throws {QueueOptionError} If an option is invalid.
+   * @throws {SharedQueueError} If the queue is in PostgreSQL and does not support the guarantee.
    */
   prepare(
     topic: string,
@@ -92,7 +93,10 @@ export class Admission {
     })
   }
 
-  /** Blocks the process until the message is stored, and so cannot wait for other messages. */
+  /**
+   * Sends a message, and blocks the process until it is stored. It therefore cannot wait for other
+   * messages that are being stored.
+   */
   sendNow(send: Send, blocking: BlockingCalls): QueueSendResult {
     const { repeatKey } = send
     if (repeatKey !== undefined && this.#state.sends.arriving(repeatKey) !== undefined)
@@ -169,7 +173,10 @@ export class Admission {
     return repeatKey === undefined ? final : sends.remember(repeatKey, final)
   }
 
-  /** While the first message of a key is being stored, a repeat waits for its answer. */
+  /**
+   * Handles a repeated send. If the original message is still being stored, the repeat waits for
+   * its result.
+   */
   #repeat(send: Send, repeatKey: string): Answer {
     const repeated = () => this.#state.repeated(this.#idOf(send))
     const first = this.#state.sends.arriving(repeatKey)
@@ -202,9 +209,9 @@ export class Admission {
     return key !== undefined && guarantee !== 'fire_and_forget' && this.#intake.mayReplace(key)
   }
 
-  // --- the line ---
+  // --- waiting sends ---
 
-  /** Whether the answer depends on facts that only the storage has. */
+  /** Whether the result of a send depends on data that only the storage has. */
   #needsLookUp(send: Send): boolean {
     const { arrivals, config, isClosed } = this.#state
     const { options } = send
@@ -218,8 +225,8 @@ export class Admission {
   }
 
   /**
-   * Whether a send could be a repeat or a duplicate, and would be answered without reaching the
-   * storage that recognises those.
+   * Whether a send could be a repeat or a duplicate, but would be decided without reaching the
+   * storage, which is what detects those.
    */
   #isNeverOffered(send: Send, found: LookedUp): boolean {
     if (send.repeatKey === undefined && send.fingerprint === undefined) return false
@@ -233,8 +240,9 @@ export class Admission {
   }
 
   /**
-   * Whether the answer can change once the messages that are being stored have theirs. Any of them
-   * may turn out to be a duplicate, to replace a message, or to have the same id as this one.
+   * Whether the result of a send can change once the messages that are being stored are confirmed
+   * or refused. Any of them may turn out to be a duplicate, to replace a message, or to have the
+   * same id as this one.
    */
   #dependsOnArrivals(send: Send, found: LookedUp): boolean {
     const { arrivals, isClosed } = this.#state
@@ -244,7 +252,10 @@ export class Admission {
     return this.#intake.recognisesSends && this.#isNeverOffered(send, found)
   }
 
-  /** Decides the waiting sends in rounds. Each round asks the storage once, and never rejects. */
+  /**
+   * Decides the waiting sends in rounds. Each round queries the storage once. This method never
+   * rejects.
+   */
   async #serveLine(): Promise<void> {
     while (this.#line.length > 0) {
       const mayWait = await this.#state.arrivals.idle(ARRIVALS_TIMEOUT_MS)

@@ -1,6 +1,9 @@
 import { isThenable } from '../../../base/index.ts'
 
-/** Queues in memory answer at once, and no promise is made for each of their messages. */
+/**
+ * Calls `next` with a value that may be a promise. In-memory queues return plain values, and this
+ * avoids allocating a promise for each of their messages.
+ */
 export function andThen<T, R>(
   answer: T | Promise<T>,
   next: (value: T) => R | Promise<R>,

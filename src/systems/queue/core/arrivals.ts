@@ -1,6 +1,6 @@
 /**
- * Counts the messages that a queue has admitted and that its storage has not confirmed yet. They
- * take up room, so that a burst of sends cannot exceed a limit.
+ * Counts the messages that a queue has admitted but its storage has not confirmed yet. They count
+ * towards the queue's size, so that a burst of sends cannot exceed a limit.
  */
 import type { Timers } from '../../../base/index.ts'
 import type { QueueMessage } from '../../../wire/index.ts'
@@ -8,7 +8,7 @@ import { NO_KEY } from '../keys/key-options.ts'
 
 export interface Arrival {
   readonly message: QueueMessage
-  /** Such a message takes the place of another one, and needs no room of its own. */
+  /** If true, the message replaces another one, and so does not add to the queue's size. */
   readonly mustReplace?: boolean
 }
 
@@ -25,7 +25,7 @@ export class Arrivals {
     this.#timers = timers
   }
 
-  /** The number of arrivals that take up room. */
+  /** The number of arrivals that count towards the queue's size. */
   get size(): number {
     return this.#size
   }
@@ -47,7 +47,7 @@ export class Arrivals {
     this.#count(arrival, 1)
   }
 
-  /** The storage has confirmed or refused the message. */
+  /** Called when the storage has confirmed or refused the message. */
   end(arrival: Arrival): void {
     this.#count(arrival, -1)
     if (this.#onIdle !== undefined && this.isIdle) this.#onIdle(true)

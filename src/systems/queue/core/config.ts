@@ -14,14 +14,14 @@ import type { OutcomeLimits } from '../jobs/job-store.ts'
 import { announcedKeys } from '../keys/key-options.ts'
 import { QueueOptionError, UnknownQueueOptionError } from './errors.ts'
 
-/** Of all queues of a node. */
+/** The configuration that applies to all queues of a node. */
 export interface QueuesConfig {
-  /** What a queue is made with unless asked otherwise. */
+  /** The default options for new queues. */
   readonly queue: QueueConfig
-  /** Sending to a queue that does not exist makes it. */
+  /** Whether sending to a queue that does not exist creates it. */
   readonly autoCreate: boolean
   readonly queuesMax: number
-  /** Default: those of the settings of a node. */
+  /** The retention limits for job outcomes. They default to those of the node settings. */
   readonly outcomes?: OutcomeLimits | undefined
 }
 
@@ -33,7 +33,7 @@ const QUEUE: QueueConfig = {
   message_ttl_seconds: null,
   enable_dead_letter_queue: true,
   dead_letter_max_receives: null,
-  // A minimum: see defaultLettersMax.
+  // This is a minimum. See `defaultLettersMax`.
   dead_letters_max: 1_000,
   enable_deduplication: false,
   deduplication_window_seconds: 300,
@@ -68,7 +68,10 @@ export const QUEUES_PRESETS = {
   },
 } as const satisfies Record<string, QueuesConfig>
 
-/** Longer than any deadline that makes sense, and short enough to count in milliseconds. */
+/**
+ * The upper limit for durations. It exceeds any sensible deadline, and is small enough to be
+ * expressed in milliseconds.
+ */
 const SECONDS_MAX = 10 * 365 * 86_400
 const COUNT_MAX = 10_000_000
 
@@ -110,8 +113,8 @@ const rate: OptionRule = {
 }
 
 /**
- * The options about keys have no defaults: a queue that does not use them is stored as the last
- * release knows it.
+ * The rule for each queue option. The key-related options have no defaults, so a queue that does
+ * not use them is stored in the form that the previous release understands.
  */
 const CONFIG_RULES: { readonly [K in keyof QueueConfig]-?: OptionRule } = {
   queue_type: wordOf(...QUEUE_TYPES),
@@ -157,12 +160,12 @@ const OPTION_RULES: { readonly [K in keyof ConcreteQueueOptions]-?: OptionRule }
   fair_key: key,
 }
 
-/** @throws QueueOptionError */
+/** @throws {QueueOptionError} If the value breaks the rule. */
 function check(where: string, option: string, value: unknown, { holds, wanted }: OptionRule): void {
   if (!holds(value)) throw new QueueOptionError(where, option, value, wanted)
 }
 
-/** @throws UnknownQueueOptionError */
+/** @throws {UnknownQueueOptionError} If there is no such option. */
 function ruleOf(
   where: string,
   option: string,
@@ -174,8 +177,9 @@ function ruleOf(
 }
 
 /**
- * The configuration of a queue that is made with `given`.
- * @throws QueueOptionError for a wrong value, UnknownQueueOptionError
+ * Returns the configuration of a queue that is created with the options `given`.
+ * @throws {QueueOptionError} If a value is invalid.
+ * @throws {UnknownQueueOptionError} If an option does not exist.
  */
 export function queueConfig(
   name: string,
@@ -186,7 +190,7 @@ export function queueConfig(
   const config: Record<string, unknown> = { ...defaults }
   for (const [option, value] of Object.entries(given)) {
     const rule = ruleOf(where, option, CONFIG_RULES)
-    // A null where it means nothing is the default, as everywhere.
+    // If null has no meaning for an option, it selects the default, as it does everywhere else.
     if (value === undefined || (value === null && !rule.holds(null))) continue
     check(where, option, value, rule)
     config[option] = value
@@ -195,15 +199,19 @@ export function queueConfig(
   return config as unknown as QueueConfig
 }
 
-/** A queue keeps as many dead letters as it holds messages, so that an outage loses none. */
+/**
+ * By default, a queue keeps at least as many dead letters as it can hold messages, so that an
+ * outage loses none.
+ */
 function defaultLettersMax({ max_size }: Record<string, unknown>, defaults: QueueConfig): number {
   return Math.max(defaults.dead_letters_max, max_size as number)
 }
 
 /**
- * The configuration that a store has of a queue. What this release does not understand is left out.
- * @param stored that of a Python node names the queue, and the `dead_letter_max_receives` in it has
- *   no effect there
+ * Reads a queue's configuration from its stored form. Options that this release does not understand
+ * are ignored.
+ * @param stored The stored options. Those written by a Python node include the queue's name, and
+ *   their `dead_letter_max_receives` is ignored because it has no effect in Python.
  */
 export function storedConfig(
   name: string,
@@ -229,7 +237,7 @@ export function storedConfig(
   return config as unknown as QueueConfig
 }
 
-/** What holds for messages whose sender asks for nothing. */
+/** Returns the options that apply to a message whose sender sets none. */
 export function defaultOptions(config: QueueConfig): ConcreteQueueOptions {
   return {
     priority: 0,
@@ -243,9 +251,9 @@ export function defaultOptions(config: QueueConfig): ConcreteQueueOptions {
 }
 
 /**
- * What holds for a message that is sent with `given`; the defaults themselves if it asks for
- * nothing.
- * @throws QueueOptionError
+ * Merges the sender's options with the defaults. If the sender sets none, it returns the `defaults`
+ * object itself.
+ * @throws {QueueOptionError} If an option is invalid.
  */
 export function sendOptions(
   name: string,
@@ -264,7 +272,7 @@ export function sendOptions(
   return (asked as unknown as ConcreteQueueOptions | undefined) ?? defaults
 }
 
-/** Of an id that a sender gives a message. */
+/** The maximum length of a message id chosen by a sender. */
 const ID_CHARACTERS_MAX = 128
 
 export function isMessageId(given: unknown): given is string {
@@ -276,21 +284,21 @@ const messageId: OptionRule = {
   wanted: `1 to ${ID_CHARACTERS_MAX} visible ASCII characters`,
 }
 
-/** @throws QueueOptionError */
+/** @throws {QueueOptionError} If the id is invalid. */
 export function checkMessageId(name: string, given: string): string {
   check(`message for queue ${name}`, 'message_id', given, messageId)
   return given
 }
 
-/** @throws QueueOptionError */
+/** @throws {QueueOptionError} If `seconds` is not a valid positive duration. */
 export function checkExtension(name: string, seconds: unknown): void {
   check(`extension in queue ${name}`, 'seconds', seconds, positiveSeconds)
 }
 
-/** Of a note by a consumer. */
+/** The maximum length of a consumer's progress note. */
 const PROGRESS_CHARACTERS_MAX = 1_000
 
-/** @throws QueueOptionError */
+/** @throws {QueueOptionError} If the note is not a string, or is too long. */
 export function checkProgress(name: string, given: unknown): void {
   if (typeof given === 'string' && given.length <= PROGRESS_CHARACTERS_MAX) return
   const shown = typeof given === 'string' ? `${given.slice(0, 20)}…` : given
@@ -304,15 +312,18 @@ export function checkProgress(name: string, given: unknown): void {
 
 const NO_HEADERS: Readonly<Record<string, string>> = {}
 
-/** What others should know of a queue to send to it: texts, as metadata of the catalog are. */
+/**
+ * Returns the options that other nodes need in order to send to a queue. The values are strings,
+ * like all catalog metadata.
+ */
 export function announcedConfig(config: QueueConfig): Readonly<Record<string, string>> {
   const options = Object.fromEntries(ANNOUNCED.map((option) => [option, String(config[option])]))
   return { ...options, keys: announcedKeys(config) }
 }
 
 /**
- * The configuration as far as a queue of another node announces it, the protocol's defaults for the
- * rest: what senders fill in there.
+ * Reconstructs the configuration of another node's queue from what it announces, using the
+ * protocol's defaults for the rest. Senders use it to fill in the options of their messages.
  */
 export function configFrom(metadata: QueueEntry['metadata'] | undefined): QueueConfig {
   const config: Record<string, unknown> = { ...QUEUE }
@@ -332,9 +343,9 @@ const ANNOUNCED = ['queue_type', 'max_size', ...DEFAULTS_ANNOUNCED] as const
 
 const guarantee = wordOf(...QUEUE_MESSAGE_GUARANTEES)
 
-/** @throws QueueOptionError for one that queues do not give, `exactly_once` among them */
+/** @throws {QueueOptionError} If queues do not support the guarantee, as with `exactly_once`. */
 export function checkGuarantee(name: string, given: unknown): QueueMessageGuarantee {
-  // Called for each message: only a wrong one needs the text.
+  // This runs for every message, so the error text is built only for an invalid value.
   if (!guarantee.holds(given))
     check(`message for queue ${name}`, 'delivery_guarantee', given, guarantee)
   return given as QueueMessageGuarantee

@@ -1,6 +1,6 @@
 /**
- * What waits in a queue, looked at (peek) or removed as a whole (purge). What is in flight stays as
- * it is.
+ * Inspects (peek) and removes (purge) the waiting messages of a queue. Messages in flight are not
+ * affected.
  */
 import type { QueueMessage, WaitingQueueMessage } from '../../../wire/index.ts'
 import type { MessageStore } from '../storage/message-store.ts'
@@ -16,7 +16,7 @@ type WholeMessages = ReadonlyMap<StoredMessage, QueueMessage>
 export class Contents {
   readonly #state: LocalQueueState
   readonly #pending: PendingMessages
-  /** Undefined: the queue is in memory only. */
+  /** Set only if the queue is durable. */
   readonly #store: MessageStore | undefined
 
   constructor(state: LocalQueueState, pending: PendingMessages, store: MessageStore | undefined) {
@@ -25,12 +25,14 @@ export class Contents {
     this.#store = store
   }
 
-  /** All that wait in memory, in no order. */
+  /** Returns all waiting messages that are in memory, in no particular order. */
   waiting(): StoredMessage[] {
     return this.#state.messages.values().filter((stored) => this.isWaiting(stored))
   }
 
-  /** Returns when the oldest message that is not delayed was sent. It does not sort them. */
+  /**
+   * Returns the send time of the oldest message that is not delayed, without sorting the messages.
+   */
   oldestWaitingAt(): number | null {
     const oldest = this.waiting().reduce(
       (min, { message, place }) => (place === 'delayed' ? min : Math.min(min, message.created_at)),
@@ -39,7 +41,7 @@ export class Contents {
     return Number.isFinite(oldest) ? oldest : null
   }
 
-  /** Those of these ids that wait in memory. */
+  /** Returns the messages with these ids that are waiting in memory. */
   waitingOf(ids: readonly string[]): StoredMessage[] {
     const { messages } = this.#state
     return [...new Set(ids)]
@@ -47,16 +49,19 @@ export class Contents {
       .filter((stored) => this.isWaiting(stored))
   }
 
-  /** False too for a message whose delivery is being recorded, and for one that is gone. */
+  /**
+   * Whether a message is waiting. It is not if it is in flight, if its delivery is being recorded,
+   * or if it has been removed.
+   */
   isWaiting(stored: StoredMessage): boolean {
     const { place } = stored
     return place !== 'in_flight' && place !== 'gone' && place !== 'recording'
   }
 
   /**
-   * Brings the next messages that are ready from the store into memory.
-   * @returns false: there are none.
-   * @throws StorageError (by way of the promise)
+   * Loads the next ready messages from the store into memory. Rejects with `StorageError` if the
+   * read fails.
+   * @returns False if there are none.
    */
   async fetchMore(): Promise<boolean> {
     const backlog = this.#store?.backlog
@@ -67,8 +72,8 @@ export class Contents {
   }
 
   /**
-   * The messages with their payloads, which a fair queue may have to read.
-   * @throws StorageError (by way of the promise)
+   * Returns the messages with their payloads, which a fair queue may have to read from the store.
+   * Rejects with `StorageError` if that read fails.
    */
   whole(all: readonly StoredMessage[]): WholeMessages | Promise<WholeMessages> {
     if (this.#store !== undefined && all.some(({ isPagedOut }) => isPagedOut))
@@ -76,7 +81,7 @@ export class Contents {
     return new Map(all.map((one) => [one, one.message]))
   }
 
-  /** Removes a message that waits. */
+  /** Removes a waiting message. */
   remove(stored: StoredMessage): void {
     const { gate, jobs, journal, messages } = this.#state
     this.#pending.remove(stored)
@@ -87,9 +92,9 @@ export class Contents {
   }
 
   /**
-   * In the order of delivery (of a fair queue: as if all had one key), delayed ones last; as many
-   * as `bytesMax` bytes hold.
-   * @throws QueueMessageTooLargeError for less than the first
+   * Lists as many waiting messages as fit in `bytesMax` bytes, in delivery order with delayed ones
+   * last. A fair queue is listed as if all messages had the same key.
+   * @throws {QueueMessageTooLargeError} If not even the first message fits.
    */
   async peek(limit: number, bytesMax?: number): Promise<WaitingQueueMessage[]> {
     const backlog = this.#store?.backlog
@@ -111,16 +116,16 @@ export class Contents {
   }
 
   /**
-   * @param sentUntil Unix seconds: messages in memory that came later stay. Default: what is sent
-   *   meanwhile may be among those that are removed
-   * @returns how many.
-   * @throws StorageError (by way of the promise)
+   * Removes the waiting messages. Rejects with `StorageError` if the store fails.
+   * @param sentUntil A time in Unix seconds. Messages in memory that were sent later are kept. By
+   *   default, messages sent during the purge may be removed too.
+   * @returns The number of messages removed.
    */
   async purge(sentUntil = Number.POSITIVE_INFINITY): Promise<number> {
     let removed = this.#state.jobs.removeBlocked() + this.#removeAll(sentUntil)
     if (this.#store !== undefined) {
       removed += await this.#store.purge()
-      // What was on its way from the store has come meanwhile.
+      // Also remove the messages that a running fetch loads from the store in the meantime.
       await this.#store.backlog.fetching
       removed += this.#removeAll(sentUntil)
       this.#state.jobs.tidy()
@@ -143,14 +148,14 @@ export class Contents {
   }
 }
 
-/** Those that are not delayed, in the order of delivery. */
+/** Returns the messages that are not delayed, in delivery order. */
 export function inOrder(messages: readonly StoredMessage[]): StoredMessage[] {
   return messages
     .filter(({ place }) => place !== 'delayed')
     .sort((a, b) => (comesBefore(a, b) ? -1 : 1))
 }
 
-/** The delayed ones, the first that is due first. */
+/** Returns the delayed messages, ordered by due time. */
 function delayed(messages: readonly StoredMessage[]): StoredMessage[] {
   return messages.filter(({ place }) => place === 'delayed').sort((a, b) => a.readyMs - b.readyMs)
 }

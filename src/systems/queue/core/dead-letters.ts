@@ -1,6 +1,6 @@
 /**
- * Messages that were given up, the oldest of which make room for newer ones. Each has a number, by
- * which the store of a durable queue knows it.
+ * Holds the dead letters of a queue. The oldest are dropped to make room for newer ones. Each has a
+ * number that identifies it in the store of a durable queue.
  */
 import { copiedText } from '../../../base/index.ts'
 import {
@@ -15,7 +15,7 @@ import { QueueMessageTooLargeError } from './errors.ts'
 import { letterBytes } from './message-size.ts'
 import type { Rejection, StoredMessage } from './stored-message.ts'
 
-/** Kept of what the last consumer said. */
+/** The maximum length that is kept of the last consumer's error detail. */
 const DETAIL_CHARACTERS_MAX = 1_000
 
 export interface NumberedLetter {
@@ -27,7 +27,7 @@ export class DeadLetters {
   readonly #queue: string
   readonly #letters = new Map<string, NumberedLetter>()
   readonly #errors = new ErrorCounts()
-  /** Ids of those that an operator moves to another queue. */
+  /** The ids of the dead letters that an operator is moving to another queue. */
   readonly #reserved = new Set<string>()
   /** The ids of the letters that have a `replace_key`, by that key. */
   readonly #byReplaceKey = new Map<string, Set<string>>()
@@ -42,7 +42,7 @@ export class DeadLetters {
 
   add(letter: DeadLetter, number: number): void {
     const { message_id: id } = letter.message
-    // One that came back and died again is as young as a new one.
+    // A message that was redriven and failed again counts as the newest dead letter.
     this.remove(id)
     this.#letters.set(id, { letter, number })
     this.#errors.add(errorOf(letter), letter.died_at)
@@ -61,7 +61,7 @@ export class DeadLetters {
     return oldest.map((id) => this.remove(id) as number)
   }
 
-  /** What their consumers reported, the most frequent first. */
+  /** Counts the errors that consumers reported, most frequent first. */
   byError(): CountedError[] {
     return this.#errors.list()
   }
@@ -71,8 +71,8 @@ export class DeadLetters {
   }
 
   /**
-   * Until {@link release}, or until it is removed, nobody else gets it. Undefined: it is not there,
-   * or reserved already.
+   * Reserves a dead letter until {@link release} is called or it is removed. Returns undefined if
+   * it does not exist or is already reserved.
    */
   reserve(id: string): DeadLetter | undefined {
     const letter = this.#reserved.has(id) ? undefined : this.get(id)
@@ -88,7 +88,7 @@ export class DeadLetters {
     return this.#reserved.has(id)
   }
 
-  /** The oldest ones with their numbers, without those that are reserved. */
+  /** Returns the oldest dead letters that are not reserved, with their numbers. */
   first(max: number): NumberedLetter[] {
     return [
       ...this.#letters
@@ -98,7 +98,7 @@ export class DeadLetters {
     ]
   }
 
-  /** @returns its number, if it was there */
+  /** @returns The number of the removed dead letter, or undefined if it did not exist. */
   remove(id: string): number | undefined {
     const known = this.#letters.get(id)
     if (known === undefined) return undefined
@@ -112,8 +112,8 @@ export class DeadLetters {
   }
 
   /**
-   * Oldest first, as many as `bytesMax` bytes hold.
-   * @throws QueueMessageTooLargeError for less than the first
+   * Lists as many dead letters as fit in `bytesMax` bytes, oldest first.
+   * @throws {QueueMessageTooLargeError} If not even the first one fits.
    */
   list(limit = Number.POSITIVE_INFINITY, bytesMax = Number.POSITIVE_INFINITY): DeadLetter[] {
     const out: DeadLetter[] = []
@@ -130,7 +130,7 @@ export class DeadLetters {
   }
 }
 
-/** What a consumer says of a message that it gives back without an error of its own. */
+/** The failure detail for a message that a consumer rejects without giving an error. */
 export const GIVEN_BACK = 'gave it back'
 export const SUBSCRIBER_GONE = {
   reason: 'Max retries exceeded',
@@ -147,25 +147,28 @@ const CONSUMER_ENDED: readonly unknown[] = [
 ]
 
 /**
- * A message that returns because its consumer ends goes to another one: that is no failure of the
- * consumer.
+ * Whether a failure is the consumer's fault. It is not if the message was returned because its
+ * consumer stopped or disconnected; the message then goes to another consumer.
  */
 export function isConsumerFailure(detail: string | null): boolean {
   return !CONSUMER_ENDED.includes(detail)
 }
 
-/** Whether a consumer returns a message that no handler has seen, which costs no attempt. */
+/**
+ * Whether a consumer is returning a message that no handler has seen. This does not count as an
+ * attempt.
+ */
 export function isUnseen({ detail, requeue }: Rejection): boolean {
   return detail === CONSUMER_STOPPED && requeue !== false
 }
 
-/** Why a message failed: the error of its consumer, where there is one. */
+/** Returns why a message failed, preferring the consumer's error if there is one. */
 export function errorOf({ detail, reason }: Pick<DeadLetter, 'detail' | 'reason'>): string {
   if (detail === null || detail === '') return reason
   return detail.endsWith(` ${GIVEN_BACK}`) ? `its consumer ${GIVEN_BACK} without an error` : detail
 }
 
-/** @param diedAt Unix seconds */
+/** @param diedAt When the message became a dead letter, in Unix seconds. */
 export function letterOf(
   { attempt: attempts, deliveries, message }: StoredMessage,
   reason: DeadLetterReason,

@@ -1,13 +1,16 @@
 /**
- * Recognises duplicates by their content: topic, payload and headers, whoever sends them, however
- * their JSON is laid out. A message is remembered once it is accepted: one that was refused may be
- * sent again.
+ * Detects duplicates by their topic, payload and headers, regardless of the sender and of JSON
+ * formatting. A message is remembered only if it is accepted, so a refused message may be sent
+ * again.
  */
 import { createHash } from 'node:crypto'
 import type { Clock } from '../../../base/index.ts'
 import { canonicalJson, type RawJson } from '../../../wire/index.ts'
 
-/** Remembered at once; of a busier queue the oldest are forgotten before their window ends. */
+/**
+ * The maximum number of remembered fingerprints. Beyond it, the oldest are dropped before their
+ * window ends.
+ */
 const FINGERPRINTS_MAX = 100_000
 
 export class Deduplication {
@@ -21,18 +24,19 @@ export class Deduplication {
 
   isDuplicate(fingerprint: string): boolean {
     this.#prune()
-    // After the window was shortened, an expired fingerprint can stand behind one that is not.
+    // After the window was shortened, an expired fingerprint can follow an unexpired one and escape
+    // pruning.
     return (this.#endsMs.get(fingerprint) ?? Number.NEGATIVE_INFINITY) > this.#clock.monotonic()
   }
 
-  /** @returns for how long it is remembered, ms */
+  /** @returns How long the fingerprint is remembered, in milliseconds. */
   accepted(fingerprint: string, forMs: number): number {
     this.#endsMs.delete(fingerprint)
     this.#endsMs.set(fingerprint, this.#clock.monotonic() + forMs)
     return forMs
   }
 
-  /** The message was refused after all. */
+  /** Forgets the fingerprint of a message that was refused after all. */
   refused(fingerprint: string): void {
     this.#endsMs.delete(fingerprint)
   }
@@ -51,7 +55,8 @@ export function fingerprintOf(
   payload: RawJson,
   headers: Readonly<Record<string, string>>,
 ): string {
-  // Each send of a traced application has another trace context, which makes no other message.
+  // Trace headers are left out. They differ on every send of a traced application, but do not make
+  // it a different message.
   const { traceparent: _parent, tracestate: _state, baggage: _baggage, ...content } = headers
   return createHash('blake2s256')
     .update(canonicalJson([topic, payload, content]))

@@ -7,7 +7,7 @@ import { logOncePer } from '../../../telemetry/index.ts'
 import type { QueueState } from './queue-state.ts'
 import type { RoundScheduler } from './round-scheduler.ts'
 
-/** Timers are late: so much is made up for. */
+/** Timers fire late, so the rate may catch up by this much. */
 const LATENESS_MS = 20
 const LOG_INTERVAL_MS = 10_000
 
@@ -16,12 +16,12 @@ export class DeliveryLimits {
   readonly #env: Env
   readonly #rounds: RoundScheduler
   readonly #warnings: ReturnType<typeof logOncePer>
-  /** Messages that consumers have and have not acknowledged. */
+  /** The number of delivered messages that have not been acknowledged. */
   #inFlight = 0
   #isAtLimit = false
   /**
-   * Monotonic ms: when the rate allows the next delivery. Deliveries are spread evenly, and none is
-   * saved up for later.
+   * When the rate allows the next delivery, in monotonic milliseconds. Deliveries are spread
+   * evenly, and unused capacity does not accumulate.
    */
   #nextMs = 0
   #cancelWait: Cancel | undefined
@@ -59,13 +59,16 @@ export class DeliveryLimits {
     return false
   }
 
-  /** The same for a message that is not stored yet: it does not wait for the rate. */
+  /**
+   * Whether a message that is not stored yet may be delivered now. Such a message never waits for
+   * the rate limit, so this is false if there is one.
+   */
   get allowsUnstored(): boolean {
     const { max_deliveries_per_second: perSecond, max_in_flight: max } = this.#queue.config
     return perSecond === null && this.#inFlight < max
   }
 
-  /** A message is in flight. */
+  /** Records that a delivery has started. */
   begin(): void {
     this.#inFlight++
     const { max_deliveries_per_second: perSecond } = this.#queue.config
@@ -74,7 +77,7 @@ export class DeliveryLimits {
         Math.max(this.#nextMs, this.#env.clock.monotonic() - LATENESS_MS) + 1000 / perSecond
   }
 
-  /** A message is no longer in flight. */
+  /** Records that a delivery has ended. */
   end(): void {
     this.#inFlight--
     if (!this.#isAtLimit) return
@@ -82,7 +85,7 @@ export class DeliveryLimits {
     this.#rounds.schedule()
   }
 
-  /** Forgets the wait for a rate that no longer applies. */
+  /** Cancels the wait for a rate limit that no longer applies. */
   resetRate(): void {
     this.#cancelWait?.()
     this.#cancelWait = undefined

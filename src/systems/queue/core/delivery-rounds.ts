@@ -1,10 +1,11 @@
 /**
- * Decides when a message is delivered, and to whom. Nothing is polled: sending, subscribing,
- * acknowledging and deadlines ask the {@link RoundScheduler} for a round, which runs once at the
- * end of the turn.
+ * Decides when a message is delivered, and to which consumer. There is no polling: sends,
+ * subscriptions, acknowledgements and deadlines ask the {@link RoundScheduler} for a round, which
+ * runs once at the end of the event loop turn.
  *
- * Subscribers get what matches their pattern; consumers that receive take what is first. Both kinds
- * may use one queue: what no subscriber wants waits for those who receive.
+ * Subscribers get the messages that match their pattern, and consumers that call `receive` get the
+ * first message. Both kinds may use one queue. A message that matches no subscriber waits for a
+ * `receive` call.
  */
 import type { QueueMessage, ReceivedQueueMessage } from '../../../wire/index.ts'
 import type { MessageStore } from '../storage/message-store.ts'
@@ -18,9 +19,15 @@ import type { PendingMessages } from './pending-messages.ts'
 import type { ReceiveRequest, Receiver } from './receivers.ts'
 import type { StoredMessage } from './stored-message.ts'
 
-/** Deliveries in one round. The others follow after the event loop has handled other work. */
+/**
+ * The maximum number of deliveries in one round. The rest follow after the event loop has handled
+ * other work.
+ */
 const DELIVERIES_PER_ROUND = 1_000
-/** Blocked messages among which a durable queue looks for others that can be delivered. */
+/**
+ * The maximum number of blocked messages that a durable queue loads while it searches for one that
+ * can be delivered.
+ */
 const BLOCKED_MAX = 1_000
 
 export class DeliveryRounds {
@@ -28,7 +35,7 @@ export class DeliveryRounds {
   readonly #pending: PendingMessages
   readonly #lifecycle: MessageLifecycle
   readonly #acknowledgements: Acknowledgements
-  /** Undefined: the queue is in memory only. */
+  /** Set only if the queue is durable. */
   readonly #store: MessageStore | undefined
 
   constructor(
@@ -45,7 +52,7 @@ export class DeliveryRounds {
     this.#store = store
   }
 
-  /** One round. */
+  /** Runs one round of deliveries. */
   run(): void {
     const { receivers, rounds } = this.#state
     this.#acknowledgements.answerStored()
@@ -73,7 +80,8 @@ export class DeliveryRounds {
 
   /**
    * Takes messages for a consumer.
-   * @throws QueueMessageTooLargeError when not even the first fits; nothing is taken then
+   * @throws {QueueMessageTooLargeError} If not even the first message fits. No message is taken in
+   *   that case.
    */
   receive(request: ReceiveRequest): ReceivedQueueMessage[] {
     const { bytesMax, max = 1 } = request
@@ -98,10 +106,11 @@ export class DeliveryRounds {
   }
 
   /**
-   * Gives a message to a consumer that waits, before it is stored. No other message may go before
-   * it.
-   * @param store begins to store it.
-   * @returns false: no consumer takes it now, and nothing has begun
+   * Delivers a message to a waiting consumer before the message is stored. The caller must ensure
+   * that no other message is ahead of it.
+   * @param store Starts storing the message.
+   * @returns False if no consumer can take the message now. In that case `store` has not been
+   *   called.
    */
   deliverEarly(message: QueueMessage, store: (stored: StoredMessage) => EarlyDelivery): boolean {
     const { limits, messages, receivers } = this.#state
@@ -119,9 +128,7 @@ export class DeliveryRounds {
     return true
   }
 
-  /**
-   * Whether a message that is in the store only goes before all others. It is being fetched then.
-   */
+  /** Whether the next message to deliver exists only in the store. If so, it is being fetched. */
   isStoreAhead(): boolean {
     if (this.#store === undefined) return false
     if (this.#pending.fairShare !== undefined) return this.#isStoreAheadOfTurns(this.#store)
@@ -134,28 +141,31 @@ export class DeliveryRounds {
     )
   }
 
-  /** In a fair queue any stored message that is ready may go first. */
+  /** In a fair queue, any ready message in the store may be the next one. */
   #isStoreAheadOfTurns({ backlog }: MessageStore): boolean {
     if (backlog.goesBefore(undefined)) return true
     const first = this.#state.gate.isOpen ? this.#pending.first() : undefined
     return first !== undefined && this.#isPagedOut(first)
   }
 
-  /** Whether the payload of the next message is in the store only. It is being fetched then. */
+  /**
+   * Whether the payload of the next message exists only in the store. If so, this starts fetching
+   * it.
+   */
   #isPagedOut(next: StoredMessage): boolean {
     if (next.isPagedOut) this.#store?.payloads.pageIn(next)
     return next.isPagedOut
   }
 
   /**
-   * Whether messages are for subscribers. Without any, they wait or become dead letters, as the
-   * configuration says.
+   * Whether messages are pushed to subscribers. If there are none, messages either wait or become
+   * dead letters, depending on `hold_without_subscribers`.
    */
   get #hasSubscribers(): boolean {
     return this.#state.subscriptions.size > 0 || !this.#state.config.hold_without_subscribers
   }
 
-  /** False also when nothing is ready. */
+  /** Whether a message is ready and may be delivered now. */
   #canDeliver(): boolean {
     if (!this.#state.gate.isOpen || this.isStoreAhead()) return false
     return this.#pending.hasReady && this.#state.limits.allowsDelivery()
@@ -172,9 +182,9 @@ export class DeliveryRounds {
   }
 
   /**
-   * Records the delivery of a possible poison message before it happens, so that the message ends
-   * the node only as often as it may be delivered. One at a time: no other message must seem to
-   * have been delivered.
+   * Records the delivery of a possible poison message before it happens, so that the message can
+   * crash the node at most as often as it may be delivered. All other deliveries pause meanwhile,
+   * so that no other message appears to have been delivered.
    */
   #recordBeforeDelivery(stored: StoredMessage): void {
     const { gate, journal } = this.#state
@@ -191,7 +201,10 @@ export class DeliveryRounds {
     void journal?.written().then(release, release)
   }
 
-  /** @returns how many messages the consumer got. If none, and nothing went wrong, it waits on. */
+  /**
+   * @returns The number of messages that the consumer got. If it got none and no error occurred, it
+   *   keeps waiting.
+   */
   #serve(receiver: Receiver): number {
     const { receivers } = this.#state
     try {

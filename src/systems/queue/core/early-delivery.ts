@@ -1,37 +1,37 @@
 /**
- * A message that a consumer has while it is being stored. Its sender is answered when it cannot be
- * lost any more: it is stored, or the consumer has acknowledged it. If it cannot be stored, what
- * the consumer makes of it decides.
+ * Tracks a message that is delivered to a consumer while it is still being stored. The sender gets
+ * its reply once the message can no longer be lost, that is, once it is stored or acknowledged. If
+ * storing fails, the consumer's outcome decides the reply.
  */
 import { type Added, StorageError } from '../../../storage/index.ts'
 
 export interface EarlyDeliveryInit {
   readonly adding: Promise<Added>
   /**
-   * Its sender may repeat it, also after a restart, and so hears nothing before the store knows of
-   * it.
+   * Set if the sender may repeat the message, even after a restart. The sender then gets no reply
+   * until the store has the message.
    */
   readonly isKnownOnceStored: boolean
   /**
-   * From now on it is as any other message.
-   * @returns when it is removed, if it was acknowledged before
+   * Called when the message is stored. From then on it is handled like any other message.
+   * @returns A promise for its removal from the store, if it has already been acknowledged.
    */
   onStored(id: number): Promise<void> | undefined
-  /** One of the two is called, once. */
+  /** Exactly one of `onAccepted` and `onRefused` is called, once. */
   onAccepted(): void
   onRefused(error: unknown): void
 }
 
 export class EarlyDelivery {
   readonly #init: EarlyDeliveryInit
-  /** Resolves when the store has answered, whatever it said. */
+  /** Resolves when the write has either succeeded or failed. */
   readonly settled: Promise<void>
   #isAnswered = false
   #isRefused = false
   #isAcknowledged = false
-  /** Why the message is not stored. */
+  /** The error that prevented the message from being stored. */
   #problem: unknown
-  /** Of a message that was acknowledged before it was stored. */
+  /** The removal of a message that was acknowledged before it was stored. */
   #removal: Promise<void> | undefined
 
   constructor(init: EarlyDeliveryInit) {
@@ -49,15 +49,15 @@ export class EarlyDelivery {
     )
   }
 
-  /** Its consumer has acknowledged it. */
+  /** Called when the consumer has acknowledged the message. */
   accept(): void {
     this.#isAcknowledged = true
     if (!this.#init.isKnownOnceStored || this.#problem !== undefined) this.#answerAccepted()
   }
 
   /**
-   * Its consumer does not have it any more. The sender hears of it if the store never had the
-   * message either.
+   * Called when the consumer no longer has the message. The sender gets a refusal if storing the
+   * message fails too.
    */
   refuse(): void {
     this.#isRefused = true
@@ -65,12 +65,12 @@ export class EarlyDelivery {
   }
 
   /**
-   * Of one that was acknowledged: resolves when it cannot be redelivered.
-   * @throws StorageError (by way of the promise)
+   * Resolves once an acknowledged message can no longer be redelivered. Rejects with `StorageError`
+   * if the store cannot confirm that.
    */
   async removed(): Promise<void> {
     await this.settled
-    // Whether it was stored is not known, so it may be redelivered.
+    // It is unknown whether the message was stored, so it may be redelivered.
     if (this.#problem instanceof StorageError && this.#problem.code === 'storage_unavailable')
       throw this.#problem
     await this.#removal

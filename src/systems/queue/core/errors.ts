@@ -1,10 +1,10 @@
 /**
- * What can be wrong with what is asked of queues. That a queue is full, or a message a duplicate,
- * is an outcome and no error.
+ * The errors that queue operations throw. A full queue or a duplicate message is reported in the
+ * result, not as an error.
  */
 import { MpregError } from '../../../wire/index.ts'
 
-/** An option of a queue or a message is not what it may be. */
+/** An option of a queue or a message has an invalid value. */
 export class QueueOptionError extends MpregError {
   override readonly name = 'QueueOptionError'
   readonly code = 'invalid_queue_option'
@@ -16,7 +16,7 @@ export class QueueOptionError extends MpregError {
   }
 }
 
-/** There is no such option. */
+/** An option of a queue or a message does not exist. */
 export class UnknownQueueOptionError extends MpregError {
   override readonly name = 'UnknownQueueOptionError'
   readonly code = 'unknown_queue_option'
@@ -26,7 +26,7 @@ export class UnknownQueueOptionError extends MpregError {
   }
 }
 
-/** A message does not fit into an answer: it stays in its queue as it was. */
+/** A message is too large for the reply. It stays in its queue unchanged. */
 export class QueueMessageTooLargeError extends MpregError {
   override readonly name = 'QueueMessageTooLargeError'
   readonly code = 'queue_message_too_large'
@@ -38,13 +38,13 @@ export class QueueMessageTooLargeError extends MpregError {
   }
 }
 
-/** The queue is on a server that other nodes use too, and some things are not possible there. */
+/** The operation is not supported for a queue that several nodes share in a database. */
 export class SharedQueueError extends MpregError {
   override readonly name = 'SharedQueueError'
   readonly code = 'queue_is_shared'
 }
 
-/** A cluster that may not use queue_send asks for it by another name. */
+/** A cluster that may not use `queue_send` has called another function that sends messages. */
 export class QueueSenderError extends MpregError {
   override readonly name = 'QueueSenderError'
   readonly code = 'queue_sender_refused'
@@ -56,7 +56,7 @@ export class QueueSenderError extends MpregError {
   }
 }
 
-/** So many consumers wait at a queue that one more is not taken. */
+/** The queue already has the maximum number of waiting consumers. */
 export class TooManyReceiversError extends MpregError {
   override readonly name = 'TooManyReceiversError'
   readonly code = 'too_many_receivers'
@@ -68,7 +68,7 @@ export class TooManyReceiversError extends MpregError {
   }
 }
 
-/** More subscriptions than a queue takes. */
+/** The maximum number of subscriptions has been reached. */
 export class TooManySubscriptionsError extends MpregError {
   override readonly name = 'TooManySubscriptionsError'
   readonly code = 'too_many_subscriptions'

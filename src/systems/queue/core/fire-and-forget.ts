@@ -1,6 +1,6 @@
 /**
- * Messages with the guarantee `fire_and_forget` are not stored: only the subscribers of the moment
- * get them.
+ * Delivers a `fire_and_forget` message. Such messages are not stored, so only the current
+ * subscribers get them.
  */
 import { isThenable } from '../../../base/index.ts'
 import { errorLine, type QueueMessage, type QueueSendResult } from '../../../wire/index.ts'

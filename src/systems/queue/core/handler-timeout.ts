@@ -1,14 +1,15 @@
 /**
- * Gives a subscriber a time limit for each message: a delivery that hangs fails, and the message
- * goes to others.
+ * Applies a timeout to a subscriber's handling of each message. A delivery that hangs fails, and
+ * the message goes to other consumers.
  */
 import { type Env, withTimeLimit } from '../../../base/index.ts'
 import { HandlerTimeoutError, type ReceivedQueueMessage } from '../../../wire/index.ts'
 
 /**
- * Takes a message. What it throws, or its promise rejects with, makes the delivery a failed one;
- * what it returns, or its promise resolves to, is of no interest.
- * @param signal aborts when the `timeoutMs` of the subscription is over; undefined: it has none
+ * Handles a message. The delivery fails if the function throws or its promise rejects. Its return
+ * value is ignored.
+ * @param signal Aborts when the subscription's `timeoutMs` has passed. It is undefined if the
+ *   subscription has no timeout.
  */
 export type DeliverMessage = (message: ReceivedQueueMessage, signal?: AbortSignal) => unknown
 

@@ -1,19 +1,19 @@
 /**
- * Takes a message once, however often its sender repeats it: a sender that got no answer cannot
- * know whether the queue has the message.
+ * Accepts a message only once, however often its sender repeats it. A sender that got no reply
+ * cannot know whether the queue has the message.
  *
- * Keys are remembered for at least {@link REPEAT_WINDOW_MS}, in two generations: when the younger
- * one is old or full it replaces the elder one. A durable queue stores each key together with its
- * message, and restores the keys when its node starts.
+ * Keys are remembered for at least {@link REPEAT_WINDOW_MS}, in two generations. When the younger
+ * generation is old enough or full, it replaces the older one. A durable queue stores each key
+ * together with its message, and restores the keys when its node starts.
  */
 import { type Cancel, type Env, isThenable } from '../../../base/index.ts'
 import type { QueueSendResult } from '../../../wire/index.ts'
 
 type Answer = QueueSendResult | Promise<QueueSendResult>
 
-/** How long a message is known under its key. */
+/** How long the key of an accepted message is remembered. */
 export const REPEAT_WINDOW_MS = 5 * 60_000
-/** Of one generation. */
+/** The maximum number of keys in one generation. */
 const KEYS_MAX = 50_000
 
 export class IdempotentSends {
@@ -21,11 +21,12 @@ export class IdempotentSends {
   #onForget: (() => void) | undefined
   #younger = new Set<string>()
   #elder = new Set<string>()
-  /** Answers to messages that are being stored. */
+  /** The pending results of messages that are being stored, by key. */
   readonly #arriving = new Map<string, Promise<QueueSendResult>>()
   #cancelAging: Cancel | undefined
   /**
-   * Of messages that the queue of another node had accepted, and that may still come from there.
+   * The keys of messages that another node's queue has accepted, and that may still be transferred
+   * from there.
    */
   #acceptedElsewhere = new Set<string>()
   #cancelForgetting: Cancel | undefined
@@ -44,12 +45,12 @@ export class IdempotentSends {
     return this.isAcceptedHere(key) || this.#acceptedElsewhere.has(key) || this.#arriving.has(key)
   }
 
-  /** Returns the answer that the message of this key will get, if it is being stored. */
+  /** Returns the pending result for the message with this key, if it is being stored. */
   arriving(key: string): Promise<QueueSendResult> | undefined {
     return this.#arriving.get(key)
   }
 
-  /** Remembers the key if the answer is a success. A refused message may be sent again. */
+  /** Remembers the key if the send succeeds. A refused message may be sent again. */
   remember(key: string, answer: Answer): Answer {
     if (!isThenable(answer)) {
       if ((answer as QueueSendResult).success) this.accepted(key)
@@ -70,12 +71,15 @@ export class IdempotentSends {
     this.#cancelAging ??= this.#timers.after(REPEAT_WINDOW_MS, () => this.#age())
   }
 
-  /** False also for a message that only the queue of another node has accepted. */
+  /**
+   * Whether this queue has accepted a message with this key. Messages that only another node's
+   * queue has accepted do not count.
+   */
   isAcceptedHere(key: string): boolean {
     return this.#younger.has(key) || this.#elder.has(key)
   }
 
-  /** The queue of another node had accepted a message under this key. */
+  /** Records that another node's queue has accepted a message with this key. */
   acceptedElsewhere(key: string): void {
     if (this.#acceptedElsewhere.size >= KEYS_MAX || this.isAcceptedHere(key)) return
     this.#acceptedElsewhere.add(key)
@@ -85,7 +89,7 @@ export class IdempotentSends {
     })
   }
 
-  /** Of all accepted messages that are remembered. */
+  /** Returns the remembered keys of all accepted messages. */
   keys(): string[] {
     return [...this.#elder, ...this.#younger, ...this.#acceptedElsewhere]
   }

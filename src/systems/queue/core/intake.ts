@@ -10,11 +10,17 @@ import type {
 
 export type MaybePromise<T> = T | Promise<T>
 
-/** The part of an engine that tells `Admission` what there is, and adds what was admitted. */
+/**
+ * The part of an engine that reports the queue's contents to `Admission`, and adds the admitted
+ * messages.
+ */
 export interface Intake {
   /** The number of waiting messages, without the queue's `Arrivals`. */
   readonly waiting: number
-  /** The same for one key of a fair queue. It is undefined if that takes a {@link lookUp}. */
+  /**
+   * Returns the number of waiting messages for one key of a fair queue, or undefined if that
+   * requires a {@link lookUp}.
+   */
   waitingOf(fairKey: string): number | undefined
   /**
    * Whether the storage recognises repeated ids and duplicate contents when it adds a message.
@@ -27,11 +33,11 @@ export interface Intake {
   lookUp(sends: readonly Send[]): Promise<readonly LookedUp[]>
   /** Returns the id that the sender asked for, or a new one if that is known to be taken. */
   freeId(asked: string | undefined): string
-  /** @throws SharedQueueError if the engine does not give this guarantee. */
+  /** @throws {SharedQueueError} If the engine does not support this guarantee. */
   checkGuarantee?(guarantee: QueueMessageGuarantee): void
-  /** Adds a message. A failure of the storage is answered as a refusal. */
+  /** Adds a message. A storage failure is returned as a refusal. */
   add(admitted: Admitted): MaybePromise<QueueSendResult>
-  /** Adds messages that have no keys and no options. Each has its own answer. */
+  /** Adds messages that have no keys and no options. Each gets its own result. */
   addAll(admitted: readonly Admitted[]): MaybePromise<readonly QueueSendResult[]>
 }
 
@@ -61,8 +67,10 @@ export interface Admitted {
   readonly fingerprint: { readonly text: string; readonly forMs: number } | undefined
   readonly repeatKey: string | undefined
   readonly replaceKey: string | undefined
-  /** If true, there is no room, and the message is added only in place of one with its key. */
+  /**
+   * If true, the queue is full, and the message is added only if it replaces one with the same key.
+   */
   readonly mustReplace: boolean
-  /** The answer if `mustReplace` is true and there is nothing to replace. */
+  /** The refusal to return if `mustReplace` is true and there is nothing to replace. */
   readonly noRoom: QueueRefusal | undefined
 }

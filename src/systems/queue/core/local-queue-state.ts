@@ -15,7 +15,7 @@ import { RoundScheduler } from './round-scheduler.ts'
 import type { StoredMessage } from './stored-message.ts'
 
 export interface LocalQueueInit extends QueueInit {
-  /** Default: its messages are in memory only. */
+  /** Where the messages are stored. By default they are kept only in memory. */
   readonly place?: QueuePlace | undefined
   readonly outcomeLimits?: OutcomeLimits | undefined
 }
@@ -24,7 +24,7 @@ export class LocalQueueState extends QueueState {
   /** All messages that wait in memory or are in flight, by id. */
   readonly messages = new TransientMap<StoredMessage>()
   readonly deadLetters: DeadLetters
-  /** Undefined: the queue is in memory only. */
+  /** Set only if the queue is durable. */
   readonly journal: Journal | undefined
   readonly rounds: RoundScheduler
   readonly limits: DeliveryLimits
@@ -32,8 +32,8 @@ export class LocalQueueState extends QueueState {
   readonly jobs: JobRecords
 
   /**
-   * Messages that an operator moves to another queue, by id. They come back if that does not take
-   * them.
+   * The messages that an operator is moving to another queue, by id. They return to this queue if
+   * the target does not accept them.
    */
   readonly reserved = new Map<string, StoredMessage>()
 

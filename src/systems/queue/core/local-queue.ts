@@ -1,4 +1,4 @@
-/** A queue that one node has, in memory or in SQLite. */
+/** A queue that belongs to one node, and is kept in memory or in SQLite. */
 import { LocalEngine } from './local-engine.ts'
 import { type LocalQueueInit, LocalQueueState } from './local-queue-state.ts'
 import { QueueFront } from './queue-front.ts'

@@ -1,20 +1,22 @@
 /**
- * Messages in the order in which they are delivered: by rank (a priority), among equals those that
- * came back from a consumer first, and then in the order of sending. Adding one and taking the
- * first cost O(log n). A message that ends elsewhere stays in the heap and is skipped; when half of
- * them are such, all are removed.
+ * A heap of messages in delivery order: by rank (priority), then redeliveries first, then in send
+ * order. Adding a message and taking the first one cost O(log n). Removal is lazy: a removed
+ * message stays in the heap and is skipped, and the heap is rebuilt when half of its entries are
+ * such messages.
  */
 import { heapPop, heapPush } from '../../../base/index.ts'
 
-/** As much of a message as its place depends on. */
+/** The fields of a message that determine its position. */
 export interface Ordered {
-  /** Higher goes first. */
+  /** Messages with a higher rank are delivered first. */
   readonly rank: number
-  /** Among equal ranks those that were delivered before go first. */
+  /** Whether the message was delivered before. Such messages go first among those of equal rank. */
   readonly hasReturned: boolean
-  /** The order of sending: lower goes first. No two messages of a queue have the same. */
+  /**
+   * The sequence number in send order, unique within a queue. Lower numbers are delivered first.
+   */
   readonly order: number
-  /** It is not to be delivered any more. */
+  /** Whether the message has been removed and must not be delivered. */
   readonly isGone: boolean
 }
 
@@ -23,7 +25,7 @@ export function comesBefore(a: Ordered, b: Ordered): boolean {
   return a.hasReturned === b.hasReturned ? a.order < b.order : a.hasReturned
 }
 
-/** Ended messages that may stay in a small heap. */
+/** Up to this many removed messages never trigger a rebuild, however small the heap is. */
 const GONE_MAX = 64
 
 export class MessageHeap<T extends Ordered> {
@@ -53,14 +55,14 @@ export class MessageHeap<T extends Ordered> {
     return first
   }
 
-  /** The first so many, in their order. They stay. */
+  /** Returns the first `count` messages in order, without removing them. */
   peek(count: number): T[] {
     const first = Array.from({ length: Math.min(count, this.size) }, () => this.takeFirst() as T)
     for (const message of first) this.add(message)
     return first
   }
 
-  /** One of these messages has ended: its `isGone` is true. */
+  /** Records that the `isGone` of one of the heap's messages has become true. */
   noteGone(): void {
     this.#gone++
     if (this.#gone <= GONE_MAX || this.#gone * 2 <= this.#heap.length) return
@@ -69,7 +71,7 @@ export class MessageHeap<T extends Ordered> {
 
   /**
    * Empties the heap.
-   * @returns its messages in no order
+   * @returns Its messages, in no particular order.
    */
   takeAll(): T[] {
     const all = this.#heap.filter((message) => !message.isGone)

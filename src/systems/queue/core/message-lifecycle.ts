@@ -1,12 +1,12 @@
 /**
- * What happens to a message of a queue, in this order:
+ * The life cycle of a message:
  *
  * 1. It is enqueued, and waits among the {@link PendingMessages}.
- * 2. It is delivered to subscribers, or received by a consumer: it is in flight.
+ * 2. It is delivered to subscribers, or received by a consumer. It is now in flight.
  * 3. Consumers acknowledge it, reject it, or let its visibility timeout pass.
- * 4. It is removed, or waits for its next attempt; after the last one it becomes a dead letter.
+ * 4. It is removed, or waits for its next attempt. After the last one it becomes a dead letter.
  *
- * When it is delivered, and to whom, is decided by delivery-rounds.ts.
+ * delivery-rounds.ts decides when a message is delivered, and to which consumer.
  */
 
 import { backoffMs, DeadlineQueue, isThenable } from '../../../base/index.ts'
@@ -27,26 +27,29 @@ import type { ReceiveRequest } from './receivers.ts'
 import { type Delivery, deliveriesTo, StoredMessage } from './stored-message.ts'
 import type { QueueSubscription } from './subscriptions.ts'
 
-/** What a store knows of a message that it had alone. */
+/** The state that a store has recorded for a message that was not in memory. */
 export interface FetchedMessage {
   readonly id: number
   readonly rank: number
-  /** Deliveries it had. */
+  /** The number of deliveries so far. */
   readonly attempt: number
-  /** The last run of the node may have delivered it, and ended before that was recorded. */
+  /**
+   * Whether the previous run of the node may have delivered the message and then stopped before
+   * recording that.
+   */
   readonly isSuspect: boolean
-  /** Its latest delivery was recorded, and the end of that delivery was not. */
+  /** Whether the start of its latest delivery was recorded, but not the end. */
   readonly wasInFlight: boolean
-  /** Since it was sent, or put back. */
+  /** The time since the message was sent or redriven. */
   readonly ageSeconds: number
-  /** What is left of its delay, or of the back-off before its next attempt. */
+  /** The remainder of its delay, or of the back-off before its next attempt. */
   readonly delaySeconds: number
 }
 
 export class MessageLifecycle {
   readonly #state: LocalQueueState
   readonly #pending: PendingMessages
-  /** When messages in flight must be acknowledged. */
+  /** The acknowledgement deadlines of the messages in flight. */
   readonly #timeouts: DeadlineQueue<StoredMessage>
   /** The errors of messages that were dropped because the queue keeps no dead letters. */
   readonly #droppedErrors = new ErrorCounts()
@@ -64,14 +67,17 @@ export class MessageLifecycle {
 
   // --- 1. enqueued ---
 
-  /** @param order of sending: in a durable queue the id in its store */
+  /**
+   * @param order The sequence number in send order. In a durable queue, this is the message's id in
+   *   the store.
+   */
   enqueue(message: QueueMessage, order: number, delaySeconds: number): void {
     const stored = this.create(message, order, delaySeconds)
     this.#state.messages.set(message.message_id, stored)
     this.#pending.add(stored)
   }
 
-  /** A message that was in the store only comes into memory. */
+  /** Loads a message from the store into memory. */
   restore(message: QueueMessage, fetched: FetchedMessage): void {
     const { env, jobs, journal, messages } = this.#state
     const { ageSeconds, attempt, delaySeconds, id, isSuspect, rank, wasInFlight } = fetched
@@ -79,7 +85,7 @@ export class MessageLifecycle {
       journal?.record(['remove', id])
       return
     }
-    // While it was in the store only, another message may have got its id.
+    // Another message may have taken the id while this one was only in the store.
     const isTaken = messages.get(message.message_id) !== undefined
     const unique = isTaken ? { ...message, message_id: env.random.ulid() } : message
     const stored = this.create(unique, id, delaySeconds, ageSeconds, rank)
@@ -125,14 +131,14 @@ export class MessageLifecycle {
       this.#state.tally.received(outcome === 'failed' ? 0 : 1, stored.deliveredMs)
     this.#logDelivery(stored)
     this.#endIfDecided(stored)
-    // A subscriber may have extended it already.
+    // A subscriber may already have extended the deadline.
     if (stored.place === 'in_flight' && stored.deadline === undefined && !this.#state.isClosed)
       this.#setTimeout(stored, stored.deliveredMs + stored.timeoutMs)
   }
 
   /**
-   * Delivers a message to a consumer that receives. Its acknowledgement completes the message,
-   * whatever the guarantee.
+   * Delivers a message to a consumer that called `receive`. That consumer's acknowledgement
+   * completes the message, regardless of the guarantee.
    */
   receive(
     stored: StoredMessage,
@@ -148,7 +154,7 @@ export class MessageLifecycle {
     return { ...stored.message, attempt: stored.attempt }
   }
 
-  /** The consumer has so many ms more from now on, and never less than it had. */
+  /** Extends the deadline to `byMs` from now. It never shortens the deadline. */
   extend(stored: StoredMessage, byMs: number): void {
     const knownMs = stored.deadline?.deadlineMs ?? stored.deliveredMs + stored.timeoutMs
     this.#setTimeout(stored, Math.max(knownMs, this.#state.env.clock.monotonic() + byMs))
@@ -203,8 +209,8 @@ export class MessageLifecycle {
   // --- 3. acknowledged, rejected or timed out ---
 
   /**
-   * A consumer has acknowledged a message, or failed to handle it. An attempt that is over does not
-   * change any more.
+   * Records that a consumer has acknowledged a message or failed to handle it. It has no effect on
+   * an attempt that has already ended.
    */
   settle(
     stored: StoredMessage,
@@ -224,7 +230,10 @@ export class MessageLifecycle {
     if (!stored.isDelivering) this.#endIfDecided(stored)
   }
 
-  /** A subscriber has left and will acknowledge nothing: what it has is delivered again. */
+  /**
+   * Fails the open deliveries of a subscriber that has disconnected, so that its messages are
+   * redelivered.
+   */
   subscriberGone(subscriptionId: string): void {
     for (const stored of this.#state.messages.values()) {
       if (stored.place !== 'in_flight') continue
@@ -298,7 +307,7 @@ export class MessageLifecycle {
     else this.#requeue(stored)
   }
 
-  /** Makes a message wait as it did before its delivery, which no handler has seen. */
+  /** Requeues a message that no handler has seen, without counting the attempt. */
   #release(stored: StoredMessage): void {
     stored.attempt--
     if (stored.isReplaced) return this.#dropReplaced(stored)
@@ -340,8 +349,7 @@ export class MessageLifecycle {
   }
 
   /**
-   * Gives a message up. The queue keeps it as a dead letter, unless its configuration says
-   * otherwise.
+   * Gives up on a message. The queue keeps it as a dead letter, unless dead letters are disabled.
    */
   deadLetter(stored: StoredMessage, reason: DeadLetterReason, detail: string | null): void {
     const { config, env, journal, log, messages, name, tally } = this.#state
@@ -389,7 +397,7 @@ export class MessageLifecycle {
     this.#state.journal?.record(['remove', stored.order])
   }
 
-  /** Returns a message whose delivery did not take place to the waiting ones. */
+  /** Puts a message whose delivery did not take place back among the waiting messages. */
   waitAgain(stored: StoredMessage): void {
     if (stored.isReplaced) this.#dropReplaced(stored)
     else this.#pending.add(stored)
@@ -406,9 +414,9 @@ export class MessageLifecycle {
   }
 
   /**
-   * Removes a message that a consumer has: its job was cancelled. What the consumer reports of it
-   * later does not count. A message with a key keeps that key until the consumer reports or its
-   * time is over, so that the next handler of the key does not start beside the cancelled one.
+   * Removes a message in flight because its job was cancelled. The consumer's later outcome is
+   * ignored. A message with a key holds that key until the consumer reports or times out, so that
+   * the next handler for the key does not run concurrently with the cancelled one.
    */
   withdraw(stored: StoredMessage): void {
     this.#state.journal?.record(['remove', stored.order])
@@ -455,7 +463,7 @@ export class MessageLifecycle {
   }
 }
 
-/** Undefined: every subscriber has to acknowledge. */
+/** Returns undefined if every subscriber must acknowledge the message. */
 function requiredAcknowledgements(message: QueueMessage): number | undefined {
   if (message.delivery_guarantee === 'broadcast') return undefined
   return message.delivery_guarantee === 'quorum' ? message.options.required_acknowledgments : 1

@@ -1,25 +1,31 @@
 /**
- * How many bytes messages take as JSON: what a link carries, and what a consumer takes at a time,
- * has an end. Reckoned from above, and exactly only where most of it is, in the payload.
+ * Estimates the size of messages as JSON, because links and consumers limit how many bytes they
+ * accept at a time. The estimate is an upper bound. Only the payload, which is usually most of the
+ * size, is measured exactly.
  */
 import type { DeadLetter, QueueMessage } from '../../../wire/index.ts'
 import { QueueMessageTooLargeError } from './errors.ts'
 
-/** What of a message may be long. */
+/** The parts of a message that can be large. */
 export type Sized = Pick<QueueMessage, 'topic' | 'payload' | 'options'>
 
-/** Names of fields, numbers and the id. */
+/** The allowance for field names, numbers and the id. */
 const FIELDS_BYTES = 1_024
-/** A character of a text at most, written as `\u0001`. */
+/**
+ * The maximum size of one character of a string, which occurs when it is escaped as in `\u0001`.
+ */
 const CHARACTER_BYTES = 6
-/** A character of JSON that is there already at most: UTF-8. */
+/** The maximum size in UTF-8 of one character of text that is already JSON. */
 const RAW_CHARACTER_BYTES = 3
 
 export function messageBytes(message: Sized): number {
   return besidesPayload(message) + Buffer.byteLength(message.payload.text)
 }
 
-/** Without looking at a payload that fits in any case. */
+/**
+ * Whether a message exceeds `bytesMax`. The payload is measured only if its length alone does not
+ * prove that it fits.
+ */
 export function exceeds(message: Sized, bytesMax: number): boolean {
   return (
     besidesPayload(message) + message.payload.text.length * RAW_CHARACTER_BYTES > bytesMax &&
@@ -34,8 +40,8 @@ export function letterBytes({ detail, last_delivered_to, message }: DeadLetter):
 }
 
 /**
- * The first messages of a queue, as many as so many bytes hold.
- * @throws QueueMessageTooLargeError for less than the first
+ * Returns as many of the first messages as fit in `bytesMax` bytes.
+ * @throws {QueueMessageTooLargeError} If not even the first message fits.
  */
 export function fitting<M extends QueueMessage>(
   queue: string,

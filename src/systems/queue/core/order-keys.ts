@@ -1,7 +1,7 @@
 /**
- * Order among the messages of a key (`order_key`): one is delivered when the one before it has
- * ended, retries included. Messages that have to wait for that are kept here, so that they delay no
- * message of another key.
+ * Keeps the messages of each `order_key` in order. A message is delivered only when its predecessor
+ * has finished, including all retries. Blocked messages are kept here, so that they do not delay
+ * messages with other keys.
  */
 
 import { TransientMap } from '../../../base/index.ts'
@@ -10,15 +10,18 @@ import { comesBefore, MessageHeap } from './message-heap.ts'
 import type { StoredMessage } from './stored-message.ts'
 
 interface KeyState {
-  /** In flight, waiting for its next attempt, or the first of those that wait. */
+  /**
+   * The message that holds the key. It is in flight, waiting for a retry, or the first waiting
+   * message of the key.
+   */
   current: StoredMessage
   readonly blocked: MessageHeap<StoredMessage>
 }
 
 export class OrderKeys {
-  /** Keys of which a message was delivered and has not ended. */
+  /** The keys that have a message that was delivered and has not finished. */
   readonly #keys = new TransientMap<KeyState>()
-  /** Messages that wait for another one of their key. */
+  /** The number of messages that wait for another message with their key. */
   blocked = 0
 
   get isUsed(): boolean {
@@ -26,15 +29,16 @@ export class OrderKeys {
   }
 
   /**
-   * @returns whether a message that could be delivered has to wait for another one. It is kept here
-   *   then.
+   * Returns whether an otherwise deliverable message must wait for another one with its key. If so,
+   * the message is kept here.
    */
   blocks(stored: StoredMessage): boolean {
     const key = this.#keyOf(stored)
     if (key === undefined || key.current === stored) return false
     const { current } = key
     const hasBegun = current.place === 'in_flight' || current.hasReturned
-    // It was in the store only when the other one became the current message.
+    // This message was only in the store when the other one became current, so it takes over the
+    // key.
     if (!hasBegun && comesBefore(stored, current)) {
       key.current = stored
       return false
@@ -45,7 +49,7 @@ export class OrderKeys {
     return true
   }
 
-  /** A message is delivered. */
+  /** Called when a message is delivered. */
   begin(stored: StoredMessage): void {
     const key = orderKeyIn(stored.message.options)
     if (key !== undefined && this.#keys.get(key) === undefined)
@@ -53,8 +57,8 @@ export class OrderKeys {
   }
 
   /**
-   * A message has ended, or no subscriber wants it now.
-   * @returns the next one of its key, which is no longer kept here
+   * Called when a message has finished, or when no subscription matches it.
+   * @returns The next message with the same key, which is no longer blocked.
    */
   end(stored: StoredMessage): StoredMessage | undefined {
     const key = this.#keyOf(stored)
@@ -69,7 +73,7 @@ export class OrderKeys {
     return next
   }
 
-  /** A message that was kept here has ended. */
+  /** Called when a blocked message has been removed. */
   noteGone(stored: StoredMessage): void {
     this.blocked--
     this.#keyOf(stored)?.blocked.noteGone()

@@ -1,12 +1,13 @@
 /**
- * The messages of a queue that wait to be delivered:
- * - delayed: until their time has come
- * - ready: for a subscriber, or a consumer that receives
- * - unwanted: ready, but no subscription matches; they wait for a consumer that receives, or a new
- *   subscription
- * - blocked: until another message of their key has ended
+ * The messages of a queue that wait for delivery. Each is in one of these states:
  *
- * A message with a lifetime expires here. One timer serves all deadlines.
+ * - delayed: its delay is not over.
+ * - ready: it can go to a subscriber, or to a consumer that calls `receive`.
+ * - unwanted: it is ready, but no subscription matches it. It waits for a `receive` call or a
+ *   new subscription.
+ * - blocked: it waits until another message with its order key has finished.
+ *
+ * Messages with a time to live expire here. One timer serves all deadlines.
  */
 import { DeadlineQueue } from '../../../base/index.ts'
 import type { QueueConfig } from '../../../wire/index.ts'
@@ -17,7 +18,9 @@ import { comesBefore, MessageHeap } from './message-heap.ts'
 import { OrderKeys } from './order-keys.ts'
 import type { StoredMessage } from './stored-message.ts'
 
-/** Messages in the order of delivery: a heap, or the lanes of a fair queue. */
+/**
+ * A collection of messages in delivery order: either a heap, or the per-key lanes of a fair queue.
+ */
 interface Line {
   readonly size: number
   add(stored: StoredMessage): void
@@ -93,7 +96,10 @@ export class PendingMessages {
     return sentMs + this.#lifetimeMs
   }
 
-  /** Returns roughly the next `count` messages of the line that `next` is in. They stay. */
+  /**
+   * Returns roughly the next `count` messages of the collection that contains `next`, without
+   * removing them.
+   */
   upcoming(next: StoredMessage, count: number): StoredMessage[] {
     return (next.place === 'unwanted' ? this.#unwanted : this.#ready).peek(count)
   }
@@ -102,17 +108,17 @@ export class PendingMessages {
     return this.#ready.size + this.#unwanted.size + this.#delayed + this.#keys.blocked
   }
 
-  /** Whether a consumer that receives could get a message. */
+  /** Whether a `receive` call could get a message. */
   get hasReady(): boolean {
     return this.#ready.size + this.#unwanted.size > 0
   }
 
-  /** Messages that are ready for subscribers now, or when others of their key have ended. */
+  /** The number of messages that are ready for subscribers, or are blocked by their order key. */
   get readyOrBlocked(): number {
     return this.#ready.size + this.#keys.blocked
   }
 
-  /** The number of messages whose time has not come. */
+  /** The number of messages whose delay is not over. */
   get delayed(): number {
     return this.#delayed
   }
@@ -121,7 +127,7 @@ export class PendingMessages {
     return this.#keys.blocked
   }
 
-  /** Adds a message: it is delayed, ready, or expired already. */
+  /** Adds a message as delayed or ready, or drops it if it has already expired. */
   add(stored: StoredMessage): void {
     const nowMs = this.#state.env.clock.monotonic()
     this.#fairShare?.countWaiting(stored, 1)
@@ -136,12 +142,12 @@ export class PendingMessages {
     }
   }
 
-  /** The first message for subscribers. It stays. */
+  /** Returns the next message for subscribers, without removing it. */
   firstReady(): StoredMessage | undefined {
     return this.#first(false)
   }
 
-  /** The first message for a consumer that receives. It stays. */
+  /** Returns the next message for a `receive` call, without removing it. */
   first(): StoredMessage | undefined {
     return this.#first(true)
   }
@@ -154,7 +160,7 @@ export class PendingMessages {
     this.#clearDeadline(stored)
   }
 
-  /** No subscription matches the message. Others of its key need not wait for it. */
+  /** Adds a message that no subscription matches. It does not block other messages with its key. */
   addUnwanted(stored: StoredMessage): void {
     stored.place = 'unwanted'
     this.#fairShare?.countWaiting(stored, 1)
@@ -163,23 +169,26 @@ export class PendingMessages {
     this.end(stored)
   }
 
-  /** There is a new subscription, which may match messages that no other does. */
+  /** Makes the unmatched messages ready again, because a new subscription may match them. */
   offerUnwanted(): void {
     for (const stored of this.#unwanted.takeAll()) this.#addReady(stored)
   }
 
-  /** A message is delivered: others of its key wait until it has ended. */
+  /** Called when a message is delivered. Other messages with its key wait until it has finished. */
   begin(stored: StoredMessage): void {
     this.#fairShare?.begin(stored)
     this.#keys.begin(stored)
   }
 
-  /** A message that was delivered before the node restarted holds its order key again. */
+  /** Gives the order key back to a message that was delivered before the node restarted. */
   holdOrderKey(stored: StoredMessage): void {
     this.#keys.begin(stored)
   }
 
-  /** A message that is not here has ended: the next one of its key is ready. */
+  /**
+   * Called when a message that is no longer pending has finished. The next message with its key
+   * becomes ready.
+   */
   end(stored: StoredMessage): void {
     const next = this.#keys.isUsed ? this.#keys.end(stored) : undefined
     if (next === undefined) return
@@ -187,7 +196,7 @@ export class PendingMessages {
     this.#state.rounds.schedule()
   }
 
-  /** Removes a message, wherever it waits. */
+  /** Removes a waiting message, whatever its state. */
   remove(stored: StoredMessage): void {
     const { place } = stored
     this.#clearDeadline(stored)
@@ -231,7 +240,7 @@ export class PendingMessages {
     this.#noteGone(stored, place)
   }
 
-  /** A message has waited for longer than it may. */
+  /** Drops a message that has outlived its time to live. */
   #expire(stored: StoredMessage): void {
     const { journal, log, messages, name, tally } = this.#state
     const { message_id: id } = stored.message
@@ -254,7 +263,8 @@ export class PendingMessages {
   }
 
   /**
-   * The first message that has not expired, for the timer may be late, and that waits for no other.
+   * Returns the first message that is neither blocked nor expired. Expiry is checked here too,
+   * because the timer may fire late.
    */
   #first(isReceiving: boolean): StoredMessage | undefined {
     for (;;) {
@@ -269,7 +279,8 @@ export class PendingMessages {
   }
 
   /**
-   * Where the first message is: among those that no subscriber wants only if the consumer receives.
+   * Returns the collection that has the next message. Unmatched messages are considered only for a
+   * `receive` call.
    */
   #firstLine(isReceiving: boolean): Line {
     const unwanted = isReceiving ? this.#unwanted.first() : undefined

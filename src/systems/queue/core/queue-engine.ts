@@ -1,11 +1,11 @@
 /**
- * What {@link QueueFront} needs from the place where messages are kept. There are two engines. In
- * `LocalEngine` one node decides, and memory or SQLite remembers. In `PostgresEngine` the database
- * decides, for any number of nodes.
+ * What {@link QueueFront} needs from the component that stores messages. There are two engines. In
+ * `LocalEngine`, one node makes the decisions and keeps the state in memory or SQLite. In
+ * `PostgresEngine`, the database makes them for any number of nodes.
  *
- * The front has checked every argument before it calls the engine. An engine reports what becomes
- * of its messages to the queue's `QueueTally`. A method may answer with a promise, which rejects
- * with StorageError if the storage fails.
+ * The front validates every argument before it calls the engine. An engine reports the outcome of
+ * each message to the queue's `QueueTally`. A method may return a promise, which rejects with
+ * `StorageError` if the storage fails.
  */
 import type {
   DeadLetter,
@@ -44,12 +44,14 @@ export interface QueueEngine {
 
   /** Hands out the messages that are ready now. It does not wait for more. */
   take(request: ReceiveRequest): MaybePromise<ReceivedQueueMessage[]>
-  /** Offers ready messages to the subscribers and to the waiting receivers, soon. */
+  /** Schedules the delivery of ready messages to the subscribers and the waiting receivers. */
   dispatch(): void
-  /** Rises with each dispatch, so that the front can tell whether a receiver has missed one. */
+  /**
+   * The number of dispatches so far. The front uses it to detect that a receiver has missed one.
+   */
   readonly dispatches: number
   subscribed(): void
-  /** Takes back the messages of a subscriber that will acknowledge nothing any more. */
+  /** Requeues the messages of a subscriber that can no longer acknowledge them. */
   subscriberGone(subscriptionId: string): void
 
   redrive(messageId: string | undefined): MaybePromise<number>
@@ -64,7 +66,7 @@ export interface QueueEngine {
   /** Puts a new configuration into the queue's state, and adapts the engine to it. */
   reconfigure(config: QueueConfig): void
 
-  /** Returns what the engine knows now. Of a database, that may be half a second old. */
+  /** Returns the current counts. For a queue in PostgreSQL, they may be half a second old. */
   counts(): MessageCounts
   readonly unfinished: UnfinishedMessages
   heldByKey(): HeldByKey | undefined
@@ -72,12 +74,12 @@ export interface QueueEngine {
   progress(): QueueProgress[]
   /** Counts the errors that this node has seen. */
   deadByError(): readonly CountedError[]
-  /** Returns the number of messages and jobs that had not ended. */
+  /** Closes the engine, and returns the number of unfinished messages and jobs. */
   close(): number
 }
 
 export interface MessageCounts {
-  /** This includes the delayed messages, and those that are being stored. */
+  /** The number of waiting messages, including delayed ones and those that are being stored. */
   readonly waiting: number
   readonly delayed: number
   readonly inFlight: number

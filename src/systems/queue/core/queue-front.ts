@@ -106,7 +106,7 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
       (request.waitSeconds ?? 0) > 0 && !gate.is('closed') && gate.is('held') === wasHeld
     if (messages.length > 0 || !mayWait) return messages
     const answer = receivers.wait(request)
-    // A message may have become ready while the engine was looking.
+    // A message may have become ready while `take` was running.
     if (this.#engine.dispatches !== dispatches) this.#engine.dispatch()
     return answer
   }
@@ -168,7 +168,7 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
 
   // --- operate ---
 
-  /** A queue of this node alone also counts as paused while the node is out of service. */
+  /** A queue that is not shared also counts as paused while its node is out of service. */
   get isPaused(): boolean {
     const { gate } = this.#state
     return gate.is('paused') || (gate.is('held') && this.shared === undefined)

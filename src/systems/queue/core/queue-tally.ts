@@ -17,7 +17,9 @@ import type { MessageMeters } from '../observability/message-meters.ts'
 import { newCounts, queueStatistics } from '../observability/statistics.ts'
 import { isConsumerFailure } from './dead-letters.ts'
 
-/** Called at once for each message that is enqueued or ends. Must not throw. */
+/**
+ * Notified synchronously of each message that is enqueued or finishes. Its methods must not throw.
+ */
 export interface QueueObserver {
   /** Records messages in the table of measurements. */
   readonly meters?: MessageMeters | undefined
@@ -77,7 +79,10 @@ export class QueueTally {
     this.#counts.messages_duplicate++
   }
 
-  /** The sender's node records the loss in the table of measurements, under the sender's name. */
+  /**
+   * Counts a refused message. The sender's node, not this method, records the loss in the table of
+   * measurements, under the sender's name.
+   */
   refused({ code, text }: QueueRefusal): void {
     if (code === 'queue_closed') return
     this.#counts[code === 'duplicate_message' ? 'messages_duplicate' : 'messages_refused']++
@@ -91,7 +96,10 @@ export class QueueTally {
     this.#lastDeliveryMs = nowMs
   }
 
-  /** A `fire_and_forget` message went to so many subscribers, and was not stored. */
+  /**
+   * Counts a `fire_and_forget` message, which went to the given number of subscribers and was not
+   * stored.
+   */
   deliveredAtOnce(message: QueueMessage, subscribers: number): void {
     this.#counts.messages_received += subscribers
     if (subscribers > 0) this.#counts.messages_acknowledged++

@@ -1,6 +1,4 @@
-/**
- * What a queue does for its callers. `QueueFront` implements it for every storage.
- */
+/** The interface of a queue. `QueueFront` implements it for every storage. */
 
 import type { SharedService } from '../../../storage/index.ts'
 import type {
@@ -27,26 +25,29 @@ import type { ReceiveRequest } from './receivers.ts'
 import type { HeldMessages, Rejection } from './stored-message.ts'
 import type { QueueSubscriptionInit } from './subscriptions.ts'
 
-/** What is known of a queue that other nodes serve too. */
+/** The additional interface of a queue that several nodes serve. */
 export interface SharedView {
-  /** The same at every node. */
+  /** The queue's id, which is the same on every node. */
   readonly id: string
   /**
-   * Consumers that got messages within the last hour or have some now. At most a few seconds old.
+   * Returns the consumers that received messages within the last hour or hold some now. The data is
+   * at most a few seconds old.
    */
   services(): readonly QueueService[]
-  /** Why the counts are old; undefined: the latest look at the database has succeeded. */
+  /**
+   * Returns why the counts are stale, or undefined if the latest poll of the database succeeded.
+   */
   lookFailure(): string | undefined
   /**
-   * Brings counts and notes up to date, which are half a second old otherwise.
-   * @throws StorageError (by way of the promise)
+   * Refreshes the counts and progress notes, which can otherwise be half a second old. Rejects with
+   * `StorageError` if the database fails.
    */
   refresh(): Promise<void>
   /**
-   * Checks a message as a send does, and stores nothing: a program inserts it within a transaction
-   * of its own.
-   * @param waitingOfKey The answer of {@link waitingOfKey}. Without it, only `max_size` applies.
-   * @throws QueueOptionError
+   * Validates a message as a send does, but does not store it. The application inserts it in its
+   * own transaction.
+   * @param waitingOfKey The result of {@link waitingOfKey}. Without it, only `max_size` applies.
+   * @throws {QueueOptionError} If an option is invalid.
    */
   prepare(
     topic: string,
@@ -67,83 +68,98 @@ export type PreparedSend =
   | { readonly row: string }
   | { readonly problem: string; readonly code: QueueRefusalCode }
 
-/** What a node delivered to a consumer; without a name: to subscribers of the node. */
+/**
+ * The deliveries of one node to one consumer. An empty consumer name stands for the node's
+ * subscribers.
+ */
 export type QueueService = Omit<SharedService, 'queue'>
 
 /**
- * The calls of a queue without blocking: of a durable queue the answer is a promise, which resolves
- * when the change is stored.
+ * The non-blocking calls of a queue. A durable queue returns promises, which resolve when the
+ * change is stored.
  */
 export interface DurableCalls {
-  /** A message that cannot be stored is refused. Throws as {@link Queue.send} does, at once. */
+  /**
+   * Sends a message. If it cannot be stored, the result is a refusal. This throws synchronously in
+   * the same cases as {@link Queue.send}.
+   */
   send(...args: Parameters<Queue['send']>): QueueSendResult | Promise<QueueSendResult>
   /**
-   * Several messages of the queue's own topic, with nothing but a payload: they are stored
-   * together, and each is accepted or refused by itself.
+   * Sends several messages that have only a payload, with the queue's name as their topic. They are
+   * stored together, but each is accepted or refused individually.
    */
   sendAll(
     payloads: readonly RawJson[],
   ): readonly QueueSendResult[] | Promise<readonly QueueSendResult[]>
-  /** @throws StorageError (by way of the promise): the message may come back after a restart */
+  /**
+   * Acknowledges a message. Rejects with `StorageError` if that cannot be stored, in which case the
+   * message may be redelivered after a restart.
+   */
   acknowledge(...args: Parameters<Queue['acknowledge']>): boolean | Promise<boolean>
   /**
-   * The same of several, for a consumer that goes on meanwhile: it may take a moment longer.
-   * @returns the ids of those that were not in flight to it
+   * Acknowledges several messages. It is meant for a consumer that keeps working meanwhile, so the
+   * result may be slightly delayed.
+   * @returns The ids of the messages that were not in flight to this consumer.
    */
   acknowledgeMany(
     messages: readonly MessageAttempt[],
     subscriberId: string,
   ): readonly string[] | Promise<readonly string[]>
-  /** @throws StorageError (by way of the promise) */
+  /** Rejects a message. The promise rejects with `StorageError` if that cannot be stored. */
   reject(...args: Parameters<Queue['reject']>): boolean | Promise<boolean>
-  /** @throws StorageError (by way of the promise) */
+  /** Redrives dead letters. Rejects with `StorageError` if that cannot be stored. */
   redrive(...args: Parameters<Queue['redrive']>): number | Promise<number>
-  /** Throws as {@link Queue.deadLetters} does. */
+  /** Lists dead letters. It throws in the same cases as {@link Queue.deadLetters}. */
   deadLetters(...args: Parameters<Queue['deadLetters']>): DeadLetter[] | Promise<DeadLetter[]>
   /**
-   * As {@link Queue.deadByError}, of all nodes.
-   * @throws StorageError (by way of the promise)
+   * Like {@link Queue.deadByError}, but for all nodes. Rejects with `StorageError` if the storage
+   * fails.
    */
   deadByError(): readonly CountedError[] | Promise<readonly CountedError[]>
 }
 
-/** What would be lost, or delivered twice, if the node ended now. */
+/** Counts the messages that would be lost or delivered twice if the node stopped now. */
 export interface UnfinishedMessages {
-  /** That consumers have, and that only this node can hear acknowledged. */
+  /** The number of messages in flight that can be acknowledged only through this node. */
   readonly delivered: number
-  /** That wait, and are in the memory of this process only. */
+  /** The number of waiting messages that exist only in the memory of this process. */
   readonly unsaved: number
 }
 
 /**
- * Of a durable queue, `send`, `acknowledge`, `reject` and `redrive` hold up the node until it is
- * stored, and throw StorageError. Of one that several nodes serve, they and `deadLetters` throw
- * SharedQueueError.
+ * A message queue. In a durable queue, `send`, `acknowledge`, `reject` and `redrive` block the node
+ * until the change is stored, and may throw `StorageError`. In a queue that several nodes serve,
+ * those methods and `deadLetters` throw `SharedQueueError`.
  */
 export interface Queue {
   readonly name: string
-  /** Undefined: this node alone has it. */
+  /** Set only for queues stored in PostgreSQL. */
   readonly shared?: SharedView | undefined
   readonly config: QueueConfig
   readonly subscriptionCount: number
-  /** Of the messages that wait: those whose time has not come. */
+  /** The number of waiting messages whose delay is not over. */
   readonly delayedCount: number
   /**
-   * Of the others: those that a limit of their key holds. Undefined: the queue has no such limits.
+   * Returns the waiting messages, other than delayed ones, that a per-key limit holds back. Returns
+   * undefined if the queue has no such limits.
    */
   heldByKey(): HeldByKey | undefined
   /** Resolves with the time at which the oldest waiting message was sent, or null if none waits. */
   oldestWaitingAt(): Promise<number | null>
-  /** Since a consumer got a message, or since the queue was made. */
+  /** The time since a consumer last got a message, or since the queue was created. */
   readonly idleSeconds: number
-  /** It had messages before this process had it: what became of others is not known here. */
+  /**
+   * Whether the queue had messages before this process opened it. If so, the outcome of earlier
+   * messages is not known here.
+   */
   readonly hasPast: boolean
   /**
-   * @param id of the message; default: a new one, as also where a message of another sender has
-   *   that id
-   * @param repeatKey what is sent again under it is taken once in five minutes; default: the id,
-   *   where one is given
-   * @throws QueueOptionError
+   * Sends a message.
+   * @param id The message id. A new one is generated if it is omitted, or if another sender's
+   *   message already has that id.
+   * @param repeatKey The idempotency key. Sends with the same key within five minutes are accepted
+   *   only once. It defaults to `id`.
+   * @throws {QueueOptionError} If an option is invalid.
    */
   send(
     topic: string,
@@ -154,42 +170,48 @@ export interface Queue {
     repeatKey?: string,
   ): QueueSendResult
   /**
-   * Whether a message sent under this key would be a repetition. False if the queue is shared: its
-   * store knows.
+   * Whether a message sent with this key would be a repeat. This is always false for a shared
+   * queue, where the database decides.
    */
   isRepeated(repeatKey: string): boolean
   /**
-   * @returns its id.
-   * @throws TooManySubscriptionsError
+   * Adds a subscription.
+   * @returns The subscription's id.
+   * @throws {TooManySubscriptionsError} If the queue has reached its limit.
    */
   subscribe(subscription: QueueSubscriptionInit): string
-  /** @param isGone it will acknowledge nothing any more: what it has comes back at once */
+  /**
+   * @param isGone Set this if the subscriber can no longer acknowledge. Its messages are then
+   *   requeued immediately.
+   */
   unsubscribe(subscriptionId: string, isGone?: boolean): boolean
   /**
-   * Takes messages, which come back after their visibility timeout unless acknowledged.
-   * @throws TooManyReceiversError, QueueMessageTooLargeError (by way of the promise)
+   * Takes messages. They are redelivered after their visibility timeout unless they are
+   * acknowledged. Rejects with `TooManyReceiversError` or `QueueMessageTooLargeError`.
    */
   receive(request: ReceiveRequest): Promise<ReceivedQueueMessage[]>
   /** Ends the subscriber's pending receives at this node without a message. Returns how many. */
   cancelReceive(subscriberId: string): number
   /**
-   * False unless the message is in flight, to this subscriber, and in this attempt if one is named.
+   * Acknowledges a message. Returns false unless the message is in flight to this subscriber and,
+   * if `attempt` is given, in that attempt.
    */
   acknowledge(messageId: string, subscriberId: string, attempt?: number): boolean
-  /** The subscriber gives it back. False as of {@link acknowledge}. */
+  /** Returns a message to the queue. Returns false in the same cases as {@link acknowledge}. */
   reject(messageId: string, subscriberId: string, rejection: Rejection): boolean
   /**
-   * The subscriber works on: the message is its own for so many seconds from now, and never for
-   * less than before.
-   * @param more.seconds default: the timeout of the message.
-   * @returns false as {@link acknowledge} does, a promise if the queue is shared.
-   * @throws QueueOptionError
+   * Extends the subscriber's deadline for a message. It never shortens the deadline.
+   * @param more.seconds The new timeout, counted from now. The default is the timeout of the
+   *   message.
+   * @returns False in the same cases as {@link acknowledge}. A shared queue returns a promise.
+   * @throws {QueueOptionError} If `seconds` is invalid.
    */
   extend(messageId: string, subscriberId: string, more?: Extension): boolean | Promise<boolean>
   /**
-   * Notes how far the subscriber is with a message, until the message is acknowledged or returns.
-   * @returns false as {@link acknowledge} does.
-   * @throws QueueOptionError
+   * Records the subscriber's progress with a message. The note is kept until the message is
+   * acknowledged or requeued.
+   * @returns False in the same cases as {@link acknowledge}.
+   * @throws {QueueOptionError} If the note is invalid.
    */
   noteProgress(
     messageId: string,
@@ -197,65 +219,72 @@ export interface Queue {
     progress: string,
     attempt?: number,
   ): boolean | Promise<boolean>
-  /** The latest notes, the newest last. */
+  /** Returns the latest progress notes, newest last. */
   progress(): QueueProgress[]
   /**
-   * Oldest first, as many as `bytesMax` bytes hold as JSON.
-   * @throws QueueMessageTooLargeError for less than the first
+   * Lists as many dead letters as fit in `bytesMax` bytes of JSON, oldest first.
+   * @throws {QueueMessageTooLargeError} If not even the first one fits.
    */
   deadLetters(limit?: number, bytesMax?: number): DeadLetter[]
   /**
-   * Puts dead letters back as if newly sent, all of them or one, while there is room.
-   * @returns how many
+   * Redrives one or all dead letters as if they were newly sent, as far as the queue has room.
+   * @returns The number of redriven messages.
    */
   redrive(messageId?: string): number
   /**
-   * Applies a complete, checked configuration to the running queue on this node. The caller stores
-   * the definition afterwards, and tells the other nodes. No message is lost: messages above a
+   * Applies a complete, validated configuration to the running queue on this node. The caller then
+   * stores the definition and notifies the other nodes. No message is lost: messages above a
    * lowered limit stay. A message keeps the priority, timeouts and `max_retries` that it was sent
-   * with, and all other options also apply to the messages that the queue already has.
-   * @throws StorageError if the change cannot be recorded. The queue is then unchanged.
+   * with. All other options also apply to the messages that are already in the queue.
+   * @throws {StorageError} If the change cannot be recorded. The queue is then unchanged.
    */
   reconfigure(config: QueueConfig): void
-  /** A paused queue takes messages and delivers none. */
+  /** Whether the queue is paused. A paused queue accepts messages but delivers none. */
   readonly isPaused: boolean
   /**
-   * Of a shared queue the answer is a promise, and holds for all nodes.
-   * @throws StorageError
+   * Pauses the queue. A shared queue returns a promise, and is paused on all nodes.
+   * @throws {StorageError} If the change cannot be stored.
    */
   pause(): void | Promise<void>
-  /** As {@link pause}. */
+  /** Resumes the queue. See {@link pause}. */
   resume(): void | Promise<void>
   /**
-   * Its node is taken out of service, or is back. Until then consumers get nothing of what would be
-   * there after a restart too; what only this process has is delivered as ever.
+   * Called when the node is taken out of service, and when it returns. In between, a durable queue
+   * delivers nothing. An in-memory queue keeps delivering, because its messages would not survive a
+   * restart.
    */
   hold(isHeld: boolean): void
   readonly unfinished: UnfinishedMessages
-  /** Messages that this node's consumers have, by consumer. Counted when asked. */
+  /** Returns how many messages each consumer of this node holds. They are counted on each call. */
   held(): ReadonlyMap<string, number>
-  /** The same, with the times since when they have them. */
+  /** Like {@link held}, but also reports since when the consumers have held their messages. */
   heldMessages(): ReadonlyMap<string, HeldMessages>
-  /** What became of its deliveries; of a queue that nodes share, of those of this node. */
+  /**
+   * The outcomes of the queue's deliveries. For a shared queue, they cover only this node's
+   * deliveries.
+   */
   readonly outcomes: DeliveryOutcomes
   /**
-   * Its dead letters by error, the most frequent first; of a queue that nodes share, of those that
-   * this node knows.
+   * Counts the dead letters by error, most frequent first. For a shared queue, it covers only those
+   * that this node knows about.
    */
   deadByError(): readonly CountedError[]
-  /** Undefined: it is shared already, so its messages need not go anywhere. */
+  /**
+   * Transfers messages to another node. It is undefined for a shared queue, whose messages never
+   * need to move.
+   */
   readonly moves?: MessageTransfer | undefined
   readonly peek: Contents['peek']
   readonly purge: Contents['purge']
   statistics(): QueueStatistics
   readonly durably: DurableCalls
-  /** What operators do to single messages. */
+  /** The operations that operators run on individual messages. */
   readonly operations: MessageOperations
   /** The records of the messages that are jobs. */
   readonly jobs: JobStore
   /**
-   * Ends its work, and what it has in memory only.
-   * @returns how many messages had not come to an end
+   * Stops the queue, and discards whatever it holds only in memory.
+   * @returns The number of unfinished messages.
    */
   close(): number
 }

@@ -1,6 +1,6 @@
 /**
- * Consumers that asked for messages when there were none, and wait for some (long polling): first
- * come, first served.
+ * Long polling: consumers that asked for messages when there were none wait here. They are served
+ * in order of arrival.
  */
 import {
   type DeadlineHandle,
@@ -15,18 +15,21 @@ import type { KnownConsumer } from '../observability/known-consumer.ts'
 import { TooManyReceiversError } from './errors.ts'
 
 export interface ReceiveRequest {
-  /** Most messages at a time; default 1. */
+  /** The maximum number of messages to return. The default is 1. */
   readonly max?: number
-  /** Most bytes of them as JSON; default: any number. */
+  /** The maximum total size of the messages as JSON. There is no limit by default. */
   readonly bytesMax?: number | undefined
-  /** How long to wait for the first; default 0: not at all. */
+  /** How long to wait for the first message. The default is 0, which returns immediately. */
   readonly waitSeconds?: number
   readonly subscriberId: string
-  /** Undefined: consumers are not watched. */
+  /** Set only if the node monitors its consumers. */
   readonly consumer?: KnownConsumer | undefined
-  /** It may get a message that is still being stored, and answers by {@link Queue.durably} only. */
+  /**
+   * Whether the consumer may get a message that is still being stored. Such a consumer must settle
+   * messages only through {@link Queue.durably}.
+   */
   readonly takesUnstored?: boolean
-  /** Ends the wait. */
+  /** Ends the wait when it is aborted. */
   readonly signal?: AbortSignal | undefined
   /**
    * Ends the wait when it is aborted. A running call is passed in place of its signal, which is
@@ -39,7 +42,7 @@ export interface Receiver {
   readonly request: ReceiveRequest
   readonly answer: (messages: ReceivedQueueMessage[]) => void
   readonly refuse: (error: unknown) => void
-  /** Its place in the line, and when it waits no longer. */
+  /** The receiver's entry in the waiting list. `deadline` is when its wait ends. */
   handle: ListHandle | undefined
   deadline: DeadlineHandle<Receiver> | undefined
 }
@@ -70,17 +73,17 @@ export class Receivers {
     return this.#line.size
   }
 
-  /** The one that has waited longest. It stays in line until it is answered. */
+  /** The receiver that has waited longest. It stays in the list until it is answered. */
   get first(): Receiver | undefined {
     return this.#line.first
   }
 
-  /** All that wait, in their order. */
+  /** Returns all waiting receivers, in order of arrival. */
   list(): Receiver[] {
     return [...this.#line.values()]
   }
 
-  /** @throws TooManyReceiversError */
+  /** @throws {TooManyReceiversError} If the maximum number of receivers is already waiting. */
   wait(request: ReceiveRequest): Promise<ReceivedQueueMessage[]> {
     if (this.#line.size >= RECEIVERS_MAX)
       throw new TooManyReceiversError(this.#queue, RECEIVERS_MAX)
@@ -117,14 +120,14 @@ export class Receivers {
     })
   }
 
-  /** @returns false: the receiver waits no longer */
+  /** @returns False if the receiver is no longer waiting. */
   answer(receiver: Receiver, messages: ReceivedQueueMessage[]): boolean {
     const isThere = this.#remove(receiver)
     if (isThere) receiver.answer(messages)
     return isThere
   }
 
-  /** The receiver gets an error in place of messages. */
+  /** Rejects the receiver's request with an error. */
   refuse(receiver: Receiver, error: unknown): void {
     if (this.#remove(receiver)) receiver.refuse(error)
   }
@@ -158,7 +161,7 @@ export class Receivers {
     this.#deadlines.close()
   }
 
-  /** @returns false: it had left before */
+  /** @returns False if the receiver had already been removed. */
   #remove({ deadline, handle }: Receiver): boolean {
     if (handle === undefined || !this.#line.remove(handle)) return false
     if (deadline !== undefined) this.#deadlines.remove(deadline)

@@ -1,12 +1,12 @@
 /**
- * Checks numbers that callers give besides options. A wrong one is refused, for another number in
- * its place would hide the caller's fault.
+ * Validates numeric request arguments other than options. An invalid value is refused, because
+ * substituting another one would hide the caller's mistake.
  */
 import { QueueOptionError } from './errors.ts'
 
 /**
- * @param given null, undefined: the default holds.
- * @throws QueueOptionError
+ * @param given The value to check. Null and undefined are valid, and select the default.
+ * @throws {QueueOptionError} If the value is not an integer of at least `least`.
  */
 export function checkCount(
   queue: string,
@@ -20,8 +20,8 @@ export function checkCount(
 }
 
 /**
- * @param given null, undefined: the default holds.
- * @throws QueueOptionError
+ * @param given The value to check. Null and undefined are valid, and select the default.
+ * @throws {QueueOptionError} If the value is not a number of at least 0.
  */
 export function checkSeconds(queue: string, what: string, given: number | null | undefined): void {
   if (given === null || given === undefined || given >= 0) return

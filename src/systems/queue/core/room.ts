@@ -8,7 +8,7 @@ import {
 import { isFair, NO_KEY } from '../keys/key-options.ts'
 
 /**
- * A fair queue has this share of `max_size` in reserve, for keys that have no message waiting. One
+ * A fair queue may exceed `max_size` by this fraction, for keys that have no message waiting. One
  * key's backlog therefore cannot lock the other keys out.
  */
 const RESERVE_SHARE = 0.1

@@ -1,6 +1,6 @@
 /**
- * Runs a round of deliveries once at the end of a turn of the event loop, however often the parts
- * of a queue ask for it: what was sent, acknowledged or became due in that turn is delivered
+ * Runs one round of deliveries at the end of an event loop turn, however often it was requested.
+ * Messages that were sent, unblocked by an acknowledgement or became due in that turn are delivered
  * together.
  */
 import type { Cancel, Timers } from '../../../base/index.ts'
@@ -26,8 +26,8 @@ export class RoundScheduler {
   }
 
   /**
-   * Called once, when the queue is complete.
-   * @param rounds `DeliveryRounds`
+   * Called once, when the queue is fully constructed.
+   * @param rounds The queue's `DeliveryRounds`.
    */
   connect(rounds: { run(): void }): void {
     this.#rounds = rounds
@@ -41,13 +41,16 @@ export class RoundScheduler {
   schedule(): void {
     if (this.#isDue || this.#isClosed) return
     this.#isDue = true
-    // A durable queue answers the senders of stored messages in this turn. They get their answers
-    // first, and can send the next messages meanwhile.
+    // A durable queue replies to the senders of stored messages in this turn. Running the round
+    // after those replies lets the senders send their next messages in the meantime.
     if (this.#isDurable) process.nextTick(this.#run)
     else queueMicrotask(this.#run)
   }
 
-  /** For a round that delivered as much as it may: the event loop handles other work first. */
+  /**
+   * Schedules another round after one has reached its delivery limit. The event loop handles other
+   * work first.
+   */
   continueLater(): void {
     if (this.#isDue) return
     this.#isDue = true

@@ -1,7 +1,7 @@
 /**
- * A message in a queue with everything the queue knows of it. It is in one place at a time: it
- * waits (see {@link PendingMessages}), is in flight, or is gone: acknowledged, expired, a dead
- * letter, or deleted with its queue.
+ * A message together with its delivery state. A message is in one place at a time: it is waiting
+ * (see {@link PendingMessages}), in flight, or gone. It is gone once it is acknowledged, expires,
+ * becomes a dead letter, or is deleted with its queue.
  */
 import type { DeadlineHandle } from '../../../base/index.ts'
 import type { DeadLetterReason, QueueMessage } from '../../../wire/index.ts'
@@ -19,12 +19,12 @@ export type Place =
   | 'in_flight'
   | 'gone'
 
-/** An attempt as one consumer sees it: broadcasts and quorums have several. */
+/** One consumer's part in an attempt. A broadcast or quorum attempt has several deliveries. */
 export interface Delivery {
   readonly subscriber: string
-  /** Undefined: the consumer received the message. */
+  /** Set only if the message was pushed to a subscriber, not taken with `receive`. */
   readonly subscription: QueueSubscription | undefined
-  /** Undefined: the message was pushed, or consumers are not watched. */
+  /** Set only if the message was taken with `receive` and the node monitors its consumers. */
   readonly consumer: KnownConsumer | undefined
   outcome: 'open' | 'acknowledged' | 'failed'
 }
@@ -40,46 +40,57 @@ export function deliveriesTo(targets: readonly QueueSubscription[]): Delivery[] 
 
 /** How a consumer rejects a message. */
 export interface Rejection {
-  /** False: it becomes a dead letter without another try. Default true. */
+  /** If false, the message becomes a dead letter without a retry. The default is true. */
   readonly requeue?: boolean
-  /** Before it is delivered again; default: as after any failure. */
+  /**
+   * The delay before the message is redelivered. By default, the queue's usual back-off applies.
+   */
   readonly delaySeconds?: number | undefined
   readonly detail?: string | null
-  /** Only if this is the attempt that runs. */
+  /** If set, the rejection applies only while this attempt is running. */
   readonly attempt?: number | undefined
 }
 
 export class StoredMessage implements Ordered {
   message: QueueMessage
-  /** Its payload is in the store only: see {@link PagedPayloads}. */
+  /** Whether the payload is only in the store. See {@link PagedPayloads}. */
   isPagedOut = false
   readonly rank: number
   order: number
   /**
-   * Set while the message is being stored and a consumer has it already. It has no place among the
-   * others yet.
+   * Set while a consumer already has the message but it is still being stored. It has no sequence
+   * number yet.
    */
   early: EarlyDelivery | undefined
   place: Place = 'gone'
-  /** Deliveries so far, the running one included. */
+  /** The number of deliveries so far, including the current one. */
   attempt = 0
-  /** Monotonic ms. */
+  /** When the message becomes ready, in monotonic milliseconds. */
   readyMs: number
   /** When it was sent or redriven, in monotonic ms. Its time to live counts from then. */
   readonly sentMs: number
-  /** When it becomes ready or expires; in flight, when its visibility timeout ends. */
+  /**
+   * The deadline at which the message becomes ready or expires. For a message in flight, it is the
+   * end of the visibility timeout.
+   */
   deadline: DeadlineHandle<StoredMessage> | undefined
-  /** Of the running attempt. */
+  /** The deliveries of the current attempt. */
   deliveries: Delivery[] = []
   deliveredMs = 0
-  /** Acknowledgements that complete it; undefined: from every subscriber it was delivered to. */
+  /**
+   * The number of acknowledgements that complete the message. If undefined, every subscriber that
+   * got it must acknowledge.
+   */
   required: number | undefined
   /**
-   * A possible poison message: its consumer may have brought the node down. The next delivery is
+   * Whether this may be a poison message whose handler crashed the node. Its next delivery is
    * recorded before it happens.
    */
   isSuspect = false
-  /** Subscribers are being called. Their answers count when all have been. */
+  /**
+   * True while the subscribers are being called. Their outcomes are evaluated only after all have
+   * been called.
+   */
   isDelivering = false
   /**
    * Its job was cancelled while a handler had it. It stays in flight only to hold its key until
@@ -111,7 +122,7 @@ export class StoredMessage implements Ordered {
     return this.place === 'gone'
   }
 
-  /** Whether a subscriber has it, in this attempt if one is named. */
+  /** Whether the subscriber holds the message and, if `attempt` is given, in that attempt. */
   isWith(subscriberId: string, attempt: number | undefined): boolean {
     return (
       (attempt === undefined || attempt === this.attempt) &&
@@ -120,8 +131,8 @@ export class StoredMessage implements Ordered {
   }
 
   /**
-   * How long the running attempt may take. It depends on whether a consumer received the message or
-   * a subscriber got it.
+   * How long the current attempt may take. It depends on whether the message was taken with
+   * `receive` or pushed to a subscriber.
    */
   get timeoutMs(): number {
     const { acknowledgment_timeout_seconds, visibility_timeout_seconds } = this.message.options
@@ -130,8 +141,9 @@ export class StoredMessage implements Ordered {
   }
 
   /**
-   * The result of the attempt so far. A failed delivery is not among the acknowledgements that the
-   * guarantee asks for, and does not end the attempt while others can still bring enough.
+   * The result of the attempt so far. A failed delivery does not count towards the required
+   * acknowledgements, but it does not end the attempt while the other deliveries can still provide
+   * enough.
    */
   get result(): 'open' | 'complete' | 'failed' {
     let open = 0
@@ -144,11 +156,14 @@ export class StoredMessage implements Ordered {
     const required = this.required ?? left
     if (required > 1 && this.required !== undefined) return this.#quorumOf(required)
     if (left > 0 && acknowledged >= required) return 'complete'
-    // Too few from the start is no failure: more may come until the deadline.
+    // Having too few subscribers from the start is not an immediate failure. The attempt stays open
+    // until its deadline.
     return left === 0 || (left < required && left < this.deliveries.length) ? 'failed' : 'open'
   }
 
-  /** Among subscribers, of whom one may have several subscriptions that match. */
+  /**
+   * Evaluates a quorum. Each subscriber counts once, even if several of its subscriptions match.
+   */
   #quorumOf(required: number): 'open' | 'complete' | 'failed' {
     const outcomes = new Map<string, Delivery['outcome']>()
     for (const { outcome, subscriber, subscription } of this.deliveries) {
@@ -172,20 +187,20 @@ export class StoredMessage implements Ordered {
   }
 }
 
-/** Messages that a consumer has and has not acknowledged. */
+/** A summary of the messages that a consumer holds and has not acknowledged. */
 export interface HeldMessages {
   readonly count: number
-  /** Monotonic ms: when it got the first of them. */
+  /** When the consumer got the oldest of these messages, in monotonic milliseconds. */
   readonly sinceMs: number
-  /** Monotonic ms: when it got or extended one of them. */
+  /** When the consumer last got or extended one of these messages, in monotonic milliseconds. */
   readonly heardMs: number
-  /** Longest time that a consumer has for one of them, s; 0: they were pushed. */
+  /** The longest visibility timeout among these messages, or 0 if they were all pushed. */
   readonly visibilitySeconds: number
 }
 
 /**
- * By subscriber.
- * @param inFlight how many of the messages are in flight
+ * Summarises the messages in flight, by subscriber.
+ * @param inFlight How many of the messages are in flight.
  */
 export function heldBySubscriber(
   messages: Iterable<StoredMessage>,

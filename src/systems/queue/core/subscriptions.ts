@@ -1,7 +1,7 @@
 /**
- * Consumers to which the messages of a queue are pushed. Each subscription gets every message whose
- * topic its pattern matches; those that share a group compete: one of them gets it, the one with
- * the fewest messages to acknowledge.
+ * The consumers to which a queue pushes its messages. Each subscription gets every message whose
+ * topic matches its pattern. Subscriptions in the same group compete: the message goes to the one
+ * with the fewest unacknowledged messages.
  */
 import {
   matchesTopicGlob,
@@ -16,25 +16,28 @@ import { type DeliverMessage, limitedDelivery } from './handler-timeout.ts'
 
 export interface QueueSubscriptionInit {
   readonly subscriberId: string
-  /** Of topics; wildcards as of {@link matchesTopicGlob}. */
+  /** The topics to receive. See {@link matchesTopicGlob} for the wildcards. */
   readonly topicPattern: string
-  /** Without it messages count as delivered, and wait for {@link Queue.acknowledge}. */
+  /**
+   * The message handler. Without one, messages count as delivered and wait for
+   * {@link Queue.acknowledge}.
+   */
   readonly deliver?: DeliverMessage | undefined
   /**
-   * A message is acknowledged when `deliver` has returned, or its promise has resolved; default
-   * true.
+   * Whether a message is acknowledged when `deliver` returns or its promise resolves. The default
+   * is true.
    */
   readonly autoAcknowledge?: boolean
   /**
-   * Longest time for `deliver` to handle a message; default: the acknowledgement timeout of the
-   * message. Then the delivery has failed.
+   * How long `deliver` may take for one message before the delivery fails. The default is the
+   * message's acknowledgement timeout.
    */
   readonly timeoutMs?: number | undefined
-  /** Consumers of a group share the messages among them. */
+  /** The consumer group. Each message goes to only one consumer in a group. */
   readonly group?: string | undefined
   /**
-   * Subscriptions of one subscriber count once towards a quorum. Default: those of one
-   * `subscriberId`.
+   * The identity under which this subscription counts towards a quorum. Subscriptions with the same
+   * identity count once. The default is `subscriberId`.
    */
   readonly countsAs?: string | undefined
 }
@@ -42,15 +45,15 @@ export interface QueueSubscriptionInit {
 export interface QueueSubscription extends QueueSubscriptionInit {
   readonly id: string
   readonly autoAcknowledge: boolean
-  /** Deliveries that wait for an acknowledgement. */
+  /** The number of deliveries that await an acknowledgement. */
   inFlight: number
   /** Ends the subscription at the node to which the queue has moved. */
   endElsewhere?: () => void
 }
 
 /**
- * Subscribes to the queue at the node to which it has moved.
- * @returns how to end that; undefined: that is not possible
+ * Subscribes to the queue on the node to which it has moved.
+ * @returns A function that unsubscribes, or undefined if subscribing is not possible.
  */
 export type FollowQueue = (subscription: QueueSubscription) => (() => void) | undefined
 
@@ -66,7 +69,7 @@ const OPTIONS: OptionRules<QueueSubscriptionInit> = {
 }
 
 const SUBSCRIPTIONS_MAX = 10_000
-/** Topics whose subscriptions are remembered. */
+/** The maximum number of topics whose matching subscriptions are cached. */
 const TOPICS_MAX = 1_000
 
 /** Subscriptions that compete for messages. One without a group is a group of its own. */
@@ -77,7 +80,7 @@ export class QueueSubscriptions {
   readonly #where: string
   readonly #timers: Timers
   readonly #all = new Map<string, QueueSubscription>()
-  /** Groups whose patterns match a topic, for the latest topics. */
+  /** Caches the matching groups for recent topics. */
   readonly #groupsByTopic = new Map<string, readonly Group[]>()
   #turn = 0
 
@@ -94,7 +97,10 @@ export class QueueSubscriptions {
     return [...new Set(this.#all.values().map(({ topicPattern }) => topicPattern))]
   }
 
-  /** @throws TooManySubscriptionsError, InvalidOptionError */
+  /**
+   * @throws {TooManySubscriptionsError} If the queue has reached its limit.
+   * @throws {InvalidOptionError} If an option is invalid.
+   */
   add(id: string, init: QueueSubscriptionInit): void {
     const { deliver, subscriberId, timeoutMs, topicPattern } = init
     const problem = optionProblem(
@@ -122,7 +128,7 @@ export class QueueSubscriptions {
     return this.#all.delete(id)
   }
 
-  /** The queue has moved to another node: each subscription continues there. */
+  /** Continues each subscription on the node to which the queue has moved. */
   follow(subscribe: FollowQueue): void {
     for (const subscription of this.#all.values()) {
       const end = subscribe(subscription)
@@ -130,7 +136,10 @@ export class QueueSubscriptions {
     }
   }
 
-  /** The subscriptions that get a message: one of each group, and each that is in none. */
+  /**
+   * Returns the subscriptions that get a message: one from each group, and every subscription
+   * without a group.
+   */
   targets(topic: string): QueueSubscription[] {
     return this.#groupsOf(topic).map((group) =>
       group.length === 1 ? (group[0] as QueueSubscription) : leastBusy(group, this.#turn++),
@@ -160,7 +169,10 @@ export class QueueSubscriptions {
   }
 }
 
-/** Of those that are equally busy another one each turn. */
+/**
+ * Returns the subscription with the fewest messages in flight. `turn` rotates the choice when there
+ * is a tie.
+ */
 function leastBusy(group: Group, turn: number): QueueSubscription {
   let best = group[turn % group.length] as QueueSubscription
   for (const one of group) if (one.inFlight < best.inFlight) best = one

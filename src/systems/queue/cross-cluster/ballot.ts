@@ -1,25 +1,24 @@
 /**
- * A vote among clusters, by weight. It is over as soon as its outcome is certain: when those that
- * said yes have the weight that is needed, or when the rest cannot add what is missing.
+ * A weighted vote among clusters. It ends as soon as the outcome is certain: when the yes votes
+ * reach the required weight, or when the remaining votes cannot reach it.
  *
- * A cluster that answers twice, and differently, is faulty: its vote no longer counts, nor does its
- * weight.
+ * A cluster that gives two different answers is faulty. Neither its vote nor its weight counts.
  */
 import type { ClusterOutcome } from '../../../wire/index.ts'
 
 export type Verdict = 'open' | 'agreed' | 'not_agreed' | 'faulty'
 
-/** A weight of 0: the cluster is asked, and its answer does not count. */
+/** A cluster with a weight of 0 is asked, but its answer does not count. */
 export type Voter = Pick<ClusterOutcome, 'vote' | 'weight'>
 
 export interface BallotRules {
-  /** Share of the weight that has to say yes, above 0 and up to 1. */
+  /** The fraction of the total weight that must vote yes. It is above 0 and at most 1. */
   readonly quorum: number
-  /** Faulty clusters up to which the others may still agree. */
+  /** The maximum number of faulty clusters with which the vote can still succeed. */
   readonly faultsMax: number
 }
 
-/** Two of three equal clusters are 0.67. */
+/** A tolerance, so that two of three equally weighted clusters meet a quorum of 0.67. */
 const ROUNDING = 0.01
 
 export function verdictOf(voters: Iterable<Voter>, { faultsMax, quorum }: BallotRules): Verdict {
@@ -40,7 +39,7 @@ export function verdictOf(voters: Iterable<Voter>, { faultsMax, quorum }: Ballot
   return faults > 0 ? 'faulty' : 'not_agreed'
 }
 
-/** The share of the weight that has said yes, 0 to 1. */
+/** Returns the fraction of the weight that has voted yes, from 0 to 1. */
 export function agreedShare(voters: Iterable<Voter>): number {
   let [yes, total] = [0, 0]
   for (const { vote, weight } of voters) {

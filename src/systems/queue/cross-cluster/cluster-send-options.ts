@@ -1,4 +1,4 @@
-/** What a sender may ask of a message for several clusters, and the checks of it. */
+/** The options for sending a message to several clusters, and their validation. */
 import type { QueueMessageGuarantee, QueueSendOptions } from '../../../wire/index.ts'
 import {
   checkGuarantee,
@@ -11,32 +11,38 @@ import {
 import { QueueOptionError } from '../core/errors.ts'
 
 export interface ClusterSendInit {
-  /** Default: those in `weights`, or else all that have the queue. */
+  /**
+   * The target clusters. The default is those named in `weights`, or else all clusters that have
+   * the queue.
+   */
   readonly clusters?: readonly string[] | undefined
   /**
-   * Share of the weight of the clusters that has to agree before the message is sent to any, above
-   * 0 and up to 1. Default: nobody is asked. It needs `clusters` or `weights`: a cluster that is
-   * cut off still counts.
+   * The fraction of the clusters' total weight that must agree before the message is sent to any of
+   * them. It is above 0 and at most 1. By default there is no vote. A quorum requires `clusters` or
+   * `weights`, because an unreachable cluster must still be counted.
    */
   readonly quorum?: number | undefined
-  /** Of the votes, by cluster; default: 1 each. */
+  /** The weight of each cluster's vote. The default is 1. */
   readonly weights?: Readonly<Record<string, number>> | undefined
   /**
-   * Ids of messages sent through this node to several clusters. This one is sent when they have
-   * arrived, and not at all if one of them has not.
+   * The ids of earlier multi-cluster messages sent through this node. This message is sent once
+   * they have all arrived, and is not sent if one of them fails.
    */
   readonly after?: readonly string[] | undefined
-  /** Clusters that have to get the message for a success; default: all that it is sent to. */
+  /**
+   * How many clusters must get the message for the send to succeed. The default is all clusters
+   * that it is sent to.
+   */
   readonly clustersRequired?: number | undefined
   readonly topic?: string | undefined
   readonly guarantee?: QueueMessageGuarantee | undefined
   readonly options?: QueueSendOptions | undefined
   /**
-   * Id of the message in every queue; default: a new one. To repeat a message without duplicates,
-   * send it under the same id within five minutes.
+   * The message's id in every queue. By default a new one is generated. To retry a send without
+   * creating duplicates, use the same id within five minutes.
    */
   readonly messageId?: string | undefined
-  /** For everything together; default 120. */
+  /** The timeout for the whole operation. The default is 120. */
   readonly timeoutSeconds?: number | undefined
 }
 
@@ -49,7 +55,10 @@ const AFTER_MAX = 100
 const TIMEOUT_SECONDS = 120
 const TIMEOUT_SECONDS_MAX = 86_400
 
-/** @throws QueueOptionError, UnknownQueueOptionError */
+/**
+ * @throws {QueueOptionError} If a value is invalid.
+ * @throws {UnknownQueueOptionError} If an option does not exist.
+ */
 export function checkClusterSend(queue: string, given: ClusterSendInit) {
   const { after = [], messageId, options = {}, weights = {} } = given
   const { timeoutSeconds = TIMEOUT_SECONDS } = given
@@ -65,10 +74,10 @@ export function checkClusterSend(queue: string, given: ClusterSendInit) {
   check(areIds, 'after', after, `a list of at most ${AFTER_MAX} message ids`)
   const isOther = messageId === undefined || !after.includes(messageId)
   check(isOther, 'after', messageId, 'ids of other messages')
-  // Now, and not when the clusters have agreed already.
+  // Validate the message options now, not after the clusters have agreed.
   sendOptions(queue, options, defaultOptions(configFrom(undefined)))
   return {
-    /** Undefined: all that have the queue. */
+    /** Undefined selects all clusters that have the queue. */
     clusters: named && [...new Set(named)],
     quorum: given.quorum,
     weightOf: (cluster: string) =>
@@ -83,7 +92,7 @@ export function checkClusterSend(queue: string, given: ClusterSendInit) {
   }
 }
 
-/** @throws QueueOptionError unless the rule holds */
+/** @throws {QueueOptionError} If `holds` is false. */
 type Check = (holds: boolean, option: string, value: unknown, wanted: string) => void
 
 function checkVoters(

@@ -1,9 +1,10 @@
 /**
- * Messages for the queues of several clusters: sent to all of them at once, or only if enough of
+ * Sends a message to the queues of several clusters, either unconditionally or only if enough of
  * them agree.
  *
- * The clusters vote by weight (ballot.ts). Each that says yes gets the message, also one that says
- * so after the decision. A message can follow others: it waits until they have arrived.
+ * The clusters vote by weight (see ballot.ts). Every cluster that votes yes gets the message, even
+ * if its vote arrives after the decision. A message can depend on other messages, and then waits
+ * until they have arrived.
  */
 import { type Cancel, copiedText, type LogScope } from '../../../base/index.ts'
 import type { StateStorage } from '../../../storage/index.ts'
@@ -40,7 +41,7 @@ import { VoteHistory } from './vote-history.ts'
 
 export interface ClusterSendsDeps extends QueueContext {
   readonly federation: Pick<QueueFederation, 'directory' | 'send'>
-  /** Where votes are kept; undefined: in memory only. */
+  /** Returns the store for votes, or undefined if they are kept only in memory. */
   voteKeys(): Pick<StateStorage['keys'], 'list' | 'put'> | undefined
 }
 
@@ -48,15 +49,15 @@ export type DispatchOutcome = 'delivered' | ClusterSendFailure
 
 export type ClusterSendsSnapshot = ReturnType<ClusterSends['snapshot']>
 
-/** Under way at once. */
+/** The maximum number of concurrent dispatches. */
 const DISPATCHES_MAX = 1_000
-/** Decided ones that late voters can still get. */
+/** The maximum number of decided dispatches that are kept for clusters that vote late. */
 const LINGERING_MAX = 100
 const RECORDS_MAX = 1_000
 const UNTRUSTED_MAX = 1_000
-/** The others may still agree. */
+/** The number of faulty clusters that a vote tolerates. */
 const FAULTS_MAX = 1
-/** Before a cluster that has not answered is asked again; doubled each time. */
+/** The delay before a cluster that has not answered is asked again. It doubles each time. */
 const ASK_AGAIN_MS = 1_000
 const REASON_CHARACTERS_MAX = 200
 
@@ -70,9 +71,9 @@ class Dispatch {
   readonly arrived = Promise.withResolvers<'arrived'>()
   readonly end = Promise.withResolvers<End>()
   readonly result = Promise.withResolvers<ClusterSendResult>()
-  /** For those that vote. */
+  /** The payload's digest, which is sent to the voters. It is null if there is no vote. */
   readonly digest: string | null
-  /** Deliveries that have not been answered. */
+  /** The number of deliveries that await a reply. */
   pending = 0
   hasEnded = false
   cancelEnd: Cancel | undefined
@@ -93,13 +94,13 @@ export class ClusterSends {
   readonly #log: LogScope
   readonly #votes: ClusterVotes
   readonly #exchange: VoteExchange
-  /** Messages whose senders have no answer yet, by id. */
+  /** The dispatches whose senders are still waiting for a result, by message id. */
   readonly #running = new Map<string, Dispatch>()
-  /** Decided ones that late voters can still get. */
+  /** Decided dispatches that are kept for clusters that vote late. */
   readonly #lingering = new Set<Dispatch>()
-  /** Those that can still get votes, by consensus id. */
+  /** The dispatches that still accept votes, by consensus id. */
   readonly #rounds = new Map<string, Dispatch>()
-  /** The latest, by id. */
+  /** The records of the latest dispatches, by message id. */
   readonly #records = new Map<string, DispatchRecord>()
   /** Clusters that have contradicted themselves. */
   readonly #untrusted = new Set<string>()
@@ -115,7 +116,7 @@ export class ClusterSends {
     too_many_dispatches: 0,
     stopping: 0,
   }
-  /** Votes that are over, and the time that they took together. */
+  /** The number of finished votes. `#decidedMs` is their total duration. */
   #decisions = 0
   #decidedMs = 0
 
@@ -134,16 +135,17 @@ export class ClusterSends {
   }
 
   /**
-   * Resolves when every cluster that it was sent to has answered, when it is certain that too few
-   * agree, or when the time is up.
-   * @throws QueueOptionError, EncodingError
+   * Sends a message to several clusters. Resolves when every cluster that it was sent to has
+   * replied, when it is certain that too few agree, or on timeout.
+   * @throws {QueueOptionError} If an option is invalid.
+   * @throws {EncodingError} If the payload cannot be encoded.
    */
   send(queue: string, payload: unknown, init: ClusterSendInit = {}): Promise<ClusterSendResult> {
     const { random, timers } = this.#deps.env
     const plan = checkClusterSend(queue, init)
     const json = payload instanceof RawJson ? payload : new RawJson(encodeJson(payload))
     const id = plan.messageId ?? random.ulid()
-    // Repeated by a sender that has lost its connection.
+    // A sender that lost its connection may repeat a send that is still running.
     const before = this.#running.get(id)
     if (before !== undefined) return before.result.promise
     const dispatch = new Dispatch(this.#recordOf(queue, id, plan), plan, json)
@@ -161,27 +163,27 @@ export class ClusterSends {
   }
 
   /**
-   * Counts the votes of a cluster again that has contradicted itself.
-   * @returns false: it had not
+   * Trusts a cluster that has contradicted itself again, so that its votes count.
+   * @returns False if the cluster was not distrusted.
    */
   trust(clusterId: string): boolean {
     return this.#untrusted.delete(clusterId)
   }
 
   /**
-   * Asks a program, too, before this node agrees to a message.
-   * @returns how to stop
+   * Adds an application callback that must also approve before this node votes yes.
+   * @returns A function that removes the callback.
    */
   decideWith(decide: VoteDecider): () => void {
     return this.#votes.decideWith(decide)
   }
 
-  /** One of the latest 1,000. */
+  /** Returns the record of a dispatch. Only the latest 1,000 are kept. */
   record(id: string): DispatchRecord | undefined {
     return this.#records.get(id)
   }
 
-  /** The latest one for a queue. */
+  /** Returns the record of the latest dispatch for a queue. */
   latest(queue: string): DispatchRecord | undefined {
     return [...this.#records.values()].findLast((record) => record.queue === queue)
   }
@@ -194,10 +196,10 @@ export class ClusterSends {
     return {
       ...this.#votes.counts,
       votes_ignored: this.#exchange.ignored,
-      /** Those that are over, by how they ended. */
+      /** The number of finished dispatches, by outcome. */
       dispatches: { ...this.#dispatches },
       dispatches_pending: this.#running.size,
-      /** Until the decision; 0: there was none. */
+      /** The average time until a vote was decided, or 0 if there has been no vote. */
       average_consensus_time_ms: this.#decidedMs / Math.max(1, this.#decisions),
       untrusted_clusters: this.#untrusted.size,
     }
@@ -208,7 +210,7 @@ export class ClusterSends {
       this.#end(dispatch, 'stopping')
   }
 
-  // --- from the first step to the result ---
+  // --- running a dispatch ---
 
   #recordOf(
     queue: string,
@@ -266,8 +268,8 @@ export class ClusterSends {
   }
 
   /**
-   * Clusters to which nothing may be sent take no part.
-   * @returns why there is no other one
+   * Excludes the clusters to which this node may not send.
+   * @returns A failure if no target cluster remains.
    */
   #excludeForbidden({ queue, rules, targets }: DispatchRecord): DispatchFailure | undefined {
     const { clusterId, fabric } = this.#deps
@@ -299,7 +301,7 @@ export class ClusterSends {
     const isOpen =
       !dispatch.hasEnded && [...record.targets.values()].some(({ vote }) => vote === null)
     const wasDecided = failure === undefined || failure.code === 'delivery_failed'
-    // A cluster that agrees late gets the message, too.
+    // Keep the dispatch, because a cluster that votes yes late gets the message too.
     if (record.rules !== undefined && wasDecided && isOpen) this.#lingering.add(dispatch)
     else this.#forget(dispatch)
     if (this.#lingering.size > LINGERING_MAX)
@@ -324,7 +326,7 @@ export class ClusterSends {
     if (dispatch.record.state === 'over') this.#forget(dispatch)
   }
 
-  /** Waits for the messages that this one follows. */
+  /** Waits for the messages that this one depends on. */
   async #predecessors({ end, plan }: Dispatch): Promise<DispatchFailure | undefined> {
     for (const id of plan.after) {
       const before = this.#running.get(id)
@@ -375,7 +377,7 @@ export class ClusterSends {
     }
   }
 
-  /** Asks clusters that have not answered, again and again. */
+  /** Asks the clusters that have not voted, and repeats that with exponential back-off. */
   #askAll(dispatch: Dispatch, nextMs: number): void {
     for (const target of dispatch.record.targets.values())
       if (target.vote === null) this.#ask(dispatch, target)
@@ -417,8 +419,8 @@ export class ClusterSends {
   }
 
   /**
-   * Whether this node votes for its cluster: it has the queue, or no other node can be reached that
-   * has it.
+   * Whether this node casts its cluster's vote. It does if it has the queue, or if no other
+   * reachable node has it.
    */
   #answersItself(queue: string): boolean {
     const { clusterId, federation, queues } = this.#deps
@@ -427,7 +429,7 @@ export class ClusterSends {
     )
   }
 
-  /** What keeps the node with the queue from answering, as far as it is known here. */
+  /** Returns why the node that has the queue cannot answer, if this node knows a reason. */
   #problemOf(queue: string, cluster: string): string | undefined {
     const { fabric, federation } = this.#deps
     const [entry] = federation.directory.announced(queue, cluster)
@@ -436,8 +438,8 @@ export class ClusterSends {
   }
 
   /**
-   * A vote has come.
-   * @returns false: no message waits for it
+   * Handles an incoming vote.
+   * @returns False if no dispatch is waiting for it.
    */
   #voted(answer: QueueConsensusVote): boolean {
     const { consensus_id, reason, response_payload, vote, voter_cluster } = answer
@@ -451,7 +453,7 @@ export class ClusterSends {
       )
     if (target.proof === proof) return true
     if (target.proof === undefined) {
-      // One that is refused from here on does not vote.
+      // Ignore the vote of a cluster that this node has already excluded.
       if (target.vote !== null) return false
       target.vote = vote ? 'yes' : 'no'
       target.problem =
@@ -472,7 +474,10 @@ export class ClusterSends {
     )
   }
 
-  /** The votes have changed: the decision may be certain, or one more cluster gets the message. */
+  /**
+   * Re-evaluates a dispatch after a vote. The outcome may now be certain, or one more cluster may
+   * need the message.
+   */
   #review(dispatch: Dispatch): void {
     const { rules, state, targets } = dispatch.record
     const verdict = rules && verdictOf(targets.values(), rules)

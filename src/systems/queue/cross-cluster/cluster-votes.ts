@@ -1,4 +1,4 @@
-/** What this cluster answers when another one asks whether a message may come to a queue here. */
+/** Decides this cluster's vote when another cluster asks to send a message to one of its queues. */
 
 import { copiedText } from '../../../base/index.ts'
 import {
@@ -12,13 +12,16 @@ import { andThen } from '../core/and-then.ts'
 import type { Queues } from '../local/queues.ts'
 import type { VoteHistory } from './vote-history.ts'
 
-/** Asks a program whether this node agrees. Answers why not; undefined: it agrees. */
+/**
+ * An application callback that decides whether this node accepts a message. It returns the reason
+ * for refusing, or undefined to agree.
+ */
 export type VoteDecider = (question: ClusterQuestion) => string | undefined
 
 export interface ClusterQuestion {
   readonly queue: string
   readonly topic: string
-  /** Where the message comes from. */
+  /** The cluster that wants to send the message. */
   readonly cluster: string
   readonly guarantee: QueueMessageGuarantee
 }
@@ -29,7 +32,7 @@ export class ClusterVotes {
   readonly #queues: () => Queues | undefined
   readonly #fabric: Pick<FabricHost, 'refusalOf'>
   readonly #given: VoteHistory
-  /** Programs that are asked. */
+  /** The application callbacks that take part in each vote. */
   readonly #deciders = new Set<VoteDecider>()
   readonly counts = { votes_yes: 0, votes_no: 0 }
 
@@ -44,9 +47,10 @@ export class ClusterVotes {
   }
 
   /**
-   * Votes on a message of another cluster: the same each time that a question is asked.
-   * @returns why not; undefined: yes. A promise where votes are stored, which rejects with
-   *   StorageError: there is no answer then, for the next one might be another
+   * Votes on a message from another cluster. A repeated request always gets the same vote.
+   * @returns The reason for voting no, or undefined for yes. If votes are stored, the result is a
+   *   promise, which may reject with `StorageError`. No vote is sent in that case, because a later
+   *   one might contradict it.
    */
   answer(
     question: QueueConsensusRequest,
@@ -58,8 +62,8 @@ export class ClusterVotes {
   }
 
   /**
-   * Whether a message may come to a queue here.
-   * @returns why not; undefined: it may
+   * Checks whether a queue on this node would accept the message.
+   * @returns The reason for refusing, or undefined if it would be accepted.
    */
   refusal(question: ClusterQuestion): string | undefined {
     const queue = this.#queues()?.get(question.queue)
@@ -77,7 +81,7 @@ export class ClusterVotes {
     return undefined
   }
 
-  /** @returns how to stop asking */
+  /** @returns A function that removes the callback. */
   decideWith(decide: VoteDecider): () => void {
     this.#deciders.add(decide)
     return () => this.#deciders.delete(decide)
@@ -102,7 +106,7 @@ export class ClusterVotes {
   }
 }
 
-/** A program that throws does not agree. */
+/** Calls an application's decider. An exception counts as a refusal. */
 function asked(decide: VoteDecider, question: ClusterQuestion): string | undefined {
   try {
     return decide(question)

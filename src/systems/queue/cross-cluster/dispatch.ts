@@ -1,29 +1,29 @@
 /**
- * A message for the queues of several clusters, on its way: who is asked, who has answered, and who
- * has it.
+ * The state of a message that is being sent to several clusters: which were asked, which have
+ * voted, and which have the message.
  */
 import type { ClusterOutcome, ClusterSendFailure, ClusterSendResult } from '../../../wire/index.ts'
 import { agreedShare, type BallotRules, type Voter } from './ballot.ts'
 
-/** One of the clusters. */
+/** The state of one target cluster. */
 export type Target = { -readonly [K in keyof ClusterOutcome]: ClusterOutcome[K] } & {
-  /** The node that is asked; the same one if it has to be asked again. */
+  /** The node that is asked to vote. A repeated request goes to the same node. */
   node: string | undefined
-  /** Of its answer, to know another one. */
+  /** A digest of the cluster's vote, used to detect a contradictory second vote. */
   proof: string | undefined
 }
 
 export type DispatchState = 'waits' | 'votes' | 'delivers' | 'over'
 
-/** What is kept of it to explain it, without the message. */
+/** The data that is kept to explain a dispatch. It does not include the message. */
 export interface DispatchRecord {
   readonly id: string
   readonly queue: string
-  /** Null: the clusters do not vote. */
+  /** The id of the vote, or null if the clusters do not vote. */
   readonly consensusId: string | null
   readonly rules: BallotRules | undefined
   readonly targets: ReadonlyMap<string, Target>
-  /** Unix seconds. */
+  /** When the dispatch started, in Unix seconds. */
   readonly startedAt: number
   state: DispatchState
   failure: DispatchFailure | undefined
@@ -53,7 +53,7 @@ export function resultOf(record: DispatchRecord, now: number): ClusterSendResult
   }
 }
 
-/** How the vote stands: who has not agreed, and why. */
+/** Describes the state of the vote, including which clusters have not agreed and why. */
 export function tallyText({ rules, targets }: Pick<DispatchRecord, 'rules' | 'targets'>): string {
   const percent = (share: number) => `${Math.round(share * 100)} %`
   const said = (wanted: Voter['vote'], text: string) => {

@@ -1,5 +1,6 @@
 /**
- * Which clusters agreed to a message for several of them, which have it, and why not the others.
+ * Explains a multi-cluster send: which clusters agreed, which have the message, and why the others
+ * do not.
  */
 import {
   commands,
@@ -9,7 +10,7 @@ import {
 } from '../../../telemetry/index.ts'
 import type { DispatchRecord, Target } from './dispatch.ts'
 
-/** @param record undefined: this node does not know it */
+/** @param record The dispatch's record, or undefined if this node has none. */
 export function explainDispatch(
   record: DispatchRecord | undefined,
   id: string,

@@ -1,7 +1,4 @@
-/**
- * Questions to other clusters whether a message may come, and their votes, as messages of the
- * fabric.
- */
+/** Exchanges vote requests and votes with other clusters, as fabric messages. */
 import { createHash } from 'node:crypto'
 import { isThenable, type LogScope } from '../../../base/index.ts'
 import type { SystemMessage } from '../../../fabric/index.ts'
@@ -23,7 +20,7 @@ import type { ClusterVotes } from './cluster-votes.ts'
 
 export const VOTE_TOPICS = 'mpreg.queue.consensus.'
 
-/** The name of a queue, and yes or no. */
+/** The maximum length of a vote's payload, which contains only a queue name and yes or no. */
 const ANSWER_CHARACTERS_MAX = 4_000
 
 export class VoteExchange {
@@ -32,11 +29,14 @@ export class VoteExchange {
   readonly #directory: QueueDirectory
   readonly #votes: ClusterVotes
   /**
-   * Another cluster has voted.
-   * @returns false: no message of this node waits for it
+   * Called with the vote of another cluster.
+   * @returns False if no dispatch on this node is waiting for it.
    */
   readonly #voted: (vote: QueueConsensusVote) => boolean
-  /** Votes of a cluster that another one speaks for, and those that no message waits for. */
+  /**
+   * The number of ignored messages, such as votes cast on behalf of another cluster and votes that
+   * no dispatch is waiting for.
+   */
   ignored = 0
 
   constructor(
@@ -54,8 +54,9 @@ export class VoteExchange {
   }
 
   /**
-   * @param node of the cluster; undefined: any.
-   * @returns whether the question has left
+   * Sends a vote request.
+   * @param node The node to ask in the target cluster, or undefined for any node.
+   * @returns Whether the request was sent.
    */
   ask(question: QueueConsensusRequest, node: string | undefined): boolean {
     const to = { cluster: question.target_cluster, node }
@@ -99,7 +100,7 @@ export class VoteExchange {
       this.#votes.answer(question, source_cluster),
       (reason) => this.#answer(from, message, question, reason),
     )
-    // The other cluster gets no answer, and asks again.
+    // If the vote cannot be stored, the other cluster gets no answer and asks again.
     if (isThenable(answered))
       answered.then(undefined, (error: unknown) =>
         this.#log.warn(`no vote, for it cannot be stored: ${errorLine(error)}`),
@@ -133,8 +134,9 @@ export class VoteExchange {
   }
 
   /**
-   * Nodes of the Python implementation answer the cluster, and not the node that asked.
-   * @returns false: no other node has asked
+   * Forwards a vote to the node that requested it. This is needed because the Python implementation
+   * addresses its vote to the cluster, not to that node.
+   * @returns False if the request did not come from another node.
    */
   #passToMaker(
     from: string,
@@ -171,7 +173,7 @@ function messageOf(
   }
 }
 
-/** The same for the same JSON, however it is laid out. */
+/** Returns a digest of a JSON value that does not depend on its formatting. */
 export function digestOf(json: RawJson): string {
   return createHash('sha256').update(canonicalJson(json)).digest('hex')
 }

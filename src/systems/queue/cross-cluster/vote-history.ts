@@ -1,6 +1,6 @@
 /**
- * How this node has voted on messages of other clusters. A question that is asked again gets the
- * same answer, also after a restart: a cluster that contradicts itself loses its vote.
+ * Remembers how this node has voted on messages from other clusters. A repeated request gets the
+ * same vote, even after a restart, because a cluster that contradicts itself loses its vote.
  */
 import { type Env, RecentSet } from '../../../base/index.ts'
 import { intactEntries, type StateStorage } from '../../../storage/index.ts'
@@ -11,12 +11,15 @@ const NAMESPACE = 'queue.votes'
 
 export class VoteHistory {
   readonly #env: Pick<Env, 'clock' | 'log'>
-  /** Undefined: votes are in memory only. */
+  /** Returns the store for votes, or undefined if they are kept only in memory. */
   readonly #keys: () => Pick<StateStorage['keys'], 'list' | 'put'> | undefined
   readonly #yes: RecentSet
   readonly #no: RecentSet
   #loading: Promise<void> | undefined
-  /** Where the next vote is stored, in place of one that is {@link VOTES_MAX} votes older. */
+  /**
+   * The slot in which the next vote is stored. It overwrites the vote that is {@link VOTES_MAX}
+   * votes older.
+   */
   #place = 0
 
   constructor(
@@ -31,29 +34,29 @@ export class VoteHistory {
   }
 
   /**
-   * Resolves once the votes before the last restart are known; undefined: there are none.
-   * @throws StorageError (by way of the promise)
+   * Loads the votes from before the last restart. Returns undefined if votes are not stored, and
+   * rejects with `StorageError` if the read fails.
    */
   load(): Promise<void> | undefined {
     const keys = this.#keys()
     if (keys === undefined) return undefined
     this.#loading ??= this.#restore(keys)
-    // What could not be read is read again for the next question.
+    // If the read fails, the next vote request tries again.
     this.#loading.catch(() => {
       this.#loading = undefined
     })
     return this.#loading
   }
 
-  /** Undefined: it has not voted. */
+  /** Returns this node's earlier vote, or undefined if it has not voted. */
   of(question: string): 'yes' | 'no' | undefined {
     if (this.#yes.has(question)) return 'yes'
     return this.#no.has(question) ? 'no' : undefined
   }
 
   /**
-   * Resolves when the vote is stored; undefined: at once.
-   * @throws StorageError (by way of the promise)
+   * Records a vote. Returns undefined if votes are not stored. Otherwise the promise resolves once
+   * the vote is stored, or rejects with `StorageError`.
    */
   add(question: string, vote: 'yes' | 'no'): Promise<void> | undefined {
     this.#remember(question, vote)

@@ -32,7 +32,10 @@ export interface Declaration {
   readonly call: Call
   readonly name: string
   readonly given: Partial<QueueConfig>
-  /** Another node has chosen this one, so the call goes no further. */
+  /**
+   * Whether another node has forwarded the declaration to this one. If so, it is not forwarded
+   * again.
+   */
   readonly isPassedOn: boolean
   readonly fabric: FabricHost
   readonly creators: CreatorChoice
@@ -84,7 +87,8 @@ export class ClusterDeclaration {
     const staying = entries.filter((entry) => targetOf(entry) === undefined)
     const owner = ownerAmong(staying) ?? entries[0]
     if (owner !== undefined) return this.#passOn(declaration, owner.node_id)
-    // A queue in memory does not hold its name, because its node may never come back.
+    // A stored queue keeps its name reserved while its node is unreachable. An in-memory queue does
+    // not, because its node may never come back.
     const away = this.#access.joined?.absent.of(name).find(({ entry }) => isStored(entry))
     if (away !== undefined)
       return this.#deferred(`${away.entry.node_id} has the queue and is away: ${away.problem}`)
@@ -115,7 +119,7 @@ export class ClusterDeclaration {
     const { claims, queues } = this.#deps
     const { given, name } = declaration
     const merging = this.#access.joined?.merging
-    // A queue that was deleted while this node was away waits for an operator's decision.
+    // A queue that was deleted while this node was unreachable waits for an operator's decision.
     if (claims?.of(name)?.deletedMs === undefined) await merging?.claim(name)
     const target = merging?.review(name)?.target
     if (target !== undefined) return this.#passOn(declaration, target)

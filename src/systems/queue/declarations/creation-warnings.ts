@@ -8,7 +8,7 @@ import type { FabricHost } from '../../contract/index.ts'
 import type { Queue } from '../core/queue.ts'
 import { changesBetween, changesText, isUnchanged, updatedConfig } from './option-changes.ts'
 
-/** As many as the largest preset allows queues. Further names are not watched. */
+/** The maximum number of queues in the largest preset. Further names are not watched. */
 const NAMES_MAX = 5_000
 
 export class CreationWarnings {
@@ -24,7 +24,7 @@ export class CreationWarnings {
     this.#log = log
   }
 
-  /** `create` has found that the queue exists. */
+  /** Called when `create` has found that the queue already exists. */
   notCreated(queue: Queue | undefined, given: Partial<QueueConfig> = {}): void {
     if (queue === undefined || this.#withIgnoredOptions.has(queue)) return
     const { config, name } = queue
@@ -36,14 +36,16 @@ export class CreationWarnings {
     )
   }
 
-  /** The application has called `create`, whether the queue was new or stored. */
+  /**
+   * Records that the application has called `create`, whether the queue was new or already stored.
+   */
   created(name: string): void {
     if (this.#created.has(name) || this.#created.size >= NAMES_MAX) return
     this.#created.set(name, false)
     this.#check(name)
   }
 
-  /** @param isApart returns whether the queue of this node is separate from those of other nodes */
+  /** @param isApart Returns whether this node's queue is separate from those of other nodes. */
   watch(
     { catalog, nodeId, nodeProblem }: Pick<FabricHost, 'catalog' | 'nodeId' | 'nodeProblem'>,
     clusterId: string,

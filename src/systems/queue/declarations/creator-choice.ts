@@ -18,7 +18,7 @@ const ANSWER_MS = 2_000
 export class CreatorChoice {
   readonly #clock: Clock
   readonly #clusterId: string
-  /** By queue name, oldest first. */
+  /** The chosen nodes by queue name, oldest first. */
   readonly #chosen = new Map<string, { readonly node: string; readonly atMs: number }>()
 
   constructor(clock: Clock, clusterId: string) {

@@ -44,7 +44,8 @@ async function declare(
   const { local_only: isPassedOn, queue_name: name } = input
   const given = input.config ?? {}
   const cluster = input.target_cluster ?? call.caller.viewerCluster
-  // Checked first, so that a declaration that has to wait is not refused later, with no caller.
+  // Validate first, so that a deferred declaration does not fail later, when there is no caller to
+  // report to.
   checkName(name)
   queueConfig(name, given, QUEUES_PRESETS[queuePreset].queue)
   const isOwnProgram = call.caller.connectionId === ''

@@ -28,7 +28,7 @@ export function updatedConfig(
   given: Partial<QueueConfig>,
   current: QueueConfig,
 ): QueueConfig {
-  // A limit on dead letters below the queue's size was chosen on purpose. Any other one grows with
+  // A dead letter limit below the queue's size was chosen on purpose. Any other limit grows with
   // the size, as it does in a new queue.
   const isChosen = current.dead_letters_max < current.max_size
   const follows = !isChosen && given.max_size != null && given.max_size > current.max_size

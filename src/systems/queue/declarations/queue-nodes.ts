@@ -20,7 +20,7 @@ export interface DeclaringPeer {
   readonly entry: FunctionEntry
 }
 
-/** Returns the other reachable nodes of a cluster that know declarations, sorted by id. */
+/** Returns the other reachable nodes of a cluster that support declarations, sorted by id. */
 export function declaringNodes(fabric: FabricHost, cluster: string): DeclaringPeer[] {
   return fabric.catalog
     .functionsNamed('queue_declare')
@@ -30,7 +30,10 @@ export function declaringNodes(fabric: FabricHost, cluster: string): DeclaringPe
     .sort((a, b) => (a.id < b.id ? -1 : 1))
 }
 
-/** Returns those of them whose queues are on. Nodes with storage come first. */
+/**
+ * Like `declaringNodes`, but returns only nodes whose queues are turned on. Nodes with storage come
+ * first.
+ */
 export function queueNodes(fabric: FabricHost, cluster: string): DeclaringPeer[] {
   // A node offers queue_declare even while its queues are off, but not queue_update.
   const on = new Set(fabric.catalog.functionsNamed('queue_update').map(({ node_id }) => node_id))

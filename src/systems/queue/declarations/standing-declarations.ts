@@ -36,7 +36,10 @@ interface Standing {
 type Fabric = Pick<FabricHost, 'catalog' | 'nodeId' | 'nodeProblem'>
 
 const REVIEW_MS = 1_000
-/** As many as the largest preset allows queues. The oldest declaration is forgotten first. */
+/**
+ * The maximum number of queues in the largest preset. Beyond it, the oldest declaration is
+ * forgotten.
+ */
 const DECLARATIONS_MAX = 5_000
 
 export class StandingDeclarations {

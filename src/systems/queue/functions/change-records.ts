@@ -10,7 +10,7 @@ import {
 import type { ChangesOf, PeoplesChange } from '../../contract/index.ts'
 import { changesText } from '../declarations/option-changes.ts'
 
-/** The members of the answers that matter here. */
+/** The fields of a call's result that the audit log needs. */
 type Answer = Partial<QueueDeclared> & { readonly unchanged?: true }
 
 /** Replicas declare their queues at every start, so only a real change of options is recorded. */
@@ -49,7 +49,7 @@ function changeOf(fun: QueueOperationName, done: string): ChangesOf {
   }
 }
 
-/** The answer of another node may still be text. */
+/** A result from another node may still be unparsed JSON. */
 function read(answer: unknown): Answer {
   return ((answer instanceof RawJson ? answer.parse() : answer) ?? {}) as Answer
 }

@@ -17,7 +17,7 @@ import {
 } from './function-parts.ts'
 import type { QueueAccess } from './queue-access.ts'
 
-/** Left of a request's time for the answer to get to its caller, ms. */
+/** The part of a call's timeout that is reserved for the result to reach the caller. */
 const ANSWER_MS = 1_000
 
 const SEND_PARAMETERS = {
@@ -106,7 +106,8 @@ export function clusterFunctions(
         trusted: queues.trustCluster(cluster),
         node_id: access.here().node_id,
       }),
-      // None restores the trust in itself.
+      // Only callers from this cluster are allowed, so that a distrusted cluster cannot restore its
+      // own trust.
       { authorize: ({ caller }) => caller.viewerCluster === access.here().cluster_id },
     ),
   ]

@@ -1,6 +1,6 @@
 /**
- * Functions for consumers: receive messages, then acknowledge or reject each. Those whose work
- * takes long ask for more time, and report progress.
+ * The functions for consumers, which receive messages and then acknowledge or reject each one.
+ * Consumers with long-running work can extend their deadline and report progress.
  */
 import { type Call, originOf, RunningCall } from '../../../rpc/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
@@ -20,9 +20,9 @@ import type { QueueAccess, QueueFunctionsDeps } from './queue-access.ts'
 import { queueFunction } from './queue-function.ts'
 import { createReceivedText } from './received-text.ts'
 
-/** A consumer waits no longer at a time: connections on the way may not live for ever. */
+/** The longest wait in one long poll, because intermediate connections may time out. */
 const WAIT_SECONDS_MAX = 20
-/** Left of a request's time when its consumer stops waiting, ms: the answer must get there. */
+/** The part of a call's timeout that is reserved for the reply to reach the consumer. */
 const ANSWER_MS = 1_000
 const MESSAGES_MAX = 1_000
 
@@ -39,7 +39,8 @@ export function consumerFunctions(
   ]
 }
 
-// Called for each message: what queueFunction() does for all functions would cost these time.
+// This function and the acknowledgement functions run for every message, so they avoid the overhead
+// of `queueFunction()`.
 
 function receiveFunction(
   access: QueueAccess,
@@ -203,7 +204,7 @@ function rejectFunction(access: QueueAccess): SystemFunction {
   )
 }
 
-/** For consumers whose work takes long. */
+/** The functions for consumers with long-running work. */
 function workFunctions(access: QueueAccess): SystemFunction[] {
   return [
     queueFunction(

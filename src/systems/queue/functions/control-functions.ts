@@ -36,7 +36,7 @@ export function controlFunctions(
 
 type Paused = QueueOutput<'queue_pause'>
 
-/** The answer has `unchanged` if the queue was in that state already. */
+/** Pauses or resumes a queue. The result has `unchanged` if the queue was already in that state. */
 function setPaused(access: QueueAccess, queue: Queue, paused: boolean): Paused | Promise<Paused> {
   // `isPaused` is also true on a drained node, where no operator has paused the queue.
   const wasPaused = queue.moves?.isPaused ?? queue.isPaused

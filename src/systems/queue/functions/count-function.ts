@@ -1,6 +1,6 @@
 /**
- * How full queues are. The catalog does not carry that, for it changes with each message: the nodes
- * that have the queues are asked.
+ * Reports how full the queues are. The counts change with every message, so the catalog does not
+ * carry them, and the nodes that have the queues are asked instead.
  */
 import { matchesTopicGlob, withTimeLimit } from '../../../base/index.ts'
 import type { Call } from '../../../rpc/index.ts'
@@ -11,7 +11,7 @@ import { declare, type Given, localOnly, optional, parsed } from './function-par
 import type { QueueAccess, QueueFunctionsDeps } from './queue-access.ts'
 
 const NODES_ASKED_MAX = 100
-/** A node that hangs must not hold up the list. */
+/** The timeout for each node, so that one that hangs does not delay the list. */
 const ANSWER_MS = 2_000
 
 export function countFunction(
@@ -63,7 +63,8 @@ function countsOf(queue: Queue, nodeId: string): QueueCounts {
     waiting: counts.current_queue_size,
     in_flight: counts.current_in_flight_count,
     dead_letters: counts.dead_letters,
-    // One that works on a message may or may not wait for the next.
+    // Use the larger count, because a busy consumer may or may not also be waiting for its next
+    // message.
     consumers: Math.max(queue.subscriptionCount + counts.waiting_receivers, working),
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Functions that decide which node has a queue: one name is one queue of a cluster, unless
+ * The functions that decide which node has a queue. A cluster has one queue of each name, unless
  * `local_only` asks for a separate one.
  */
 import type { Call } from '../../../rpc/index.ts'
@@ -18,12 +18,12 @@ import type { QueueAccess, QueueArguments, QueueFunctionsDeps } from './queue-ac
 import { operation, operationAtQueue } from './queue-operation.ts'
 
 /**
- * How long the caller waits for messages that go to the queue of another node, ms. They arrive
- * there in any case.
+ * How long the caller waits for messages to move to another node's queue. The move continues after
+ * this timeout.
  */
 const MERGE_MS = 5_000
 
-/** Decides which node gets a queue, and makes those of this one. */
+/** Decides which node gets a queue, and creates the queues of this node. */
 export class QueueCreation {
   readonly #access: QueueAccess
   readonly #deps: QueueFunctionsDeps
@@ -34,8 +34,8 @@ export class QueueCreation {
   }
 
   /**
-   * @param isApart a queue of this node by itself, whatever other nodes have
-   * @param isForced also if a node that is away has a queue of that name
+   * @param isApart Creates a separate queue on this node, regardless of what other nodes have.
+   * @param isForced Creates the queue even if an unreachable node has one with that name.
    */
   async create(
     queue: string,
@@ -58,8 +58,9 @@ export class QueueCreation {
   }
 
   /**
-   * Lets a queue deliver that waits for the node of an older one.
-   * @returns undefined: no queue does
+   * Lets a queue deliver again that is on hold because the node of an older queue with its name is
+   * unreachable.
+   * @returns Undefined if no such queue is on hold.
    */
   async release(call: Call, queue: string, config: Partial<QueueConfig> | null): Promise<unknown> {
     const access = this.#access
@@ -73,7 +74,7 @@ export class QueueCreation {
     return access.onceKnown({ created: false, ...access.here(), error_message: null })
   }
 
-  /** @param isLocal another node merges the queues, and has asked this one */
+  /** @param isLocal Set if another node coordinates the merge and has called this one. */
   async merge(call: Call, queue: string, isLocal: boolean): Promise<object> {
     const access = this.#access
     const { clusterId } = access
@@ -96,7 +97,7 @@ export class QueueCreation {
     return { ...here, node_id: owner ?? null, not_merged: notMerged }
   }
 
-  /** Has a node of another cluster do what is asked. */
+  /** Forwards the call to a node of another cluster. */
   async askCluster(
     call: Call,
     kwargs: QueueArguments & { readonly target_cluster: string },
@@ -121,7 +122,7 @@ export class QueueCreation {
     return { created: false, node_id, cluster_id, error_message, error_code }
   }
 
-  /** @param isForced a queue whose node is away does not count */
+  /** @param isForced If true, queues on unreachable nodes are ignored. */
   #ownerElsewhere(queue: string, isForced: boolean): QueueCreated | undefined {
     const reached = this.#announcedHere(queue).filter(
       ({ node_id }) => this.#access.problemOf(node_id) === undefined,
@@ -145,7 +146,7 @@ export class QueueCreation {
     isApart: boolean,
   ): Promise<QueueCreated> {
     const isNew = this.#deps.queues.get(queue) === undefined
-    // Before it is announced.
+    // Claim the name before the queue is announced.
     const claiming = isApart || !isNew ? undefined : this.#deps.claims?.claim(queue)
     claiming?.catch(() => {})
     try {
@@ -163,8 +164,8 @@ export class QueueCreation {
   }
 
   /**
-   * Linked nodes know of the queue now, and this node of theirs: one may have been made at the same
-   * moment.
+   * Handles a queue that another node created at the same moment. By now, linked nodes know about
+   * this node's queue, and this node knows about theirs.
    */
   async #afterMerging(queue: string, answer: QueueCreated): Promise<QueueCreated> {
     const move = answer.created ? this.#access.joined?.merging?.review(queue) : undefined
@@ -179,7 +180,10 @@ export class QueueCreation {
     )
   }
 
-  /** The node whose queue delivers nothing, because the node of an older one is away. */
+  /**
+   * Returns the node whose queue is on hold because the node of an older queue with that name is
+   * unreachable.
+   */
   #nodeWithHeldQueue(queue: string): string | undefined {
     const access = this.#access
     const held = access.joined?.merging?.held() ?? []
@@ -191,7 +195,7 @@ export class QueueCreation {
     })?.node_id
   }
 
-  /** The catalog may have forgotten a node that is away. */
+  /** Also checks the catalog, which may have dropped an unreachable node. */
   #isReached(node: string): boolean {
     return (
       this.#access.problemOf(node) === undefined &&

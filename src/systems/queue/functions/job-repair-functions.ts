@@ -152,7 +152,7 @@ async function takeFailure({ jobs }: Queue): Promise<JobFailure | null> {
   }
 }
 
-/** @throws JobArgumentError */
+/** @throws {JobArgumentError} If a filter is unknown or has an invalid value. */
 function queryIn(queue: string, given: object | null): JobQuery {
   const filters = Object.entries(given ?? {}).filter(([, value]) => (value ?? null) !== null)
   for (const [filter, value] of filters) {
@@ -164,7 +164,7 @@ function queryIn(queue: string, given: object | null): JobQuery {
   return Object.fromEntries(filters)
 }
 
-/** @throws JobArgumentError */
+/** @throws {JobArgumentError} If `given` is not a valid job reference. */
 function referenceIn(queue: string, given: object): JobReference {
   const { job_id, queue_name } = given as Partial<JobReference>
   if (typeof queue_name === 'string' && isMessageId(job_id)) return { queue_name, job_id }

@@ -1,6 +1,6 @@
 /**
- * The function by which nodes move the messages of a queue, and tell each other which queues are
- * away.
+ * The function that nodes use to transfer the messages of a queue, and to tell each other which
+ * queues are unreachable.
  */
 import { forNodes } from '../../../rpc/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'

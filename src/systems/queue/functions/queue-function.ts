@@ -1,4 +1,4 @@
-/** Declares functions about one queue, wherever it is. */
+/** Declares functions that act on one queue, whichever node has it. */
 import type { Call, FunctionOptions, ParameterInit } from '../../../rpc/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
 import type { Queue } from '../core/queue.ts'
@@ -6,17 +6,18 @@ import { checkCount } from '../core/request-checks.ts'
 import { declare, localOnly, name, type QUEUE_FUNCTIONS } from './function-parts.ts'
 import type { QueueAccess } from './queue-access.ts'
 
-/** Numbers with these names are checked before the queue is looked for. */
+/** Numeric arguments with these names are validated before the queue is looked up. */
 const CHECKS: Readonly<Record<string, typeof checkCount>> = {
   limit: (queue, what, given) => checkCount(queue, what, given, 0),
   max_bytes: checkCount,
 }
 
 /**
- * @param params between the name of the queue and `local_only`. A `target_cluster` that is left out
- *   is that of the caller, and `max_bytes` is never more than the caller's connection carries
- * @param run is called on the node that has the queue, with the values of `params`
- * @param more.admit throws where the caller may not do this
+ * @param params The parameters between `queue_name` and `local_only`. An omitted `target_cluster`
+ *   defaults to the caller's cluster, and `max_bytes` is capped at what the caller's connection can
+ *   carry.
+ * @param run Called on the node that has the queue, with the values of `params`.
+ * @param more.admit Throws if the caller is not allowed to make the call.
  */
 export function queueFunction(
   access: QueueAccess,

@@ -26,7 +26,7 @@ function inputOf<Name extends QueueOperationName>(
 
 /**
  * Implements an operation that finds the right node itself.
- * @param run may resolve with the unparsed answer of another node
+ * @param run May resolve with the unparsed reply of another node.
  */
 export function operation<Name extends QueueOperationName>(
   fun: Name,

@@ -1,6 +1,6 @@
 /**
- * Messages on their way to a consumer, as the JSON text of its answer. They are most of what a busy
- * queue sends, so they are printed field by field.
+ * Serialises messages for the reply to a consumer. These replies are most of what a busy queue
+ * sends, so the JSON is built by hand, field by field.
  */
 import {
   type ConcreteQueueOptions,
@@ -11,7 +11,7 @@ import {
 } from '../../../wire/index.ts'
 
 export function createReceivedText(): (messages: readonly ReceivedQueueMessage[]) => RawJson {
-  /** Most messages have the options of their queue, whose text is written once. */
+  /** Most messages use their queue's default options, so the encoded options are cached. */
   let latest: { readonly options: ConcreteQueueOptions; readonly text: string } | undefined
 
   function messageText(message: ReceivedQueueMessage): string {
@@ -21,7 +21,7 @@ export function createReceivedText(): (messages: readonly ReceivedQueueMessage[]
   }
 
   return (messages) => {
-    // Not by `join`, which would copy all payloads once more.
+    // Concatenate instead of using `join`, which would copy all payloads once more.
     let list = ''
     for (const message of messages) list += `${list === '' ? '' : ','}${messageText(message)}`
     return new RawJson(`[${list}]`)

@@ -1,4 +1,4 @@
-/** Functions that send messages to a queue, wherever it is. */
+/** The functions that send messages to a queue, whichever node has it. */
 
 import { type Call, originOf } from '../../../rpc/index.ts'
 import {
@@ -26,7 +26,7 @@ import {
   parsed,
 } from './function-parts.ts'
 
-/** Sends for callers, and reports each message as an event of the node. */
+/** Sends messages on behalf of callers, and reports each one as an event of the node. */
 class Sender {
   readonly #host: SystemHost
   readonly #queues: NodeQueues
@@ -38,7 +38,7 @@ class Sender {
     this.#queues = queues
   }
 
-  /** To a queue of this node if it has one of that name. */
+  /** Sends a message, preferring this node's queue if it has one with that name. */
   send(
     call: Call,
     queueName: string,
@@ -179,13 +179,14 @@ export function sendFunctions(
         andThen(sender.sendAll(call, queueName, payloads), (results) =>
           answerText(results, host.settings.clientMessageBytesMax),
         ),
-      // For clients of this node: rules of other clusters on who may send name queue_send.
+      // Only this node's clients may call it, because other clusters' rules on who may send refer
+      // to `queue_send`.
       { raw: true, scope: 'local' },
     ),
   ]
 }
 
-/** The first answer also tells the client how large its next batches may be. */
+/** Encodes the results. The first one also tells the client how large its next batches may be. */
 function answerText(results: readonly QueueSendResult[], frameBytesMax: number): RawJson {
   const texts = results.map(({ error_code: code, error_message: error, message_id }, index) => {
     const refusal = code === undefined ? '' : `,"error_code":"${code}"`

@@ -1,6 +1,6 @@
 /**
- * The node's part of a send within the PostgreSQL transaction of a program: see
- * transactional-send.ts of the client.
+ * The node's part in sending a message inside an application's PostgreSQL transaction. See
+ * transactional-send.ts in the client.
  */
 
 import { type Call, originOf } from '../../../rpc/index.ts'

@@ -1,6 +1,5 @@
 /**
- * What makes a queue of one node fair: its ready messages take turns by `fair_key`, within the
- * limits for each key.
+ * Makes a local queue fair: its ready messages take turns by `fair_key`, within the per-key limits.
  */
 import type { Env } from '../../../base/index.ts'
 import type { HeldByKey, QueueConfig } from '../../../wire/index.ts'
@@ -14,7 +13,7 @@ export class FairShare {
   readonly #limits: KeyLimits
   /** The number of waiting messages of each key, delayed ones included. */
   readonly #waiting = new Map<string, number>()
-  /** They stand for the two heaps of {@link PendingMessages}. */
+  /** `ready` and `unwanted` replace the two heaps of {@link PendingMessages}. */
   readonly ready: RoundRobin
   readonly unwanted: RoundRobin
 
@@ -32,7 +31,7 @@ export class FairShare {
     return this.#waiting.get(key) ?? 0
   }
 
-  /** Counts a message that begins or ceases to wait. */
+  /** Counts a message that starts or stops waiting. */
   countWaiting(stored: StoredMessage, change: 1 | -1): void {
     const key = fairKeyOf(stored)
     const count = this.waitingOf(key) + change
@@ -40,7 +39,7 @@ export class FairShare {
     else this.#waiting.set(key, count)
   }
 
-  /** A message is in flight. */
+  /** Records that a delivery has started. */
   begin(stored: StoredMessage): void {
     const key = fairKeyOf(stored)
     this.#limits.begin(key)
@@ -48,12 +47,12 @@ export class FairShare {
     this.unwanted.endTurn(key)
   }
 
-  /** A message is no longer in flight. */
+  /** Records that a delivery has ended. */
   end(stored: StoredMessage): void {
     this.#limits.end(fairKeyOf(stored))
   }
 
-  /** Counted when asked. */
+  /** Returns the messages that per-key limits hold back. They are counted on each call. */
   held(): HeldByKey {
     const keys = this.#limits.keys().flatMap((key) => {
       const limit = this.#limits.limitOf(key)

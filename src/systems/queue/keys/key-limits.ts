@@ -9,16 +9,16 @@ import type { HeldKey, QueueConfig } from '../../../wire/index.ts'
 interface KeyUse {
   readonly key: string
   inFlight: number
-  /** Monotonic ms: when the rate allows the next delivery. */
+  /** When the rate allows the next delivery, in monotonic milliseconds. */
   nextMs: number
-  /** First at that time, and again when it no longer matters. */
+  /** Fires at `nextMs`, and once more when the latest delivery no longer affects the rate. */
   deadline: DeadlineHandle<KeyUse> | undefined
 }
 
-/** Timers are late: so much is made up for. */
+/** Timers fire late, so the rate may catch up by this much. */
 const LATENESS_MS = 20
 /**
- * Keys whose latest delivery counts for the rate. At this number all deliveries wait, for a
+ * The maximum number of keys whose rate is tracked. At this limit all deliveries wait, because a
  * forgotten key could exceed its rate.
  */
 const PACED_KEYS_MAX = 100_000
@@ -26,13 +26,13 @@ const PACED_KEYS_MAX = 100_000
 export class KeyLimits {
   readonly #clock: Env['clock']
   readonly #inFlightMax: number
-  /** Between two deliveries of a key; 0: there is no such limit. */
+  /** The minimum time between two deliveries of a key, or 0 if there is no rate limit. */
   readonly #intervalMs: number
   readonly #onRelease: (key: string) => void
   readonly #uses = new TransientMap<KeyUse>()
   readonly #deadlines: DeadlineQueue<KeyUse>
 
-  /** @param onRelease called when a limit may have stopped holding a key */
+  /** @param onRelease Called when a limit may no longer hold a key back. */
   constructor(
     { clock, timers }: Pick<Env, 'clock' | 'timers'>,
     config: QueueConfig,
@@ -49,12 +49,12 @@ export class KeyLimits {
     return this.#deadlines.size >= PACED_KEYS_MAX
   }
 
-  /** The keys that a limit may hold. */
+  /** Returns the keys that a limit may be holding back. */
   keys(): string[] {
     return this.#uses.values().map(({ key }) => key)
   }
 
-  /** The limit that holds the messages of a key now, if one does. */
+  /** Returns the limit that currently holds back the messages of a key, if any. */
   limitOf(key: string): HeldKey['limit'] | undefined {
     const use = this.#uses.get(key)
     if (use === undefined) return undefined
@@ -62,7 +62,7 @@ export class KeyLimits {
     return use.nextMs > this.#clock.monotonic() ? 'max_deliveries_per_second_per_key' : undefined
   }
 
-  /** A message is in flight. */
+  /** Records that a delivery has started. */
   begin(key: string): void {
     let use = this.#uses.get(key)
     if (use === undefined) {
@@ -76,7 +76,7 @@ export class KeyLimits {
     use.deadline = this.#deadlines.add(use, use.nextMs)
   }
 
-  /** A message is no longer in flight. */
+  /** Records that a delivery has ended. */
   end(key: string): void {
     const use = this.#uses.get(key) as KeyUse
     if (use.inFlight-- === this.#inFlightMax) this.#onRelease(key)

@@ -1,6 +1,6 @@
 /**
- * Which queues take messages with a `replace_key` or a `fair_key`. A key is never accepted and then
- * ignored.
+ * Decides which queues accept messages with a `replace_key` or a `fair_key`. A key is never
+ * accepted and then ignored.
  */
 import {
   type ConcreteQueueOptions,
@@ -14,12 +14,12 @@ import { QueueOptionError } from '../core/errors.ts'
 const KEY_OPTIONS = ['replace_key', 'fair_key'] as const
 type KeyOption = (typeof KEY_OPTIONS)[number]
 
-/** The key of all messages that a fair queue got without one. */
+/** The key under which a fair queue groups all messages that have no `fair_key`. */
 export const NO_KEY = ''
-/** Of the keys that a limit holds, `queue_info` names so many. */
+/** The maximum number of held-back keys that `queue_info` lists. */
 export const HELD_KEYS_LISTED = 10
 
-/** Whether a queue serves its keys in turn. A limit for each key implies it. */
+/** Whether a queue serves its keys in turn. Any per-key limit implies that it does. */
 export function isFair(config: QueueConfig): boolean {
   return (
     config.fair_share === true || hasKeyLimits(config) || (config.max_size_per_key ?? null) !== null
@@ -27,8 +27,8 @@ export function isFair(config: QueueConfig): boolean {
 }
 
 /**
- * Returns the key whose messages are delivered one at a time. A `replace_key` serves as one, so
- * that a message never runs beside the one that it replaces.
+ * Returns the key whose messages are delivered one at a time. A `replace_key` also acts as such a
+ * key, so that a message never runs concurrently with the one that it replaces.
  */
 export function orderKeyIn(options: ConcreteQueueOptions): string | undefined {
   return options.order_key ?? options.replace_key
@@ -39,8 +39,8 @@ export function hasKeyLimits(config: QueueConfig): boolean {
 }
 
 /**
- * For the metadata of a queue in the catalog. Older nodes announce none, and would drop these
- * options from a request.
+ * Returns the supported key options, for the queue's metadata in the catalog. Older nodes announce
+ * none, and would drop these options from a request.
  */
 export function announcedKeys(config: QueueConfig): string {
   return isFair(config) ? KEY_OPTIONS.join() : 'replace_key'
@@ -51,8 +51,9 @@ export function announcesKey(entry: QueueEntry | undefined, option: KeyOption): 
 }
 
 /**
- * For a recurring message, which has no sender to reject later.
- * @throws QueueOptionError
+ * Checks the `fair_key` of a recurring message in advance, because later there is no sender to
+ * report a refusal to.
+ * @throws {QueueOptionError} If there is a key and the queue is not fair.
  */
 export function checkFairKey(queue: string, config: QueueConfig, options: QueueSendOptions): void {
   const { fair_key: key = null } = options
@@ -66,8 +67,9 @@ export function checkFairKey(queue: string, config: QueueConfig, options: QueueS
 }
 
 /**
- * Why a message cannot go to the queue of another node; undefined: it can.
- * @param entry undefined: nothing is known of the queue
+ * Returns why a message's keys prevent it from going to another node's queue, or undefined if they
+ * do not.
+ * @param entry The queue's catalog entry, or undefined if the queue is unknown.
  */
 export function remoteKeyProblem(
   queue: string,

@@ -1,10 +1,10 @@
 /**
- * Removes the message that a new one with the same `replace_key` replaces, in a queue of one node.
- * A waiting message and a dead letter are removed at once. A message in flight finishes its attempt
- * before the new one is delivered, and gets no further attempt.
+ * Removes the message that a new one with the same `replace_key` replaces, in a local queue. A
+ * waiting message or a dead letter is removed immediately. A message in flight finishes its attempt
+ * before the new one is delivered, and is not retried.
  *
- * The new message is always accepted first. A crash before its sender has the answer may leave both
- * messages, and never none.
+ * The new message is always accepted first. A crash before the sender gets its reply may leave both
+ * messages, but never neither.
  */
 import type { Added } from '../../../storage/index.ts'
 import type { QueueMessage } from '../../../wire/index.ts'
@@ -13,13 +13,16 @@ import type { LocalQueueState } from '../core/local-queue-state.ts'
 import type { MessageLifecycle } from '../core/message-lifecycle.ts'
 import type { StoredMessage } from '../core/stored-message.ts'
 
-/** Ids may be used again, and a redriven dead letter gets a new order. */
+/**
+ * Identifies a message. Both fields are needed, because ids can be reused, and a redriven dead
+ * letter gets a new order.
+ */
 interface Identity {
   readonly messageId: string
   readonly order: number
 }
 
-/** The number of keys of ended messages that a small table may keep. */
+/** The number of stale keys that are tolerated even in a small table. */
 const STALE_MAX = 64
 
 export class Replacements {
@@ -27,7 +30,7 @@ export class Replacements {
   readonly #contents: Contents
   readonly #lifecycle: MessageLifecycle
   /**
-   * The latest message of each key, if it is in memory. Keys of ended messages are removed
+   * The latest message of each key, if it is in memory. Keys of finished messages are removed
    * before they outnumber the messages.
    */
   readonly #latest = new Map<string, Identity>()
@@ -54,7 +57,7 @@ export class Replacements {
     return key !== undefined && this.#arriving.has(key)
   }
 
-  /** Counts a message whose storing begins or ends. */
+  /** Counts a message when its write to the store starts or ends. */
   countArriving(key: string, change: 1 | -1): void {
     const count = (this.#arriving.get(key) ?? 0) + change
     if (count === 0) this.#arriving.delete(key)
@@ -74,7 +77,8 @@ export class Replacements {
   }
 
   /**
-   * Notes a message that was redriven or fetched. It replaces none, but a later one replaces it.
+   * Records a message that was redriven or fetched from the store. It replaces no other message,
+   * but a later one can replace it.
    */
   returned(message: QueueMessage): void {
     const { replace_key: key } = message.options
@@ -110,7 +114,10 @@ export class Replacements {
     return true
   }
 
-  /** A dead letter that an operator is moving to another queue stays. */
+  /**
+   * Removes the dead letters with this key, except those that an operator is moving to another
+   * queue.
+   */
   #removeLetters(key: string): boolean {
     const { deadLetters, journal, tally } = this.#state
     const ids = deadLetters.idsWithReplaceKey(key).filter((id) => !deadLetters.isReserved(id))

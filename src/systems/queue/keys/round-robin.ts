@@ -1,6 +1,6 @@
 /**
- * Messages that are ready, in one lane for each `fair_key`. The lanes take turns, one delivery
- * each; within a lane the order is that of any queue. A lane that a limit holds leaves the
+ * Holds ready messages in one lane for each `fair_key`. The lanes take turns, one delivery each.
+ * Within a lane, the order is that of an ordinary queue. A lane that a limit holds back leaves the
  * rotation, and costs nothing until it is released.
  */
 import { LinkedList, type ListHandle, TransientMap } from '../../../base/index.ts'
@@ -12,7 +12,7 @@ import { NO_KEY } from './key-options.ts'
 interface Lane {
   readonly key: string
   readonly messages: MessageHeap<StoredMessage>
-  /** Its place in the rotation; undefined: a limit holds it. */
+  /** The lane's position in the rotation, or undefined while a limit holds it back. */
   turn: ListHandle | undefined
 }
 
@@ -22,10 +22,10 @@ export function fairKeyOf({ message }: StoredMessage): string {
 
 export class RoundRobin {
   readonly #limits: KeyLimits
-  /** By key. A lane ends with its last message. */
+  /** The lanes by key. A lane is removed with its last message. */
   readonly #lanes = new TransientMap<Lane>()
   readonly #rotation = new LinkedList<Lane>()
-  /** Messages, those that a limit holds included. */
+  /** The number of messages, including those that a limit holds back. */
   size = 0
 
   constructor(limits: KeyLimits) {
@@ -48,7 +48,7 @@ export class RoundRobin {
     this.size++
   }
 
-  /** The first message of the first lane that no limit holds. */
+  /** Returns the first message of the first lane that no limit holds back. */
   first(): StoredMessage | undefined {
     if (this.#limits.isFull) return undefined
     for (let lane = this.#rotation.first; lane !== undefined; lane = this.#rotation.first) {
@@ -60,14 +60,14 @@ export class RoundRobin {
   }
 
   /**
-   * Removes what {@link first} has just returned. Its lane stays first until {@link endTurn}: the
-   * message may come back undelivered.
+   * Removes the message that {@link first} has just returned. Its lane stays first until
+   * {@link endTurn}, because the message may come back undelivered.
    */
   takeFirst(): void {
     if (this.#rotation.first?.messages.takeFirst() !== undefined) this.size--
   }
 
-  /** A message of the key was delivered. */
+  /** Moves a key to the end of the rotation after one of its messages was delivered. */
   endTurn(key: string): void {
     const lane = this.#lanes.get(key)
     if (lane === undefined) return
@@ -76,13 +76,13 @@ export class RoundRobin {
     else lane.turn = this.#rotation.add(lane)
   }
 
-  /** A limit may have stopped holding the key. */
+  /** Returns a key to the rotation, because its limit may no longer apply. */
   release(key: string): void {
     const lane = this.#lanes.get(key)
     if (lane !== undefined) lane.turn ??= this.#rotation.add(lane)
   }
 
-  /** One of these messages has ended: its `isGone` is true. */
+  /** Records that the `isGone` of one of the messages has become true. */
   noteGone(stored: StoredMessage): void {
     const lane = this.#lanes.get(fairKeyOf(stored)) as Lane
     lane.messages.noteGone()
@@ -92,7 +92,7 @@ export class RoundRobin {
 
   /**
    * Empties all lanes.
-   * @returns their messages in no order
+   * @returns Their messages, in no particular order.
    */
   takeAll(): StoredMessage[] {
     const lanes = this.#lanes.values()
@@ -102,8 +102,8 @@ export class RoundRobin {
   }
 
   /**
-   * About so many of the next messages, in the order of delivery unless a limit intervenes. They
-   * stay.
+   * Returns roughly the next `count` messages without removing them. They are in delivery order,
+   * unless a limit intervenes.
    */
   peek(count: number): StoredMessage[] {
     const lanes = this.#rotation.values(count)

@@ -1,6 +1,6 @@
 /**
- * What a node knows of the keys of a fair queue in PostgreSQL. The database chooses whose turn it
- * is.
+ * A node's view of the keys of a fair queue in PostgreSQL. The database decides which key is served
+ * next.
  */
 import type { SharedKeyLimits, SharedQueueStore } from '../../../storage/index.ts'
 import type { HeldByKey, QueueConfig } from '../../../wire/index.ts'
@@ -21,9 +21,11 @@ export class SharedFairShare {
   readonly #store: SharedQueueStore
   readonly #queue: number
   readonly #limits: SharedKeyLimits
-  /** As of the latest look; undefined: the queue has no limits for each key. */
+  /**
+   * The held-back messages at the latest poll. It is undefined if the queue has no per-key limits.
+   */
   held: HeldByKey | undefined
-  /** One look after another: an older one must not undo what a newer one found. */
+  /** Polls run one at a time, so that an older result cannot overwrite a newer one. */
   #looking: Promise<unknown> = Promise.resolve()
   #looks = 0
 
@@ -39,8 +41,8 @@ export class SharedFairShare {
   }
 
   /**
-   * Never rejects: what fails is done the next time.
-   * @param ready messages that wait and are not delayed
+   * Polls the state of the keys. It never rejects, and after a failure the next poll does the work.
+   * @param ready The number of waiting messages that are not delayed.
    */
   look(ready: number): Promise<unknown> {
     this.#looks++

@@ -1,6 +1,6 @@
 /**
- * Queues for programs that do not want to be held up: each answer is a promise, which resolves when
- * the queue has stored what it says.
+ * The non-blocking queue API for applications. Every method returns a promise, which resolves when
+ * the queue has stored the change.
  */
 import type {
   QueueConfig,
@@ -19,8 +19,9 @@ type Answered<F extends (...args: never[]) => unknown> = (
 ) => Promise<Awaited<ReturnType<F>>>
 
 /**
- * @param payload a value, or its JSON text as RawJson
- * @param id and `repeatKey` as of {@link Queue.send}
+ * Sends a message to a queue.
+ * @param payload A value, or its JSON text as `RawJson`.
+ * @param id The message id. See {@link Queue.send} for this parameter and for `repeatKey`.
  */
 export type SendToQueue<Answer> = (
   name: string,
@@ -33,31 +34,40 @@ export type SendToQueue<Answer> = (
 ) => Answer
 
 export interface DurableQueue {
-  /** Rejects with StorageError when the message may come back after a restart. */
+  /**
+   * Acknowledges a message. Rejects with `StorageError` if that cannot be stored, in which case the
+   * message may be redelivered after a restart.
+   */
   readonly acknowledge: Answered<DurableCalls['acknowledge']>
   readonly reject: Answered<DurableCalls['reject']>
   readonly redrive: Answered<DurableCalls['redrive']>
   readonly deadLetters: Answered<DurableCalls['deadLetters']>
 }
 
-/** What changes which queues there are, and what feeds them. */
+/**
+ * The operations that create and delete queues, and that manage their topic routes and schedules.
+ */
 export interface QueueChanges<Answer, Scheduled> {
   /**
-   * Makes a queue; false when the name is taken or there are too many.
-   * @throws QueueOptionError, QueueNameError
+   * Creates a queue. Returns false if the name is taken or the node has too many queues.
+   * @throws {QueueOptionError} If an option is invalid.
+   * @throws {QueueNameError} If the name is invalid.
    */
   create(name: string, config?: Partial<QueueConfig>): Answer
-  /** Ends a queue with its messages and topic routes; false when there is none. */
+  /**
+   * Deletes a queue with its messages and topic routes. Returns false if there is no such queue.
+   */
   remove(name: string): Answer
   /**
-   * From now on what is published on a matching topic, on whatever node, is enqueued too.
-   * @returns false when there is no such queue
-   * @throws QueueRouteError for a pattern that is none, or one too many
+   * Routes a topic pattern to a queue. From then on, matching publications from any node are also
+   * enqueued.
+   * @returns False if there is no such queue.
+   * @throws {QueueRouteError} If the pattern is invalid, or there are too many patterns.
    */
   routeTopic(pattern: string, name: string, guarantee?: QueueMessageGuarantee): Answer
   /**
-   * The same, but the queue shares what is published with other queues of this node that have the
-   * pattern and the strategy.
+   * Like `routeTopic`, but the publications are distributed among the queues of this node that have
+   * the same pattern and strategy.
    */
   shareTopic(
     pattern: string,
@@ -65,22 +75,23 @@ export interface QueueChanges<Answer, Scheduled> {
     share: RouteShare,
     guarantee?: QueueMessageGuarantee,
   ): Answer
-  /** False when there was no such route. */
+  /** Removes a topic route. Returns false if there was no such route. */
   unrouteTopic(pattern: string, name: string): Answer
   /**
-   * From now on the queue gets a message at each time that a cron expression names.
-   * @returns undefined when there is no such queue.
-   * @throws QueueScheduleError, QueueOptionError
+   * Adds a schedule, which enqueues a message at each time that a cron expression matches.
+   * @returns Undefined if there is no such queue.
+   * @throws {QueueScheduleError} If the schedule is invalid.
+   * @throws {QueueOptionError} If a message option is invalid.
    */
   schedule(name: string, init: ScheduleInit): Scheduled
-  /** False when there was no such schedule. */
+  /** Removes a schedule. Returns false if there was no such schedule. */
   unschedule(name: string, schedule: string): Answer
 }
 
-/** The queue gets everything. */
+/** The default share, with which the queue gets every matching publication. */
 export const EVERYTHING: RouteShare = { strategy: 'fanout_all', priority: 0, weight: 1 }
 
-/** Calls as functions, which programs may take out of their object. */
+/** Exposes the operations as standalone functions, which applications can safely destructure. */
 export function changesOf<Answer, Scheduled>(
   queues: Omit<QueueChanges<Answer, Scheduled>, 'routeTopic'>,
 ): QueueChanges<Answer, Scheduled> {
@@ -98,22 +109,25 @@ export function changesOf<Answer, Scheduled>(
 
 export interface DurableQueues
   extends QueueChanges<Promise<boolean>, Promise<QueueSchedule | undefined>> {
-  /** What cannot be stored is refused. Rejects with QueueOptionError, EncodingError. */
+  /**
+   * Sends a message. If it cannot be stored, the result is a refusal. Rejects with
+   * `QueueOptionError` or `EncodingError`.
+   */
   readonly send: SendToQueue<Promise<QueueSendResult>>
   get(name: string): DurableQueue | undefined
 }
 
-/** At once, or as promises. */
+/** Queue changes that return either a value or a promise, depending on the storage. */
 export interface AnyQueueChanges
   extends QueueChanges<
     boolean | Promise<boolean>,
     QueueSchedule | undefined | Promise<QueueSchedule | undefined>
   > {
   /**
-   * Changes options of a queue, and resolves with what changed, or with undefined if there is no
+   * Changes the options of a queue. Resolves with the changes, or with undefined if there is no
    * such queue. Rejects with `QueueOptionError` if an option is invalid or cannot be changed.
-   * @param given returns the options to set. It is called again if another node changes the queue
-   *   at the same moment
+   * @param given Returns the options to set. It is called again if another node changes the queue
+   *   at the same moment.
    */
   update(name: string, given: OptionsToSet): Promise<QueueOptionChanges | undefined>
 }

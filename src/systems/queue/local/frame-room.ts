@@ -1,14 +1,14 @@
 /**
- * How much of a frame messages may fill. Nodes without queues need this too, and load no queue for
- * it.
+ * Computes how much of a frame messages may fill. This is a separate file because nodes without
+ * queues need it too, and should not load the queue code.
  */
 
-/** Of a frame, for what is around the messages in an answer. */
+/** The part of a frame that is reserved for the envelope around the messages in a reply. */
 const ENVELOPE_BYTES = 64 * 1024
 
 /**
- * What a frame has room for besides its envelope, in whole bytes: nodes refuse others as
- * `max_bytes`.
+ * Returns the space in a frame besides its envelope. It is rounded down because nodes refuse a
+ * fractional `max_bytes`.
  */
 export function roomWithin(frameBytesMax: number): number {
   return Math.floor(frameBytesMax - Math.min(ENVELOPE_BYTES, frameBytesMax / 4))

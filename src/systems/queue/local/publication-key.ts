@@ -1,7 +1,7 @@
 /**
- * By what a publication is known when it comes again: a client that got no answer repeats it, maybe
- * at another node. An id alone is not enough: publishers choose it, and may use it for several
- * topics.
+ * The key by which a repeated publication is recognised. A client that got no reply repeats its
+ * publication, possibly on another node. The id alone is not enough, because publishers choose it
+ * and may use it for several topics.
  */
 import { createHash } from 'node:crypto'
 import type { Message } from '../../../wire/index.ts'
@@ -13,7 +13,10 @@ export function publicationKey({ messageId, publisher, timestamp, topic }: Messa
   return key.length <= KEY_CHARACTERS_MAX ? key : digestOf(key)
 }
 
-/** The same on every node that routes its topic to a queue that they share. */
+/**
+ * Returns a message id for a publication. It is the same on every node that routes the topic to a
+ * shared queue.
+ */
 export function publicationId({ messageId, publisher, timestamp }: Message): string {
   return digestOf([publisher, messageId, timestamp])
 }

@@ -1,8 +1,7 @@
 /**
- * Queues that share what is published on a topic pattern: each publication goes to one of them,
- * chosen by a strategy. Queues of one node share; which one was chosen is known until the next
- * publication, for each of them is asked in turn. Of queues that several nodes serve, the nodes
- * choose together.
+ * Distributes the publications on a topic pattern among several queues: a strategy chooses one
+ * queue for each publication. The queues of one node are asked in turn, so the choice is remembered
+ * until the next publication. If several nodes serve the queues, they make the choice together.
  */
 import type { Random } from '../../../base/index.ts'
 import type { SharedQueueStore } from '../../../storage/index.ts'
@@ -23,12 +22,12 @@ export interface QueueLoad {
 interface Member {
   readonly queue: string
   readonly share: RouteShare
-  /** What it is owed in turns that go by weight. */
+  /** The queue's current credit in the weighted round robin. */
   credit: number
 }
 
 interface Group {
-  /** By name. */
+  /** The members, sorted by queue name. */
   members: readonly Member[]
   messageId: string | undefined
   chosen: string | undefined
@@ -42,7 +41,7 @@ const ROUTE_STRATEGIES: readonly RouteStrategy[] = [
   'random_selection',
 ]
 
-/** @throws QueueRouteError */
+/** @throws {QueueRouteError} If the strategy, priority or weight is invalid. */
 export function checkShare({ priority, strategy, weight }: RouteShare): void {
   if (!ROUTE_STRATEGIES.includes(strategy)) {
     throw new QueueRouteError(
@@ -59,9 +58,11 @@ export function checkShare({ priority, strategy, weight }: RouteShare): void {
 export class RouteSharing {
   readonly #random: Pick<Random, 'next'>
   readonly #loadOf: (queue: string) => QueueLoad
-  /** Lets the nodes that serve the queues choose together; undefined: this node has them alone. */
+  /**
+   * Makes one choice for all nodes that serve the queues. It is undefined if the queues are local.
+   */
   readonly #chooseTogether: SharedQueueStore['choose'] | undefined
-  /** By strategy and pattern. */
+  /** The groups, by strategy and pattern. */
   readonly #groups = new Map<string, Group>()
 
   constructor(
@@ -115,7 +116,7 @@ export class RouteSharing {
     return group.chosen === queue
   }
 
-  /** @param state JSON: what each queue is owed */
+  /** @param state The credit of each queue, as JSON. */
   #chooseAfter(
     members: readonly Member[],
     strategy: RouteStrategy,
@@ -161,8 +162,8 @@ const totalWeight = (members: readonly Member[]): number =>
   members.reduce((sum, { share }) => sum + share.weight, 0)
 
 /**
- * One after another, those with more weight more often, and never in a row if it can be helped:
- * smooth weighted round robin, as in nginx.
+ * Chooses the next queue by smooth weighted round robin, as in nginx. Queues with more weight are
+ * chosen more often, but not consecutively if that can be avoided.
  */
 function nextInTurn(members: readonly Member[]): string | undefined {
   for (const member of members) member.credit += member.share.weight

@@ -1,17 +1,20 @@
 /**
- * Recurring messages where several nodes have a queue with the same schedule, and a coordination
- * group: one of them enqueues each message. It notes the time when the message is stored, so that
- * another node enqueues it if this one has failed before.
+ * Enqueues each recurring message once when several nodes of a coordination group have a queue with
+ * the same schedule. The sending node records the due time only after the message is stored, so
+ * that another node enqueues the message if this one fails first.
  */
 import type { Coordination, Env, SharedValue } from '../../../base/index.ts'
 import { errorLine, type QueueSendResult } from '../../../wire/index.ts'
 import { sendResult } from '../core/send-result.ts'
 import type { StoredSchedule } from './schedules.ts'
 
-/** How soon another node goes on where one has failed. */
+/**
+ * The lease on the schedule's lock, which determines how soon another node takes over after a
+ * failure.
+ */
 const LEASE_SECONDS = 5
 const AGAIN_MS = 1_000
-/** By how much the clocks of two nodes may differ unnoticed. */
+/** The clock skew between two nodes that is tolerated. */
 const CLOCKS_DIFFER_MS_MAX = 60_000
 
 export interface ScheduledOnceDeps {
@@ -19,15 +22,15 @@ export interface ScheduledOnceDeps {
   readonly coordination: Pick<Coordination, 'get' | 'lock' | 'set'>
   readonly isClosed: () => boolean
   /**
-   * Revisions of notes with a time to come, by key, as this node found them when its last message
-   * was due.
+   * The revisions of recorded due times that lie in the future, by key, as this node saw them at
+   * its last tick.
    */
   readonly notesAhead: Map<string, number>
 }
 
 /**
- * @param nextMs Unix ms of the message after this one, which then is sent in place of it;
- *   undefined: there is none
+ * @param nextMs When the next message is due, in Unix milliseconds. This message is abandoned at
+ *   that time. It is undefined if there is no next message.
  */
 export async function sendOnce(
   { coordination, env: { clock, timers }, isClosed, notesAhead }: ScheduledOnceDeps,
@@ -40,9 +43,10 @@ export async function sendOnce(
   const id = `${key}/${dueMs}`
   let sent: QueueSendResult | undefined
   /**
-   * Whether a node has sent this message, or a later one. A node whose clock is ahead notes a time
-   * to come. While it goes on, its messages count; once its clock is right, its last note would
-   * hold back the messages of all nodes until that time.
+   * Whether a node has already sent this message or a later one. A node whose clock is ahead
+   * records a time in the future. Such a record counts only while that node keeps updating it.
+   * Otherwise, once its clock is corrected, its last record would block the messages of all nodes
+   * until that time.
    */
   const isNoted = (last: SharedValue<number> | undefined): boolean => {
     const isAhead =
@@ -70,7 +74,8 @@ export async function sendOnce(
         await release().catch(() => {})
       }
     } catch (error) {
-      // Without a majority it is not known whether another node has sent it.
+      // Without a majority, it is unknown whether another node has sent the message, so keep
+      // retrying.
       const isOver = isClosed() || clock.wall() * 1000 >= (nextMs ?? Number.POSITIVE_INFINITY)
       if (isOver) return sent ?? sendResult(clock, id, errorLine(error))
       await new Promise<void>((resolve) => void timers.after(AGAIN_MS, resolve))

@@ -1,9 +1,10 @@
 /**
- * Recurring messages: a queue gets one at each time that a cron expression names. If times have
- * passed while no node ran, it gets one message for all of them. When a message is stored and its
- * node fails before the next time is, the message comes twice, with the same `due_at` header.
+ * Recurring messages: a queue gets one at each time that a cron expression matches. If several
+ * ticks pass while no node is running, the queue gets one message for all of them. If a node fails
+ * after storing a message but before storing the next due time, the message is sent twice, with the
+ * same `due_at` header.
  *
- * Due times follow the wall clock, also when somebody sets it: see {@link dueAfterSetBack}.
+ * Due times follow the wall clock, even when the clock is changed. See {@link dueAfterSetBack}.
  */
 import { Cron, CronPattern } from 'croner'
 import { type Cancel, type Env, isThenable, type LogScope } from '../../../base/index.ts'
@@ -26,31 +27,32 @@ class QueueScheduleError extends MpregError {
 export interface ScheduleInit {
   readonly name: string
   /**
-   * Minute, hour, day of the month, month, day of the week; or six fields that begin with the
-   * second.
+   * A cron expression: minute, hour, day of the month, month and day of the week. With six fields,
+   * the first is the second.
    */
   readonly cron: string
-  /** By its IANA name, such as `Europe/Berlin`. */
+  /** The IANA name of the time zone, such as `Europe/Berlin`. */
   readonly time_zone: string
   readonly topic: string
-  /** As JSON text. */
+  /** The payload, as JSON text. */
   readonly payload: string
   readonly delivery_guarantee: QueueMessageGuarantee
   readonly options: QueueSendOptions
 }
 
-/** As a store has it. */
+/** A schedule in its stored form. */
 export interface StoredSchedule extends ScheduleInit {
-  /** Unix ms. */
+  /** When the next message is due, in Unix milliseconds. */
   readonly dueMs: number
 }
 
 export interface SchedulesDeps {
   readonly env: Pick<Env, 'clock' | 'log' | 'timers'>
   /**
-   * Sends a message of a schedule.
-   * @param options those of the schedule, with headers that say what the message is of
-   * @param nextMs when the next one is due; undefined: never
+   * Sends a scheduled message.
+   * @param options The schedule's options, plus headers that identify the schedule and the due
+   *   time.
+   * @param nextMs When the next message is due, or undefined if there is none.
    */
   send(
     queue: string,
@@ -60,36 +62,35 @@ export interface SchedulesDeps {
   ): QueueSendResult | Promise<QueueSendResult>
   /** Stores the schedules of a queue. */
   store(queue: string, schedules: readonly StoredSchedule[]): void
-  /** The clock was set back, and a schedule is due earlier than its store says. */
+  /** Called when the clock was set back, so that a schedule is due earlier than its stored time. */
   onSetBack?(queue: string, schedule: StoredSchedule, dueMs: number): void
 }
 
 const SCHEDULES_MAX = 1_000
 const NAME_CHARACTERS_MAX = 255
-/** The clock may be set: a timer waits no longer than this. */
+/** The longest that a timer waits, so that changes of the wall clock are noticed. */
 const SLEEP_MS_MAX = 10_000
 /**
- * Clocks that are set back by less only delay the next message by as much. Nodes with a common
- * store differ by milliseconds.
+ * The smallest backward clock change that is corrected. A smaller one only delays the next message
+ * by that amount. The clocks of nodes that share a store differ by milliseconds.
  */
 const SET_BACK_MS_MIN = 10_000
 /**
- * After the clock was set back, a time that comes again within so long of its message is left out,
- * as cron does.
+ * After the clock was set back, a tick that recurs within this time of its message is skipped, as
+ * cron does.
  */
 const REPEATED_WITHIN_MS = 3 * 3_600_000
 
 export class Schedules {
   readonly #deps: SchedulesDeps
   readonly #log: LogScope
-  /** By queue, and by name. */
+  /** The schedules, by queue and then by name. */
   readonly #queues = new Map<string, Map<string, StoredSchedule>>()
   /** When the latest message was sent, in monotonic ms. */
   readonly #sentMs = new WeakMap<StoredSchedule, number>()
   #cancel: Cancel | undefined
   /**
-   * By how much the wall clock is ahead of the monotonic one: less than before means that the clock
-   * was set back.
+   * The wall clock minus the monotonic clock. A decrease means that the wall clock was set back.
    */
   #offsetMs: number
 
@@ -100,8 +101,8 @@ export class Schedules {
   }
 
   /**
-   * Replaces one of the same name.
-   * @throws QueueScheduleError
+   * Adds a schedule, replacing any with the same name.
+   * @throws {QueueScheduleError} If the schedule is invalid, or the queue has too many.
    */
   add(queue: string, init: ScheduleInit): QueueSchedule {
     const { name } = init
@@ -126,7 +127,7 @@ export class Schedules {
     return shown({ ...init, dueMs })
   }
 
-  /** @returns false: there is none of this name */
+  /** @returns False if there is no schedule with this name. */
   remove(queue: string, name: string): boolean {
     const next = new Map(this.#queues.get(queue))
     if (!next.delete(name)) return false
@@ -146,7 +147,9 @@ export class Schedules {
     this.#setTimer()
   }
 
-  /** Adds schedules of a queue of another node, but for names that are in use here. */
+  /**
+   * Adds the schedules of another node's queue, except those whose names are already in use here.
+   */
   adopt(queue: string, schedules: readonly StoredSchedule[]): void {
     const next = new Map(this.#queues.get(queue))
     const before = next.size
@@ -156,7 +159,7 @@ export class Schedules {
     if (next.size > before) this.#replace(queue, next)
   }
 
-  /** As they are stored. */
+  /** Returns the schedules of a queue in their stored form. */
   stored(queue: string): readonly StoredSchedule[] {
     return [...(this.#queues.get(queue)?.values() ?? [])]
   }
@@ -165,7 +168,7 @@ export class Schedules {
     return this.stored(queue).map(shown)
   }
 
-  /** Ends the schedules of a queue that ends. */
+  /** Stops all schedules of a queue that is being removed. */
   removeAll(queue: string): void {
     this.#queues.delete(queue)
     this.#setTimer()
@@ -176,7 +179,7 @@ export class Schedules {
     this.#queues.clear()
   }
 
-  /** @throws StorageError: nothing has changed then */
+  /** @throws {StorageError} If the schedules cannot be stored. Nothing changes in that case. */
   #replace(queue: string, schedules: Map<string, StoredSchedule>): void {
     this.#deps.store(queue, [...schedules.values()])
     this.#queues.set(queue, schedules)
@@ -216,7 +219,7 @@ export class Schedules {
     this.#setTimer()
   }
 
-  /** The clock may have been set back since the due times were computed. */
+  /** Corrects the due times in case the clock was set back since they were computed. */
   #correctDueTimes(queue: string, schedules: Map<string, StoredSchedule>): void {
     const { env, onSetBack } = this.#deps
     let isChanged = false
@@ -245,7 +248,7 @@ export class Schedules {
       schedules.set(name, next)
       this.#sentMs.set(next, this.#deps.env.clock.monotonic())
     }
-    // Deduplication must not take one for a repetition of another.
+    // These headers keep deduplication from treating one tick's message as a duplicate of another.
     const headers = { ...options.headers, schedule: name, due_at: new Date(dueMs).toISOString() }
     const done = (result: QueueSendResult): void => {
       if (!result.success) {
@@ -262,7 +265,10 @@ export class Schedules {
     else done(result)
   }
 
-  /** This Node.js may know other time zones than the one that stored it. */
+  /**
+   * Checks that a stored schedule is still valid. This Node.js version may know different time
+   * zones than the one that stored it.
+   */
   #isStillKnown(schedule: StoredSchedule): boolean {
     try {
       nextDue(schedule, schedule.dueMs)
@@ -273,7 +279,7 @@ export class Schedules {
     }
   }
 
-  /** What cannot be stored now is stored with the next change. */
+  /** Stores the schedules. If that fails, they are stored with the next change. */
   #store(queue: string, schedules: ReadonlyMap<string, StoredSchedule>): void {
     if (this.#queues.get(queue) !== schedules) return
     try {
@@ -289,8 +295,9 @@ function shown({ cron, dueMs, name, time_zone }: StoredSchedule): QueueSchedule 
 }
 
 /**
- * When a schedule is due by a clock that may have been set back since its due time was computed.
- * Without this, a clock that was a year ahead for a moment would stop the schedule for a year.
+ * Returns when a schedule is due, given that the clock may have been set back since its due time
+ * was computed. Without this, a clock that was briefly a year ahead would stop the schedule for a
+ * year.
  */
 function dueAfterSetBack(schedule: StoredSchedule, nowMs: number, sinceSentMs: number): number {
   const earliest = nextDue(schedule, nowMs + SET_BACK_MS_MIN)
@@ -304,8 +311,8 @@ function dueAfterSetBack(schedule: StoredSchedule, nowMs: number, sinceSentMs: n
 }
 
 /**
- * Undefined: never.
- * @throws QueueScheduleError
+ * Returns the next due time, or undefined if there is none.
+ * @throws {QueueScheduleError} If the cron expression or the time zone is invalid.
  */
 function nextDue({ cron, name, time_zone }: ScheduleInit, afterMs: number): number | undefined {
   if (!isTimeZone(time_zone)) {
@@ -330,9 +337,9 @@ function nextDue({ cron, name, time_zone }: ScheduleInit, afterMs: number): numb
 }
 
 /**
- * Writes out seconds, minutes and hours of a job at fixed hours. With a wildcard or step in any of
- * them, croner repeats such a job in the hour that comes twice, and leaves it out in the one that
- * the clocks skip.
+ * Expands the seconds, minutes and hours into explicit lists for a schedule with fixed hours. With
+ * a wildcard or step in any of those fields, croner runs the schedule twice in the hour that
+ * daylight saving time repeats, and omits it in the hour that is skipped.
  */
 function withFixedTimes(cron: string): string {
   const fields = cron.trim().split(/\s+/)
@@ -355,7 +362,7 @@ function isTimeZone(name: string): boolean {
   }
 }
 
-/** What follows a message that was not enqueued. */
+/** Describes what happens next after a message could not be enqueued. */
 function afterSkip(nextMs: number | undefined, nowMs: number): string {
   if (nextMs === undefined) return 'it was the last one of its schedule'
   if (nextMs <= nowMs) return 'the next one is due, and takes its place'

@@ -1,7 +1,8 @@
 /**
- * Topics whose publications are enqueued. A route is a subscription of this node like any other: it
- * is announced, so that what is published on other nodes comes here too. A queue gets one copy of a
- * message however many of its routes match. Queues may share a pattern (route-sharing.ts).
+ * Routes topics to queues, so that their publications are enqueued. A route is an ordinary
+ * subscription of this node. It is announced, so publications from other nodes arrive too. A queue
+ * gets one copy of a message, however many of its routes match. Queues may share a pattern (see
+ * route-sharing.ts).
  */
 import {
   type Env,
@@ -30,9 +31,9 @@ import type { SendToQueue } from './durable-queues.ts'
 import { publicationKey } from './publication-key.ts'
 import { checkShare, type QueueLoad, QueueRouteError, RouteSharing } from './route-sharing.ts'
 
-/** How nodes that have queues together enqueue a publication once. */
+/** Lets nodes that share queues enqueue each publication only once. */
 export interface PublicationSharing {
-  /** Id of the message that a publication becomes: the same on all nodes. */
+  /** Returns the id of the message that a publication becomes. It is the same on all nodes. */
   publicationId(publication: Message): string
   readonly choose: SharedQueueStore['choose']
 }
@@ -44,23 +45,26 @@ export interface TopicRoutesDeps {
   readonly send: SendToQueue<QueueSendResult | Promise<QueueSendResult>>
   readonly observer?: Pick<QueueObserver, 'routed'> | undefined
   loadOf(queue: string): QueueLoad
-  /** Undefined: only this node has the queues. */
+  /** Set only if several nodes serve the queues. */
   readonly sharing?: PublicationSharing | undefined
 }
 
 export interface TopicRoute {
   readonly pattern: string
   readonly guarantee: QueueMessageGuarantee
-  /** Undefined: the queue gets everything. */
+  /**
+   * How the queue shares the pattern with other queues. If undefined, it gets every matching
+   * publication.
+   */
   readonly share: RouteShare | undefined
 }
 
 /** The routes to one queue. */
 interface Routed {
   readonly subscriptionId: string
-  /** By pattern. */
+  /** The routes by pattern. */
   readonly routes: Map<string, TopicRoute>
-  /** Finds the pattern that made a message come. */
+  /** Finds the patterns that match a message's topic. */
   readonly trie: TopicTrie<string>
 }
 
@@ -68,10 +72,10 @@ export class TopicRoutes {
   readonly #deps: TopicRoutesDeps
   readonly #log: LogScope
   readonly #byQueue = new Map<string, Routed>()
-  /** By id of the subscription. */
+  /** Maps subscription ids to queue names. */
   readonly #queueOf = new Map<string, string>()
   readonly #sharing: RouteSharing
-  /** The subscriber of the topic exchange that stands for all queues of the node. */
+  /** The one subscriber of the topic exchange that represents all queues of the node. */
   readonly #subscriber: Subscriber = {
     label: 'topic routes of queues',
     deliver: (message, subscription) => this.#deliver(message, subscription),
@@ -84,7 +88,9 @@ export class TopicRoutes {
     this.#sharing = new RouteSharing(env.random, loadOf, sharing?.choose)
   }
 
-  /** @throws QueueRouteError */
+  /**
+   * @throws {QueueRouteError} If the route is invalid, or the exchange refuses the subscription.
+   */
   add(queue: string, { guarantee, pattern, share }: TopicRoute): void {
     const verdict = validatePattern(pattern)
     if (!verdict.ok) throw new QueueRouteError(`Invalid topic pattern: ${verdict.message}`)
@@ -125,7 +131,7 @@ export class TopicRoutes {
     return true
   }
 
-  /** Ends all routes to a queue. */
+  /** Removes all routes to a queue. */
   removeAll(queue: string): void {
     const routed = this.#byQueue.get(queue)
     if (routed === undefined) return
@@ -144,7 +150,7 @@ export class TopicRoutes {
     for (const queue of [...this.#byQueue.keys()]) this.removeAll(queue)
   }
 
-  /** A message was published on a topic that is routed to a queue. */
+  /** Handles a publication on a topic that is routed to a queue. */
   #deliver(message: Message, { subscriptionId }: Subscription): void {
     const queue = this.#queueOf.get(subscriptionId)
     const routed = queue === undefined ? undefined : this.#byQueue.get(queue)
@@ -164,7 +170,10 @@ export class TopicRoutes {
     )
   }
 
-  /** @returns the pattern by which the queue gets a message; undefined: another queue gets it */
+  /**
+   * @returns The pattern through which the queue gets the message, or undefined if another queue
+   *   gets it.
+   */
   #patternFor(
     queue: string,
     { routes, trie }: Routed,
@@ -183,7 +192,7 @@ export class TopicRoutes {
     return undefined
   }
 
-  /** As {@link #patternFor}, where nodes choose together. */
+  /** Like {@link #patternFor}, for the case in which several nodes choose together. */
   async #firstAgreed(
     queue: string,
     routes: Routed['routes'],
@@ -249,7 +258,8 @@ export class TopicRoutes {
 }
 
 /**
- * The payload as it was published, and those of the headers that are texts: a queue's headers are.
+ * Returns the payload as it was published, and the headers whose values are strings, since queue
+ * headers must be strings.
  */
 function contentOf({ text }: Message): { payload: RawJson; headers: Record<string, string> } {
   const fields = messageObject.parse(JSON.parse(text))

@@ -1,10 +1,10 @@
 /**
- * What the counts of a queue do not show: who takes its messages, who used to and is gone, which
- * consumer hangs, why messages fail, and how fast the queue fills.
+ * Tracks what the counts of a queue do not show: which consumers take its messages, which have
+ * disappeared, which are stuck, why messages fail, and how fast the queue fills.
  *
- * A consumer that waits for messages means to take those that come later too. When the last of them
- * is gone and messages wait, that is a fault; when one that never waited is gone, it may be back
- * tomorrow.
+ * A consumer that uses long polling is expected to take future messages too. If the last such
+ * consumer disappears while messages are waiting, that is a fault. A consumer that never waited may
+ * just run occasionally.
  */
 import { type Cancel, type Clock, copiedText, type Timers } from '../../../base/index.ts'
 import type { Caller } from '../../../rpc/index.ts'
@@ -17,41 +17,41 @@ export interface ConsumerWatchDeps {
   readonly clock: Clock
   readonly timers: Timers
   queues(): readonly Queue[]
-  /** Of this node. */
+  /** Returns the id of this node. */
   nodeId(): string
-  /** Where a caller is connected. */
+  /** Returns where a caller is connected. */
   placeOf(caller: Caller): Pick<KnownConsumer, 'address' | 'node'>
   /** Called every few seconds, for each queue. */
   looked?(queue: Queue): void
 }
 
-/** What is remembered of a queue from one look to the next. */
+/** The state that is kept for a queue between samples. */
 class WatchedQueue {
   readonly consumers = new Map<string, KnownConsumer>()
-  /** Messages that waited, one look after another. */
+  /** The number of waiting messages in each recent sample. */
   waiting: readonly number[] = []
-  /** Monotonic ms of the latest look. */
+  /** The time of the latest sample, in monotonic milliseconds. */
   lookedMs: number | undefined
-  /** Since when messages wait without a consumer that takes them. */
+  /** Since when messages have been waiting without a consumer. */
   unattendedMs: number | undefined
-  /** Since when messages wait, consumers have some, and none is acknowledged. */
+  /** Since when messages have been waiting while consumers hold others and acknowledge none. */
   blockedMs: number | undefined
-  /** Messages that had come to a good end by the latest look. */
+  /** The number of successfully handled messages at the latest sample. */
   done = -1
   /**
-   * Longest time that a message took from its delivery to its acknowledgement, and when that was,
-   * ms.
+   * The longest time that a message took from delivery to acknowledgement. `longestAtMs` is when
+   * that was observed.
    */
   longestMs = 0
   longestAtMs = 0
 }
 
 const LOOK_MS = 5_000
-/** Looks of two minutes. */
+/** The number of samples that are kept, which covers two minutes. */
 const LOOKS_KEPT = 24
 /**
- * A queue fills when it did so in both halves of a minute or more: a burst does in one of them
- * only.
+ * The minimum number of samples (one minute) for judging growth. A queue counts as filling only if
+ * it grew in both halves of the window, which a single burst does not do.
  */
 const LOOKS_JUDGED = 12
 const QUEUES_MAX = 1_000
@@ -59,19 +59,21 @@ const CONSUMERS_MAX = 100
 const HOLDING_MAX = 10
 const ERRORS_MAX = 5
 const REMEMBERED_SECONDS = 3_600
-/** A long job may come once a day. */
+/**
+ * The longest processing time is remembered for over a day, because a long job may run once a day.
+ */
 const LONGEST_KEPT_MS = 25 * 3_600_000
-/** Jobs take longer at times. */
+/** The margin above the longest observed processing time, because jobs sometimes take longer. */
 const LONGER = 1.5
 /**
- * The consumers of a blocked queue are reported after this time, ms. Before, a message may be
- * acknowledged in a moment.
+ * How long a queue must be blocked before its consumers are reported. Before that, a message may be
+ * about to be acknowledged.
  */
 const BLOCKED_MS = 30_000
-/** Of dead letters, the errors of the last few minutes are reported, s. */
+/** Dead letter errors are reported only if they occurred within this time. */
 const DEATHS_SECONDS = 300
 const NAME_MAX = 200
-/** Of a consumer that works, in each visibility timeout. */
+/** How often a working consumer extends its deadline in each visibility timeout. */
 const EXTENSIONS = 3
 const EXTENSION_LATE_MS = 5_000
 
@@ -86,8 +88,8 @@ export class ConsumerWatch {
   }
 
   /**
-   * A consumer asks for messages.
-   * @param waits also for those that come later
+   * Records that a consumer has asked for messages.
+   * @param waits Whether the consumer also waits for messages that arrive later.
    */
   asked(queue: string, id: string, caller: Caller, waits: boolean): KnownConsumer {
     const { consumers } = this.#watched(queue)
@@ -109,7 +111,7 @@ export class ConsumerWatch {
     return known
   }
 
-  /** Consumers that asked for messages within the last hour, the latest first. */
+  /** Returns the consumers that asked for messages within the last hour, most recent first. */
   consumers(queue: string): readonly KnownConsumer[] {
     return this.#recent(this.#all.get(queue), this.#deps.clock.wall())
   }
@@ -188,7 +190,8 @@ export class ConsumerWatch {
     const seconds = (nowMs - sinceMs) / 1000
     return {
       unattended_seconds: seconds,
-      // However long ago that was: it is still missing.
+      // Count from when the queue became unattended, so that a consumer stays listed as missing
+      // however long ago that was.
       lost_consumers: this.#recent(known, now - seconds)
         .filter(({ hasWaited }) => hasWaited)
         .slice(0, HOLDING_MAX)
@@ -200,7 +203,7 @@ export class ConsumerWatch {
     const { blockedMs, done, longestMs } = known
     if (blockedMs === undefined || nowMs - blockedMs < BLOCKED_MS || doneIn(queue) !== done)
       return undefined
-    // A consumer that reports progress does not hang.
+    // A consumer that reports progress is not stuck.
     const reportedAt = queue.progress().at(-1)?.reported_at ?? 0
     const seconds = Math.min((nowMs - blockedMs) / 1000, now - reportedAt)
     const held = queue.heldMessages()
@@ -244,7 +247,8 @@ export class ConsumerWatch {
   #failingOf(queue: Queue, nowMs: number): Failing | undefined {
     const streak = queue.outcomes.streak(nowMs)
     if (streak === undefined) return undefined
-    // Consumers of other nodes may handle what fails here.
+    // In a shared queue, consumers on other nodes may successfully handle the messages that fail
+    // here.
     const nodeId = this.#deps.nodeId()
     if (queue.shared?.services().some(({ node }) => node !== nodeId) === true) return undefined
     const { acknowledged, beganMs, errors, latestMs, messages } = streak
@@ -278,19 +282,19 @@ function lookAt(queue: Queue, counts: QueueStatistics, known: WatchedQueue, nowM
   known.lookedMs = nowMs
 }
 
-/** Waiting messages that no consumer could get now. */
+/** Returns the number of waiting messages that no consumer could get now. */
 function notReadyIn(queue: Queue): number {
   return queue.delayedCount + (queue.heldByKey()?.messages ?? 0)
 }
 
-/** Whether messages wait until a consumer ends another one of their key. */
+/** Whether messages are waiting for a consumer to finish another message with their key. */
 function isHeldByInFlight(queue: Queue): boolean {
   return queue.heldByKey()?.keys.some(({ limit }) => limit === 'max_in_flight_per_key') === true
 }
 
 /**
- * Of a queue that nodes share, this one knows what consumers of the others take, not what they
- * acknowledge.
+ * Returns a counter of the consumers' progress. For a shared queue it includes deliveries, because
+ * this node knows what consumers on other nodes take, but not what they acknowledge.
  */
 function doneIn({ outcomes, shared }: Queue): number {
   const taken = shared?.services().reduce((sum, service) => sum + service.taken, 0) ?? 0
@@ -298,8 +302,9 @@ function doneIn({ outcomes, shared }: Queue): number {
 }
 
 /**
- * Since when no consumer takes messages that could be delivered: now, or when the consumers that
- * have some were last heard of. Undefined: one does.
+ * Returns since when deliverable messages have had no consumer. That is now or, if consumers still
+ * hold messages, when they were last heard from. Returns undefined if the queue has an active
+ * consumer.
  */
 function unattendedSince(queue: Queue, counts: QueueStatistics, nowMs: number): number | undefined {
   const isWaiting =
@@ -319,7 +324,8 @@ function unattendedSince(queue: Queue, counts: QueueStatistics, nowMs: number): 
 }
 
 /**
- * @param waiting one count for each look, the latest last
+ * Estimates when a queue will be full, or returns undefined if it is not filling.
+ * @param waiting The number of waiting messages in each sample, latest last.
  * @internal
  */
 export function fullInSeconds(waiting: readonly number[], max: number): number | undefined {

@@ -1,33 +1,37 @@
 /**
- * What became of the deliveries of a queue lately: how long its consumers take, and whether all
- * that they do fails. An acknowledgement is a few additions; texts are kept only of what fails.
+ * Tracks the recent outcomes of a queue's deliveries: how long its consumers take, and whether they
+ * fail on every message. An acknowledgement costs only a few additions. Text is kept only for
+ * failures.
  */
 import { ErrorCounts } from './error-counts.ts'
 
 /**
- * So many acknowledgements without a failure between them end a streak, one if no message failed
- * for some seconds.
+ * This many consecutive acknowledgements end a failure streak. One is enough if no message has
+ * failed for `CALM_MS`.
  */
 const HANDLED_AGAIN = 3
 const CALM_MS = 15_000
-/** Of a queue that fails, at most this share of messages is handled all the same. */
+/** A queue counts as failing only while at most this fraction of its messages succeeds. */
 const HANDLED_SHARE_MAX = 0.1
 
 export class DeliveryOutcomes {
   acknowledged = 0
-  /** From delivery to acknowledgement, all messages together. */
+  /** The total time from delivery to acknowledgement of all messages. */
   processedMs = 0
-  /** Since the reader last set it to 0. */
+  /** The longest processing time since the reader last reset this field to 0. */
   longestMs = 0
   readonly #errors = new ErrorCounts()
   #messages = 0
   #beganMs = 0
   #latestMs = 0
-  /** When the streak began, and when the latest message of it failed. */
+  /**
+   * The value of `acknowledged` when the streak began. The next field is its value at the latest
+   * failure.
+   */
   #acknowledgedBefore = 0
   #acknowledgedAtLatest = 0
 
-  /** @param ms from its delivery */
+  /** @param ms The time since the message was delivered. */
   complete(ms: number): void {
     this.acknowledged++
     this.processedMs += ms
@@ -35,8 +39,8 @@ export class DeliveryOutcomes {
   }
 
   /**
-   * @param isFirst the message had not failed before.
-   * @param at Unix seconds
+   * @param isFirst Whether this is the message's first failure.
+   * @param at The time of the failure, in Unix seconds.
    */
   fail(error: string, isFirst: boolean, nowMs: number, at: number): void {
     if (this.#messages === 0 || this.#isOver(nowMs)) {
@@ -54,8 +58,8 @@ export class DeliveryOutcomes {
   }
 
   /**
-   * Messages that failed while (nearly) none was handled, with monotonic times. Undefined: messages
-   * are handled, or none came.
+   * Returns the current failure streak: the messages that failed while almost none succeeded. Its
+   * times are monotonic. Returns undefined if messages are succeeding, or none has failed.
    */
   streak(nowMs: number) {
     if (this.#messages === 0 || this.#isOver(nowMs)) return undefined
@@ -63,7 +67,7 @@ export class DeliveryOutcomes {
       beganMs: this.#beganMs,
       latestMs: this.#latestMs,
       messages: this.#messages,
-      /** Handled all the same. */
+      /** The number of messages that succeeded during the streak. */
       acknowledged: this.acknowledged - this.#acknowledgedBefore,
       errors: this.#errors.list(),
     }

@@ -1,4 +1,4 @@
-/** The doctor's rules for names that several queues have against anybody's will. */
+/** The doctor's rules for names that several queues share unintentionally. */
 import {
   commands,
   duration,
@@ -9,29 +9,36 @@ import {
   subjects,
 } from '../../../telemetry/index.ts'
 
-/** Queues that find each other are merged within seconds. */
+/**
+ * How long a queue must be divided before it is reported. Queues that find each other normally
+ * merge within seconds.
+ */
 const DIVIDED_SECONDS = 30
-/** A node that restarts at once is no fault. */
+/**
+ * How long a queue must be on hold before it is reported. A node that restarts immediately is not a
+ * fault.
+ */
 const HELD_SECONDS = 5
 
 const { listOf, number, optional, record, text, time } = factsOf
 
-/** Queues of one name, at least one of which is meant for the whole cluster. */
+/** Several queues with one name, at least one of which is meant for the whole cluster. */
 const dividedQueue = record({
   name: text,
-  /** Nodes that have one each, the reporting one included. */
+  /** The nodes that each have such a queue, including the reporting node. */
   nodes: listOf(text),
   /**
-   * Of these: nodes of an older release or another implementation, whose queues cannot be merged.
+   * The subset of `nodes` that run an older release or another implementation, so that their queues
+   * cannot be merged.
    */
   foreign: listOf(text),
-  /** Since a node noticed it. */
+  /** The time since a node noticed the division. */
   seconds: number,
 })
-/** A queue that was deleted while its node was away. */
+/** A queue that was deleted while its node was unreachable. */
 const returnedQueue = record({ name: text, waiting: number, deleted_at: time })
 /**
- * A queue that delivers nothing, because the node of an older one of its name, its owner, does not
+ * A queue that delivers nothing because `owner`, the node of an older queue with its name, does not
  * answer.
  */
 const heldQueue = record({ name: text, owner: text, waiting: number, seconds: number })
@@ -51,7 +58,7 @@ export interface DivisionFacts {
   readonly returned_queues?: readonly ReturnedQueue[]
 }
 
-/** What a node reports, and where. */
+/** A reported fact, with the node and cluster that report it. */
 type At<Fact> = Fact & { readonly node: string; readonly cluster: string }
 
 function reported<Fact>(
@@ -77,7 +84,7 @@ export const divisionRules = [
       const divided = reported(exam, ({ divided_queues: queues }) => queues)
         .filter(({ seconds }) => seconds >= DIVIDED_SECONDS)
         .map((one) => ({ ...one, nodes: [...one.nodes].sort() }))
-      // Several nodes report one fault.
+      // Several nodes may report the same fault, so keep one report for each queue.
       const byName = Map.groupBy(divided, ({ cluster, name }) => JSON.stringify([cluster, name]))
       return [...byName.values()].flatMap((same) => same.slice(0, 1))
     },

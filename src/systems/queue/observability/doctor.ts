@@ -1,6 +1,6 @@
 /**
- * The doctor's rules for queues: what happens in them (doctor-rules.ts), names that several queues
- * have (division-doctor.ts), and queues whose nodes are gone (absence-doctor.ts).
+ * The doctor's rules for queues: problems within a queue (doctor-rules.ts), names that several
+ * queues share (division-doctor.ts), and queues whose nodes are down (absence-doctor.ts).
  */
 import { doctorOf, factsOf } from '../../../telemetry/index.ts'
 import { type AbsenceFacts, absenceFacts, absenceRules } from './absence-doctor.ts'

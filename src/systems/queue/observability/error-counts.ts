@@ -1,17 +1,20 @@
 /**
- * Errors of messages, counted by what they say: texts that differ in an id or an address only are
- * one error. Only what fails costs anything.
+ * Counts message errors by their text. Texts that differ only in an id or an address count as one
+ * error. Successful messages cost nothing.
  */
 import { copiedText } from '../../../base/index.ts'
 import { errorKind } from '../../../telemetry/index.ts'
 
 export interface CountedError {
-  /** As the latest message of this kind had it. */
+  /** The error text of the latest message of this kind. */
   readonly error: string
   readonly count: number
-  /** Unix seconds. */
+  /** When the error last occurred, in Unix seconds. */
   readonly lastAt: number
-  /** Of them: those with less than five minutes between one and the next, up to the latest. */
+  /**
+   * The number of occurrences in the latest run, that is, with at most five minutes between one and
+   * the next.
+   */
   readonly lately: number
 }
 
@@ -23,7 +26,7 @@ const OTHERS = 'other errors'
 export class ErrorCounts {
   readonly #errors = new Map<string, CountedError>()
 
-  /** @param at Unix seconds */
+  /** @param at When the error occurred, in Unix seconds. */
   add(text: string, at: number): void {
     const kind = errorKind(text)
     const isListed = this.#errors.has(kind) || this.#errors.size < ERRORS_MAX
@@ -37,7 +40,7 @@ export class ErrorCounts {
     })
   }
 
-  /** A message with this error is no longer there. */
+  /** Decrements the count when a message with this error is removed. */
   remove(text: string): void {
     const kind = errorKind(text)
     const key = this.#errors.has(kind) ? kind : OTHERS
@@ -52,7 +55,7 @@ export class ErrorCounts {
     this.#errors.clear()
   }
 
-  /** The most frequent first. */
+  /** Returns the errors, most frequent first. */
   list(): CountedError[] {
     return [...this.#errors.values()].sort((a, b) => b.count - a.count || b.lastAt - a.lastAt)
   }

@@ -1,5 +1,6 @@
 /**
- * Where a queue is, which one a message sent here goes to, and why messages of it were given up.
+ * Explains where a queue is, which instance gets a message sent from this node, and why its
+ * messages became dead letters.
  */
 
 import {
@@ -25,11 +26,11 @@ export interface QueueExplainerDeps {
   readonly directory: Pick<QueueDirectory, 'discover' | 'explain'>
   readonly clusters: Pick<ClusterSends, 'latest'>
   readonly foreign: Pick<ForeignOffers, 'explain'>
-  /** Of this node; undefined: it has none. */
+  /** The queues of this node, or undefined if it has none. */
   readonly queues: NodeQueues | undefined
-  /** Queues of a name in this cluster whose nodes are away. */
+  /** Returns the queues with this name in this cluster whose nodes are unreachable. */
   absent(queue: string): readonly UnavailableQueue[]
-  /** Of all clusters: what the catalog no longer lists. */
+  /** Returns the queues of any cluster that the catalog no longer lists. */
   lost(): readonly LostQueue[]
 }
 
@@ -75,8 +76,8 @@ function explainPlace(deps: QueueExplainerDeps, name: string): Explanation {
 }
 
 /**
- * Nodes of this cluster that have the queue and are gone: the catalog forgets them after two
- * minutes.
+ * Returns the unreachable nodes of this cluster that have the queue but are missing from the
+ * catalog, which drops them after two minutes.
  */
 function awayFrom(
   { absent }: QueueExplainerDeps,
@@ -111,7 +112,7 @@ function explainedNode(
   }
 }
 
-/** Nodes that delivered messages of a shared queue, and do not have it now. */
+/** Returns the nodes that delivered messages of a shared queue, but no longer have it. */
 function formerNodes(
   candidates: readonly Candidate[],
   services: readonly QueueService[],
@@ -153,7 +154,7 @@ function placeText({ shared }: Queue): string {
     : `in PostgreSQL, and this node cannot serve it (${failure}); when last seen`
 }
 
-/** Undefined: no other node has the queue, as far as it is announced. */
+/** Returns undefined if no other node announces the queue. */
 function remoteOutcome(
   chosen: QueueEntry | undefined,
   candidates: readonly Candidate[],
@@ -215,7 +216,7 @@ function reasonOf(isHere: boolean, isChosen: boolean): ExplainedReason {
 
 const CONSUMERS_NAMED = 5
 
-/** What a node delivered of a queue that several serve. */
+/** Describes what one node has delivered from a shared queue. */
 function servedBy(id: string, services: readonly QueueService[]): ExplainedReason[] {
   const own = services.filter(({ node }) => node === id)
   if (own.length === 0) return []
@@ -239,7 +240,7 @@ function servedBy(id: string, services: readonly QueueService[]): ExplainedReaso
 
 const KEYS_NAMED = 3
 
-/** The keys of which a limit holds the most messages. */
+/** Describes the keys that have the most messages held back by a limit. */
 function heldText(queue: Queue): string {
   const { keys = [], messages = 0 } = queue.heldByKey() ?? {}
   if (messages === 0) return ''
@@ -251,7 +252,7 @@ function heldText(queue: Queue): string {
   return ` (limits for each key hold ${messages}: ${which})`
 }
 
-/** Jobs that wait for other jobs, with the oldest as an example. */
+/** Describes the jobs that wait for other jobs, with the oldest as an example. */
 function blockedText(queue: Queue): string {
   const { blocked, waits } = queue.jobs.summary()
   if (blocked === 0) return ''
@@ -264,7 +265,7 @@ function blockedText(queue: Queue): string {
 
 const ERRORS_NAMED = 3
 
-/** The most frequent errors, each with how many messages have it. */
+/** Describes the most frequent dead letter errors, with the number of messages for each. */
 function deathsText(queue: Queue): string {
   const errors = queue
     .deadByError()

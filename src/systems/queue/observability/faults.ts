@@ -1,6 +1,6 @@
 /**
- * What is wrong with a queue. The rules of the doctor and the lists of queues ask here, so that a
- * mark is green only where no problem is, and both use the same words.
+ * Detects the faults of a queue. The doctor's rules and the queue lists both use this, so that they
+ * agree on whether a queue is healthy and use the same wording.
  */
 import { programIn } from '../../../wire/index.ts'
 import type { HoldingConsumer, QueueFacts } from './fact-types.ts'
@@ -14,13 +14,16 @@ export interface QueueFault {
     | 'queue_filling'
     | 'queue_dead_letters'
   readonly severity: 'critical' | 'warning'
-  /** In a few words, without numbers that change. */
+  /** A short description, without numbers that change over time. */
   readonly summary: string
-  /** For how long; undefined: not known. */
+  /** How long the fault has lasted, if that is known. */
   readonly seconds: number | undefined
 }
 
-/** For other nodes and clusters, which do not need to know of errors and machines. */
+/**
+ * Generic descriptions for other nodes and clusters, which need not know about specific errors and
+ * hosts.
+ */
 const WORDS: Readonly<Record<string, string>> = {
   queue_unacknowledged: 'consumers have its messages and acknowledge none',
   queue_failing: 'every message fails',
@@ -30,73 +33,84 @@ const WORDS: Readonly<Record<string, string>> = {
   queue_dead_letters: 'some of its messages fail',
 } satisfies Record<QueueFault['code'], string>
 
-/** @param code as a node announces it; that of a newer release may have no words here */
+/**
+ * @param code The fault code that a node announces. A code from a newer release may have no
+ *   description here.
+ */
 export function troubleText(code: string): string {
   return WORDS[code] ?? code.replaceAll('_', ' ')
 }
 
 /**
- * A consumer hangs that acknowledges nothing for so long, s, unless its work is known to take
- * longer.
+ * A consumer that acknowledges nothing for this long counts as stuck, unless its work is known to
+ * take longer.
  */
 const HANGING_SECONDS = 60
 /**
- * Messages that failed while none was handled, and for how long, s: one may be a bad message, and
- * consumers that start need a moment.
+ * How many messages must fail, and for how long, before a queue counts as failing. A single failure
+ * may be a bad message, and consumers need a moment to start.
  */
 const FAILING_MESSAGES = 3
 const FAILING_SECONDS = 5
-/** What failed last so long ago, s, may be handled by now, or hang. */
+/**
+ * A failure older than this is no longer recent. By now the consumers may have recovered, or may be
+ * stuck.
+ */
 const FAILED_SECONDS = 60
 /**
- * A queue whose messages wait has no consumer when none has taken one for so long, s: one that asks
- * again and again does so more often.
+ * A queue with waiting messages counts as having no consumer if none has taken a message for this
+ * long. A polling consumer asks more often than that.
  */
 const UNATTENDED_SECONDS = 5
-/**
- * A consumer that waited for messages may be back within this time, s: a restart takes that long.
- */
+/** The time allowed for a consumer that was waiting for messages to restart. */
 const LOST_SECONDS = 10
-/** Grace period of a queue that never had a consumer, s: one may be about to start. */
+/** The grace period for a queue that has never had a consumer, since one may be about to start. */
 const UNUSED_SECONDS = 60
-/** A consumer may come once a day, s. */
+/** The grace period for a consumer that runs only once a day. */
 const DAILY_SECONDS = 25 * 3_600
-/** Messages that died within a few minutes: one may be a bad message, many are a bad consumer. */
+/**
+ * The number of dead letters within a few minutes that counts as a fault. One may be a bad message,
+ * but many point to a bad consumer.
+ */
 const DEATHS_MIN = 3
 /**
- * A queue that will be full within this time, s, is reported: an operator may not look again
- * before.
+ * A queue that will be full within this time is reported, because an operator may not check again
+ * before then.
  */
 const FILLING_SECONDS = 3_600
-/** Below this share of its room, a queue that fills may as well be a morning's work. */
+/**
+ * A growing queue is not reported below this fraction of its capacity, because that may be just a
+ * normal backlog.
+ */
 const FILLING_SHARE = 0.1
 
-/** The cause first: what follows from it is behind it. */
+/** Returns the faults of a queue, with the root cause first and its consequences after it. */
 export function faultsOf(queue: QueueFacts): readonly QueueFault[] {
   const cause = consumerFault(queue)
   const isFull = queue.waiting >= queue.waiting_max
   return [
     cause !== undefined && isFull ? { ...cause, severity: 'critical' as const } : cause,
     isFull ? fullFault(queue) : fillingFault(queue),
-    // Where all messages fail, that is the fault, once it has lasted for some seconds.
+    // If all messages fail, dead letters are not reported separately. `queue_failing` covers them
+    // after a few seconds.
     (queue.failing?.messages ?? 0) >= FAILING_MESSAGES ? undefined : deathsFault(queue),
   ].filter((fault) => fault !== undefined)
 }
 
-/** No consumer takes its messages, although they could be delivered. */
+/** Whether the queue has deliverable messages that no consumer takes. */
 export function isUnattended(queue: QueueFacts): boolean {
   const { consumers, delayed = 0, idle_seconds: idle, in_flight: inFlight, waiting } = queue
   return (
     queue.paused !== true &&
     consumers === 0 &&
-    // Those who have some may be gone.
+    // Consumers that hold messages may be down.
     (inFlight === 0 || queue.unattended_seconds !== undefined) &&
     waiting > delayed + (queue.held ?? 0) &&
     idle >= UNATTENDED_SECONDS
   )
 }
 
-/** What keeps consumers from handling messages. */
+/** Returns the fault that keeps consumers from handling messages, if any. */
 function consumerFault(queue: QueueFacts): QueueFault | undefined {
   if (isUnattended(queue)) return unattendedFault(queue)
   const failing = failingFault(queue)
@@ -110,7 +124,8 @@ function unattendedFault(queue: QueueFacts): QueueFault | undefined {
   const fault = { code: 'queue_unattended', seconds } as const
   if (lost.length > 0 && seconds >= LOST_SECONDS)
     return { ...fault, severity: 'critical', summary: 'its last consumer is gone' }
-  // Messages may be meant to wait for a consumer that comes once a day. Dead ones are not.
+  // Messages may intentionally wait for a consumer that runs once a day, but dead letters are never
+  // intended.
   if (dead > 0) return { ...fault, severity: 'warning', summary: 'no consumer is left' }
   if (seconds < (delivered === 0 ? UNUSED_SECONDS : DAILY_SECONDS)) return undefined
   const summary =
@@ -123,7 +138,7 @@ function failingFault(queue: QueueFacts): QueueFault | undefined {
   if (failing === undefined) return undefined
   const { acknowledged, errors, latest_seconds: latest, messages, seconds } = failing
   if (messages < FAILING_MESSAGES || seconds < FAILING_SECONDS) return undefined
-  // They were put back and handled, or removed.
+  // The failed messages have since been redriven and handled, or removed.
   if (dead + waiting + inFlight === 0 && latest > FAILED_SECONDS) return undefined
   const all = acknowledged === 0 ? 'every message fails' : 'nearly all messages fail'
   const summary = `${all}: ${errors[0]?.error ?? 'no error is known'}`
@@ -143,7 +158,8 @@ function hangingFault({ blocked, stalled, waiting }: QueueFacts): QueueFault | u
       consumers.length === 1 ? 'has messages and acknowledges' : 'have messages and acknowledge'
     return { ...fault, seconds: first?.seconds ?? seconds, summary: `${who} ${verbs} none` }
   }
-  // Of a node of an older release, which does not tell who has them.
+  // A node of an older release reports only `stalled`, which does not say which consumers hold the
+  // messages.
   if (stalled === undefined || waiting === 0 || stalled.deliveries < FAILING_MESSAGES)
     return undefined
   if (stalled.seconds < HANGING_SECONDS) return undefined
@@ -183,7 +199,7 @@ function deathsFault({ deaths = [] }: QueueFacts): QueueFault | undefined {
   }
 }
 
-/** `'mailer' (pid 4711 on host-3, 10.0.0.7)` */
+/** Formats a consumer's name, for example `'mailer' (pid 4711 on host-3, 10.0.0.7)`. */
 export function consumerName({
   address = '',
   consumer,

@@ -1,26 +1,37 @@
-/** A consumer that asks for messages of a queue, as the queue's node knows it. */
+/** What a queue's node knows about a consumer that asks for its messages. */
 import type { LostConsumer } from './fact-types.ts'
 
 export class KnownConsumer {
   readonly id: string
-  /** Of the connection over which it asked last. */
+  /** The id of the connection over which the consumer last asked. */
   connectionId = ''
-  /** Id of the node to which it is connected, or of the neighbour that passes on what it asks. */
+  /**
+   * The id of the node to which the consumer is connected, or of the neighbour that forwards its
+   * requests.
+   */
   node = ''
-  /** Of its machine; empty: it is connected to another node. */
+  /**
+   * The address of the consumer's host. It is empty if the consumer is connected to another node.
+   */
   address = ''
-  /** Unix seconds: when it last asked. */
+  /** When the consumer last asked for messages, in Unix seconds. */
   askedAt = 0
-  /** It means to take what comes later too. */
+  /**
+   * Whether the consumer has waited for messages, which means that it intends to take future ones
+   * too.
+   */
   hasWaited = false
-  /** Monotonic ms of its last acknowledgement; undefined: none yet. */
+  /**
+   * The time of the consumer's last acknowledgement in monotonic milliseconds, or undefined if
+   * there has been none.
+   */
   acknowledgedMs: number | undefined
 
   constructor(id: string) {
     this.id = id
   }
 
-  /** As lists and facts show it. */
+  /** The form in which lists and facts show the consumer. */
   get shown(): LostConsumer {
     return { consumer: this.id, node: this.node, last_at: this.askedAt }
   }

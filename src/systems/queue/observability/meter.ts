@@ -1,8 +1,8 @@
 /**
- * What queues do, for the unified monitor. An operation is a message that was sent; its outcome is
- * known when it is acknowledged or given up. Latency is the time from delivery to acknowledgement,
- * and error rates are the share of those given up among outcomes: a message that waits has neither
- * succeeded nor failed.
+ * Measures queues for the unified monitor. An operation is a sent message, and its outcome is known
+ * once it is acknowledged or fails permanently. Latency is the time from delivery to
+ * acknowledgement. The error rate is the fraction of permanent failures among all outcomes, since a
+ * waiting message has neither succeeded nor failed.
  */
 import type { Clock } from '../../../base/index.ts'
 import {
@@ -22,7 +22,7 @@ export interface QueueMeterDeps {
   readonly events: Pick<EventLog, 'answered' | 'report'>
   readonly work?: WorkTable | undefined
   subscriptions(): number
-  /** Messages that wait, in all queues. */
+  /** Returns the number of waiting messages in all queues. */
   waiting(): number
 }
 

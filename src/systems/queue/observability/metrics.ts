@@ -1,4 +1,6 @@
-/** Queues: one series for each, none on a node without queues. */
+/**
+ * The metrics for queues. There is one series for each queue, and none on a node without queues.
+ */
 import {
   counter,
   counterBy,
@@ -11,21 +13,21 @@ import type { ClusterSendsSnapshot } from '../cross-cluster/cluster-sends.ts'
 import type { QueuesSnapshot } from '../local/queues.ts'
 import type { QueueFederationSnapshot } from '../remote/federation.ts'
 
-/** What a node knows of queues, its own and those of others. */
+/** A snapshot of what a node knows about its own queues and those of other nodes. */
 export interface QueueSystemSnapshot {
-  /** Undefined: the node has no queues. */
+  /** Undefined if the node has no queues. */
   readonly queues: QueuesSnapshot | undefined
-  /** Undefined before the start. */
+  /** Undefined until the node has started. */
   readonly federation: QueueFederationSnapshot | undefined
-  /** Undefined before the start. */
+  /** Undefined until the node has started. */
   readonly clusters: ClusterSendsSnapshot | undefined
 }
 
 type Queue = QueuesSnapshot['queues'][number]
 
 /**
- * One series for each queue.
- * @param rows help text and member by the name of the metric
+ * Defines metrics with one series for each queue.
+ * @param rows The help text and the snapshot field for each metric name.
  */
 function perQueue(
   kind: typeof counterBy | typeof gaugeBy,
@@ -38,13 +40,15 @@ function perQueue(
   )
 }
 
-/** Absent on a node without queues, which only passes on. */
+/**
+ * Reads a federation metric. It is absent on a node without queues, which only forwards messages.
+ */
 function fabric<T>(read: (of: QueueFederationSnapshot) => T) {
   return ({ federation, queues }: QueueSystemSnapshot): T | undefined =>
     queues === undefined || federation === undefined ? undefined : read(federation)
 }
 
-/** The same for messages that clusters vote on. */
+/** Like `fabric`, for the metrics of multi-cluster sends. */
 function ofClusters<T>(read: (of: ClusterSendsSnapshot) => T) {
   return ({ clusters, queues }: QueueSystemSnapshot): T | undefined =>
     queues === undefined || clusters === undefined ? undefined : read(clusters)

@@ -1,4 +1,4 @@
-/** How far consumers are with the messages they have in flight, as they last reported it. */
+/** The latest progress that consumers have reported for their messages in flight. */
 import { type Clock, copiedText } from '../../../base/index.ts'
 import type { QueueProgress } from '../../../wire/index.ts'
 import type { StoredMessage } from '../core/stored-message.ts'
@@ -7,7 +7,7 @@ const LISTED_MAX = 100
 
 export class ProgressNotes {
   readonly #clock: Pick<Clock, 'wall'>
-  /** The latest of each message, the newest last. */
+  /** The latest note for each message, newest last. */
   readonly #notes = new Map<StoredMessage, QueueProgress>()
 
   constructor(clock: Pick<Clock, 'wall'>) {
@@ -15,7 +15,7 @@ export class ProgressNotes {
   }
 
   set(stored: StoredMessage, subscriberId: string, progress: string): void {
-    // Deleted first, it becomes the newest.
+    // Delete the entry first, so that it moves to the end of the map.
     this.#notes.delete(stored)
     this.#notes.set(stored, {
       message_id: stored.message.message_id,
@@ -26,7 +26,7 @@ export class ProgressNotes {
     })
   }
 
-  /** The message is no longer in flight. */
+  /** Removes the note of a message that is no longer in flight. */
   delete(stored: StoredMessage): void {
     if (this.#notes.size > 0) this.#notes.delete(stored)
   }

@@ -1,13 +1,13 @@
-/** The statistics of a queue, wherever it keeps its messages. */
+/** The statistics of a queue, on any storage. */
 import type { QueueStatistics } from '../../../wire/index.ts'
 
-/** What is in a queue now. */
+/** The current contents of a queue. */
 type Present = Pick<
   QueueStatistics,
   'current_in_flight_count' | 'current_queue_size' | 'dead_letters' | 'waiting_receivers'
 >
 
-/** Of a queue that has just been made. */
+/** Returns the counters of a new queue. */
 export function newCounts() {
   return {
     messages_sent: 0,
@@ -26,8 +26,9 @@ export function newCounts() {
 }
 
 /**
- * @param processed messages that were acknowledged, and the time from their delivery, all together.
- * @param startedAt Unix seconds
+ * @param processed The number of acknowledged messages, and their total time from delivery to
+ *   acknowledgement.
+ * @param startedAt When counting began, in Unix seconds.
  */
 export function queueStatistics(
   counts: ReturnType<typeof newCounts>,

@@ -1,4 +1,4 @@
-/** Single messages of a queue that one node has. */
+/** Operations on individual messages of a local queue. */
 import type { DeadLetter, DeathRecord, QueueMessage } from '../../../wire/index.ts'
 import { sendOptions } from '../core/config.ts'
 import { type Contents, inOrder } from '../core/contents.ts'
@@ -17,7 +17,10 @@ import {
   type SentMessage,
 } from './message-operations.ts'
 
-/** That are searched in memory: a queue whose messages are in the store can have millions. */
+/**
+ * The maximum number of messages that a search loads into memory. A durable queue can have millions
+ * in its store.
+ */
 const SEARCHED_MAX = 50_000
 
 export class LocalOperations implements MessageOperations {
@@ -27,8 +30,8 @@ export class LocalOperations implements MessageOperations {
   readonly #enqueuer: Enqueuer
   readonly #transfer: MessageTransfer
   /**
-   * The messages of {@link reserve} that are left, the first last: sorting them for each batch
-   * would take the time of the node.
+   * The remaining candidates for {@link reserve}, in reverse delivery order. They are cached
+   * because sorting them for each batch would be expensive.
    */
   readonly #found = new WeakMap<ChosenMessages, StoredMessage[]>()
 
@@ -95,7 +98,7 @@ export class LocalOperations implements MessageOperations {
 
   async reserve(max: number, chosen: ChosenMessages): Promise<readonly QueueMessage[]> {
     const { env, messages, reserved } = this.#state
-    // In memory nothing is waited for: others of the node get their turn between batches.
+    // Yield to the event loop between batches, because an in-memory queue has no I/O to wait for.
     await new Promise<void>((resolve) => void env.timers.after(0, resolve))
     const batch: StoredMessage[] = []
     while (batch.length === 0) {
@@ -106,7 +109,7 @@ export class LocalOperations implements MessageOperations {
       this.#found.set(chosen, found)
       while (found.length > 0 && batch.length < max) {
         const stored = found.pop() as StoredMessage
-        // A consumer may have it by now.
+        // A consumer may have taken the message in the meantime.
         if (this.#contents.isWaiting(stored) && stored.place !== 'delayed') batch.push(stored)
       }
     }
@@ -118,7 +121,7 @@ export class LocalOperations implements MessageOperations {
     }
     try {
       const whole = await this.#contents.whole(batch)
-      // Damaged ones stay in the store.
+      // Corrupt messages stay in the store.
       for (const stored of batch) if (!whole.has(stored)) reserved.delete(stored.message.message_id)
       return [...whole.values()]
     } catch (error) {
@@ -172,7 +175,7 @@ export class LocalOperations implements MessageOperations {
   ): Promise<void> {
     const { config, deadLetters, defaults, name } = this.#state
     if (!config.enable_dead_letter_queue) throw new Error(`queue ${name} keeps no dead letters`)
-    // Its node was killed, and sends it again.
+    // The source node was killed, and is sending the dead letter again.
     if (deadLetters.get(id) !== undefined) return
     const all = sendOptions(name, options, defaults)
     const message = this.#state.createMessage(id, topic, payload, guarantee, all)
@@ -180,8 +183,8 @@ export class LocalOperations implements MessageOperations {
   }
 
   /**
-   * The other node would get them too.
-   * @throws Error
+   * Refuses a move during a transfer, because the other node would get the same messages too.
+   * @throws {Error} If the queue is being transferred.
    */
   #checkStays(): void {
     const { gate, name } = this.#state
@@ -198,11 +201,12 @@ export class LocalOperations implements MessageOperations {
   }
 
   /**
-   * Some of those that were chosen, the first last; empty: there are none.
-   * @throws Error when that would take too much memory
+   * Returns some of the chosen messages in reverse delivery order, or an empty list if there are
+   * none.
+   * @throws {Error} If the search would take too much memory.
    */
   async #find(max: number, { idEnd, ids, sentUntil }: ChosenMessages): Promise<StoredMessage[]> {
-    // Brings the first ones into memory.
+    // Load the first messages into memory.
     if (this.#state.journal !== undefined) await this.#contents.peek(max)
     for (;;) {
       const waiting = ids === undefined ? this.#contents.waiting() : this.#contents.waitingOf(ids)
@@ -212,7 +216,8 @@ export class LocalOperations implements MessageOperations {
       )
       const ready = inOrder(found).reverse()
       if (ready.length > 0) return ready
-      // Only those that came together can be anywhere; all others are among the first.
+      // Only messages selected by id suffix, which were moved here together, can be anywhere in the
+      // queue. All others are at the front.
       if (idEnd === '' || !(await this.#contents.fetchMore())) return []
       if (this.#state.messages.size >= SEARCHED_MAX)
         throw new Error(
@@ -221,11 +226,14 @@ export class LocalOperations implements MessageOperations {
     }
   }
 
-  /** It waits again, as before. The heap it was in knows the other object as gone. */
+  /**
+   * Requeues a reserved message at its old position. It needs a new object, because the heap has
+   * marked the old one as removed.
+   */
   #putBack(reserved: StoredMessage): void {
     const { attempt, sentMs, isPagedOut, isSuspect, message, order, rank, readyMs } = reserved
     const { env, isClosed, messages } = this.#state
-    // What is stored comes back with its queue.
+    // If the queue has closed, the stored message is restored together with it.
     if (isClosed) return
     const isTaken = messages.get(message.message_id) !== undefined
     const unique = isTaken ? { ...message, message_id: env.random.ulid() } : message

@@ -1,6 +1,6 @@
 /**
- * What an operator does to single messages of a queue. It has two implementations, as {@link Queue}
- * has.
+ * The operations that an operator runs on individual messages of a queue. There is one
+ * implementation for each engine of {@link Queue}.
  */
 import type {
   DeadLetter,
@@ -12,55 +12,58 @@ import type {
 } from '../../../wire/index.ts'
 
 /**
- * All throw StorageError (by way of the promise). Of a queue that nodes share, they hold for all
- * nodes.
+ * All methods reject with `StorageError` if the storage fails. For a shared queue, they apply to
+ * all nodes.
  */
 export interface MessageOperations {
-  /** Dead letters without their messages, the one that died first first. */
+  /** Lists the dead letters without their messages, oldest first. */
   letters(): Promise<readonly LetterNote[]>
-  /** Those of them that are still there, in the same order. */
+  /** Returns the dead letters with these ids that still exist, in the same order. */
   lettersOf(ids: readonly string[]): Promise<readonly DeadLetter[]>
   /**
-   * Puts dead letters back as if newly sent, while there is room.
-   * @returns how many
+   * Redrives dead letters as if they were newly sent, as far as the queue has room.
+   * @returns The number of redriven messages.
    */
   redrive(ids: readonly string[]): Promise<number>
-  /** @returns how many dead letters there were */
+  /** @returns The number of removed dead letters. */
   removeLetters(ids: readonly string[]): Promise<number>
-  /** Messages that a consumer has, the first {@link HELD_MAX}. */
+  /** Returns up to {@link HELD_MAX} messages that a consumer holds. */
   heldBy(consumer: string): Promise<readonly HeldMessage[]>
   /**
-   * Removes messages that wait.
-   * @returns how many did
+   * Removes waiting messages.
+   * @returns The number of removed messages.
    */
   removeWaiting(ids: readonly string[]): Promise<number>
   /**
-   * Reserves messages that wait for a move, the first first: no consumer gets them, also if the
-   * queue is paused. They are still stored. Those whose delay has not ended stay.
-   * @param chosen the same object until none are left
-   * @throws Error (by way of the promise) when the queue itself goes to another node, or too many
-   *   others wait before them
+   * Reserves waiting messages for a move, in delivery order, even if the queue is paused. No
+   * consumer gets them, but they remain stored. Delayed messages are not reserved. Rejects with
+   * `Error` if the queue itself is moving to another node, or if too many other messages are ahead
+   * of the chosen ones.
+   * @param chosen The selection. Pass the same object until no messages are left.
    */
   reserve(max: number, chosen: ChosenMessages): Promise<readonly QueueMessage[]>
-  /** Ends {@link reserve}: messages that have moved are removed, the others wait again. */
+  /**
+   * Ends the reservations made by {@link reserve}. Moved messages are removed, and the others wait
+   * again.
+   */
   settle(
     chosen: ChosenMessages,
     moved: readonly string[],
     unmoved: readonly string[],
   ): Promise<void>
   /**
-   * Reserves dead letters for a move: until {@link settleLetters} nobody else moves, redrives or
-   * deletes them, at whatever node.
-   * @param move id of the order.
-   * @returns those that were free, the one that died first first
-   * @throws Error (by way of the promise) when the queue itself goes to another node
+   * Reserves dead letters for a move. Until {@link settleLetters}, no other operation on any node
+   * moves, redrives or deletes them. Rejects with `Error` if the queue itself is moving to another
+   * node.
+   * @param move The id of the move operation.
+   * @returns The dead letters that were free, oldest first.
    */
   reserveLetters(move: string, ids: readonly string[]): Promise<readonly DeadLetter[]>
   /** Removes dead letters that have moved, and releases the others. */
   settleLetters(move: string, moved: readonly string[], unmoved: readonly string[]): Promise<void>
   /**
-   * Adds a dead letter that comes from another queue, unless one with its id is there.
-   * @throws Error (by way of the promise) when the queue keeps none
+   * Adds a dead letter from another queue, unless one with its id exists. Rejects with `Error` if
+   * the queue keeps no dead letters.
    */
   addLetter(sent: SentMessage, death: DeathRecord): Promise<void>
 }
@@ -76,32 +79,32 @@ export interface SentMessage {
 
 export interface ChosenMessages {
   /**
-   * Id of the order that moves them. Carried out again after a restart, it begins with what it had
-   * reserved.
+   * The id of the move operation. If it resumes after a restart, it starts with the messages that
+   * it had already reserved.
    */
   readonly move: string
-  /** Unix seconds. */
+  /** Only messages sent up to this time are selected. It is in Unix seconds. */
   readonly sentUntil: number
-  /** Undefined: any. */
+  /** The ids to select, or undefined for any id. */
   readonly ids: readonly string[] | undefined
-  /** How their ids end; empty: in any way. */
+  /** The suffix that the ids must have. An empty string matches every id. */
   readonly idEnd: string
 }
 
-/** A consumer gets no more messages at a time. */
+/** The maximum number of messages that a consumer gets at a time. */
 export const HELD_MAX = 1_000
 
 export interface HeldMessage {
   readonly id: string
   readonly attempt: number
-  /** If this delivery fails, there is no other: it becomes a dead letter. */
+  /** Whether this is the last attempt, so that the message becomes a dead letter if it fails. */
   readonly isLast: boolean
 }
 
 export interface LetterNote {
   readonly id: string
-  /** As {@link errorOf} words it. */
+  /** The error, as {@link errorOf} formats it. */
   readonly error: string
-  /** Unix seconds. */
+  /** When the message became a dead letter, in Unix seconds. */
   readonly diedAt: number
 }

@@ -1,13 +1,14 @@
 /**
- * Moves messages to another queue, on whatever node that is. A message is removed once the other
- * queue has it.
+ * Moves messages to another queue on any node. A message is removed only once the other queue has
+ * it.
  *
- * There it has an id that names the message and the move: if the node is killed on the way and
- * moves the message again within five minutes, it arrives once, and it can be moved back within
- * that time.
+ * In the other queue, the message gets an id that identifies both the message and the move. If the
+ * node is killed during the move and repeats it within five minutes, the message arrives only once.
+ * It can also be moved back within that time without counting as a repeat.
  *
- * A dead letter becomes an ordinary message there, so that a consumer can try it. Its header
- * {@link DEATH_HEADER} says how it died, and makes it a dead letter again if it is moved back.
+ * A dead letter becomes an ordinary message in the other queue, so that a consumer can try it. Its
+ * header {@link DEATH_HEADER} records how it failed, and makes it a dead letter again if it is
+ * moved back.
  */
 import { mapConcurrently } from '../../../base/index.ts'
 import {
@@ -27,55 +28,58 @@ import type { ChosenMessages } from './message-operations.ts'
 export interface Move {
   readonly queues: NodeQueues
   readonly from: Queue
-  /** Name of the other queue. */
+  /** The name of the target queue. */
   readonly to: string
-  /** Unix seconds: what is sent later stays. */
+  /** The cutoff in Unix seconds. Messages that are sent later are not moved. */
   readonly at: number
-  /** Of the order: the same if it is carried out again after a restart, and on all nodes. */
+  /**
+   * The id of the operation. It is the same on all nodes, and when the operation resumes after a
+   * restart.
+   */
   readonly id: string
 }
 
 export interface Moved {
   readonly messages: number
-  /** Why others stay; undefined: none does. */
+  /** Why some messages were not moved, or undefined if all were. */
   readonly problem: string | undefined
 }
 
-/** A message for the other queue. */
+/** A message for the target queue. */
 interface Outgoing {
   readonly message: QueueMessage
-  /** Besides those that it has. */
+  /** Headers to add to the message's own. */
   readonly headers?: Readonly<Record<string, string>>
-  /** It becomes a dead letter there. */
+  /** If set, the message becomes a dead letter in the target queue. */
   readonly deadLetter?: DeathRecord | undefined
 }
 
 interface Sent {
-  /** Ids of those that the other queue has. */
+  /** The ids of the messages that the target queue has accepted. */
   readonly ids: readonly string[]
   readonly problem: string | undefined
 }
 
 const AT_ONCE = 100
 const DEATH_HEADER = 'x-mpreg-death'
-/** Before the move, in the ids of its messages. */
+/** The separator that precedes the move's id in the id of a moved message. */
 const MARK = '~'
 /**
- * Characters of the id of an order: its time, and enough to tell it from others of the same
- * millisecond.
+ * How many characters of the operation's id are used: its timestamp, plus enough to distinguish
+ * operations in the same millisecond.
  */
 const MOVE_LENGTH = 16
-/** Characters that a message keeps of its id, for people. */
+/** How many characters of its original id a message keeps, so that people can recognise it. */
 const KEPT_LENGTH = 100
 
-/** How the ids of moved messages end. */
+/** Returns the suffix of the ids of moved messages. */
 export function markOf({ id }: Pick<Move, 'id'>): string {
   return `${MARK}${id.slice(0, MOVE_LENGTH)}`
 }
 
 /**
- * Two messages of a queue can have ids that begin alike, or the same one: a sender may use it again
- * after a while.
+ * Returns the id of a moved message. It includes a digest, because two messages can have ids with
+ * the same prefix, or even the same id if a sender reuses it later.
  */
 function movedId({ created_at: sentAt, message_id: id }: QueueMessage, move: Move): string {
   const [kept = ''] = id.split(MARK, 1)
@@ -83,8 +87,9 @@ function movedId({ created_at: sentAt, message_id: id }: QueueMessage, move: Mov
 }
 
 /**
- * Messages that wait, the first first. Those that wait for their time stay.
- * @param isRevived those that were dead letters before they came become dead letters again
+ * Moves waiting messages in delivery order. Delayed messages are not moved.
+ * @param isRevived If true, messages that were dead letters before they were moved here become dead
+ *   letters again.
  */
 export async function moveWaiting(
   move: Move,
@@ -128,7 +133,7 @@ function withDeath({ message, ...death }: DeadLetter): Outgoing {
   return { message, headers: { [DEATH_HEADER]: deathRecord.write(death) } }
 }
 
-/** As it was before {@link withDeath}. Any other message stays one that waits. */
+/** Undoes {@link withDeath}. A message without the header stays an ordinary message. */
 function asBefore(message: QueueMessage): Outgoing {
   const { [DEATH_HEADER]: text, ...headers } = message.options.headers
   if (text === undefined) return { message }
@@ -137,19 +142,20 @@ function asBefore(message: QueueMessage): Outgoing {
     const deadLetter = deathRecord.read(JSON.parse(text), reading, 0)
     return { message: { ...message, options: { ...message.options, headers } }, deadLetter }
   } catch {
-    // A consumer or sender wrote the header.
+    // The header is malformed, so a consumer or sender must have written it.
     return { message }
   }
 }
 
 interface Batch extends Sent {
-  /** Removes from the queue what the other one has. */
+  /** Removes the messages that the target has accepted from the source queue. */
   settle(): Promise<unknown>
 }
 
 /**
- * Whatever goes wrong on the way, the record has to say how many have gone.
- * @param next undefined: there are no more
+ * Runs batches until none is left. An error after some messages have moved is returned instead of
+ * thrown, because the audit log must report how many were moved.
+ * @param next Sends the next batch. It resolves with undefined if there is none.
  */
 async function inBatches(next: () => Promise<Batch | undefined>): Promise<Moved> {
   let messages = 0
@@ -177,7 +183,10 @@ async function sendAll(move: Move, messages: readonly Outgoing[]): Promise<Sent>
   }
 }
 
-/** A queue that does not serve keys in turn would refuse the message for its key. */
+/**
+ * Returns the message's fair key only if the target queue is fair. Any other queue would refuse a
+ * message with one.
+ */
 function fairKeyIn(
   { queues, to }: Move,
   { options: { fair_key: key } }: QueueMessage,
@@ -187,7 +196,7 @@ function fairKeyIn(
   return entries.every((entry) => announcesKey(entry, 'fair_key')) ? key : null
 }
 
-/** @returns why the other queue did not take it */
+/** @returns The reason if the target queue refused the message. */
 async function send(
   move: Move,
   { deadLetter, headers, message }: Outgoing,
@@ -198,7 +207,7 @@ async function send(
     ...message.options,
     headers: { ...message.options.headers, ...headers },
     delay_seconds: 0,
-    // It may be older than the message that waits there.
+    // A moved message must not replace one in the target queue, which may be newer.
     replace_key: null,
     fair_key: fairKeyIn(move, message),
   }

@@ -1,4 +1,4 @@
-/** Single messages of a queue that nodes share in a database. */
+/** Operations on individual messages of a queue that nodes share in a database. */
 
 import type { SharedLetter, SharedMessage, SharedQueueStore } from '../../../storage/index.ts'
 import type {
@@ -25,27 +25,28 @@ export interface SharedOperationsDeps {
   readonly store: SharedQueueStore
   /** Returns the options of a stored message that lists none. */
   defaults(): ConcreteQueueOptions
-  /** How many more messages may wait. */
+  /** Returns how many more waiting messages the queue can hold. */
   room(): number
-  /** So many messages wait and are dead now besides those that were. */
+  /** Reports by how much the numbers of waiting messages and dead letters have changed. */
   changed(waiting: number, dead: number): void
   /**
-   * As the database has it.
-   * @throws QueueOptionError, and Error where the queue keeps no dead letters
+   * Returns the database row for a dead letter.
+   * @throws {QueueOptionError} If an option is invalid.
+   * @throws {Error} If the queue keeps no dead letters.
    */
   letterRow(sent: SentMessage): SharedMessage
 }
 
 /**
- * For as long as the other queue knows a repetition: it may be on a node that answers after several
- * tries of a minute each. If this node ends meanwhile and does not start again, its messages are
- * free after this time.
+ * A reservation lasts as long as the target queue recognises repeats, because the target's node may
+ * answer only after several attempts of a minute each. If this node stops and does not restart, its
+ * reserved messages are released after this time.
  */
 const RESERVED_SECONDS = REPEAT_WINDOW_MS / 1000
 
 export class SharedOperations implements MessageOperations {
   readonly #deps: SharedOperationsDeps
-  /** What {@link reserve} was asked for in this run of the node. */
+  /** The selections for which {@link reserve} has been called in this run of the node. */
   readonly #begun = new WeakSet<ChosenMessages>()
 
   constructor(deps: SharedOperationsDeps) {
@@ -97,8 +98,8 @@ export class SharedOperations implements MessageOperations {
     let bodies: readonly string[] = []
     if (!this.#begun.has(chosen)) {
       this.#begun.add(chosen)
-      // The other queue may have them, and takes them once: left here, they would be delivered
-      // twice.
+      // Start with the messages that an earlier run reserved. The target may already have them, and
+      // accepts them only once. Left here, they would be delivered twice.
       bodies = await store.reservedFor(number, chosen.move, RESERVED_SECONDS)
     }
     if (bodies.length === 0) bodies = await store.reserve(number, max, chosen, RESERVED_SECONDS)

@@ -1,6 +1,7 @@
 /**
- * The rough counts that a stored queue announces, so that other nodes can say what was lost with
- * its node. They are announced only when they have changed much, because every node receives them.
+ * The approximate counts that a durable queue announces, so that other nodes can report what was
+ * lost with its node. They are announced only after a significant change, because every node
+ * receives them.
  */
 import type { QueueEntry } from '../../../wire/index.ts'
 import type { Queue } from '../core/queue.ts'
@@ -35,12 +36,12 @@ export function totalOf(counts: QueueCounts): number {
   return NAMES.reduce((sum, name) => sum + counts[name], 0)
 }
 
-/** The metadata of the catalog holds only texts. */
+/** Encodes the counts as a string, because catalog metadata holds only strings. */
 export function countsText(counts: QueueCounts): string {
   return NAMES.map((name) => counts[name]).join(' ')
 }
 
-/** Returns undefined if the queue announced none, as those of releases up to 0.3.0. */
+/** Returns undefined if the queue announced no counts, as is the case in releases up to 0.3.0. */
 export function announcedCounts({
   metadata,
 }: Pick<QueueEntry, 'metadata'>): QueueCounts | undefined {

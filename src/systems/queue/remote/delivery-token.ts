@@ -1,7 +1,7 @@
 /**
- * Token of a delivery to a subscriber of another node. It contains what it acknowledges, so that no
- * node has to remember it; the id of the subscription, which is part of the subscriber's name, is
- * known to those two nodes, and to those in between.
+ * The token of a delivery to a subscriber on another node. It contains everything that it
+ * acknowledges, so no node has to remember it. The subscription's id, which is part of the
+ * subscriber's name, is known to those two nodes and to the nodes between them.
  */
 export interface DeliveryToken {
   readonly queue: string
@@ -14,7 +14,7 @@ export function deliveryToken({ attempt, messageId, queue, subscriber }: Deliver
   return JSON.stringify([queue, messageId, subscriber, attempt])
 }
 
-/** Undefined for a token of another kind. */
+/** Parses a token. Returns undefined for a token in another format. */
 export function readDeliveryToken(token: string): DeliveryToken | undefined {
   if (!token.startsWith('["')) return undefined
   try {
@@ -33,7 +33,7 @@ export function readDeliveryToken(token: string): DeliveryToken | undefined {
   }
 }
 
-/** Which attempt the delivery is, where the token says so. */
+/** Returns the attempt number of a delivery, if its token contains one. */
 export function attemptIn(token: string | null): number | undefined {
   return token === null ? undefined : readDeliveryToken(token)?.attempt
 }

@@ -1,11 +1,11 @@
 /**
- * Queues of other nodes and clusters: messages for them, subscriptions to them, and what comes in
- * from others about the queues of this node.
+ * Handles the queues of other nodes and clusters: sends to them, subscriptions to them, and
+ * incoming requests for this node's queues.
  *
- * What is for another cluster or node is passed on with new headers, its payload unread. A request
- * for a queue that is not here goes to the node of this cluster that announces it; a request never
- * creates a queue. A sender that got no answer may repeat a request: the queue takes it once
- * (idempotent-sends.ts).
+ * A message for another cluster or node is forwarded with new headers, without parsing its payload.
+ * A request for a queue that is not here goes to the node of this cluster that announces it. A
+ * request never creates a queue. A sender that got no reply may repeat a request, and the queue
+ * accepts it only once (see idempotent-sends.ts).
  */
 import { copiedText, type LogScope, matchesTopicGlob } from '../../../base/index.ts'
 import type { CatalogChange } from '../../../fabric/index.ts'
@@ -48,28 +48,35 @@ import { RemoteSubscriptions } from './remote-subscriptions.ts'
 import type { UnavailableQueue } from './unavailable-queues.ts'
 
 export interface QueueFederationDeps extends QueueContext {
-  /** Whether anything is known of a cluster. */
+  /** Whether this node knows anything about a cluster. */
   knowsCluster(clusterId: string): boolean
-  /** A queue is about to be made here that is for the whole cluster. */
+  /** Claims a name for the whole cluster, just before its queue is created on this node. */
   claim(queue: string): void
-  /** Queues of a name in this cluster whose nodes are away. */
+  /** Returns the queues with this name in this cluster whose nodes are unreachable. */
   absent(queue: string): readonly UnavailableQueue[]
 }
 
 export interface RemoteSendInit {
   readonly topic?: string | undefined
   readonly guarantee?: QueueMessageGuarantee | undefined
-  /** Default: this one if it has the queue, else the best that announces it. */
+  /**
+   * The cluster of the queue. The default is this cluster if it has the queue, and otherwise the
+   * best cluster that announces it.
+   */
   readonly targetCluster?: string | undefined
-  /** 0: do not wait for the queue's node to say that it has the message. */
+  /** With 0, the send does not wait for the queue's node to confirm that it has the message. */
   readonly requiredClusterAcks?: 0 | 1 | undefined
   /**
-   * Id of the message; default: a new one. A node of this implementation takes a message of an id
-   * and a cluster once in five minutes, so that one whose fate is not known can be sent again.
+   * The message's id. By default a new one is generated. A node of this implementation accepts each
+   * id from each cluster only once in five minutes, so a send with an unknown outcome can safely be
+   * repeated.
    */
   readonly messageId?: string | undefined
   readonly options?: QueueSendOptions | undefined
-  /** The message becomes a dead letter at once, as it was in the queue before. */
+  /**
+   * If set, the message is added as a dead letter, with the failure details from its previous
+   * queue.
+   */
   readonly deadLetter?: DeathRecord | undefined
 }
 
@@ -82,25 +89,30 @@ export interface QueueFederationSnapshot extends Readonly<RemoteSends['counts']>
   readonly deliveries_received: number
   readonly known_remote_queues: number
   /**
-   * Requests of other nodes that were enqueued, or refused by their queue; sends of whomever that
-   * had been here before.
+   * The number of requests from other nodes that were enqueued. `requests_refused` counts those
+   * that were refused, and `requests_duplicate` counts repeated sends from any source.
    */
   readonly requests_enqueued: number
   readonly requests_refused: number
   readonly requests_duplicate: number
   readonly passed_on: number
-  /** Messages that could not leave: no way, or no hops left. */
+  /**
+   * The number of messages that could not be forwarded, for example because there was no route or
+   * no hops were left.
+   */
   readonly stopped: number
-  /** Messages that had been here before. */
+  /** The number of messages that looped back to this node. */
   readonly returned: number
   readonly malformed: number
-  /** Acknowledgements nothing waited for. */
+  /** The number of acknowledgements that no send was waiting for. */
   readonly late_acknowledgments: number
-  /** Unix seconds of the latest message sent or received; null: none yet. */
+  /**
+   * When the latest message was sent or received, in Unix seconds, or null if there has been none.
+   */
   readonly last_activity: number | null
 }
 
-/** Kept of what a request says of its cluster. */
+/** The maximum length that is kept of the cluster id in a request. */
 const CLUSTER_CHARACTERS_MAX = 256
 
 export class QueueFederation {
@@ -108,9 +120,12 @@ export class QueueFederation {
   readonly #log: LogScope
   readonly directory: QueueDirectory
   readonly #sends: RemoteSends
-  /** Subscriptions of this node to queues of others. */
+  /** This node's subscriptions to the queues of other nodes. */
   readonly subscriptions: GlobalSubscriptions
-  /** Subscriptions of other nodes to queues of this one; undefined: it has none. */
+  /**
+   * The subscriptions of other nodes to this node's queues. It is undefined if this node has no
+   * queues.
+   */
   #subscribers: RemoteSubscriptions | undefined
   readonly #stopObserving: () => void
   readonly #counts = {
@@ -120,9 +135,9 @@ export class QueueFederation {
     requests_duplicate: 0,
     late_acknowledgments: 0,
   }
-  /** Unix seconds. */
+  /** When the latest message was sent or received, in Unix seconds. */
   #lastActivity: number | null = null
-  /** Counted when asked for, after a change. */
+  /** A cached count. It is cleared when the catalog changes, and recomputed on demand. */
   #knownRemoteQueues: number | undefined
 
   constructor(deps: QueueFederationDeps) {
@@ -147,9 +162,8 @@ export class QueueFederation {
   // --- send ---
 
   /**
-   * Sends to a queue wherever it is. Resolves when its node has the message, or with why it has
-   * not.
-   * @throws QueueOptionError, EncodingError (by way of the promise)
+   * Sends a message to a queue on any node. Resolves when that node has the message, or with the
+   * reason why it does not. Rejects with `QueueOptionError` or `EncodingError`.
    */
   async send(name: string, payload: unknown, init: RemoteSendInit = {}): Promise<QueueSendResult> {
     const { claim, clusterId, env, queues } = this.#deps
@@ -177,7 +191,7 @@ export class QueueFederation {
     return this.#sends.send(this.#requestFor(name, payload, id, guarantee, init, entry))
   }
 
-  /** Whether this node has the queue, or makes it for the message. */
+  /** Whether this node has the queue, or would create it for the message. */
   #isHere(name: string, { targetCluster }: RemoteSendInit): boolean {
     const { queues } = this.#deps
     if (queues?.get(name) !== undefined) return true
@@ -188,7 +202,10 @@ export class QueueFederation {
     )
   }
 
-  /** While nodes that have a queue cannot be reached, it is not made a second time here. */
+  /**
+   * Returns the queues with this name whose nodes are unreachable. While there are any, this node
+   * does not create a duplicate.
+   */
   #away(name: string, targetCluster: string | undefined): readonly UnavailableQueue[] {
     const { absent, clusterId } = this.#deps
     const isOwn = targetCluster === undefined || targetCluster === clusterId
@@ -196,8 +213,8 @@ export class QueueFederation {
   }
 
   /**
-   * Why a message cannot be sent to another node.
-   * @param entry the node; undefined: none can be reached
+   * Returns why a message cannot be sent to another node, if there is a reason.
+   * @param entry The target's catalog entry, or undefined if no node with the queue is reachable.
    */
   #problemOf(
     name: string,
@@ -250,8 +267,8 @@ export class QueueFederation {
       subscriber_id: null,
       ack_token: requiredClusterAcks === 0 ? null : idMadeBy(fabric.nodeId, env.random.ulid()),
       required_cluster_acks: requiredClusterAcks,
-      // Numbers throughout, those of the queue if it says them: nodes of the Python implementation
-      // break on a null.
+      // Fill in every option, with the queue's announced defaults if there are any, because the
+      // Python implementation fails on a null.
       options: sendOptions(name, options, defaultOptions(configFrom(entry?.metadata))),
       created_at: env.clock.wall(),
       ...(init.deadLetter && { dead_letter: init.deadLetter }),
@@ -261,8 +278,8 @@ export class QueueFederation {
   // --- receive ---
 
   /**
-   * A `queue` message of a link.
-   * @param scan of the text it came as
+   * Handles a `queue` message that arrived over a link.
+   * @param scan The scan of the message's original text.
    */
   receive(from: string, message: FabricMessage, scan: FabricScan | undefined): void {
     const { clusterId, env, fabric } = this.#deps
@@ -297,7 +314,10 @@ export class QueueFederation {
     }
   }
 
-  /** A message for a queue: of this node, or of another one of this cluster. */
+  /**
+   * Enqueues an incoming message on this node, or forwards it to the node of this cluster that has
+   * the queue.
+   */
   #enqueue(
     from: string,
     origin: string,
@@ -344,7 +364,7 @@ export class QueueFederation {
     }
   }
 
-  /** What a queue of another node has for a subscriber of this one. */
+  /** Delivers a message from another node's queue to a subscriber of this node. */
   #deliver(
     from: string,
     origin: string,
@@ -408,11 +428,11 @@ export class QueueFederation {
     fabric.router.send(message, { cluster: source_cluster, node: origin }, from)
   }
 
-  // --- pass on ---
+  // --- forward ---
 
   /**
-   * To another node of this cluster that has the queue.
-   * @returns false: there is none
+   * Forwards a message to another node of this cluster that has the queue.
+   * @returns False if there is no such node.
    */
   #passToQueue(
     from: string,
@@ -428,8 +448,9 @@ export class QueueFederation {
   }
 
   /**
-   * To the node of this cluster that waits for the message: the one that made the id.
-   * @returns false: there is none
+   * Forwards a message to the node of this cluster that is waiting for it, which is the node that
+   * generated the id.
+   * @returns False if there is no such node.
    */
   #passToMaker(
     from: string,
@@ -448,14 +469,14 @@ export class QueueFederation {
   #possibleMakers(id: string): readonly string[] {
     const { catalog, fabric } = this.#deps
     const maker = makerOf(id)
-    // Nodes of 0.1 make ids without a node.
+    // Nodes of release 0.1 generate ids that do not name a node.
     if (maker === undefined) return fabric.siblings()
     return maker !== fabric.nodeId && catalog.node(maker) !== undefined ? [maker] : []
   }
 
   /**
-   * A node of the Python implementation means all of a cluster: each node with a matching queue
-   * gets a message of its own.
+   * Forwards a subscription request to every node of this cluster with a matching queue. The Python
+   * implementation addresses such a request to the whole cluster.
    */
   #passToAll(
     from: string,
@@ -534,7 +555,7 @@ function rawOf(payload: unknown): RawJson {
   return payload instanceof RawJson ? payload : new RawJson(encodeJson(payload))
 }
 
-/** @returns why the queue does not take it; null: it has it */
+/** @returns The reason if the queue refuses the dead letter, or null if it accepts it. */
 async function addDeadLetter(
   queue: Queue,
   sent: SentMessage,
@@ -549,8 +570,8 @@ async function addDeadLetter(
 }
 
 /**
- * The function that a client calls for what a message asks: rules about functions hold for both.
- * Undefined: it asks for nothing.
+ * Returns the client function that is equivalent to a message, so that access rules for the
+ * function apply to the message too. Returns undefined if there is none.
  */
 function functionOf(payload: {
   readonly kind: string
@@ -562,7 +583,10 @@ function functionOf(payload: {
     : undefined
 }
 
-/** Clusters do not know each other's ids. A copy: it outlives the frame that its parts came in. */
+/**
+ * Scopes an id by its cluster, because clusters choose ids independently. The text is copied
+ * because it outlives the frame that its parts came from.
+ */
 function keyOf(cluster: string, id: string): string {
   return copiedText(`${cluster.slice(0, CLUSTER_CHARACTERS_MAX)}\n${id}`)
 }

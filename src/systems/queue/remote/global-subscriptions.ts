@@ -1,7 +1,7 @@
 /**
- * Subscriptions of this node to queues anywhere in the fabric. Another node gets the subscription
- * once, as soon as it announces a queue whose name matches. Its messages are sent here, and
- * acknowledged when the subscriber has taken them.
+ * This node's subscriptions to queues anywhere in the fabric. A subscription is sent to another
+ * node as soon as that node announces a queue with a matching name. The queue's messages are then
+ * sent here, and are acknowledged once the subscriber has handled them.
  */
 import {
   type Cancel,
@@ -31,35 +31,35 @@ import { detach } from './remote-subscriptions.ts'
 
 export interface GlobalSubscriptionInit {
   readonly subscriberId: string
-  /** Of names of queues; wildcards as for topics. */
+  /** The names of the queues to subscribe to. The wildcards are the same as for topics. */
   readonly queuePattern: string
-  /** Default: all. */
+  /** The topics to receive. The default is all topics. */
   readonly topicPattern?: string | undefined
   readonly guarantee?: QueueMessageGuarantee | undefined
   /**
-   * A message is acknowledged when this has returned, or its promise has resolved; else it comes
-   * back.
+   * The message handler. A message is acknowledged when the handler returns or its promise
+   * resolves. Otherwise it is redelivered.
    */
   readonly deliver: DeliverMessage
   /**
-   * Longest time for `deliver` to handle a message; default: as of
+   * How long `deliver` may take for one message. The default is the same as for
    * {@link QueueSubscriptionInit.timeoutMs}.
    */
   readonly timeoutMs?: number | undefined
-  /** Default: every cluster that is admitted. */
+  /** The clusters to subscribe in. The default is every allowed cluster. */
   readonly targetClusters?: readonly string[] | undefined
 }
 
 const OPTIONS = { timeoutMs: optionRules.positiveMilliseconds } as const
 const SUBSCRIPTIONS_MAX = 10_000
-/** Before a node that could not be reached is tried again. */
+/** The delay before retrying a node that could not be reached. */
 const RETRY_MS = 5_000
-/** A subscription that got lost on its way is missing for so long at most. */
+/** Subscriptions are resent at this interval, in case one was lost in transit. */
 const REPEAT_MS = 60_000
 
 /**
- * In the metadata of a subscription: its node reports what becomes of deliveries. Nodes of the
- * Python implementation do not.
+ * A metadata flag of a subscription, which says that its node reports the outcome of each delivery.
+ * The Python implementation does not.
  */
 const ACKNOWLEDGES = '"acknowledges":true'
 
@@ -69,16 +69,16 @@ export function acknowledgesIn({ metadata }: FabricHeaders): boolean {
 
 interface GlobalSubscription extends GlobalSubscriptionInit {
   readonly id: string
-  /** Subscription ids at queues of this node. */
+  /** The ids of the subscriptions to this node's own queues. */
   readonly here: Map<Queue, string>
-  /** Nodes that have the subscription, with their clusters. */
+  /** The nodes to which the subscription has been sent, with their clusters. */
   readonly subscribed: Map<string, string>
 }
 
 export class GlobalSubscriptions {
   readonly #context: QueueContext
   readonly #log: LogScope
-  /** By id. */
+  /** The subscriptions by id. */
   readonly #all = new Map<string, GlobalSubscription>()
   #stopObserving: (() => void) | undefined
   #cancelReview: Cancel | undefined
@@ -105,8 +105,10 @@ export class GlobalSubscriptions {
   }
 
   /**
-   * @returns its id.
-   * @throws TooManySubscriptionsError, InvalidOptionError
+   * Adds a subscription.
+   * @returns The subscription's id.
+   * @throws {TooManySubscriptionsError} If the node or one of its queues has reached its limit.
+   * @throws {InvalidOptionError} If an option is invalid.
    */
   subscribe(init: GlobalSubscriptionInit): string {
     const { catalog, env, fabric, queues } = this.#context
@@ -127,7 +129,7 @@ export class GlobalSubscriptions {
     try {
       for (const queue of queues?.list() ?? []) this.#attach(subscription, queue)
     } catch (error) {
-      // Its id would be unknown, so it could not be ended.
+      // Remove the subscription, because the caller never learns its id and so could not end it.
       this.unsubscribe(subscription.id)
       throw error
     }
@@ -154,8 +156,8 @@ export class GlobalSubscriptions {
   }
 
   /**
-   * Delivers a message that another node's queue has sent to its subscriber. Resolves with what
-   * went wrong; null: nothing.
+   * Passes a message from another node's queue to its subscriber. Resolves with the error text, or
+   * with null on success.
    */
   async deliver(request: QueueRequest): Promise<string | null> {
     const subscription = this.#all.get(request.subscription_id ?? '')
@@ -177,13 +179,16 @@ export class GlobalSubscriptions {
     }
   }
 
-  /** Queues were announced or withdrawn. */
+  /** Called when queues have been announced or withdrawn. */
   queuesChanged(): void {
-    // Announcements come in bursts.
+    // Defer the review, because announcements come in bursts.
     if (this.#all.size > 0) this.#reviewIn(0)
   }
 
-  /** A link to a node was made: the node may be another process than before, and know nothing. */
+  /**
+   * Resubscribes after a link to a node is established, because the node may have restarted and
+   * lost its subscriptions.
+   */
   nodeLinked(nodeId: string): void {
     for (const { subscribed } of this.#all.values())
       if (subscribed.delete(nodeId)) this.#reviewIn(0)
@@ -238,7 +243,7 @@ export class GlobalSubscriptions {
     this.#cancelReview = this.#context.env.timers.after(ms, () => this.#review())
   }
 
-  /** Subscribes at nodes that have matching queues and no such subscription yet. */
+  /** Subscribes on the nodes that have matching queues but do not have the subscription yet. */
   #review(): void {
     this.#cancelReview = undefined
     const announced = this.#context.catalog.list('queues')
@@ -248,7 +253,10 @@ export class GlobalSubscriptions {
     if (isIncomplete) this.#reviewIn(RETRY_MS)
   }
 
-  /** Nodes of other implementations do not accept a subscription that they have already. */
+  /**
+   * Resends the subscriptions, but not to nodes of other implementations, which do not accept a
+   * subscription that they already have.
+   */
   #subscribeAgain(): void {
     for (const subscription of this.#all.values()) {
       for (const [node, cluster] of subscription.subscribed)
@@ -257,7 +265,7 @@ export class GlobalSubscriptions {
     }
   }
 
-  /** @returns false: a node could not be reached */
+  /** @returns False if some node could not be reached. */
   #subscribeAt(subscription: GlobalSubscription, announced: readonly QueueEntry[]): boolean {
     const { id, queuePattern, subscribed } = subscription
     const matching = this.#nodesWith(subscription, announced)
@@ -275,7 +283,7 @@ export class GlobalSubscriptions {
     return isDone
   }
 
-  /** Other nodes with matching queues, and their clusters. */
+  /** Returns the other nodes that have matching queues, with their clusters. */
   #nodesWith(
     subscription: GlobalSubscription,
     announced: readonly QueueEntry[],
@@ -287,7 +295,7 @@ export class GlobalSubscriptions {
     return nodes
   }
 
-  /** @returns false: there is no route to the node */
+  /** @returns False if there is no route to the node. */
   #send(
     kind: 'queue_subscribe' | 'queue_unsubscribe',
     subscription: GlobalSubscription,

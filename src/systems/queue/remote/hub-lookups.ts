@@ -1,12 +1,12 @@
 /**
- * Queues that the catalog of this node does not list: where clusters use hubs, those know the
- * queues of all. A hub is asked for a queue by name, and its answer holds for a while.
+ * Looks up queues that this node's catalog does not list. If clusters use hubs, the hubs know the
+ * queues of all clusters. A hub is asked for a queue by name, and its answer is cached for a while.
  */
 import type { Clock } from '../../../base/index.ts'
 import { type QueueEntry, RawJson } from '../../../wire/index.ts'
 import type { FabricHubs } from '../../contract/index.ts'
 
-/** Messages to a queue that has moved fail for this long at most, ms. */
+/** How long an answer is cached. Sends to a queue that has moved fail for at most this long. */
 const STANDS_MS = 10_000
 const FOUND_MAX = 10_000
 
@@ -14,20 +14,20 @@ export class HubLookups {
   readonly #clock: Clock
   readonly #clusterId: string
   readonly #ask: NonNullable<FabricHubs['ask']>
-  /** By queue. */
+  /** The cached answers, by queue name. */
   readonly #answers = new Map<
     string,
     { readonly untilMs: number; readonly entries: readonly QueueEntry[] }
   >()
 
-  /** @param clusterId queues of this cluster are in the catalog */
+  /** @param clusterId This node's cluster, whose queues are already in the catalog. */
   constructor(clock: Clock, clusterId: string, ask: NonNullable<FabricHubs['ask']>) {
     this.#clock = clock
     this.#clusterId = clusterId
     this.#ask = ask
   }
 
-  /** Asks for a queue, unless that was done a moment ago. */
+  /** Asks a hub for a queue, unless a recent answer is cached. */
   async find(queue: string): Promise<void> {
     if (this.of(queue).length > 0) return
     const answer = await this.#ask('catalog_query', { entry_type: 'queues', queue_name: queue })

@@ -1,12 +1,13 @@
-/** Queues as a list shows them: one that several nodes serve is one. */
+/** Builds the list of queues for display. A queue that several nodes serve appears once. */
 import { commands } from '../../../telemetry/index.ts'
 import type { QueueEntry } from '../../../wire/index.ts'
 import { isSameQueue, targetOf } from '../merging/ownership.ts'
 import { announcedFault, isFaulty } from './announced-faults.ts'
 
 /**
- * In the order of the entries, without queues whose messages are being moved to another of them.
- * @param problemOf why a node cannot be reached
+ * Lists queues in the order of the entries. A queue whose messages are being moved to another
+ * listed queue is left out.
+ * @param problemOf Returns why a node cannot be reached.
  */
 export function listedQueues(
   entries: readonly QueueEntry[],
@@ -27,7 +28,9 @@ export function listedQueues(
     const target = targetOf(entry)
     return target === undefined || !places.has(placeOf({ ...entry, node_id: target }))
   })
-  /** Of a queue that is away: how to get at messages that wait for it. */
+  /**
+   * For an unreachable queue, explain how to release the messages that are on hold because of it.
+   */
   const heldFor = ({ cluster_id, node_id: owner, queue_name }: QueueEntry): string =>
     entries
       .filter(
@@ -55,11 +58,14 @@ export function listedQueues(
       cluster_id,
       node_id,
       health: reached.length > 0 ? state : 'unavailable',
-      /** No node that has it can be reached. */
+      /** True if no node that has the queue can be reached. */
       away: reached.length === 0,
-      /** Why; null: it can be reached. */
+      /** Why the queue cannot be reached, or null if it can. */
       problem: problem === undefined ? null : `${problem}${heldFor(first)}`,
-      /** What keeps its messages from being handled; null: nothing that its node knows of. */
+      /**
+       * The fault that keeps the queue's messages from being handled, or null if its node knows of
+       * none.
+       */
       trouble,
       current_subscribers: serving.reduce(
         (sum, { current_subscribers }) => sum + current_subscribers,
@@ -67,13 +73,13 @@ export function listedQueues(
       ),
       delivery_guarantees,
       metadata,
-      /** All that have it and can be reached; if none can, all that have it. */
+      /** The reachable nodes that have the queue. If none is reachable, all nodes that have it. */
       nodes: serving.map((entry) => entry.node_id),
     }
   })
 }
 
-/** The same for all nodes that serve one queue. */
+/** Returns an identity that is the same for all nodes that serve one queue. */
 export function queueOf({ cluster_id, metadata, node_id, queue_name }: QueueEntry): string {
   return String(metadata.shared_id ?? placeOf({ cluster_id, node_id, queue_name }))
 }

@@ -1,6 +1,6 @@
 /**
- * Queues that the catalog no longer lists because their nodes are gone. Deleted queues are not
- * among them.
+ * Tracks the queues that the catalog no longer lists because their nodes are down. Deleted queues
+ * are not included.
  */
 import type { Cancel } from '../../../base/index.ts'
 import type { Catalog } from '../../../fabric/index.ts'
@@ -13,29 +13,29 @@ interface AnnouncedQueue {
 }
 
 export interface LostQueue extends AnnouncedQueue {
-  /** Unix seconds: when the catalog forgot it. */
+  /** When the catalog dropped the queue, in Unix seconds. */
   readonly at: number
 }
 
-/** There can be hundreds of thousands of queues in a fabric: only their names are kept. */
+/** Only the names are kept, because a fabric can have hundreds of thousands of queues. */
 interface NodeQueueNames extends Omit<AnnouncedQueue, 'queue_name'> {
   readonly names: Set<string>
-  /** The `storage_id` that its queues announce, if they do. */
+  /** The `storage_id` that the node's queues announce, if any. */
   readonly storage: unknown
 }
 
 export type LostQueuesCatalog = Pick<Catalog, 'list' | 'node' | 'observe' | 'queues'>
 
-/** The one forgotten first is dropped first. */
+/** The maximum number of lost queues that are remembered. The oldest is dropped first. */
 const QUEUES_MAX = 10_000
-/** As long as nodes are remembered that were found dead. */
+/** Lost queues are remembered for as long as dead nodes are. */
 const KEPT_SECONDS = 3_600
 
 export class LostQueues {
   readonly #catalog: LostQueuesCatalog
   /**
-   * All that the catalog has, by node and cluster. It lists nothing that has expired, and reports
-   * that only with its next pruning.
+   * A copy of the catalog's queue names, by node and cluster. It is needed because the catalog
+   * stops listing expired entries immediately, but reports their removal only when it next prunes.
    */
   readonly #announced = new Map<string, NodeQueueNames>()
   readonly #lost = new Map<string, { readonly queue: LostQueue; readonly storage: unknown }>()
@@ -56,8 +56,8 @@ export class LostQueues {
   }
 
   /**
-   * Those whose nodes are not back.
-   * @param now Unix seconds
+   * Returns the lost queues whose nodes have not come back.
+   * @param now The current time, in Unix seconds.
    */
   list(now: number): LostQueue[] {
     for (const [key, { queue, storage }] of this.#lost) {
@@ -68,7 +68,9 @@ export class LostQueues {
     return [...this.#lost.values().map(({ queue }) => queue), ...this.#expired(now)]
   }
 
-  /** Of nodes whose announcements have expired since the last pruning. */
+  /**
+   * Returns the queues of nodes whose announcements have expired since the catalog was last pruned.
+   */
   #expired(now: number): LostQueue[] {
     const expired: LostQueue[] = []
     for (const { cluster_id, names, node_id, storage } of this.#announced.values()) {

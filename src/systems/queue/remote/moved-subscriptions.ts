@@ -1,5 +1,6 @@
 /**
- * Subscriptions of this process to a queue of this node, once the queue has moved to another node.
+ * Continues this process's subscriptions to a local queue after the queue has moved to another
+ * node.
  */
 import type { LogScope } from '../../../base/index.ts'
 import type { FollowQueue, QueueSubscription } from '../core/subscriptions.ts'
@@ -30,7 +31,10 @@ export function followingQueue(
   }
 }
 
-/** Other nodes know no groups, and take acknowledgements from deliveries only. */
+/**
+ * Remote subscriptions support no groups, and can acknowledge only automatically, as the result of
+ * a delivery.
+ */
 function canFollow(queue: string, { autoAcknowledge, group }: QueueSubscription): boolean {
   return autoAcknowledge && group === undefined && !/[*#]/.test(queue)
 }

@@ -1,4 +1,4 @@
-/** Which nodes have a queue, as they announce it, and which of them a message for it goes to. */
+/** Looks up which nodes announce a queue, and chooses the one to which a message is sent. */
 import { type Cancel, type Env, matchesTopicGlob } from '../../../base/index.ts'
 import type { CatalogChange, Destination, PeerSender } from '../../../fabric/index.ts'
 import type { ExplainedReason } from '../../../telemetry/index.ts'
@@ -8,7 +8,7 @@ import type { Queues } from '../local/queues.ts'
 import { claimOf, compareOwners, isStored, targetOf } from '../merging/ownership.ts'
 import type { Pin } from './send-pins.ts'
 
-/** The catalog of the fabric, and queues that only hubs know. */
+/** The catalog of the fabric, plus the queues that only hubs know. */
 export interface QueueCatalog {
   queues(name: string, clusterId?: string): QueueEntry[]
   list(kind: 'queues'): QueueEntry[]
@@ -17,7 +17,7 @@ export interface QueueCatalog {
   observe(observer: (change: CatalogChange) => void): () => void
 }
 
-/** What the parts have in common that deal with queues of other nodes. */
+/** The collaborators that the components for remote queues have in common. */
 export interface QueueContext {
   readonly env: Env
   readonly clusterId: string
@@ -32,7 +32,7 @@ export interface QueueContext {
 
 /** Where a message for a queue goes, and why. */
 export interface QueueDecision {
-  /** Undefined: nowhere. */
+  /** The chosen queue, or undefined if the message cannot go anywhere. */
   readonly chosen: QueueEntry | undefined
   readonly candidates: readonly {
     readonly entry: QueueEntry
@@ -42,7 +42,7 @@ export interface QueueDecision {
 
 export class QueueDirectory {
   readonly #context: QueueContext
-  /** Each ends a call of {@link appears} without an answer. */
+  /** The functions that cancel pending calls of {@link appears} without resolving them. */
   readonly #waiting = new Set<Cancel>()
 
   constructor(context: QueueContext) {
@@ -50,8 +50,8 @@ export class QueueDirectory {
   }
 
   /**
-   * What other nodes to which anything may be sent announce of a queue, whether they can be reached
-   * or not.
+   * Returns the entries that other nodes, reachable or not, announce for a queue. Clusters to which
+   * this node may not send are left out.
    */
   announced(queue: string, cluster?: string): QueueEntry[] {
     return this.#context.catalog
@@ -63,9 +63,9 @@ export class QueueDirectory {
   }
 
   /**
-   * Resolves when another node announces a queue, and never after {@link close}: what waits for it
-   * goes on when the node starts again.
-   * @returns false: none did in that time
+   * Waits for another node to announce a queue. After {@link close} it never resolves, and the
+   * waiting operation resumes when the node restarts.
+   * @returns False if no node announced the queue in time.
    */
   async appears(queue: string, withinMs: number): Promise<boolean> {
     if (withinMs <= 0) return false
@@ -93,8 +93,8 @@ export class QueueDirectory {
   }
 
   /**
-   * The best node for a queue besides this one that can be reached: of this cluster first, then the
-   * healthy, then by cluster and node.
+   * Returns the best reachable node, other than this one, that has a queue. Nodes of this cluster
+   * come first, then healthy ones. Ties are broken by cluster id and node id.
    */
   find(queue: string, cluster?: string): QueueEntry | undefined {
     let best: QueueEntry | undefined
@@ -104,7 +104,7 @@ export class QueueDirectory {
     return best
   }
 
-  /** Where a queue is now; the node given is kept if it has it still. */
+  /** Returns where a queue is now. The given node is preferred if it still has the queue. */
   locate(queue: string, cluster: string, node: string | undefined): Destination {
     const isThere =
       node !== undefined &&
@@ -114,8 +114,8 @@ export class QueueDirectory {
   }
 
   /**
-   * Where a message goes that a stored queue may have already: to that queue, unless its node is
-   * back without it.
+   * Returns the destination of a message that a durable queue may already have. It is that same
+   * queue, unless its node has come back without it.
    */
   locatePinned(queue: string, cluster: string, pin: Pin): Destination {
     const { catalog, fabric } = this.#context
@@ -128,8 +128,8 @@ export class QueueDirectory {
   }
 
   /**
-   * The claim of a node's queue. Undefined: the queue is in memory, is never merged, or cannot be
-   * reached.
+   * Returns the claim of a node's queue, or undefined if the queue is in memory, is never merged,
+   * or cannot be reached.
    */
   storedClaimAt(queue: string, cluster: string, node: string): string | undefined {
     const { catalog, fabric } = this.#context
@@ -139,8 +139,8 @@ export class QueueDirectory {
   }
 
   /**
-   * Another node of this cluster that has a queue.
-   * @param visited nodes that do not count
+   * Returns another node of this cluster that has a queue.
+   * @param visited Nodes to exclude.
    */
   otherNodeWith(queue: string, visited: readonly string[]): string | undefined {
     return this.#context.catalog
@@ -150,8 +150,8 @@ export class QueueDirectory {
   }
 
   /**
-   * Every node that announces a queue, this one included, with what keeps messages from it, and the
-   * one a message sent here goes to.
+   * Returns every node that announces a queue, including this one, with any reason why messages
+   * cannot go there. It also returns the node that would get a message sent from here.
    */
   explain(queue: string): QueueDecision {
     const { nodeId } = this.#context.fabric
@@ -163,7 +163,7 @@ export class QueueDirectory {
     }
   }
 
-  /** Announced queues whose name matches, by cluster, name and node. */
+  /** Returns the announced queues whose name matches, sorted by cluster, name and node. */
   discover(pattern = '#'): QueueEntry[] {
     return this.#context.catalog
       .list('queues')
@@ -181,8 +181,8 @@ export class QueueDirectory {
   }
 
   /**
-   * Whether a queue can be reached and serves its consumers. One whose messages go to another node
-   * does not until that node is back.
+   * Whether a queue is reachable and delivers to its consumers. A queue that is moving to an
+   * unreachable node does not deliver until that node is back.
    */
   #delivers(entry: QueueEntry): boolean {
     const target = targetOf(entry)
@@ -192,7 +192,7 @@ export class QueueDirectory {
     )
   }
 
-  /** Between equals the order of cluster and node decides, so that every node prefers the same. */
+  /** Ties are broken by cluster id and node id, so that every node prefers the same queue. */
   #compare(a: QueueEntry, b: QueueEntry): number {
     return compareOwners(a, b) || this.#rank(a) - this.#rank(b) || byClusterAndNode(a, b)
   }

@@ -1,9 +1,11 @@
 /**
- * Messages for queues of other nodes, until their nodes have said that they are enqueued.
+ * Tracks messages sent to the queues of other nodes, until those nodes confirm that they are
+ * enqueued.
  *
- * A request that is not acknowledged in time, or whose link or node was lost, is sent again under
- * the same id; a node of this implementation takes it once. It is given up after the message's
- * retries. A request that may have reached a stored queue is pinned to that queue (send-pins.ts).
+ * A request is resent with the same id if it is not acknowledged in time, or if its link or node
+ * was lost. A node of this implementation accepts it only once. The send fails when the message's
+ * retries are used up. A request that may have reached a durable queue is pinned to that queue (see
+ * send-pins.ts).
  */
 
 import {
@@ -28,18 +30,21 @@ import { sendResult } from '../core/send-result.ts'
 import type { QueueContext, QueueDirectory } from './queue-directory.ts'
 import { pinKeyOf, SendPins } from './send-pins.ts'
 
-/** No answer came; the node, or the way to it, may be dead. */
+/** If no reply arrives within this time, the node or the route to it may be down. */
 const ACK_TIMEOUT_MS = 60_000
-/** Before a message is sent again that did not leave, or whose way broke; doubled each time. */
+/**
+ * The delay before resending a message that could not be sent, or whose route broke. For a message
+ * that could not be sent, it doubles each time.
+ */
 const RETRY_MS = 1_000
-/** Sends under way at once. */
+/** The maximum number of concurrent sends. */
 const SENDS_MAX = 10_000
-/** Failures of one queue are logged once in this time. */
+/** The failures of one queue are logged at most once in this interval. */
 const FAILURE_LOG_INTERVAL_MS = 10_000
 
-/** Between two looks whether nodes have failed that have not answered. */
+/** The interval for checking whether the nodes that have not replied have failed. */
 const LOOK_MS = 500
-/** Why a node cannot be reached that does not come back by itself. */
+/** The problem codes of nodes that will not become reachable again by themselves. */
 const DEAD: readonly string[] = ['node_departed', 'node_failed', 'node_left']
 
 class RemoteSend {
@@ -47,11 +52,11 @@ class RemoteSend {
   readonly resolve: (result: QueueSendResult) => void
   readonly acknowledgedBy = new Set<string>()
   readonly pinKey: string
-  /** Each try chooses the node. */
+  /** The destination, which is chosen again for each attempt. */
   to: Destination
-  /** The neighbour it went to; undefined while it has not left. */
+  /** The neighbour to which the latest attempt was sent, or undefined if it could not be sent. */
   hop: string | undefined
-  /** It may have got there. */
+  /** Whether any attempt has left this node, so that the message may have reached its queue. */
   hasLeft = false
   tries = 0
   deadline: DeadlineHandle<RemoteSend> | undefined
@@ -69,7 +74,7 @@ export class RemoteSends {
   readonly #log: LogScope
   readonly #directory: QueueDirectory
   readonly #failures: ReturnType<typeof logOncePer>
-  /** By acknowledgement token. */
+  /** The pending sends, by acknowledgement token. */
   readonly #pending = new TransientMap<RemoteSend>()
   readonly #deadlines: DeadlineQueue<RemoteSend>
   readonly #pins: SendPins
@@ -103,11 +108,12 @@ export class RemoteSends {
   }
 
   /**
-   * Resolves when the queue's node has answered, when the tries are used up, or at once where no
-   * answer is asked for.
+   * Resolves when the queue's node has replied or all attempts have failed. If the request asks for
+   * no acknowledgement, it resolves immediately.
    */
   send(request: QueueRequest): Promise<QueueSendResult> {
-    // Jobs travel as calls. Those that were submitted before this message go first.
+    // Jobs are sent as calls, so flush those first. Jobs submitted before this message then stay
+    // ahead of it.
     this.#context.fabric.flushCalls?.()
     return new Promise((resolve) => {
       this.counts.total_federated_messages++
@@ -133,7 +139,7 @@ export class RemoteSends {
     })
   }
 
-  /** @returns false: no send waits for it */
+  /** @returns False if no send is waiting for this acknowledgement. */
   acknowledged({
     ack_token,
     acknowledging_cluster,
@@ -159,7 +165,8 @@ export class RemoteSends {
   }
 
   /**
-   * A node can be reached directly: what went there through others may have been lost on its way.
+   * Called when a node has become directly reachable. Sends that were routed to it through other
+   * nodes may have been lost, so they are retried soon.
    */
   linkMade(nodeId: string): void {
     for (const send of this.#pending.values())
@@ -167,7 +174,8 @@ export class RemoteSends {
   }
 
   /**
-   * A queue, or all of a node, was withdrawn: what was on its way there may have to go elsewhere.
+   * Called when a queue or a whole node was withdrawn. Sends that were going there may need another
+   * destination.
    */
   nodesChanged(): void {
     for (const send of this.#pending.values()) {
@@ -183,7 +191,7 @@ export class RemoteSends {
     this.#deadlines.close()
   }
 
-  /** Where the next try goes. */
+  /** Returns the destination of the next attempt. */
   #destinationOf({ pinKey, request, to }: RemoteSend): Destination {
     const { queue_name: queue, target_cluster: cluster } = request
     const pin = this.#pins.get(pinKey)
@@ -191,7 +199,10 @@ export class RemoteSends {
     return this.#directory.locate(queue, cluster, to.node)
   }
 
-  /** Tries while the node is away do not renew the pin, so that it ends. */
+  /**
+   * Pins a send to the durable queue that it went to. Attempts while the node is unreachable do not
+   * renew the pin, so that it eventually expires.
+   */
   #recordSent(send: RemoteSend): void {
     const { ack_token: token, queue_name: queue, target_cluster: cluster } = send.request
     const { node } = send.to
@@ -231,7 +242,7 @@ export class RemoteSends {
     send.deadline = this.#deadlines.add(send, this.#context.env.clock.monotonic() + ms)
   }
 
-  /** The answer is not likely to come: the next try is soon. */
+  /** Brings the next attempt forward, because a reply is unlikely to arrive. */
   #hasten(send: RemoteSend): void {
     const soonMs = this.#context.env.clock.monotonic() + RETRY_MS
     if (send.deadline !== undefined && send.deadline.deadlineMs > soonMs) this.#wait(send, RETRY_MS)
@@ -263,7 +274,8 @@ export class RemoteSends {
   }
 
   /**
-   * Ends a send whose node has failed or left, if it can go to no other one: no answer will come.
+   * Fails a send whose node has failed or left, if it cannot go to any other node. No reply will
+   * arrive in that case.
    */
   #endLost(send: RemoteSend): boolean {
     const { queue_name: queue } = send.request

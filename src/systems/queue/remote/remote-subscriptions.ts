@@ -1,7 +1,8 @@
 /**
- * Subscriptions of other nodes to queues of this one. Each is a subscriber of every queue whose
- * name matches, those made later included; what it is handed is sent to its node. A node of this
- * implementation acknowledges it there; for others it is acknowledged when it has left.
+ * The subscriptions of other nodes to this node's queues. Each subscribes to every queue with a
+ * matching name, including queues created later, and forwards the deliveries to its node. A node of
+ * this implementation acknowledges each delivery. For other nodes, a message counts as acknowledged
+ * once it has been sent.
  */
 import { isThenable, type LogScope, matchesTopicGlob } from '../../../base/index.ts'
 import {
@@ -23,19 +24,22 @@ interface RemoteSubscription {
   readonly record: QueueSubscribe
   readonly node: string
   readonly acknowledges: boolean
-  /** Its name at the queues: no two nodes or subscriptions have the same. */
+  /**
+   * The subscriber id that is used with the local queues. It is unique across nodes and
+   * subscriptions.
+   */
   readonly subscriber: string
   readonly here: Map<Queue, string>
 }
 
-/** The way to a subscriber's node is broken: the message stays in its queue. */
+/** Thrown when there is no route to a subscriber's node, so that the message stays in its queue. */
 const UNSENT = new Error('fabric_queue_send_failed')
 
 export class RemoteSubscriptions {
   readonly #context: QueueContext
   readonly #log: LogScope
   readonly #queues: Queues
-  /** By id. */
+  /** The subscriptions by id. */
   readonly #all = new Map<string, RemoteSubscription>()
   readonly counts = { deliveries_sent: 0, subscriptions_refused: 0 }
   readonly #stopObserving: () => void
@@ -59,13 +63,13 @@ export class RemoteSubscriptions {
   }
 
   /**
-   * @param node that has the subscriber
-   * @param acknowledges it says when the subscriber has taken a message
+   * @param node The node that has the subscriber.
+   * @param acknowledges Whether that node reports when the subscriber has handled a message.
    */
   subscribe(record: QueueSubscribe, node: string, acknowledges: boolean): void {
     const { source_cluster, subscriber_id, subscription_id: id } = record
     const known = this.#all.get(id)
-    // A repeat, or another subscriber's id.
+    // The request is either a repeat, or uses the id of another node's subscription.
     if (known !== undefined) {
       if (known.node !== node) this.counts.subscriptions_refused++
       return
@@ -94,8 +98,8 @@ export class RemoteSubscriptions {
   }
 
   /**
-   * The other node says what became of a delivery.
-   * @returns false: the acknowledgement is not one of a delivery
+   * Handles another node's report of the outcome of a delivery.
+   * @returns False if the acknowledgement does not refer to a delivery.
    */
   acknowledged({ ack_token, error_message, success }: QueueAck): boolean {
     const token = readDeliveryToken(ack_token)
@@ -105,12 +109,12 @@ export class RemoteSubscriptions {
     const answer = success
       ? found?.durably.acknowledge(messageId, subscriber, attempt)
       : found?.durably.reject(messageId, subscriber, { attempt, detail: error_message })
-    // The subscriber is not there to hear that it was not stored; the queue logs it.
+    // A storage error cannot be reported to the remote subscriber. The queue logs it.
     if (isThenable(answer)) answer.then(undefined, () => {})
     return true
   }
 
-  /** A node has gone: nothing stays in flight for it. */
+  /** Ends the subscriptions of a node that is down, and requeues their messages in flight. */
   nodeGone(nodeId: string): void {
     for (const [id, { node }] of this.#all)
       if (node === nodeId) this.#end(id, 'its node has gone', true)
@@ -182,7 +186,8 @@ export class RemoteSubscriptions {
       this.counts.deliveries_sent++
       return
     }
-    // Its node is gone: the queue serves the other subscribers.
+    // If the subscriber's node is down, end the subscription, so that the queue serves the other
+    // subscribers.
     if (!fabric.links.isConnected(node) && catalog.node(node) === undefined)
       this.#end(record.subscription_id, 'its node is gone', true)
     throw UNSENT
@@ -200,8 +205,8 @@ export class RemoteSubscriptions {
 }
 
 /**
- * Ends a subscription at a queue that this node no longer has. It may be back: a queue that was to
- * move and stays.
+ * Ends a subscription to a queue that this node no longer has. This is needed because the queue can
+ * come back, if its move is abandoned.
  */
 export function detach(here: Map<Queue, string>, queue: Queue): void {
   const id = here.get(queue)

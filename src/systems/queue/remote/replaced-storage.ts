@@ -1,33 +1,36 @@
 /**
- * Notices that a node has come back with other storage, as when an empty machine takes over the
- * address of a lost one. Its queues then vanish exactly as deleted queues do, and only the id of
- * the storage shows the difference.
+ * Detects that a node has come back with different storage, for example when an empty host takes
+ * over the address of a lost one. Its queues then disappear exactly as deleted queues do, and only
+ * the storage id shows the difference.
  */
 import type { Clock } from '../../../base/index.ts'
 import type { QueueEntry } from '../../../wire/index.ts'
 
 interface Vanished {
   readonly entry: QueueEntry
-  /** Unix seconds. */
+  /** When the queue disappeared, in Unix seconds. */
   readonly at: number
   isConfirmed: boolean
 }
 
-/** A node that names its new storage later than this may have deleted the queue before. */
+/**
+ * A loss is confirmed only if the node reports new storage within this time. After that, it may
+ * simply have deleted the queue earlier.
+ */
 const CONFIRMED_WITHIN_SECONDS = 120
 const REPORTED_SECONDS = 3_600
 const QUEUES_MAX = 1_000
 
 export class ReplacedStorage {
   readonly #clock: Clock
-  /** Oldest first. */
+  /** The queues that have disappeared, oldest first. */
   #vanished: Vanished[] = []
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** A stored queue is no longer at its node, for whatever reason. */
+  /** Records that a durable queue is no longer on its node, for whatever reason. */
   vanished(entry: QueueEntry): void {
     if (entry.metadata.storage_id === undefined) return
     this.#prune()
@@ -35,7 +38,10 @@ export class ReplacedStorage {
     if (this.#vanished.length > QUEUES_MAX) this.#vanished.shift()
   }
 
-  /** @param storageId null if the node has no storage */
+  /**
+   * Records the storage that a node currently uses.
+   * @param storageId The storage's id, or null if the node has no storage.
+   */
   seen(node: string, storageId: unknown): void {
     if (this.#vanished.length === 0) return
     this.#prune()

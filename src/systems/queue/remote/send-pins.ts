@@ -1,8 +1,8 @@
 /**
- * Messages that were sent to a stored queue whose node has not answered.
+ * Remembers messages that were sent to a durable queue whose node has not replied.
  *
- * That queue may have delivered them already, and only it can recognize a repetition. Another queue
- * of the name would deliver them a second time, so a repetition goes to the same queue for
+ * That queue may already have delivered them, and only that queue can recognise a repeat. Another
+ * queue with the same name would deliver them a second time, so repeats go to the same queue for
  * {@link AWAY_MS_MAX}.
  */
 import type { Clock } from '../../../base/index.ts'
@@ -12,30 +12,33 @@ import { AWAY_MS_MAX } from '../merging/ownership.ts'
 /** The queue that may have stored a message. */
 export interface Pin {
   readonly node: string
-  /** Identifies the queue, also when its node comes back on another port. */
+  /** Identifies the queue, even if its node comes back on another port. */
   readonly claim: string
-  /** After this time the message may go to another queue, monotonic ms. */
+  /** After this time, in monotonic milliseconds, the message may go to another queue. */
   readonly untilMs: number
 }
 
-/** Beyond this the oldest are forgotten. */
+/** The maximum number of pins. Beyond it, the oldest are dropped. */
 const PINS_MAX = 20_000
 
-/** A message id is visible ASCII, so it has no line break. Each cluster has queues of its own. */
+/**
+ * Returns the key of a request's pin. A line break is a safe separator, because message ids are
+ * visible ASCII. The cluster is included because each cluster has its own queues.
+ */
 export function pinKeyOf({ queue_name, request_id, target_cluster }: QueueRequest): string {
   return `${request_id}\n${target_cluster}\n${queue_name}`
 }
 
 export class SendPins {
   readonly #clock: Clock
-  /** By {@link pinKeyOf}, the oldest first. */
+  /** The pins by {@link pinKeyOf}, oldest first. */
   readonly #pins = new Map<string, Pin>()
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** Undefined: the message may go to any queue of the name. */
+  /** Returns a message's pin, or undefined if it may go to any queue with that name. */
   get(key: string): Pin | undefined {
     const pin = this.#pins.get(key)
     return pin !== undefined && this.#clock.monotonic() < pin.untilMs ? pin : undefined

@@ -1,11 +1,11 @@
 /**
- * Queues of this cluster whose nodes are away. The catalog forgets a node that is gone after a
- * while; a name must not be given to a second queue only because of that, nor must a queue that was
- * deleted meanwhile come back unnoticed.
+ * Remembers the queues of this cluster whose nodes are unreachable. The catalog drops such a node
+ * after a while. That alone must not free the name for a second queue, and a queue that was deleted
+ * in the meantime must not come back unnoticed.
  *
- * A queue in storage is remembered until its node is back, also over a restart of this node. One in
- * memory may be in a part of the network that is cut off, or lost with its node: it is remembered
- * for ten minutes, and not at all if its node stopped in good order.
+ * A durable queue is remembered until its node is back, even across a restart of this node. An
+ * in-memory queue may be behind a network partition, or lost with its node. It is remembered for
+ * ten minutes, or not at all if its node shut down cleanly.
  */
 import type { Env } from '../../../base/index.ts'
 import type { Catalog, CatalogChange } from '../../../fabric/index.ts'
@@ -28,7 +28,7 @@ export interface UnavailableQueuesDeps {
   readonly fabric: Pick<FabricHost, 'nodeId' | 'nodeProblem'> & {
     readonly catalog: Pick<Catalog, 'node' | 'observe' | 'queues'>
   }
-  /** Undefined: nothing outlives this node. */
+  /** Returns undefined if this node has no durable storage. */
   storage(): NodeStorage | undefined
 }
 
@@ -38,37 +38,46 @@ export interface UnavailableQueue {
   readonly problem: string
 }
 
-/** A stored queue that an operator should know about. The doctor explains the states. */
+/** A durable queue that an operator should know about. The doctor explains the states. */
 export interface MissedQueue {
   readonly entry: QueueEntry
   readonly state: 'unreachable' | 'stranded' | 'lost'
-  /** Unix seconds. */
+  /** When the queue went missing, in Unix seconds. */
   readonly since: number
 }
 
 /** A queue of another node. */
 interface Remembered {
   readonly entry: QueueEntry
-  /** When its node was last known, Unix ms; undefined: it is there. */
+  /**
+   * When the queue's node was last seen, in Unix milliseconds. It is undefined while the node is
+   * present.
+   */
   readonly goneMs: number | undefined
 }
 
-/** What nodes tell those that were not there when it happened. */
+/** The report that a node gives to other nodes, which may have missed these events. */
 export interface UnavailableReport {
   readonly absent: readonly { readonly entry: QueueEntry; readonly gone_ms: number }[]
-  /** Claims of queues that were deleted while their nodes were away, and when, Unix ms. */
+  /**
+   * The claims of queues that were deleted while their nodes were unreachable, with the time of
+   * deletion in Unix milliseconds.
+   */
   readonly deleted: readonly (readonly [claim: string, ms: number])[]
   /** The id of the reporting node's storage, or null if it has none. Older releases omit it. */
   readonly storage_id?: string | null | undefined
 }
 
-/** Keys of the storage: queues of other nodes, by node and name. */
+/** The storage namespace for the queues of other nodes, keyed by node and name. */
 const ELSEWHERE = 'queue.elsewhere'
-/** Keys of the storage: claims of queues that were deleted while their nodes were away. */
+/**
+ * The storage namespace for the claims of queues that were deleted while their nodes were
+ * unreachable.
+ */
 const DELETED = 'queue.deleted'
 const REMEMBERED_MAX = 10_000
 const IN_MEMORY_MS = 10 * 60_000
-/** A deleted queue may come back for so long, ms. */
+/** How long a deletion is remembered, in case the deleted queue comes back. */
 const DELETED_MS = 365 * 86_400_000
 /** How long the doctor reports stranded messages while another queue serves their name. */
 const STRANDED_MS = 3_600_000
@@ -76,14 +85,14 @@ const LEFT: readonly string[] = ['node_departed', 'node_left']
 
 export class UnavailableQueues {
   readonly #deps: UnavailableQueuesDeps
-  /** By name and node. */
+  /** The remembered queues, by name and then by node. */
   readonly #queues = new Map<string, Map<string, Remembered>>()
   readonly #deleted = new Map<string, number>()
   /** Queues of this node that are being withdrawn because their messages moved to another node. */
   readonly #merged = new Set<string>()
   readonly #stopObserving: () => void
   readonly #replaced: ReplacedStorage
-  /** By failed node: when `missed` first found it failed, in Unix milliseconds. */
+  /** When `missed` first found each failed node to have failed, in Unix milliseconds. */
   #failedMs = new Map<string, number>()
   #size = 0
 
@@ -93,7 +102,7 @@ export class UnavailableQueues {
     this.#stopObserving = deps.fabric.catalog.observe((change) => this.#changed(change))
   }
 
-  /** Takes up what earlier runs of this node knew. */
+  /** Loads what earlier runs of this node have stored. */
   async restore(): Promise<void> {
     const { env } = this.#deps
     const keys = this.#keys
@@ -107,7 +116,7 @@ export class UnavailableQueues {
       this.#deleted.set(key, value)
   }
 
-  /** Those of a name. */
+  /** Returns the unreachable queues with this name. */
   of(queue: string): readonly UnavailableQueue[] {
     const { clusterId, fabric } = this.#deps
     const announced = fabric.catalog
@@ -124,8 +133,8 @@ export class UnavailableQueues {
   }
 
   /**
-   * Queues of a name whose nodes have gone within the last ten minutes, and that the catalog does
-   * not list: most of them come back.
+   * Returns the queues with this name that the catalog does not list, and whose nodes disappeared
+   * within the last ten minutes. Most of those come back.
    */
   lately(queue: string): readonly UnavailableQueue[] {
     const { clusterId, fabric } = this.#deps
@@ -137,7 +146,7 @@ export class UnavailableQueues {
     )
   }
 
-  /** Whether the queue is away, and an operator has forced another one in its place. */
+  /** Whether the queue is unreachable, and an operator has forced another one in its place. */
   isGivenUp(entry: QueueEntry): boolean {
     const { clusterId, fabric } = this.#deps
     const { node_id: node, queue_name: name } = entry
@@ -147,7 +156,7 @@ export class UnavailableQueues {
   }
 
   /**
-   * Returns the stored queues whose node has failed, has been stopped for longer than a restart
+   * Returns the durable queues whose node has failed, has been stopped for longer than a restart
    * takes, or is back without its storage.
    */
   missed(): MissedQueue[] {
@@ -184,12 +193,12 @@ export class UnavailableQueues {
     return awayMs > STRANDED_MS ? undefined : 'stranded'
   }
 
-  /** Those that the catalog does not list any more. */
+  /** Returns the unreachable queues that the catalog no longer lists. */
   forgotten(): readonly UnavailableQueue[] {
     return [...this.#queues.keys()].flatMap((name) => this.#gone(name))
   }
 
-  /** When a queue was deleted whose node was away, Unix ms. */
+  /** Returns when a queue was deleted while its node was unreachable, in Unix milliseconds. */
   deletedMs(claim: string): number | undefined {
     return this.#deleted.get(claim)
   }
@@ -199,8 +208,8 @@ export class UnavailableQueues {
   }
 
   /**
-   * Call this before a queue of this node is withdrawn. One that was merged is no sign that the
-   * name was deleted.
+   * Call this before a queue of this node is withdrawn. The withdrawal of a merged queue does not
+   * mean that its name was deleted.
    */
   noteWithdrawal(queue: string, isMerged: boolean): void {
     if (isMerged) this.#merged.add(queue)
@@ -217,7 +226,7 @@ export class UnavailableQueues {
     return { absent, deleted: [...this.#deleted] }
   }
 
-  /** What another node knows. */
+  /** Merges the report of another node. */
   learn({ absent, deleted, storage_id }: UnavailableReport, from?: string): void {
     const { clusterId, fabric } = this.#deps
     if (from !== undefined && storage_id !== undefined) this.#replaced.seen(from, storage_id)
@@ -244,8 +253,9 @@ export class UnavailableQueues {
   }
 
   /**
-   * Notes which nodes with a queue are gone, and which are back without it: a node announces itself
-   * together with its queues. Forgets queues in memory whose time is over.
+   * Updates which nodes with a queue are down, and which have come back without it. The latter can
+   * be detected because a node announces itself together with its queues. It also drops in-memory
+   * queues that have been missing for too long.
    */
   #refresh(queue: string): void {
     const { clusterId, fabric } = this.#deps
@@ -295,7 +305,7 @@ export class UnavailableQueues {
 
   #changed({ delta, isNoticeable, source }: CatalogChange): void {
     if (!isNoticeable) return
-    // Nodes that were not heard of for too long are removed without a word on what they had.
+    // When a node expires from the catalog, the change does not list the queues that it had.
     if (source.kind === 'expiry') this.#refreshAll()
     const { clusterId, fabric } = this.#deps
     const gone = new Set(delta.node_removals.map(({ node_id }) => node_id))
@@ -324,8 +334,8 @@ export class UnavailableQueues {
   }
 
   /**
-   * Its node has no such queue any more. If that was the last one that could be reached, the name
-   * was deleted, and with it those that are away.
+   * Called when a node no longer has a queue. If that was the last reachable queue with the name,
+   * the name was deleted, and so were the unreachable queues with it.
    */
   #ended(queue: string, node: string): void {
     const known = this.#queues.get(queue)?.get(node)
@@ -358,8 +368,8 @@ export class UnavailableQueues {
       this.#replaced.vanished(before.entry)
     if (isKept || !isStored(entry)) return
     if (before !== undefined && claimOf(before.entry) === claimOf(entry)) return
-    // What is lost here only this node forgets.
-    // The counts are left out, because they would be outdated by the time that they are read.
+    // A failed write is ignored, because it only makes this node forget the queue. The counts are
+    // left out, because they would be outdated by the time they are read.
     const stored = { ...entry, metadata: { ...entry.metadata, counts: undefined } }
     this.#keys?.put(ELSEWHERE, keyOf(name, node), JSON.stringify(stored), null).catch(() => {})
   }

@@ -1,6 +1,6 @@
 /**
- * The messages of a durable queue that are in its store only. They are fetched a few hundred at a
- * time before they are needed, so that a million of them takes no memory and delays no start.
+ * The messages of a durable queue that are only in its store. They are prefetched a few hundred at
+ * a time, so a backlog of a million messages uses no memory and does not delay startup.
  */
 
 import type { Cancel } from '../../../base/index.ts'
@@ -20,10 +20,13 @@ import type { QueuePlace } from './journal.ts'
 
 const FETCHED_AT_ONCE = 500
 const READY_MIN = 250
-/** After a fetch that failed. */
+/** The delay after a failed fetch. */
 const RETRY_MS = 1_000
 const LOG_INTERVAL_MS = 60_000
-/** Expired messages are removed so many times in their lifetime, but not more often than this. */
+/**
+ * The number of sweeps for expired messages in one time to live. The interval is at least
+ * `SWEEP_MS_MIN`.
+ */
 const SWEEPS = 10
 const SWEEP_MS_MIN = 1_000
 
@@ -35,23 +38,26 @@ export class Backlog {
   readonly #onFetched: (message: TakenMessage) => void
   readonly #warnings: ReturnType<typeof logOncePer>
   #size: number
-  /** The first that is ready; null: none is. Unknown at the beginning. */
+  /**
+   * The first ready message in the store, or null if there is none. Until the first fetch, it is a
+   * placeholder that sorts first.
+   */
   #next: Taken['next']
-  /** When the first of the delayed ones is due. */
+  /** When the first delayed message is due. */
   #dueMs: number | null = null
   /**
-   * Set from the start until the delayed messages have been fetched too, so that they hold their
+   * True from startup until the delayed messages have been fetched too, so that they hold their
    * order keys, count against the limits of their keys, and expire on time. A fair queue fetches
-   * all of them, and any other queue one batch.
+   * all of them, and any other queue fetches one batch.
    */
   #fetchesDelayed: boolean
-  /** Resolves when what is being fetched is there; undefined: nothing is. */
+  /** Resolves when the running fetch has finished. It is undefined if no fetch is running. */
   fetching: Promise<void> | undefined
   #cancelAlarm: Cancel | undefined
   #cancelSweeps: Cancel | undefined
-  /** What the latest fetch met, if that does not pass by itself. */
+  /** The error of the latest fetch, if it indicates damaged storage and so is permanent. */
   #damage: StorageError | undefined
-  /** Messages that were removed by their number, and that a fetch may still bring. */
+  /** The ids of removed messages that a running fetch may still return. */
   readonly #removed = new Set<number>()
 
   constructor(
@@ -86,7 +92,7 @@ export class Backlog {
     return this.#size
   }
 
-  /** Whether the store has messages that are ready, and that were not fetched yet. */
+  /** Whether the store has ready messages that have not been fetched yet. */
   get hasReady(): boolean {
     return this.#next !== null || this.#isDue
   }
@@ -95,9 +101,10 @@ export class Backlog {
     this.#size -= count
   }
 
-  /** A message was stored. Unless it is kept in memory, it belongs to the backlog. */
+  /** Called when a message has been stored. It joins the backlog unless it is kept in memory. */
   noteAdded({ id, isKept, previous }: Added, rank: number, dueMs: number | null): void {
-    // Its job may have been cancelled while the store replaced it.
+    // Do not count the replaced message twice. Its job may have been cancelled while the store was
+    // replacing it.
     if (previous?.isRemoved === true && !this.#removed.has(previous.id)) this.#size--
     if (isKept) return
     this.#size++
@@ -110,13 +117,13 @@ export class Backlog {
     }
   }
 
-  /** Removes a message that is in the store only. */
+  /** Removes a message that is only in the store. */
   remove(id: number): void {
     const { journal } = this.#state
     this.#size--
     this.#removed.add(id)
     journal?.record(['remove', id])
-    // If the write fails, the message stays noted here until a fetch brings it.
+    // If the write fails, the id stays in `#removed` until a fetch returns the message.
     void journal
       ?.written()
       .then(() => this.fetching)
@@ -126,7 +133,7 @@ export class Backlog {
       )
   }
 
-  /** Whether a stored message goes before the first one in memory. It is being fetched then. */
+  /** Whether a stored message comes before the first one in memory. If so, this starts a fetch. */
   goesBefore(first: Ordered | undefined): boolean {
     const isAhead = this.#isDue || this.#nextGoesBefore(first)
     if (isAhead) this.#fetch(this.#nowMs())
@@ -138,7 +145,7 @@ export class Backlog {
     if (this.#next !== null && ready < READY_MIN) this.#fetch(this.#nowMs())
   }
 
-  /** Fetches the next messages, also those that are delayed. */
+  /** Fetches the next messages, including delayed ones. */
   async fetchAny(): Promise<void> {
     await this.fetching
     this.#fetch(Number.MAX_SAFE_INTEGER)
@@ -146,8 +153,8 @@ export class Backlog {
   }
 
   /**
-   * Reads from the store, unless a read is under way. A round of deliveries follows, which asks
-   * again for what is still missing.
+   * Starts a read from the store, unless one is running. A delivery round follows, which requests
+   * whatever is still missing.
    */
   fetchWith(read: () => Promise<void>): void {
     if (this.#state.isClosed) return
@@ -158,8 +165,8 @@ export class Backlog {
   }
 
   /**
-   * For callers that wait for messages.
-   * @throws StorageError when the latest fetch met damage, which does not pass by itself
+   * Reports a permanent read failure to callers that are waiting for messages.
+   * @throws {StorageError} If the latest fetch found the storage damaged.
    */
   checkReadable(): void {
     if (this.#damage !== undefined) throw this.#damage
@@ -229,7 +236,7 @@ export class Backlog {
 
   async #removeExpired(ttlSeconds: number): Promise<void> {
     if (this.#size === 0 || this.#state.isClosed) return
-    // What fails now is done the next time.
+    // If this fails, the next sweep tries again.
     const removed = await this.#store
       .removeSentBefore(this.#state.name, this.#nowMs() - ttlSeconds * 1000)
       .catch(() => 0)

@@ -1,7 +1,7 @@
 /**
- * A message of a durable queue as its store has it: what belongs to it in a line of JSON, then its
- * payload as it came. Stores that were taken over from a Python node have messages as that wrote
- * them.
+ * The stored form of a durable queue's message: one line of JSON with its metadata, followed by its
+ * payload unchanged. A store that was taken over from a Python node also contains messages in the
+ * Python format.
  */
 import { JOB_BODY_START } from '../../../storage/index.ts'
 import {
@@ -20,7 +20,7 @@ type Head = [
   topic: string,
   guarantee: QueueMessageGuarantee,
   createdAt: number,
-  /** Null: those of the queue. */
+  /** Null stands for the queue's default options. */
   options: ConcreteQueueOptions | null,
 ]
 
@@ -57,7 +57,10 @@ const OPTIONS = [
   'headers',
 ] as const satisfies readonly (keyof ConcreteQueueOptions)[]
 
-/** With all its options: a Python node fills in the defaults when a message is sent. */
+/**
+ * Parses a message in the Python format. It has all of its options, because a Python node fills in
+ * the defaults when the message is sent.
+ */
 function pythonMessage(text: string): QueueMessage {
   const fields = JSON.parse(text) as Omit<QueueMessage, 'message_id' | 'options' | 'payload'> &
     ConcreteQueueOptions & { id: { id: string } }

@@ -1,7 +1,7 @@
 /**
- * The stored messages of a durable queue. A message is written here before its sender has an
- * answer, and stays until it is acknowledged. Only the first messages are in memory too; the
- * backlog fetches the others.
+ * The stored messages of a durable queue. A message is written here before its sender gets a reply,
+ * and stays until it is acknowledged. Only the first messages are also in memory. The backlog
+ * fetches the others.
  */
 import {
   type Added,
@@ -20,29 +20,38 @@ import type { QueuePlace } from './journal.ts'
 import { messageIn, storedText } from './message-format.ts'
 import { PagedPayloads } from './paged-payloads.ts'
 
-/** By what a message is recognised when it is sent again. */
+/** The keys by which a message is recognised when it is sent again. */
 export interface DuplicateKeys {
-  /** Of its content, and for how long it is remembered. */
+  /** The fingerprint of the message's content, and how long it is remembered. */
   readonly fingerprint?: { readonly text: string; readonly forMs: number } | undefined
-  /** Under which its sender may repeat it. */
+  /** The idempotency key under which the sender may repeat the message. */
   readonly repeatKey?: string | undefined
-  /** It takes the place of the message with this key. */
+  /** The message replaces the one with the same key. */
   readonly replaceKey?: string | undefined
-  /** The queue is full: the message is stored only if there is one with its key. */
+  /**
+   * Set when the queue is full. The message is then stored only if it replaces one with the same
+   * key.
+   */
   readonly mustReplace?: boolean
 }
 
-/** Pending messages that a durable queue has in memory; the others are in its store only. */
+/**
+ * The maximum number of pending messages that a durable queue keeps in memory. The others are only
+ * in its store.
+ */
 const IN_MEMORY_MAX = 1_000
-/** Only a few of those with more characters than this. */
+/** Messages longer than this are subject to the lower limit `LONG_IN_MEMORY_MAX`. */
 const LONG_CHARACTERS = 100_000
 const LONG_IN_MEMORY_MAX = 30
 const PURGED_AT_ONCE = 1_000
-/** Before the text of a key, which shares a table with fingerprints. These are Base64. */
+/**
+ * The prefix of a repeat key, which shares a table with fingerprints. Fingerprints are Base64, so
+ * they cannot collide with it.
+ */
 const KEY_PREFIX = 'id\n'
-/** Keys of the storage: keys of senders that came from the queue of another node, by queue. */
+/** The storage namespace for the repeat keys received from another node's queue, by queue. */
 const KEYS = 'queue.sender_keys'
-/** Keys of the storage: names of paused queues. */
+/** The storage namespace for the names of paused queues. */
 export const PAUSED = 'queue.paused'
 /** The storage namespace for the first configuration of each queue that has been reconfigured. */
 export const FIRST_CONFIG = 'queue.first_config'
@@ -57,8 +66,8 @@ export class MessageStore {
   readonly backlog: Backlog
   readonly payloads: PagedPayloads
   /**
-   * So many of the next messages may have been delivered before the node started: no more than it
-   * had in memory.
+   * How many of the next fetched messages may have been delivered before the node started. That is
+   * at most as many as the previous run had in memory.
    */
   #suspectsLeft: number
   #onFetched: ((message: QueueMessage) => void) | undefined
@@ -88,9 +97,9 @@ export class MessageStore {
   }
 
   /**
-   * Keeps the present configuration as the one that the queue was created with, unless an earlier
-   * one is kept already. Stored messages that list no options have its defaults.
-   * @throws StorageError
+   * Saves the current configuration as the one that the queue was created with, unless an earlier
+   * one is already saved. Stored messages that list no options use its defaults.
+   * @throws {StorageError} If the storage fails.
    */
   keepFirstConfig(): void {
     const { config, name } = this.#state
@@ -104,15 +113,15 @@ export class MessageStore {
     this.#onFetched = listener
   }
 
-  /** @throws StorageError */
+  /** @throws {StorageError} If the change cannot be stored. */
   setPaused(isPaused: boolean): void {
     if (isPaused) this.#storage.now.keys.put(PAUSED, this.#state.name, '', null)
     else this.#storage.now.keys.remove(PAUSED, this.#state.name)
   }
 
   /**
-   * Resolves when the message is durable.
-   * @throws StorageError (by way of the promise)
+   * Stores a message, and resolves when it is durable. Rejects with `StorageError` if the write
+   * fails.
    */
   async add(message: QueueMessage, keys: DuplicateKeys): Promise<Added> {
     const row = this.#rowOf(message, keys)
@@ -125,7 +134,7 @@ export class MessageStore {
     return this.#noted(await this.#storage.queues.add(this.#state.name, row), row)
   }
 
-  /** As {@link add} for several together. Each is stored or not by itself. */
+  /** Like {@link add}, for several messages together. Each succeeds or fails individually. */
   async addAll(
     messages: readonly (readonly [QueueMessage, DuplicateKeys])[],
   ): Promise<readonly Outcome<Added>[]> {
@@ -136,15 +145,15 @@ export class MessageStore {
     return outcomes
   }
 
-  /** As {@link add}, blocking the process. */
+  /** Like {@link add}, but blocks the process. */
   addNow(message: QueueMessage, keys: DuplicateKeys): Added {
     const row = this.#rowOf(message, keys)
     return this.#noted(this.#storage.now.queues.add(this.#state.name, row), row)
   }
 
   /**
-   * A stored message has come into memory. If there is no room for it, which only a fair queue
-   * allows, its payload is dropped.
+   * Called when a stored message has been loaded into memory. If that exceeds the memory limit,
+   * which only a fair queue allows, its payload is paged out.
    */
   limitMemory({ message_id: id, payload }: QueueMessage): void {
     if (this.#pending.fairShare === undefined || this.#hasRoom(payload.text.length)) return
@@ -153,14 +162,14 @@ export class MessageStore {
   }
 
   /**
-   * Stores a dead letter of another queue.
-   * @returns its number.
-   * @throws StorageError (by way of the promise)
+   * Stores a dead letter from another queue. Rejects with `StorageError` if the write fails.
+   * @returns The dead letter's number.
    */
   async addDeadLetter(letter: DeadLetter): Promise<number> {
     const sentMs = this.#nowMs()
     const body = storedText(letter.message, this.#state.storedDefaults)
-    // With a delay, the node has the message at once, whatever waits before it.
+    // A due time makes the store hand the message to the node immediately, regardless of the
+    // messages that are ahead of it.
     const row = { body, rank: 0, sentMs, dueMs: Math.ceil(sentMs), keep: true }
     const { id } = await this.#storage.queues.add(this.#state.name, row)
     this.#state.journal?.recordDeadLetter(id, letter)
@@ -168,9 +177,8 @@ export class MessageStore {
   }
 
   /**
-   * Makes a dead letter a message again.
-   * @returns undefined: the store has it no more.
-   * @throws StorageError (by way of the promise)
+   * Turns a dead letter back into a message. Rejects with `StorageError` if the write fails.
+   * @returns Undefined if the store no longer has the dead letter.
    */
   async redrive(id: number, message: QueueMessage): Promise<Added | undefined> {
     const place = this.#redrivenPlaceOf(message)
@@ -178,14 +186,14 @@ export class MessageStore {
     return added && this.#noted(added, place)
   }
 
-  /** As {@link redrive}, blocking the process. */
+  /** Like {@link redrive}, but blocks the process. */
   redriveNow(id: number, message: QueueMessage): Added | undefined {
     const place = this.#redrivenPlaceOf(message)
     const added = this.#storage.now.queues.revive(this.#state.name, id, place)
     return added && this.#noted(added, place)
   }
 
-  /** Loads what was there when the node started, besides the messages. */
+  /** Loads the queue's stored state at startup, apart from its messages. */
   restore(): void {
     const { config, deadLetters, deduplication, gate, log, name, sends } = this.#state
     const { keys, queues } = this.#storage.now
@@ -210,8 +218,8 @@ export class MessageStore {
   }
 
   /**
-   * Stores keys of messages that another queue had.
-   * @throws StorageError (by way of the promise)
+   * Stores the repeat keys of messages that another queue had accepted. Rejects with `StorageError`
+   * if the write fails.
    */
   addSenderKeys(keys: readonly string[]): Promise<void> {
     const key = `${this.#state.name}\n${this.#state.env.random.ulid()}`
@@ -219,27 +227,27 @@ export class MessageStore {
     return this.#storage.keys.put(KEYS, key, JSON.stringify(keys), endsMs)
   }
 
-  /** Removes keys of senders whose time is over. */
+  /** Removes expired repeat keys. */
   async #removeOldKeys(): Promise<void> {
     const { queues } = this.#storage
     try {
       while ((await queues.removeFingerprints(this.#state.name, this.#nowMs())) > 0);
     } catch {
-      // They are removed the next time.
+      // The next call removes them.
     }
   }
 
   /**
-   * Removes the messages that are in the store only.
-   * @returns how many.
-   * @throws StorageError (by way of the promise)
+   * Removes the messages that are only in the store. Rejects with `StorageError` if the storage
+   * fails.
+   * @returns The number of removed messages.
    */
   async purge(): Promise<number> {
     const { queues } = this.#storage
     const { name } = this.#state
     let removed = 0
     for (let isMore = true; isMore; ) {
-      // Delayed ones are taken too.
+      // Take delayed messages too.
       const taken = await queues.take(name, PURGED_AT_ONCE, Number.MAX_SAFE_INTEGER)
       const ids = taken.messages.map(({ id }) => id)
       this.backlog.notePurged(ids.length)
@@ -254,12 +262,12 @@ export class MessageStore {
     return removed
   }
 
-  /** A message comes from the backlog into memory. */
+  /** Loads a message from the backlog into memory. */
   #enqueue({ attempt, body, dueMs, id, rank, sentMs }: TakenMessage): void {
     const { log, name } = this.#state
     const isSuspect = this.#suspectsLeft > 0
     if (isSuspect) this.#suspectsLeft--
-    // A damaged message stays in the storage. Those after it are delivered all the same.
+    // A corrupt message stays in the storage, and does not block the messages after it.
     const message = readIntact(log, `message ${id} of queue ${name}`, () =>
       this.#messageIn(body, sentMs < this.#startedMs),
     )
@@ -281,8 +289,9 @@ export class MessageStore {
   }
 
   /**
-   * @param isOld the file may have changed since it was written. A consumer waits in vain for an
-   *   answer with a payload that is no JSON.
+   * @param isOld Whether an earlier run wrote the message. The file may have changed since, so the
+   *   payload is validated. Invalid JSON would leave a consumer waiting for a reply that it cannot
+   *   parse.
    */
   #messageIn(body: string, isOld: boolean): QueueMessage {
     const message = messageIn(body, this.#state.storedDefaults)

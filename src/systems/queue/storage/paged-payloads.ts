@@ -1,7 +1,7 @@
 /**
- * The payloads of a durable fair queue. Any key may be next, however late its message was sent, so
- * such a queue has all ready messages in memory. Beyond the first ones it leaves their payloads in
- * the store, and reads them shortly before they are delivered.
+ * Pages the payloads of a durable fair queue in and out. Any key may be next, however late its
+ * message was sent, so such a queue keeps all ready messages in memory. Except for the first ones,
+ * it leaves their payloads in the store, and reads them shortly before delivery.
  */
 import { readIntact, type Storage } from '../../../storage/index.ts'
 import { type QueueMessage, RawJson } from '../../../wire/index.ts'
@@ -11,15 +11,17 @@ import type { StoredMessage } from '../core/stored-message.ts'
 import type { Backlog } from './backlog.ts'
 import { messageIn } from './message-format.ts'
 
-/** A payload up to this length stays: the rest of its message takes more memory. */
+/**
+ * A payload up to this length stays in memory, because the rest of its message is larger anyway.
+ */
 const SHORT_CHARACTERS = 200
 const READ_AT_ONCE = 250
 /**
- * Of the messages that were read before, and that a limit has held since, the payloads are dropped
- * again.
+ * The number of recent reads whose payloads stay in memory. Messages from older reads that a limit
+ * still holds back are paged out again.
  */
 const READS_KEPT = 4
-/** Stands in a message while `isPagedOut`. */
+/** The placeholder payload of a message while `isPagedOut` is set. */
 const PAGED_OUT = new RawJson('null')
 
 export class PagedPayloads {
@@ -27,7 +29,7 @@ export class PagedPayloads {
   readonly #store: Storage['queues']
   readonly #pending: PendingMessages
   readonly #backlog: Backlog
-  /** The messages of the latest reads, the oldest first. */
+  /** The messages of the latest reads, oldest read first. */
   readonly #reads: (readonly StoredMessage[])[] = []
 
   constructor(
@@ -42,7 +44,7 @@ export class PagedPayloads {
     this.#backlog = backlog
   }
 
-  /** Drops the payload of a message that waits. */
+  /** Drops the payload of a waiting message from memory. */
   pageOut(stored: StoredMessage): void {
     const { message, place } = stored
     const isWaiting = place !== 'in_flight' && place !== 'gone'
@@ -52,7 +54,7 @@ export class PagedPayloads {
   }
 
   /**
-   * Begins to read the payload of the next message, and of those after it. A round of deliveries
+   * Starts to read the payloads of the next message and of those after it. A delivery round
    * follows.
    */
   pageIn(next: StoredMessage): void {
@@ -70,8 +72,8 @@ export class PagedPayloads {
   }
 
   /**
-   * The messages with their payloads, without those that have ended or are damaged.
-   * @throws StorageError (by way of the promise)
+   * Returns the messages with their payloads, omitting those that were removed or are corrupt.
+   * Rejects with `StorageError` if the read fails.
    */
   async whole(all: readonly StoredMessage[]): Promise<Map<StoredMessage, QueueMessage>> {
     const whole = new Map(all.map((stored) => [stored, stored.message]))
@@ -87,7 +89,7 @@ export class PagedPayloads {
     return whole
   }
 
-  /** Reads the first of the messages, as many as the store hands out at once. */
+  /** Reads as many of the first messages as the store returns in one call. */
   async #read(
     wanted: readonly StoredMessage[],
   ): Promise<Map<StoredMessage, QueueMessage | undefined>> {
@@ -102,8 +104,8 @@ export class PagedPayloads {
   }
 
   /**
-   * A message that cannot be read stays in the store, and leaves the queue: those after it are
-   * delivered all the same.
+   * Restores a message's payload. An unreadable message stays in the store but leaves the queue, so
+   * that it does not block the messages after it.
    */
   #withPayload(stored: StoredMessage, body: string | null): QueueMessage | undefined {
     const { storedDefaults: defaults, log, messages, name } = this.#state

@@ -1,7 +1,6 @@
 /**
- * What the storage of a node has of its queues besides their messages: options, topic routes and
- * schedules. All calls block the process until it is stored, and throw StorageError when it cannot
- * be.
+ * Stores the definitions of a node's queues: their options, topic routes and schedules. All calls
+ * block the process until the change is stored, and throw `StorageError` if that fails.
  */
 
 import type { LogScope } from '../../../base/index.ts'
@@ -12,14 +11,14 @@ import type { StoredSchedule } from '../local/schedules.ts'
 import type { TopicRoute } from '../local/topic-routes.ts'
 import { FIRST_CONFIG, PAUSED } from './message-store.ts'
 
-/** Keys of the storage: topic routes by name of their queue. */
+/** The storage namespace for topic routes, keyed by queue name. */
 const ROUTES = 'queue.routes'
-/** The same, of those that are shared. */
+/** The storage namespace for the sharing options of shared routes, keyed by queue name. */
 const SHARES = 'queue.shared_routes'
-/** Keys of the storage: recurring messages by name of their queue. */
+/** The storage namespace for schedules, keyed by queue name. */
 const SCHEDULES = 'queue.schedules'
 
-/** What a queue has besides its messages. */
+/** The topic routes and schedules that feed a queue. */
 export interface QueueSources {
   readonly routes: readonly TopicRoute[]
   readonly schedules: readonly StoredSchedule[]
@@ -48,7 +47,7 @@ export class QueueDefinitions {
       this.#store.keys.remove(namespace, name)
   }
 
-  /** As they are stored, by whatever release. */
+  /** Returns the options as they are stored, possibly by another release. */
   optionsOf({ config, name }: StoredQueue): Readonly<Record<string, unknown>> {
     return this.#parsed(`the options of queue ${name}`, config) ?? {}
   }

@@ -1,25 +1,32 @@
 /**
- * The time by which stored messages wait and expire. While a node runs, it passes as the monotonic
- * clock does, so nothing expires or is held back because somebody sets the wall clock. How far the
- * two have come apart is stored too, and the next run of the node goes on from there.
+ * The clock for the delays and expiry of stored messages. While a node runs, it advances with the
+ * monotonic clock, so changing the wall clock neither expires nor delays a message. The offset
+ * between the two clocks is stored, and the node's next run continues from it.
  */
 import type { Env } from '../../../base/index.ts'
 import type { Storage } from '../../../storage/index.ts'
 
 export interface StoreClock {
-  /** Unix ms, unless the wall clock was set. */
+  /**
+   * Returns the time in Unix milliseconds. It differs from the wall clock if that has been changed.
+   */
   nowMs(): number
   close(): void
 }
 
-/** Key of the storage: by how many ms the wall clock is ahead of the time of stored messages. */
+/**
+ * The storage namespace and key for the offset, in milliseconds, by which the wall clock is ahead
+ * of the store clock.
+ */
 const NAMESPACE = 'queue.clock'
 const AHEAD = 'ahead'
 const CHECKED_EVERY_MS = 5_000
-/** Less is not worth a write. */
+/** A smaller change of the offset is not worth a write. */
 const DIFFERENCE_MS_MIN = 5_000
 
-/** @param isEmpty no message waits in the storage, so the wall clock is right again */
+/**
+ * @param isEmpty Whether the storage has no messages. If so, the clock is reset to the wall clock.
+ */
 export function createStoreClock(
   { clock, timers }: Pick<Env, 'clock' | 'timers'>,
   { keys, now }: Pick<Storage, 'keys' | 'now'>,
@@ -28,8 +35,8 @@ export function createStoreClock(
   const stored = Number(now.keys.get(NAMESPACE, AHEAD, 0) ?? 0)
   let storedMs = Number.isFinite(stored) ? stored : 0
   const aheadMs = isEmpty ? 0 : storedMs
-  // The clock may also have been set back while no node ran. What was sent last was not sent in the
-  // future.
+  // The wall clock may also have been set back while no node was running. Start no earlier than the
+  // latest stored message.
   const startMs = Math.max(clock.wall() * 1000 - aheadMs, now.queues.latestMs())
   const offsetMs = startMs - clock.monotonic()
   const nowMs = (): number => clock.monotonic() + offsetMs
@@ -40,7 +47,7 @@ export function createStoreClock(
     const before = storedMs
     storedMs = differenceMs
     keys.put(NAMESPACE, AHEAD, `${differenceMs}`, null).catch(() => {
-      // The next check writes it.
+      // The next check retries the write.
       storedMs = before
     })
   })
