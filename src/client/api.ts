@@ -30,6 +30,7 @@ import type { QueuedMessage } from './queue/queued-message.ts'
 import type { MessagesOptions, ReplyOptions } from './topics/message-stream.ts'
 import type { Message, MessageOf, SubscribeOptions, Subscription } from './topics/subscription.ts'
 import type { TracedCall } from './traced-call.ts'
+import type { UntypedWorkflowMethods } from './workflows/workflow-api.ts'
 
 /** The functions a node offers, by name. Declare yours once and pass the type to `connect`. */
 export type Functions = { [name: string]: (...args: unknown[]) => unknown }
@@ -215,7 +216,7 @@ export interface ClientStats {
   readonly callsAbandoned: number
 }
 
-export interface Client<F = Functions> extends Presence {
+export interface Client<F = Functions> extends Presence, UntypedWorkflowMethods {
   readonly state: ClientState
   /**
    * The same client without its function types. It accepts any name and any arguments, and its

@@ -21,6 +21,12 @@ import type { JobWaitOptions, SubmitOptions } from './queue/job-api.ts'
 import type { RouteOptions, ScheduleOptions } from './queue/management-api.ts'
 import type { SendOptions } from './queue/queue-sender.ts'
 import type { SubscribeOptions } from './topics/subscription.ts'
+import type {
+  StartOptions,
+  StepOptions,
+  WaitOptions,
+  WorkflowOptions,
+} from './workflows/workflow-api.ts'
 
 export const contractRule: OptionRule = {
   holds: (value) => typeof (value as Partial<Contract> | null)?.createChecks === 'function',
@@ -160,6 +166,34 @@ const RULES = {
     signal: is.abortSignal,
     timeoutMs: is.milliseconds,
   } satisfies OptionRules<JobWaitOptions>,
+  workflow: {
+    concurrency: is.count,
+    steps: is.object,
+    queue: is.object,
+    onError: is.callback,
+  } satisfies OptionRules<WorkflowOptions>,
+  start: {
+    id: is.text,
+    user: is.text,
+    transaction,
+    priority: is.anything,
+    delaySeconds: is.finiteSeconds,
+    fairKey: is.text,
+    headers: is.object,
+  } satisfies OptionRules<StartOptions>,
+  step: {
+    retries: {
+      holds: (value) => value === 0 || value === Number.POSITIVE_INFINITY || is.count.holds(value),
+      wanted: 'a whole number, 0 or more',
+    },
+    retryDelayMs: {
+      holds: (value) => typeof value === 'function' || Number.isFinite(value),
+      wanted: 'a number of milliseconds or a function',
+    },
+    timeoutMs: is.positiveMilliseconds,
+  } satisfies OptionRules<StepOptions>,
+  waitFor: { timeoutMs: is.milliseconds, step: is.text } satisfies OptionRules<WaitOptions>,
+  signal: { id: is.text },
   progress: { signal: is.abortSignal },
   schedule: {
     cron: is.text,

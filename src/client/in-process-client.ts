@@ -163,6 +163,11 @@ export class InProcessClient extends QueueClient {
     }
   }
 
+  override callFunction(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
+    const call: typeof this.callWith = (...given) => this.callWith(...given)
+    return (this.checks?.richCalls?.calling(call) ?? call)(options, fun, ...args)
+  }
+
   protected override adopt(consumer: Consumer, ended: Promise<void>): Consumer {
     this.#consumers.add(consumer)
     void ended.then(() => this.#consumers.delete(consumer))

@@ -47,6 +47,8 @@ export type {
   JobDetails,
   JobPage,
   JobQuery,
+  JobSignal,
+  JobStep,
   ListedJob,
   ProgramName,
 } from '../wire/browser.ts'
@@ -160,6 +162,24 @@ export {
   type TopicMetricsCollector,
 } from './topics/topic-helpers.ts'
 export type { TracedCall } from './traced-call.ts'
+export type {
+  StartOptions,
+  Step,
+  StepJobOptions,
+  StepOptions,
+  WaitOptions,
+  WorkflowHandle,
+  WorkflowOptions,
+  WorkflowRun,
+  WorkflowScheduleOptions,
+  Workflows,
+  WorkflowWorker,
+} from './workflows/workflow-api.ts'
+export {
+  StepFailedError,
+  WorkflowDefinitionError,
+  WorkflowNotFoundError,
+} from './workflows/workflow-errors.ts'
 
 /**
  * Connects to a node. The client takes its types from the contract, and validates events and queue

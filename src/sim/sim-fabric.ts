@@ -37,6 +37,8 @@ const PORT = 7000
 const SETTLE_TIMEOUT_MS = 120_000
 /** How often `until` checks its condition, in virtual milliseconds. */
 const POLL_MS = 10
+/** How long `skip` runs the fabric at each stop. Queues read the wall clock once a second. */
+const SKIP_STOP_MS = 2_000
 
 /** The client operations that the fabric needs. The package's own client implements them. */
 export interface SimClient {
@@ -204,6 +206,13 @@ export interface Fabric<C extends SimClient = SimClient> {
    * @throws {SimulationFaultError} If a fault is recorded.
    */
   advance(ms: number): Promise<void>
+  /**
+   * Moves the wall clocks of all hosts ahead, without simulating the time in between. It stops
+   * wherever a workflow is due, and runs the fabric for a moment there. Timers do not fire early.
+   *
+   * @throws {SimulationFaultError} If a fault is recorded.
+   */
+  skip(ms: number): Promise<void>
   /**
    * Advances time until the condition holds or `limitMs` has passed, and returns whether it holds.
    * The condition is checked every `everyMs` milliseconds (10 by default).
@@ -566,6 +575,27 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
 
   advance(ms: number): Promise<void> {
     return this.#drive(() => this.#world.time.advance(ms))
+  }
+
+  skip(ms: number): Promise<void> {
+    return this.#drive(async () => {
+      const { time } = this.#world
+      const endAt = time.clock.wall() + ms / 1000
+      for (let isOver = false; !isOver; ) {
+        await time.advance(SKIP_STOP_MS)
+        const wakeAt = Math.min(endAt, ...this.live.map((index) => this.#nextWakeAt(index)))
+        time.shiftWall(Math.max(0, wakeAt - time.clock.wall()))
+        isOver = time.clock.wall() >= endAt || this.#hasNewFault()
+      }
+      await time.advance(SKIP_STOP_MS)
+    })
+  }
+
+  #nextWakeAt(index: number): number {
+    const queues = this.node(index).queues?.list() ?? []
+    return Math.min(
+      ...queues.map(({ jobs }) => jobs.summary().next_wake_at ?? Number.POSITIVE_INFINITY),
+    )
   }
 
   until(condition: () => boolean, limitMs: number, everyMs: number = POLL_MS): Promise<boolean> {

@@ -36,6 +36,9 @@ export class SimMachine implements Machine {
    */
   disk: 'well' | 'full' | 'damaged' = 'well'
 
+  /** Called before each storage operation with the name of its method. If it throws, that fails. */
+  onStorage: ((method: string) => void) | undefined
+
   constructor(name: string) {
     this.#name = name
   }
@@ -73,6 +76,7 @@ export class SimMachine implements Machine {
   openStorage(): ReturnType<Machine['openStorage']> {
     const path = `/var/lib/mpreg/${this.#name}/mpreg.db`
     const memory = openMemoryStorage(this.#data, ([, method]) => {
+      this.onStorage?.(method)
       if (this.disk === 'damaged')
         throw new StorageError('storage_damaged', `${path} is damaged: restart the node`)
       if (this.disk === 'full' && WRITES.has(method))

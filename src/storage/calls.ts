@@ -12,6 +12,8 @@ const METHODS = {
   jobs: [
     'readJobs',
     'openJobs',
+    'dueJobs',
+    'countSuspended',
     'scanJobs',
     'flaggedJobs',
     'jobParts',

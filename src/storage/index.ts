@@ -27,7 +27,9 @@ export {
   type JobRow,
   type JobScan,
   type JobTable,
+  needsNoInput,
   numberedPart,
+  PART_CHARACTERS_MAX,
   type PrunedJobs,
   type ScannedJob,
 } from './job-table.ts'

@@ -11,6 +11,9 @@ export interface JobTable {
   readJobs(queue: string, ids: readonly string[]): readonly JobRow[]
   /** Returns the blocked and the queued jobs, oldest first. */
   openJobs(queue: string): readonly JobRow[]
+  /** Returns the suspended jobs that are due, and the time at which the next one is. */
+  dueJobs(queue: string, untilMs: number, max: number): DueJobs
+  countSuspended(queue: string): number
   scanJobs(queue: string, scan: JobScan): readonly ScannedJob[]
   /** Returns the jobs that have a flag, in the order of their ids, starting after `afterId`. */
   flaggedJobs(queue: string, flag: JobFlag, afterId: string, max: number): readonly ScannedJob[]
@@ -27,7 +30,10 @@ export interface JobTable {
 
 export interface ScannedJob {
   readonly id: string
-  /** `blocked`, `queued` (its message waits or is in flight), or the state in which it ended. */
+  /**
+   * `blocked`, `queued` (its message waits or is in flight), `suspended`, or the state in which it
+   * ended.
+   */
   readonly state: string
   readonly key: string | null
   readonly traceId: string | null
@@ -44,6 +50,8 @@ export interface ScannedJob {
 export interface JobRow extends ScannedJob {
   /** For a queued job, the id of its message in the store. */
   readonly row: number | null
+  /** When a suspended job is due, in Unix milliseconds. It is 0 for a blocked job that resumes. */
+  readonly wakeMs: number | null
   /** Whether the job has failed for good, and no failure handler has finished with it yet. */
   readonly isUnhandled: boolean
   readonly progress: readonly string[]
@@ -78,6 +86,11 @@ export interface JobPartSize {
   readonly size: number
 }
 
+export interface DueJobs {
+  readonly ids: readonly string[]
+  readonly nextWakeMs: number | null
+}
+
 export interface PrunedJobs {
   /** The number of ended jobs that remain. */
   readonly kept: number
@@ -106,6 +119,10 @@ export const JOB_PARTS = {
   /** The parts with these two prefixes are numbered from 0, without gaps. */
   step: 'step/',
   signal: 'signal/',
+  /** Marks the key of a signal as taken. */
+  signalKey: 'signalled/',
+  /** The number of signals. PostgreSQL has a column for it. */
+  signalCount: 'signals',
 } as const
 
 export function numberedPart(prefix: string, place: number): string {
@@ -118,7 +135,7 @@ export const JOBS_PRUNED_AT_ONCE = 1_000
 export const LAST_NAME = '\u{10FFFF}'
 
 export function hasEnded({ state }: Pick<ScannedJob, 'state'>): boolean {
-  return state !== 'blocked' && state !== 'queued'
+  return state !== 'blocked' && state !== 'queued' && state !== 'suspended'
 }
 
 export function needsNoInput({ state }: Pick<ScannedJob, 'state'>): boolean {
@@ -138,6 +155,16 @@ export function scanned(
 
 function newestFirst(a: JobScan['before'], b: JobScan['before']): number {
   return b.submittedMs - a.submittedMs || (a.id > b.id ? -1 : Number(a.id < b.id))
+}
+
+/** @param first The suspended jobs that are due first, in that order: up to `max + 1` of them. */
+export function dueAmong(
+  first: readonly Pick<JobRow, 'id' | 'wakeMs'>[],
+  untilMs: number,
+  max: number,
+): DueJobs {
+  const due = first.slice(0, max).filter(({ wakeMs }) => (wakeMs as number) <= untilMs)
+  return { ids: due.map(({ id }) => id), nextWakeMs: first[due.length]?.wakeMs ?? null }
 }
 
 /** Returns the first parts, up to the one that reaches {@link PART_CHARACTERS_MAX}. */

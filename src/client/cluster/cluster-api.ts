@@ -188,6 +188,8 @@ type SameAsClient<F> = Pick<
   | 'submit'
   | 'job'
   | 'jobs'
+  | 'workflow'
+  | 'workflows'
   | 'consume'
   | 'consumeBatch'
   | 'queues'

@@ -24,6 +24,8 @@ type Table = object & { readonly [Symbol.hasInstance]?: never }
  *   matches any number of words.
  * - `queues` maps each name to a payload type, or to a signature whose parameter is the payload and
  *   whose return type is the job's result.
+ * - `workflows` maps each name to `{ input, result, signals }`, where `signals` maps the name of
+ *   each signal to the type of its value.
  *
  * The type of a contract is also an `Api`: `typeof defineContract({ … })`.
  */
@@ -31,6 +33,7 @@ export type Api =
   | { readonly functions: Table }
   | { readonly topics: Table }
   | { readonly queues: Table }
+  | { readonly workflows: Table }
 
 /**
  * Resolves to `T` only if the caller gave an API as the type argument. Calls without a type
@@ -109,6 +112,22 @@ export type JobResult<A, Q> = JobOf<A, Q, 'input'>['result']
 /** The return type of a queue's handler. */
 export type HandlerResult<A, Q> = JobResult<A, Q> | PromiseLike<JobResult<A, Q>>
 export type SentPayloads<A> = { [Q in QueueName<A>]: SentPayload<A, Q> }
+
+type Workflows<A> = Section<A, 'workflows', Record<string, unknown>>
+type WorkflowOf<A, W> = Workflows<A>[W & keyof Workflows<A>]
+type Signals<A, W> = Section<WorkflowOf<A, W>, 'signals', Record<string, unknown>>
+
+export type WorkflowName<A> = keyof Workflows<A> & string
+export type WorkflowInput<A, W, S extends Side> = ValueOf<
+  Section<WorkflowOf<A, W>, 'input', unknown>,
+  S
+>
+export type WorkflowResult<A, W> = DeclaredResult<WorkflowOf<A, W>, 'result'>
+export type SignalName<A, W> = keyof Signals<A, W> & string
+export type SignalValue<A, W, Name, S extends Side> = ValueOf<
+  Signals<A, W>[Name & keyof Signals<A, W>],
+  S
+>
 
 type Topics<A> = Section<A, 'topics', { '#': unknown }>
 type TopicKey<A> = keyof Topics<A> & string

@@ -12,7 +12,7 @@ import {
   matchesTopicGlob,
   type StandardSchema,
 } from '../../base/index.ts'
-import { type Conforming, conform, SchemaError } from '../../wire/browser.ts'
+import { type Conforming, conform, SchemaError, workflowQueue } from '../../wire/browser.ts'
 import type { ConsumeOptions } from '../queue/consumer.ts'
 import type { QueuedMessage } from '../queue/queued-message.ts'
 import type { Message } from '../topics/subscription.ts'
@@ -49,6 +49,7 @@ export class ContractChecks {
   readonly #queues: ReadonlyMap<string, StandardSchema>
   readonly #jobResults = new Map<string, StandardSchema | undefined>()
   readonly #functions: NonNullable<ContractSchemas['functions']>
+  readonly #workflows: NonNullable<ContractSchemas['workflows']>
   readonly #topics: ReadonlyMap<string, StandardSchema>
   /** The topic keys that contain wildcards, with their schemas, in contract order. */
   readonly #patterns: readonly (readonly [string, StandardSchema])[]
@@ -56,10 +57,12 @@ export class ContractChecks {
   #eventsSkipped = 0
   #quietUntilMs = Number.NEGATIVE_INFINITY
 
-  constructor(
-    env: Pick<Env, 'clock' | 'log'>,
-    { functions = {}, queues = {}, richValues = false, topics = {} }: ContractSchemas,
-  ) {
+  constructor(env: Pick<Env, 'clock' | 'log'>, schemas: ContractSchemas) {
+    const { functions = {}, richValues = false, topics = {}, workflows = {} } = schemas
+    const queues = { ...schemas.queues }
+    for (const [name, { input, result }] of Object.entries(workflows))
+      queues[workflowQueue(name)] = { payload: input, result }
+    this.#workflows = workflows
     this.#form = richValues ? RICH_VALUES : PLAIN_JSON
     this.richCalls = richValues ? new RichCalls(Object.keys(functions)) : undefined
     this.#functions = functions
@@ -93,6 +96,33 @@ export class ContractChecks {
     return this.#checkOutgoing(this.#schemaOf(topic), payload, `event on ${topic}`, publish)
   }
 
+  /**
+   * Calls `send` with the stripped value of a signal if it fits its workflow.
+   * @throws SchemaError, EncodingError
+   */
+  signalling<T>(
+    workflow: string,
+    name: string,
+    value: unknown,
+    send: (value: unknown) => T,
+  ): T | Promise<T> {
+    const schema = this.#signalSchema(workflow, name)
+    if (schema === undefined) return send(this.encodeFor(workflowQueue(workflow), value))
+    return this.#checkOutgoing(schema, value, `signal ${name} of workflow ${workflow}`, send)
+  }
+
+  /**
+   * Returns what its schema makes of a stored signal, or a promise if the schema is asynchronous.
+   * @throws SchemaError
+   */
+  readSignal(workflow: string, name: string, json: unknown): unknown {
+    const schema = this.#signalSchema(workflow, name)
+    const value = this.decodeFor(workflowQueue(workflow), json)
+    if (schema === undefined) return value
+    const checked = conform(schema, value, 'payload', `signal ${name} of workflow ${workflow}`)
+    return isThenable(checked) ? checked.then((done) => done.value) : checked.value
+  }
+
   /** Resolves when outgoing messages no longer wait for a schema. Undefined if none does. */
   get pending(): Promise<unknown> | undefined {
     return this.#outgoing.pending
@@ -120,6 +150,11 @@ export class ContractChecks {
   /** Returns undefined if the values of this function are plain JSON. */
   richFormOf(fun: string): ValueForm | undefined {
     return this.#isRichFunction(fun) ? this.#form : undefined
+  }
+
+  /** Prepares a value for `encodeJson`, so that {@link decodeFor} restores it. */
+  encodeFor(queue: string, value: unknown): unknown {
+    return this.#isRichQueue(queue) ? this.#form.encode(value) : value
   }
 
   /** Restores a stored payload or a job's result of this queue from its JSON form. */
@@ -250,6 +285,11 @@ export class ContractChecks {
 
   #isRichQueue(queue: string): boolean {
     return this.#form === RICH_VALUES && this.#queues.has(queue)
+  }
+
+  #signalSchema(workflow: string, name: string): StandardSchema | undefined {
+    const signals = this.#workflows[workflow]?.signals ?? {}
+    return Object.hasOwn(signals, name) ? signals[name] : undefined
   }
 
   #schemaOf(topic: string): StandardSchema | undefined {

@@ -31,6 +31,11 @@ const schemas = {
   wanted: 'a list with a Standard Schema for each parameter',
 }
 const { flag, object } = optionRules
+const signals = {
+  holds: (value: unknown) =>
+    object.holds(value) && Object.values(value as object).every(isStandardSchema),
+  wanted: 'an object with a Standard Schema for each signal',
+}
 
 /**
  * Gives nodes and clients their types, and has them check at run time what the compiler cannot:
@@ -62,14 +67,17 @@ export function defineContract<const S extends ContractSchemas>(
     functions: object,
     topics: object,
     queues: object,
+    workflows: object,
     richValues: flag,
   })
-  const { functions = {}, queues = {}, topics = {} } = given as ContractSchemas
+  const { functions = {}, queues = {}, topics = {}, workflows = {} } = given as ContractSchemas
   for (const [name, entry] of Object.entries(functions))
     checkMembers(`function '${name}'`, entry, { params: schemas, returns: schema }, 'params')
   for (const [name, entry] of Object.entries(queues))
     if (!isStandardSchema(entry))
       checkMembers(`queue '${name}'`, entry, { payload: schema, result: schema }, 'payload')
+  for (const [name, entry] of Object.entries(workflows))
+    checkMembers(`workflow '${name}'`, entry, { input: schema, result: schema, signals }, 'input')
   for (const [key, entry] of Object.entries(topics)) checkTopic(key, entry)
   return { ...given, createChecks: (env) => new ContractChecks(env, given) }
 }

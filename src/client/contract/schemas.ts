@@ -4,8 +4,8 @@ import type { StandardSchema } from '../../base/index.ts'
 export interface ContractSchemas {
   /**
    * Whether Date, Map, Set, bigint, bytes, `undefined` and NaN arrive as they were sent, in the
-   * functions, topics and queues that this contract declares. Senders and receivers must all use
-   * the contract. Default false, which sends plain JSON.
+   * functions, topics, queues and workflows that this contract declares. Senders and receivers must
+   * all use the contract. Default false, which sends plain JSON.
    */
   readonly richValues?: boolean | undefined
   /**
@@ -28,6 +28,12 @@ export interface ContractSchemas {
     | StandardSchema
     | { readonly payload: StandardSchema; readonly result?: StandardSchema | undefined }
   >
+  /** The schemas of each workflow. `result` provides the type that its function returns. */
+  readonly workflows?: ByName<{
+    readonly input: StandardSchema
+    readonly result?: StandardSchema | undefined
+    readonly signals?: ByName<StandardSchema>
+  }>
 }
 
 type ByName<T> = Readonly<Record<string, T>> | undefined

@@ -19,6 +19,7 @@ import type { SendOptions } from '../queue/queue-sender.ts'
 import type { QueuedMessage } from '../queue/queued-message.ts'
 import type { MessagesOptions, ReplyOptions } from '../topics/message-stream.ts'
 import type { Message, MessageOf, SubscribeOptions, Subscription } from '../topics/subscription.ts'
+import type { WorkflowMethods } from '../workflows/workflow-api.ts'
 import type {
   ConsumedPayload,
   FunctionsOf,
@@ -80,7 +81,7 @@ export interface TypedPresence<A> {
   ): Promise<PresenceWatch<T>>
 }
 
-interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A> {
+interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A>, WorkflowMethods<A> {
   readonly queues: QueueManagement<SentPayloads<A>>
   /** See {@link Client.subscribe}. */
   subscribe<P extends string>(

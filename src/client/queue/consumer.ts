@@ -358,8 +358,8 @@ export class QueueConsumer<T> implements Consumer {
       if (!isWithdrawn) void this.#report(error, message)
       const settle = () =>
         isWithdrawn
-          ? this.#letGo(work, hasKey)
-          : this.#fail(message, error, job?.hasBadResult === true)
+          ? this.#letGo(work, hasKey && !job.isSettled)
+          : this.#fail(message, error, job?.isFailureFinal === true)
       const { stillRunning } = message
       if (hasKey && stillRunning !== undefined) {
         const ended = this.#outwait(stillRunning, timeoutSeconds * 1000)
@@ -439,6 +439,9 @@ export class QueueConsumer<T> implements Consumer {
     return new JobMessage(message, {
       queue: this.queue,
       followers: this.#followers,
+      consumerId: this.#subscriberId,
+      isConsumerStopping: () => this.#isStopping,
+      ask: (fun, kwargs) => this.#askQueue(fun, kwargs),
       sendProgress: (progress) => this.#sendProgress(messageId, attempt, progress),
       readDependencies: (offset) => this.#readDependencies(messageId, offset),
     })
@@ -471,7 +474,7 @@ export class QueueConsumer<T> implements Consumer {
   /** Acknowledges a job with its result. Never rejects. */
   async #complete(job: JobMessage<T>, result: RawJson, work: Work, hasKey: boolean): Promise<void> {
     const { attempt, messageId } = job
-    if (job.isWithdrawn) await this.#letGo(work, hasKey)
+    if (job.isWithdrawn || job.isSettled) await this.#letGo(work, hasKey && !job.isSettled)
     else await this.#settle('queue_job_complete', { job_id: messageId, attempt, result })
     this.#end(work)
   }

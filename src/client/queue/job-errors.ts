@@ -62,7 +62,10 @@ const ENDINGS: Partial<Record<JobState, Ending>> = {
 }
 
 /** Creates the error for a job that ended without a result. */
-export function jobErrorOf(queue: string, report: JobReport<unknown>): JobError {
+export function jobErrorOf(
+  queue: string,
+  report: Pick<JobReport, 'error' | 'job_id' | 'state'>,
+): JobError {
   const [Class, ending] = ENDINGS[report.state] ?? [JobFailedError, 'failed']
   return new Class(queue, report.job_id, ending, report.error ?? report.state)
 }

@@ -17,6 +17,9 @@ import { refusedSend } from './refused-send.ts'
  */
 const JOB_ID = /^[!-~]{1,128}$/
 
+/** An option of `submit`: a queue that does not exist is not created for the job. */
+export const MUST_EXIST = Symbol('must exist')
+
 /** Submits jobs, and holds the state that all job handles of a client share. */
 export class Jobs {
   readonly timers: Env['timers']
@@ -54,6 +57,7 @@ export class Jobs {
       job_id: messageId,
       after: after.map((job) => ({ queue_name: job.queue, job_id: job.id })),
       ...(policy !== undefined && { on_dependency_failure: policy }),
+      ...(MUST_EXIST in options && { must_exist: true }),
     }
     const answer = await this.call({ kwargs, idempotent: messageId !== null }, 'queue_job_submit')
     const {

@@ -36,6 +36,10 @@ const PREFETCHED_CHARACTERS_MAX = 16_000_000
 export interface JobLink {
   readonly queue: string
   readonly followers: JobFollowers
+  readonly consumerId: string
+  isConsumerStopping(): boolean
+  /** Calls a function with the name of the queue. */
+  ask(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown>
   /** Sends one progress report. Never rejects. */
   sendProgress(progress: unknown): Promise<void>
   /** Reads some outcomes from `offset` on. The list is empty after the last one. */
@@ -61,15 +65,20 @@ export class JobMessage<T> extends HandledMessage<T> {
    * accessed `signal`.
    */
   isWithdrawn = false
-  /** Whether the handler returned a value that cannot be stored. */
-  hasBadResult = false
+  /** Whether a retry would fail too, for example because the result cannot be stored. */
+  isFailureFinal = false
+  /** Whether the delivery has ended in another way, so that the consumer must not settle it. */
+  isSettled = false
+  /** It differs after each retry of the job, and is undefined before the first one. */
+  readonly retryKey: string | undefined
 
   constructor(message: Omit<QueuedMessage<T>, 'dependencies' | 'signal'>, link: JobLink) {
     // Remove the job header, so that a handler that forwards the headers does not turn its own
     // messages into jobs.
-    const { [JOB_HEADER]: text, [JOB_RETRY_HEADER]: _, ...headers } = message.headers
+    const { [JOB_HEADER]: text, [JOB_RETRY_HEADER]: retryKey, ...headers } = message.headers
     super({ ...message, headers })
     this.#link = link
+    this.retryKey = retryKey
     const results = resultsIn(text)
     this.lacksResults = typeof results === 'number' && results <= PREFETCHED_CHARACTERS_MAX
     if (typeof results !== 'number') this.results = results
@@ -102,6 +111,23 @@ export class JobMessage<T> extends HandledMessage<T> {
     return all.slice(0, limit)
   }
 
+  get consumerId(): string {
+    return this.#link.consumerId
+  }
+
+  get isConsumerStopping(): boolean {
+    return this.#link.isConsumerStopping()
+  }
+
+  /** Resolves when the reports so far have been sent. */
+  get progressSent(): Promise<void> | undefined {
+    return this.#sending
+  }
+
+  ask(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown> {
+    return this.#link.ask(fun, kwargs)
+  }
+
   get user(): User | undefined {
     return ownerOfJob(this.messageId)
   }
@@ -117,7 +143,7 @@ export class JobMessage<T> extends HandledMessage<T> {
     try {
       return encodedResult(result)
     } catch (error) {
-      this.hasBadResult = true
+      this.isFailureFinal = true
       throw error
     }
   }

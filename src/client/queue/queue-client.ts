@@ -17,6 +17,9 @@ import { checkCallback, checkName, checkOptions } from '../check-options.ts'
 import type { ContractChecks } from '../contract/checks.ts'
 import { endedWith, sendSpan, traceHeaders } from '../traced-call.ts'
 import { SHARED_WARNINGS, ValueWarnings } from '../value-warnings.ts'
+import type { Definition } from '../workflows/worker.ts'
+import type { WorkflowOptions, WorkflowWorker } from '../workflows/workflow-api.ts'
+import { ClientWorkflows } from '../workflows/workflows.ts'
 import { BatchConsumer, type BatchHandler, type ConsumeBatchOptions } from './batch-consumer.ts'
 import { type ConsumeOptions, type Consumer, QueueConsumer } from './consumer.ts'
 import { HandlerScopes, type HandlerScopesDeps } from './handler-scopes.ts'
@@ -60,6 +63,7 @@ export abstract class QueueClient {
   readonly #scopeDeps: HandlerScopesDeps
   #queues: QueueManagement | undefined
   #cachedJobs: Jobs | undefined
+  #workflows: ClientWorkflows | undefined
 
   constructor(env: Env, options: ProgramOptions) {
     const { callGraph = true, contract, program, tracer } = options
@@ -186,6 +190,24 @@ export abstract class QueueClient {
 
   get jobs(): JobListing {
     return createJobListing((options, fun) => this.callWith(options, fun))
+  }
+
+  workflow(
+    name: string,
+    define: (run: never, input: never) => unknown,
+    options?: WorkflowOptions,
+  ): WorkflowWorker {
+    return this.workflows.define(name, define as Definition, options)
+  }
+
+  get workflows(): ClientWorkflows {
+    this.#workflows ??= new ClientWorkflows(this.#env, this)
+    return this.#workflows
+  }
+
+  /** Calls a function of the application, with the rich values of the contract. */
+  callFunction(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
+    return this.callWith(options, fun, ...args)
   }
 
   get #jobs(): Jobs {

@@ -178,6 +178,13 @@ export interface Node extends NamedSystems, Presence {
   /** Lists and inspects the jobs of a queue. See {@link Client.jobs}. */
   readonly jobs: Client['jobs']
   /**
+   * Defines a workflow and works on its runs, as {@link Client.workflow} does. When the node stops,
+   * running steps finish and their runs continue elsewhere.
+   */
+  readonly workflow: Client['workflow']
+  /** Starts, finds and schedules runs of workflows. See {@link Client.workflows}. */
+  readonly workflows: Client['workflows']
+  /**
    * Consumes a queue anywhere in the fabric, as {@link Client.consume} does. The consumer starts
    * once the node has started. When the node stops, running handlers get `drainSeconds`, but at
    * least 30 s, to finish.

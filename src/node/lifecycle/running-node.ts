@@ -390,6 +390,12 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     details: (...given) => this.#client.jobs.details(...given),
   }
 
+  readonly workflow: Node['workflow'] = (...given) => this.#client.workflow(...given)
+
+  get workflows(): Node['workflows'] {
+    return this.#client.workflows
+  }
+
   readonly consume: Node['consume'] = (...given) => this.#client.consume(...given)
 
   readonly consumeBatch: Node['consumeBatch'] = (...given) => this.#client.consumeBatch(...given)

@@ -17,6 +17,7 @@ import type {
   TopicName,
   TypedPresence,
   TypedQueueMethods,
+  WorkflowMethods,
 } from '../../client/for-nodes.ts'
 import type { Call, FunctionOptions } from '../../rpc/index.ts'
 import type { NamedSystems } from '../definitions.ts'
@@ -38,7 +39,7 @@ export type TypedNode<A, On extends keyof NamedSystems = never> = NodeOf<A> & {
 
 interface NodeOf<A> extends Omit<Node, keyof TypedMethods<A>>, TypedMethods<A> {}
 
-interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A> {
+interface TypedMethods<A> extends TypedQueueMethods<A>, TypedPresence<A>, WorkflowMethods<A> {
   /** The queues of this node. It is undefined until they are turned on. */
   readonly queues: TypedNodeQueues<A> | undefined
   /** See {@link Node.anywhere}. */

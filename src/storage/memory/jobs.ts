@@ -1,5 +1,7 @@
 import { JOB_ATTEMPTS_KEPT } from '../../wire/index.ts'
 import {
+  type DueJobs,
+  dueAmong,
   firstParts,
   hasEnded,
   JOB_PARTS,
@@ -49,7 +51,23 @@ export class MemoryJobs implements JobTable {
   }
 
   openJobs(queue: string): JobRow[] {
-    return this.#rows(queue).filter((row) => !hasEnded(row))
+    return this.#rows(queue).filter((row) => !hasEnded(row) && row.state !== 'suspended')
+  }
+
+  dueJobs(queue: string, untilMs: number, max: number): DueJobs {
+    const first: JobRow[] = []
+    let next: JobRow | undefined
+    for (const { row } of this.#of(queue).all.values()) {
+      if (row.state !== 'suspended' || row.wakeMs === null) continue
+      if (row.wakeMs <= untilMs) first.push(row)
+      else if (row.wakeMs < (next?.wakeMs ?? Number.POSITIVE_INFINITY)) next = row
+    }
+    first.sort((a, b) => (a.wakeMs as number) - (b.wakeMs as number))
+    return dueAmong(next === undefined ? first : [...first, next], untilMs, max)
+  }
+
+  countSuspended(queue: string): number {
+    return this.#rows(queue).filter(({ state }) => state === 'suspended').length
   }
 
   scanJobs(queue: string, scan: JobScan): ScannedJob[] {

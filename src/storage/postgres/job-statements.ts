@@ -41,6 +41,7 @@ export interface SharedStoredJob extends SharedScannedJob {
 export interface SharedJobCounts {
   readonly queue: number
   readonly blocked: number
+  readonly suspended: number
   /** The number of ended jobs. */
   readonly kept: number
   /** The age of the job that ended first. */
@@ -292,14 +293,14 @@ export const endBlocked = statement<
   UPDATE mpreg.job
   SET state = @state, error = @error, cause = @cause, ended = now(), children = after, after = NULL,
       failure_due = CASE WHEN @state = 'failed' THEN now() END
-  WHERE queue = @queue AND name = @id AND state = 'blocked'
+  WHERE queue = @queue AND name = @id AND state IN ('blocked', 'suspended')
   RETURNING name`)
 
 export const removeBlocked = statement<{ queue: number }>(`
   UPDATE mpreg.job
   SET state = 'removed', ended = now(), children = after, after = NULL, message = NULL,
       results = '{}'
-  WHERE queue = @queue AND state = 'blocked'
+  WHERE queue = @queue AND state IN ('blocked', 'suspended')
   RETURNING name`)
 
 /** Deletes the dead letter first, because a redrive locks it before it locks the job. */
@@ -342,6 +343,8 @@ export const countJobs = statement<
 >(`
   SELECT number AS queue, kept, date_part('epoch', now() - oldest) AS "oldestSeconds",
          (SELECT count(*) FROM mpreg.job WHERE queue = number AND state = 'blocked') AS blocked,
+         (SELECT count(*) FROM mpreg.job WHERE queue + 0 = number AND state = 'suspended')
+           AS suspended,
          EXISTS (SELECT FROM mpreg.job WHERE queue + 0 = number AND cause IS NOT NULL)
            AS "hasFailedParents"
   FROM mpreg.queue, LATERAL (

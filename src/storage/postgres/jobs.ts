@@ -12,6 +12,7 @@ import {
 } from '../job-table.ts'
 import { gathered } from './gather.ts'
 import * as sql from './job-statements.ts'
+import { PostgresJobSteps } from './job-steps.ts'
 import type { Query } from './query.ts'
 import type { Claim, SharedRemoved } from './shared-queue-store.ts'
 import { storableText } from './storable-text.ts'
@@ -36,6 +37,7 @@ const COMPLETION_CHARACTERS = 4_000
 export class PostgresJobTables {
   readonly #query: Query
   readonly #cluster: string
+  readonly steps: PostgresJobSteps
   /** Callers that ask at the same time share one statement. */
   readonly #read = gathered<Reading, SharedJobReading[]>({
     weightMax: READ_AT_ONCE,
@@ -51,6 +53,7 @@ export class PostgresJobTables {
   constructor(query: Query, cluster: string) {
     this.#query = query
     this.#cluster = cluster
+    this.steps = new PostgresJobSteps(query)
   }
 
   /** Returns one reading for each id, which is undefined if there is no such job. */
@@ -146,7 +149,7 @@ export class PostgresJobTables {
     return (await sql.blockedIds(this.#query, { queue })).map(({ name }) => name)
   }
 
-  /** Returns false if the job is not blocked. */
+  /** Returns false if the job is neither blocked nor suspended. */
   async endBlocked(
     queue: number,
     id: string,

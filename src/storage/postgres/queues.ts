@@ -290,12 +290,13 @@ export class PostgresQueueTables {
   async tend(): Promise<SharedChanges> {
     // Superseded messages go first, so that none of them becomes ready.
     this.#onReplaced(await removeSuperseded(this.#query))
-    const [failed, ready] = await Promise.all([
+    const [failed, ready, resumed] = await Promise.all([
       deliveries.reclaimOverdue(this.#query, {}),
       deliveries.promoteDelayed(this.#query, {}),
+      this.jobs.steps.wakeDue(),
     ])
     await this.#removeReplaced(failed)
-    return { failed, ready: [...new Set(ready.map(({ queue }) => queue))] }
+    return { failed, ready: [...new Set([...ready.map(({ queue }) => queue), ...resumed])] }
   }
 
   async #acknowledge(batch: readonly Acknowledgement[]): Promise<(SharedRemoved | undefined)[]> {

@@ -5,6 +5,8 @@
 import type { DatabaseSync } from 'node:sqlite'
 import { JOB_ATTEMPTS_KEPT } from '../../wire/index.ts'
 import {
+  type DueJobs,
+  dueAmong,
   firstParts,
   hasEnded,
   JOB_PARTS,
@@ -32,8 +34,8 @@ export const JOB_TABLES = `
   CREATE TABLE IF NOT EXISTS job (
     queue INTEGER NOT NULL, id TEXT NOT NULL, state TEXT NOT NULL, has_ended INTEGER NOT NULL,
     submitted INTEGER NOT NULL, since INTEGER NOT NULL, key TEXT, trace TEXT,
-    attempts INTEGER NOT NULL, message INTEGER, is_unhandled INTEGER NOT NULL, cause TEXT,
-    error TEXT, progress_count INTEGER NOT NULL, progress TEXT, result TEXT,
+    attempts INTEGER NOT NULL, message INTEGER, wake INTEGER, is_unhandled INTEGER NOT NULL,
+    cause TEXT, error TEXT, progress_count INTEGER NOT NULL, progress TEXT, result TEXT,
     UNIQUE (queue, id)
   ) STRICT;
   CREATE INDEX IF NOT EXISTS job_state ON job (queue, state, submitted, id);
@@ -41,6 +43,7 @@ export const JOB_TABLES = `
   CREATE INDEX IF NOT EXISTS job_ended ON job (queue, since) WHERE has_ended = 1;
   CREATE INDEX IF NOT EXISTS job_unhandled ON job (queue, id) WHERE is_unhandled = 1;
   CREATE INDEX IF NOT EXISTS job_caused ON job (queue, id) WHERE cause IS NOT NULL;
+  CREATE INDEX IF NOT EXISTS job_wake ON job (queue, wake) WHERE state = 'suspended';
   CREATE TABLE IF NOT EXISTS job_part (
     queue INTEGER NOT NULL, id TEXT NOT NULL, name TEXT NOT NULL, value TEXT NOT NULL,
     UNIQUE (queue, id, name)
@@ -70,7 +73,7 @@ export const JOB_TABLES = `
 const SCANNED = `id, state, key, trace AS traceId, submitted AS submittedMs, since AS sinceMs,
   attempts, error, cause`
 const WHOLE = `${SCANNED}, message AS row, is_unhandled AS isUnhandled, progress,
-  progress_count AS progressCount, result`
+  wake AS wakeMs, progress_count AS progressCount, result`
 const BACKWARDS = `submitted >= ? AND (submitted, id) < (?, ?)
   ORDER BY submitted DESC, id DESC LIMIT ?`
 const PARTS = 'job_part WHERE queue = ? AND id = ? AND name >= ? AND name < ?'
@@ -79,6 +82,10 @@ const STATEMENTS = {
   read: `SELECT ${WHOLE} FROM job WHERE queue = ? AND id = ?`,
   open: `SELECT ${WHOLE} FROM job INDEXED BY job_state
     WHERE queue = ? AND state IN ('blocked', 'queued') ORDER BY state, submitted`,
+  due: `SELECT id, wake AS wakeMs FROM job INDEXED BY job_wake
+    WHERE queue = ? AND state = 'suspended' AND wake IS NOT NULL ORDER BY wake LIMIT ?`,
+  suspended: `SELECT count(*) AS jobs FROM job INDEXED BY job_wake
+    WHERE queue = ? AND state = 'suspended'`,
   byId: `SELECT ${SCANNED} FROM job WHERE queue = ? AND id = ?`,
   byKey: `SELECT ${SCANNED} FROM job INDEXED BY job_key WHERE queue = ? AND key = ? AND ${BACKWARDS}`,
   byState: `SELECT ${SCANNED} FROM job INDEXED BY job_state
@@ -87,14 +94,14 @@ const STATEMENTS = {
     WHERE queue = ? AND cause IS NOT NULL AND id > ? ORDER BY id LIMIT ?`,
   isUnhandled: `SELECT ${SCANNED} FROM job INDEXED BY job_unhandled
     WHERE queue = ? AND is_unhandled = 1 AND id > ? ORDER BY id LIMIT ?`,
-  write: `INSERT INTO job VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+  write: `INSERT INTO job VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
     ON CONFLICT (queue, id) DO UPDATE SET
       state = excluded.state, has_ended = excluded.has_ended,
       submitted = min(submitted, excluded.submitted), since = excluded.since, key = excluded.key,
       trace = excluded.trace, attempts = excluded.attempts, message = excluded.message,
       is_unhandled = excluded.is_unhandled, cause = excluded.cause, error = excluded.error,
       progress_count = excluded.progress_count, progress = excluded.progress,
-      result = excluded.result`,
+      result = excluded.result, wake = excluded.wake`,
   remove: 'DELETE FROM job WHERE queue = ? AND id = ?',
   removeSome: `DELETE FROM job
     WHERE rowid IN (SELECT rowid FROM job WHERE queue = ? LIMIT ${JOBS_PRUNED_AT_ONCE})`,
@@ -137,6 +144,15 @@ export class SqliteJobTables implements JobTable {
 
   openJobs(queue: string): JobRow[] {
     return this.#sql.open.all(this.#numberOf(queue)).map(rowOf)
+  }
+
+  dueJobs(queue: string, untilMs: number, max: number): DueJobs {
+    const first = this.#sql.due.all(this.#numberOf(queue), max + 1)
+    return dueAmong(first as unknown as JobRow[], untilMs, max)
+  }
+
+  countSuspended(queue: string): number {
+    return Number(this.#sql.suspended.get(this.#numberOf(queue))?.jobs)
   }
 
   scanJobs(queue: string, scan: JobScan): ScannedJob[] {
@@ -200,6 +216,7 @@ export class SqliteJobTables implements JobTable {
     this.#sql.write.run(
       ...[queue, id, job.state, Number(hasEnded(job)), job.submittedMs, job.sinceMs],
       ...[key === null ? null : JSON.stringify(key), job.traceId, job.attempts, job.row],
+      job.wakeMs,
       ...[Number(job.isUnhandled), job.cause, error === null ? null : JSON.stringify(error)],
       ...[job.progressCount, progress.length === 0 ? null : JSON.stringify(progress), job.result],
     )

@@ -1,5 +1,5 @@
 /** Turns degradations into the suspicions from which the list of problems is made. */
-import type { Subject } from '../../wire/index.ts'
+import { type Subject, workflowQueue } from '../../wire/index.ts'
 import { commands } from '../doctor/commands.ts'
 import type { DegradationCode, Suspicion } from '../doctor/finding.ts'
 import { shellCommand } from '../doctor/shell-command.ts'
@@ -223,5 +223,7 @@ function commandOf({ series: { kind, name } }: Degradation, nodeId: string): str
       return shellCommand('mpreg monitor clients --text', name)
     case 'storage':
       return commands.explainPeer(nodeId)
+    case 'step':
+      return commands.queueInfo(workflowQueue(name.slice(0, name.indexOf('/'))), nodeId)
   }
 }

@@ -24,6 +24,7 @@ const OPERATIONS: Readonly<Record<string, (name: string) => string>> = {
   connection: (name) => `connections of ${name}`,
   'connection reconnect': (name) => `reconnections of ${name}`,
   storage: (name) => `storage operations '${name}'`,
+  'step handle': (name) => `attempts of workflow step '${name}'`,
 }
 
 const PREDICATES: Partial<Record<Symptom, string>> = {

@@ -8,5 +8,6 @@ export const WORK_KINDS = [
   'cache',
   'connection',
   'storage',
+  'step',
 ] as const
 export type WorkKind = (typeof WORK_KINDS)[number]

@@ -104,6 +104,10 @@ export interface JobsSummary {
    * The number of jobs that are waiting for other jobs. They are not counted as waiting messages.
    */
   readonly blocked: number
+  /** The number of runs of a workflow that sleep or wait. Older nodes leave it out. */
+  readonly suspended?: number
+  /** When the next of them is due, in Unix seconds. A queue in PostgreSQL leaves it out. */
+  readonly next_wake_at?: number | null
   readonly outcomes_kept: number
   /** The number of outcomes that were dropped early to make room for newer ones. */
   readonly outcomes_dropped: number

@@ -35,6 +35,7 @@ const KINDS: Readonly<Record<WorkKind, readonly [title: string, ...splits: WorkS
   cache: ['Cache', 'node'],
   connection: ['Connections', 'node'],
   storage: ['Storage', 'node'],
+  step: ['Workflow steps', 'program', 'release', 'node'],
 }
 
 const OPERATIONS: Readonly<Record<string, string>> = {

@@ -20,6 +20,7 @@ const NOUNS: Readonly<Record<WorkKind, string>> = {
   cache: 'Cache namespace',
   connection: 'Connections of',
   storage: 'Storage operation',
+  step: 'Workflow step',
 }
 
 interface Rule {

@@ -9,6 +9,7 @@ import { replicas } from './010-replicas.ts'
 import { coordination } from './011-coordination.ts'
 import { jobHistory } from './020-job-history.ts'
 import { queueChanges } from './030-queue-changes.ts'
+import { jobSteps } from './040-job-steps.ts'
 import type { Migration } from './migration.ts'
 
 /** Every migration, in the order of their numbers. The numbers may have gaps. */
@@ -24,4 +25,5 @@ export const MIGRATIONS: readonly Migration[] = [
   coordination,
   jobHistory,
   queueChanges,
+  jobSteps,
 ]

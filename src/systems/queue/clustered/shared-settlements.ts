@@ -42,6 +42,7 @@ export class SharedSettlements implements Settlements {
       number,
       acknowledge: (...args) => this.acknowledge(...args),
       complete: (claim) => this.#complete(claim),
+      suspended: (claim, ms) => this.#acknowledged(claim, { hasKey: true, ms }),
       changed: () => wakeUps.wakeAllNodes(),
     })
   }
@@ -106,18 +107,21 @@ export class SharedSettlements implements Settlements {
   }
 
   #complete(claim: Claim): Promise<boolean> {
-    const { counts, number, state, store, wakeUps } = this.#rows
+    const { number, state, store } = this.#rows
     return retried(state, async () => {
       const removed = await store.remove(number, claim)
-      if (removed === undefined) return false
-      const { hasKey, ms } = removed
-      counts.add('inFlight', -1)
-      this.#onLeftFlight?.()
-      if (hasKey || (state.config.max_in_flight_per_key ?? null) !== null) wakeUps.wakeAllNodes()
-      this.taken?.handled(claim.id, claim.consumer, ms)
-      state.tally.acknowledged({ message_id: claim.id }, ms)
-      return true
+      if (removed !== undefined) this.#acknowledged(claim, removed)
+      return removed !== undefined
     })
+  }
+
+  #acknowledged(claim: Claim, { hasKey, ms }: { hasKey: boolean; ms: number }): void {
+    const { counts, state, wakeUps } = this.#rows
+    counts.add('inFlight', -1)
+    this.#onLeftFlight?.()
+    if (hasKey || (state.config.max_in_flight_per_key ?? null) !== null) wakeUps.wakeAllNodes()
+    this.taken?.handled(claim.id, claim.consumer, ms)
+    state.tally.acknowledged({ message_id: claim.id }, ms)
   }
 
   /** Makes a message wait as it did before its delivery, which no handler has seen. */

@@ -179,7 +179,9 @@ export class LocalEngine implements QueueEngine {
 
   get unfinished(): UnfinishedMessages {
     const { jobs, limits } = this.#state
-    const unsaved = this.isDurable ? 0 : this.intake.backlogSize + jobs.blocked.size
+    const unsaved = this.isDurable
+      ? 0
+      : this.intake.backlogSize + jobs.blocked.size + jobs.suspended
     return { delivered: limits.inFlight, unsaved }
   }
 
@@ -204,7 +206,7 @@ export class LocalEngine implements QueueEngine {
 
   close(): number {
     const { jobs, journal, limits, messages, rounds } = this.#state
-    const left = this.intake.backlogSize + limits.inFlight + jobs.blocked.size
+    const left = this.intake.backlogSize + limits.inFlight + jobs.blocked.size + jobs.suspended
     for (const { early } of messages.values()) early?.refuse()
     this.settlements.close()
     rounds.close()

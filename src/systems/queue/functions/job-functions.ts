@@ -11,6 +11,7 @@ import {
   JOB_RESULT_CHARACTERS_MAX,
   type JobReference,
   type QueueSendOptions,
+  queueRefusal,
   RawJson,
 } from '../../../wire/index.ts'
 import type { SystemFunction } from '../../contract/index.ts'
@@ -18,7 +19,7 @@ import { checkMessageId, isMessageId } from '../core/config.ts'
 import { checkCount, checkSeconds } from '../core/request-checks.ts'
 import { JobArgumentError } from '../jobs/job-errors.ts'
 import { jobReport } from '../jobs/job-store.ts'
-import type { NodeJobs } from '../jobs/node-jobs.ts'
+import type { NodeJobs, SubmitAnswer } from '../jobs/node-jobs.ts'
 import { measuredSend } from '../observability/measured-sends.ts'
 import {
   attempt,
@@ -36,6 +37,7 @@ import {
 import { jobRepairFunctions } from './job-repair-functions.ts'
 import { type QueueAccess, type QueueFunctionsDeps, QueueNotFoundError } from './queue-access.ts'
 import { queueFunction } from './queue-function.ts'
+import { stepFunctions } from './step-functions.ts'
 
 /** A caller waits no longer at a time: connections on the way may not live for ever. */
 const WAIT_MS_MAX = 20_000
@@ -43,6 +45,10 @@ const WAIT_MS_MAX = 20_000
 const ANSWER_MS = 1_000
 /** That one call asks for, and that one job waits for. */
 const JOBS_MAX = 1_000
+/**
+ * How long a queue that must exist may take to appear, because another node has just declared it.
+ */
+const APPEARING_MS = 2_000
 const REASON_CHARACTERS_MAX = 1_000
 
 export function jobFunctions(
@@ -54,6 +60,7 @@ export function jobFunctions(
     submitFunction(access, jobs, deps),
     statusFunction(access, jobs, deps),
     ...jobRepairFunctions(access, jobs),
+    ...stepFunctions(access, jobs, deps.meters),
     declare(
       'queue_job_cancel',
       'Cancels a job that is blocked, waits or runs. It is not delivered again.',
@@ -96,15 +103,9 @@ export function jobFunctions(
 function submitFunction(
   access: QueueAccess,
   jobs: NodeJobs,
-  { claims, host, meters, queues }: QueueFunctionsDeps,
+  deps: QueueFunctionsDeps,
 ): SystemFunction {
-  /** Where the preset says so, a job creates its queue as a message does. */
-  async function createIfMissing(queueName: string): Promise<void> {
-    if (await queues.isKnown(queueName, 0)) return
-    if ((access.joined?.absent.of(queueName).length ?? 0) > 0) return
-    if (await queues.changes.create(queueName)) await claims?.claim(queueName)
-  }
-
+  const { host, meters, queues } = deps
   return declare(
     'queue_job_submit',
     'Sends a message to a queue as a job, whose outcome the queue keeps.',
@@ -118,6 +119,7 @@ function submitFunction(
       after: optional('list[dict] | None', 'jobs to wait for, each as {queue_name, job_id}'),
       local_only: localOnly,
       on_dependency_failure: optional('str | None', 'fail (the default), run or wait'),
+      must_exist: optional('bool', 'fail instead of creating a queue that does not exist', false),
     },
     async (
       call: Call,
@@ -129,6 +131,7 @@ function submitFunction(
       after: Given<readonly unknown[]>,
       isLocal: boolean,
       policy: DependencyFailurePolicy | null,
+      mustExist: boolean,
     ) => {
       access.checkSender(call)
       if (policy !== null && !DEPENDENCY_FAILURE_POLICIES.includes(policy))
@@ -143,7 +146,10 @@ function submitFunction(
       }
       // Nothing is awaited for a known queue, or a later message would overtake this job.
       const isKnown = queues.get(queueName) !== undefined || access.announced(queueName).length > 0
-      if (queues.autoCreates && !isLocal && !isKnown) await createIfMissing(queueName)
+      if (queues.autoCreates && !isLocal && !isKnown && !mustExist)
+        await createIfMissing(access, deps, queueName)
+      if (mustExist && !isKnown && (await isMissing(access, deps, queueName, APPEARING_MS)))
+        return notFound(queueName)
       // Release 0.3.0 refuses an argument that it does not know.
       const more = policy === null ? {} : { on_dependency_failure: policy }
       const kwargs = () => ({ payload: job.payload, topic, options, job_id: id, after, ...more })
@@ -158,6 +164,31 @@ function submitFunction(
     },
     { raw: true },
   )
+}
+
+async function isMissing(
+  access: QueueAccess,
+  { queues }: QueueFunctionsDeps,
+  queueName: string,
+  waitMs: number,
+): Promise<boolean> {
+  if (await queues.isKnown(queueName, waitMs)) return false
+  return (access.joined?.absent.of(queueName).length ?? 0) === 0
+}
+
+/** Where the preset says so, a job creates its queue as a message does. */
+async function createIfMissing(
+  access: QueueAccess,
+  deps: QueueFunctionsDeps,
+  queueName: string,
+): Promise<void> {
+  if (!(await isMissing(access, deps, queueName, 0))) return
+  if (await deps.queues.changes.create(queueName)) await deps.claims?.claim(queueName)
+}
+
+function notFound(queueName: string): SubmitAnswer {
+  const { code, text } = queueRefusal('queue_not_found', queueName)
+  return { job_id: '', error_message: text, error_code: code, is_new: false }
 }
 
 function statusFunction(

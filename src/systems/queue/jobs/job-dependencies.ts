@@ -10,10 +10,12 @@ import { backOff, type Cancel, type Env, type LogScope, LongPolls } from '../../
 import { JOB_PARTS, type JobPart } from '../../../storage/index.ts'
 import {
   type DependencyFailurePolicy,
+  encodeJson,
   errorLine,
   isOpenJob,
   isRetryableJob,
   JOB_HEADER,
+  JOB_RELAY_HEADER,
   JOB_RESULT_CHARACTERS_MAX,
   type JobReference,
   type JobReport,
@@ -180,6 +182,8 @@ export class JobDependencies {
     const job = await queue.jobs.blockedJob(id)
     if (job === undefined) return
     const { options, payload, repeatKey, topic } = job
+    const target = options.headers?.[JOB_RELAY_HEADER]
+    if (target !== undefined) return relay(queue, id, target)
     const send = (header: string) =>
       queue.durably.send(
         topic,
@@ -291,6 +295,14 @@ export class JobDependencies {
     else job.failure ??= { error: dependencyFailure(dependency, report), cause: dependency }
     job.wake()
   }
+}
+
+/** Signals the outcome of a blocked job's dependency to the job `target` of the same queue. */
+async function relay({ jobs }: Queue, id: string, target: string): Promise<void> {
+  const [part] = await jobs.parts(id, JOB_PARTS.dependency, '')
+  const signal = part && { key: id, name: id, value: encodeJson(outcomeIn(part.value)) }
+  if (signal !== undefined) await jobs.steps.signal(target, signal)
+  await jobs.steps.dropRelay(id)
 }
 
 /** Returns the value of the job header, and a shorter one in case the message is too large. */

@@ -20,7 +20,7 @@ export function newRow(id: string, state: string, nowMs: number): JobRow {
   return {
     ...{ id, state, submittedMs: nowMs, sinceMs: nowMs, key: null, traceId: null, attempts: 0 },
     ...{ error: null, cause: null, row: null, isUnhandled: false, result: null },
-    ...{ progress: [], progressCount: 0 },
+    ...{ progress: [], progressCount: 0, wakeMs: null },
   }
 }
 

@@ -3,6 +3,7 @@ import { hasEnded, JOB_PARTS, type JobScan, type ScannedJob } from '../../../sto
 import {
   type DependencyOutcome,
   isRetryableJob,
+  JOB_RELAY_PREFIX,
   type JobDetails,
   type JobPage,
   type JobQuery,
@@ -19,7 +20,7 @@ import { describeSteps } from './step-history.ts'
 const EXAMINED_MAX = 5_000
 const PARENTS_LISTED = 1_000
 const FAILED_STATES = ['failed', 'cancelled', 'expired', 'removed']
-const STORED_STATES = ['blocked', 'queued', 'completed', ...FAILED_STATES]
+const STORED_STATES = ['blocked', 'queued', 'suspended', 'completed', ...FAILED_STATES]
 /** The start of the year 10000, and a text that sorts after every id. */
 const LATEST = { submittedMs: 253_402_300_800_000, id: '\x7f' }
 
@@ -122,6 +123,7 @@ function statesOf({ error, state }: JobQuery): string[] {
 function matcherOf({ error, key, state }: JobQuery): (job: ScannedJob) => boolean {
   const text = error?.toLowerCase()
   return (job) =>
+    !job.id.startsWith(JOB_RELAY_PREFIX) &&
     (state === undefined || job.state === state) &&
     (key === undefined || job.key === key) &&
     (text === undefined || listedError(job)?.toLowerCase().includes(text) === true)

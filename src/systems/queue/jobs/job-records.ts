@@ -55,11 +55,14 @@ export class JobRecords {
   /** The open jobs by id, in the order in which they got their state. */
   readonly blocked = new Map<string, JobRow>()
   readonly queued = new Map<string, JobRow>()
+  /** The number of suspended jobs, whose rows are only in the archive. */
+  suspended = 0
   /** When blocked jobs were cancelled. Their messages may still be on the way into the queue. */
   readonly #cancelledMs = new Map<string, number>()
   #blockedListener: BlockedListener | undefined
   #onMerged: ((entries: readonly JobEntry[]) => void) | undefined
   #onTidy: (() => void) | undefined
+  #onClose: (() => void) | undefined
   /** Set while there are jobs. */
   #cancelTidying: Cancel | undefined
 
@@ -77,6 +80,7 @@ export class JobRecords {
     if (place === undefined) return
     this.#migrate(place)
     for (const row of this.archive.now.openJobs(name)) this.#index(row)
+    this.suspended = this.archive.now.countSuspended(name)
     this.archive.pruneNow()
     if (this.archive.kept > 0) this.#startTidying()
   }
@@ -105,6 +109,10 @@ export class JobRecords {
   /** Calls the listener every few seconds while there are jobs. */
   onTidy(listener: () => void): void {
     this.#onTidy = listener
+  }
+
+  onClose(listener: () => void): void {
+    this.#onClose = listener
   }
 
   // --- what the queue reports ---
@@ -137,7 +145,10 @@ export class JobRecords {
     if (this.queued.get(id)?.row === (row ?? null)) return
     const key = this.peek(id)?.key ?? keyOf(options)
     const traceId = traceIdOf(options)
-    this.set({ ...newRow(id, 'queued', this.nowMs()), key, traceId, row: row ?? null })
+    // A job that resumes keeps its progress.
+    const { progress = [], progressCount = 0 } = this.blocked.get(id) ?? {}
+    const job = { ...newRow(id, 'queued', this.nowMs()), progress, progressCount }
+    this.set({ ...job, key, traceId, row: row ?? null })
   }
 
   delivered(stored: StoredMessage): void {
@@ -182,9 +193,20 @@ export class JobRecords {
 
   /** The queue was purged. */
   removeBlocked(): number {
-    const ids = [...this.blocked.keys()]
-    for (const id of ids) this.end(id, 'removed')
-    return ids.length
+    const jobs = [...this.blocked.values(), ...this.#suspendedJobs()]
+    for (const job of jobs) this.endJob(job, 'removed')
+    return jobs.length
+  }
+
+  /** Blocks the process. */
+  #suspendedJobs(): readonly JobRow[] {
+    if (this.suspended === 0) return []
+    const { journal, name } = this.#init
+    journal?.writeNow()
+    const before = { submittedMs: Number.MAX_SAFE_INTEGER, id: '' }
+    const scan = { states: ['suspended'], before, sinceMs: 0, max: this.suspended }
+    const ids = this.archive.now.scanJobs(name, scan).map(({ id }) => id)
+    return this.archive.now.readJobs(name, ids)
   }
 
   // --- merging ---
@@ -229,7 +251,13 @@ export class JobRecords {
   /** Ends an open job. */
   end(id: string, state: JobEnd, outcome: JobOutcome = {}): void {
     const job = this.queued.get(id) ?? this.blocked.get(id)
-    if (job === undefined) return
+    if (job !== undefined) this.endJob(job, state, outcome)
+  }
+
+  /** Ends an open job whose row is current. */
+  endJob(job: JobRow, state: JobEnd, outcome: JobOutcome = {}): void {
+    const { id } = job
+    if (job.state === 'suspended') this.suspended--
     const { attempts = 0, cause = null, message, result = null } = outcome
     const error = outcome.error === undefined ? null : shortened(outcome.error)
     const sinceMs = this.nowMs()
@@ -276,6 +304,7 @@ export class JobRecords {
   close(): void {
     this.#cancelTidying?.()
     this.attempts.close()
+    this.#onClose?.()
     this.watchers.notifyAll()
   }
 

@@ -24,9 +24,11 @@ import {
   type QueueSendOptions,
   RawJson,
 } from '../../../wire/index.ts'
+import type { StepStore } from './step-store.ts'
 
 /** Promises reject with StorageError. */
 export interface JobStore {
+  readonly steps: StepStore
   /** One for each id, in their order. */
   reports(ids: readonly string[]): Promise<JobReport[]>
   /** True if the store can tell at once that no job has this id. Otherwise `reports` decides. */
@@ -44,7 +46,7 @@ export interface JobStore {
     attempt: number | undefined,
     result: string,
   ): Promise<boolean>
-  /** Ends a job that is blocked, waits or runs. False: it had ended, or is unknown. */
+  /** Ends a job that is blocked, suspended, waits or runs. False: it had ended, or is unknown. */
   cancel(id: string, reason: string): Promise<boolean>
 
   /**

@@ -36,8 +36,10 @@ import {
   type StoredJob,
   WAITS_LISTED,
 } from './job-store.ts'
+import { LocalSteps } from './local-steps.ts'
 
 export class LocalJobs implements JobStore {
+  readonly steps: LocalSteps
   readonly #state: LocalQueueState
   readonly #records: JobRecords
   readonly #lifecycle: MessageLifecycle
@@ -64,6 +66,8 @@ export class LocalJobs implements JobStore {
     this.#acknowledgements = acknowledgements
     this.#contents = contents
     this.#backlog = backlog
+    this.steps = new LocalSteps(state, acknowledgements)
+    this.#records.onClose(() => this.steps.close())
     this.#records.onTidy(() => this.#endLost(this.#records.queued.keys()))
     this.#records.onMerged((entries) => this.#takeOver(entries))
   }
@@ -107,6 +111,10 @@ export class LocalJobs implements JobStore {
 
   async cancel(id: string, reason: string): Promise<boolean> {
     const { journal, messages, name, reserved } = this.#state
+    while (this.#records.suspended > 0 && !this.#isOpenInMemory(id)) {
+      if (await this.steps.cancel(id, reason)) return true
+      if (this.#records.peek(id)?.state !== 'suspended') break
+    }
     while (messages.get(id)?.place === 'recording') await journal?.written()
     this.#endLost([id])
     const record = this.#records.queued.get(id) ?? this.#records.blocked.get(id)
@@ -120,6 +128,10 @@ export class LocalJobs implements JobStore {
     this.#withdraw(record)
     await journal?.written()
     return true
+  }
+
+  #isOpenInMemory(id: string): boolean {
+    return this.#records.queued.has(id) || this.#records.blocked.has(id)
   }
 
   /** Removes the message of a job that has ended. */
@@ -302,6 +314,8 @@ export class LocalJobs implements JobStore {
     const oldest = [...blocked.keys().take(WAITS_LISTED)]
     return {
       blocked: blocked.size,
+      suspended: this.#records.suspended,
+      next_wake_at: this.steps.nextWakeAt,
       outcomes_kept: archive.kept,
       outcomes_dropped: archive.dropped,
       waits: oldest.map((id) => ({ job_id: id, waits_for: this.#waitsOf(id) })),
@@ -362,6 +376,7 @@ export class LocalJobs implements JobStore {
 
   /** Only the message knows whether a queued job waits or runs. */
   #withDelivery(job: ScannedJob): ScannedJob {
+    if (this.#records.blocked.get(job.id)?.wakeMs === 0) return { ...job, state: 'waiting' }
     if (job.state !== 'queued') return job
     const stored = this.#state.messages.get(job.id)
     const state = stored?.place === 'in_flight' ? 'running' : 'waiting'

@@ -28,6 +28,7 @@ import { parentPart, referenceText } from './job-parts.ts'
 import { JobReports } from './job-reports.ts'
 import { JobSearch } from './job-search.ts'
 import { jobOptions } from './job-store.ts'
+import { lastStep } from './step-history.ts'
 
 export interface Submission {
   /** Null: a new one. */
@@ -95,6 +96,10 @@ export class NodeJobs {
 
   get isStopping(): boolean {
     return this.#reports.isStopping
+  }
+
+  newId(): string {
+    return this.#env.random.ulid()
   }
 
   /** Begins to release blocked jobs. */
@@ -210,7 +215,14 @@ export class NodeJobs {
       )
     if (job.message === undefined)
       throw new JobNotRetryableError(queue.name, id, 'its payload was not kept; submit a new job')
-    const repeatKey = this.#env.random.ulid()
+    const { followed_by: later, name: failed } = (await lastStep(queue.jobs, id)) ?? {}
+    if (later !== undefined)
+      throw new JobNotRetryableError(
+        queue.name,
+        id,
+        `step '${later}' has run since step '${failed}' failed, and may have undone earlier steps; start a new run`,
+      )
+    const repeatKey = this.newId()
     const { options } = job.message
     const headers = { ...options.headers, [JOB_RETRY_HEADER]: repeatKey }
     const again = {

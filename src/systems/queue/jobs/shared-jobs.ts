@@ -38,6 +38,7 @@ import {
   WAITS_LISTED,
 } from './job-store.ts'
 import { JobWatchers } from './job-watchers.ts'
+import { SharedSteps } from './shared-steps.ts'
 
 /** What the jobs need of their queue. */
 export interface SharedJobsQueue {
@@ -45,11 +46,14 @@ export interface SharedJobsQueue {
   acknowledge(id: string, consumer: string, attempt: number | undefined): boolean | Promise<boolean>
   /** Acknowledges a message that a consumer has received, with the result in its claim. */
   complete(claim: Claim): Promise<boolean>
+  /** Counts a delivery that has ended because its job was suspended, and wakes all nodes. */
+  suspended(claim: Claim, ms: number): void
   /** Wakes this node and the others for the queue. */
   changed(): void
 }
 
 export class SharedJobs implements JobStore {
+  readonly steps: SharedSteps
   readonly #state: QueueState
   readonly #store: SharedQueueStore['jobs']
   readonly #queue: SharedJobsQueue
@@ -63,6 +67,7 @@ export class SharedJobs implements JobStore {
   readonly #blocked = new Set<string>()
   #blockedListener: BlockedListener | undefined
   #onFailedParent: (() => void) | undefined
+  #suspended = 0
   #outcomesKept = 0
   #outcomesDropped = 0
   #waits: JobsSummary['waits'] = []
@@ -71,6 +76,7 @@ export class SharedJobs implements JobStore {
     this.#state = state
     this.#store = store
     this.#queue = queue
+    this.steps = new SharedSteps(state, store, queue, (id) => this.#setBlocked(id, false))
     this.#watchers = new JobWatchers(state.name)
   }
 
@@ -101,13 +107,12 @@ export class SharedJobs implements JobStore {
 
   async cancel(id: string, reason: string): Promise<boolean> {
     const { number } = this.#queue
-    // In this order: a job that is released between the two statements is found by the second.
-    const isCancelled =
-      (await this.#store.endBlocked(number, id, {
-        state: 'cancelled',
-        error: reason,
-        cause: null,
-      })) || (await this.#store.cancelQueued(number, id, reason))
+    const ending = { state: 'cancelled', error: reason, cause: null } as const
+    // A job that is released or suspended between two statements is found by the next one.
+    const cancel = async () =>
+      (await this.#store.endBlocked(number, id, ending)) ||
+      this.#store.cancelQueued(number, id, reason)
+    const isCancelled = (await cancel()) || (await cancel())
     this.#setBlocked(id, false)
     if (isCancelled) this.#queue.changed()
     return isCancelled
@@ -208,6 +213,7 @@ export class SharedJobs implements JobStore {
   summary(): JobsSummary {
     return {
       blocked: this.#blocked.size,
+      suspended: this.#suspended,
       outcomes_kept: this.#outcomesKept,
       outcomes_dropped: this.#outcomesDropped,
       waits: this.#waits.filter(({ job_id }) => this.#blocked.has(job_id)),
@@ -253,6 +259,7 @@ export class SharedJobs implements JobStore {
    * @param counts It is undefined if the queue has been deleted.
    */
   async review(counts: SharedJobCounts | undefined): Promise<void> {
+    this.#suspended = counts?.suspended ?? 0
     this.#outcomesKept = counts?.kept ?? 0
     if (counts?.hasFailedParents === true) this.#onFailedParent?.()
     if ((counts?.blocked ?? 0) + this.#blocked.size === 0) return

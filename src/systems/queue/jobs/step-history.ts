@@ -43,6 +43,13 @@ export async function describeSteps(
   }
 }
 
+/** Returns the record that was stored last, or undefined if the job has no steps. */
+export async function lastStep(store: JobStore, id: string): Promise<StepRecord | undefined> {
+  const last = (await store.partSizes(id, JOB_PARTS.step)).at(-1)
+  const [part] = last === undefined ? [] : await store.parts(id, last.name, '')
+  return part && (JSON.parse(part.value) as StepRecord[]).at(-1)
+}
+
 async function signalsOf(store: JobStore, id: string): Promise<SignalRecord[]> {
   const signals: SignalRecord[] = []
   for await (const text of partsOf(store, id, JOB_PARTS.signal)) {

@@ -13,7 +13,9 @@ import {
   programIn,
   type QueueMessage,
   readQueueRefusal,
+  type StepRecord,
   type WorkLabels,
+  workflowQueue,
 } from '../../../wire/index.ts'
 
 /** A message with a consumer. The PostgreSQL engine knows less of it than the local one. */
@@ -47,6 +49,7 @@ export class MessageMeters {
   readonly #work: WorkTable
   readonly #send: WorkSeries
   readonly #handle: WorkSeries
+  readonly #steps: WorkSeries
   readonly #consumers = new Map<string, ConsumerLabels>()
   /** By message id, until the message is acknowledged or rejected. */
   readonly #notes = new Map<string, HandlerNote>()
@@ -58,6 +61,7 @@ export class MessageMeters {
     this.#work = work
     this.#send = work.series('message', { operation: 'send', entry: undefined })
     this.#handle = work.series('message', { operation: 'handle' })
+    this.#steps = work.series('step', { operation: 'handle' })
   }
 
   /**
@@ -129,6 +133,18 @@ export class MessageMeters {
     const meter = this.#meterOf(queue, message.consumer, message.key)
     meter.failedOn(`message ${message.id}`, error, ms, Math.min(ms ?? 0, note?.nestedMs ?? 0))
     this.#addSpan(meter, message.id, ms ?? 0, error, note)
+  }
+
+  /** Records an attempt of a step as `WORKFLOW/STEP`. Sleeping and waiting are not work. */
+  stepEnded(queue: string, id: string, consumer: string, record: StepRecord): void {
+    const { at, attempt, error, name, started_at: startedAt } = record
+    if (attempt === undefined) return
+    const { labels } = this.#consumers.get(consumer) ?? this.#addConsumer(consumer, undefined)
+    const workflow = queue.replace(workflowQueue(''), '')
+    const meter = this.#steps.meter(`${workflow}/${foldIds(name)}`, labels)
+    const ms = Math.max(0, 1000 * (at - startedAt))
+    if (error === undefined) meter.done(ms)
+    else meter.failedOn(`run ${id}`, `${error?.name}: ${error?.message}`, ms)
   }
 
   /** Records messages that left their queue without being handled or kept as dead letters. */

@@ -123,6 +123,12 @@ export class Journal {
     if (failure !== undefined) throw failure
   }
 
+  /** @throws StorageError if any change of this job or of its parts could not be written yet */
+  checkJobSaved(id: string): void {
+    const failure = this.#pairs.failureWithin(id)
+    if (failure !== undefined) throw failure
+  }
+
   /**
    * As {@link written}, blocking the process.
    * @throws StorageError

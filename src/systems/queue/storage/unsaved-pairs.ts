@@ -14,6 +14,7 @@ interface Unsaved {
 export class UnsavedPairs {
   /** By {@link nameOf}. */
   readonly #pairs = new Map<string, Unsaved>()
+  #hasFailures = false
 
   recorded(change: QueueChange): void {
     if (!isKeyed(change)) return
@@ -31,6 +32,7 @@ export class UnsavedPairs {
   failed(change: QueueChange, failure: unknown): void {
     const unsaved = this.#find(change)
     if (unsaved !== undefined) unsaved.failure = failure
+    this.#hasFailures = true
   }
 
   latest(namespace: string, key: string): QueueChange | undefined {
@@ -50,6 +52,14 @@ export class UnsavedPairs {
   /** Undefined: the pair is written, or no attempt has failed. */
   failureOf(namespace: string, key: string): unknown {
     return this.#pairs.get(nameOf(namespace, key))?.failure
+  }
+
+  /** Returns the failure of any pair of a namespace, or of any part of a job. */
+  failureWithin(namespace: string): unknown {
+    if (!this.#hasFailures) return undefined
+    const failed = [...this.#pairs.values()].filter(({ failure }) => failure !== undefined)
+    this.#hasFailures = failed.length > 0
+    return failed.find(({ change }) => change[1] === namespace)?.failure
   }
 
   #find(change: QueueChange): Unsaved | undefined {

@@ -1,0 +1,215 @@
+/**
+ * The types for workflows. A run of a workflow is a job of the queue `workflow.NAME` whose steps
+ * are stored. After a crash or a wait, its function runs again from the top and gets the stored
+ * results.
+ *
+ * worker.ts consumes the queue, execution.ts drives the function, run.ts defines the kinds of step,
+ * and history.ts stores them.
+ */
+import type { User } from '../../base/index.ts'
+import type { Callable } from '../api.ts'
+import type { CallTarget } from '../call-frame.ts'
+import type {
+  FunctionName,
+  FunctionsOf,
+  JobResult,
+  QueueName,
+  SentPayload,
+  SignalName,
+  SignalValue,
+  WorkflowInput,
+  WorkflowName,
+  WorkflowResult,
+} from '../contract/api-types.ts'
+import type { Job, SubmitOptions } from '../queue/job-api.ts'
+import type { QueueOptions } from '../queue/management-api.ts'
+
+export interface StepOptions {
+  /** How often the step is tried again after it has thrown. Default 3. */
+  readonly retries?: number | undefined
+  /**
+   * Returns the delay in milliseconds after a failed attempt, or false to give up at once. By
+   * default, the delay starts at about a second and doubles up to five minutes.
+   */
+  readonly retryDelayMs?: number | ((attempt: number, error: unknown) => number | false) | undefined
+  /**
+   * The time after which an attempt has failed and its `signal` aborts. By default there is none.
+   */
+  readonly timeoutMs?: number | undefined
+}
+
+/** What the function of a step receives. */
+export interface Step {
+  /**
+   * It is the same for every attempt of this step of this run. Pass it to services that drop
+   * repeated requests, because a step runs again if its process ends before its result is stored.
+   */
+  readonly idempotencyKey: string
+  /** The number of this attempt, starting at 1. An attempt that crashed is not counted. */
+  readonly attempt: number
+  /**
+   * Aborts when the attempt times out, the run is cancelled, or another worker has taken the run.
+   */
+  readonly signal: AbortSignal
+}
+
+export interface WaitOptions {
+  /** The time after which the wait resolves with undefined. By default there is no limit. */
+  readonly timeoutMs?: number | undefined
+  /** The name of the step, for a run that waits for one signal more than once. */
+  readonly step?: string | undefined
+}
+
+export type StepJobOptions = Omit<SubmitOptions, 'messageId' | 'transaction'>
+
+/**
+ * What the function of a workflow receives. Each step has a name that is unique within its run. A
+ * step that has failed for good rejects with a `StepFailedError`.
+ *
+ * The code between steps runs again at each replay. It must decide in the same way each time, and
+ * must await only steps.
+ */
+export interface WorkflowRun<A = unknown, W = string> {
+  readonly id: string
+  /** The application's user for whom the run was started. It has no `data`. */
+  readonly user: User | undefined
+  /** Runs a function, and stores its result. The result is the stored one, decoded again. */
+  step<T>(name: string, work: (step: Step) => T, options?: StepOptions): Promise<Awaited<T>>
+  /** Calls a function of the fabric as a step. */
+  call<K extends FunctionName<A>>(
+    name: string,
+    fun: K,
+    ...args: Callable<FunctionsOf<A>, K>['args']
+  ): Promise<Callable<FunctionsOf<A>, K>['result']>
+  /** Like `call`, with the options of a step and of a call. */
+  callWith<K extends FunctionName<A>>(
+    options: StepOptions & CallTarget,
+    name: string,
+    fun: K,
+    ...args: Partial<Callable<FunctionsOf<A>, K>['args']>
+  ): Promise<Callable<FunctionsOf<A>, K>['result']>
+  /** Submits a job once, and waits for its result without a worker. Its queue retries it. */
+  job<Q extends QueueName<A>>(
+    name: string,
+    queue: Q,
+    payload: SentPayload<A, Q>,
+    options?: StepJobOptions,
+  ): Promise<JobResult<A, Q>>
+  /** Waits without a worker, for a number of milliseconds or until a date. */
+  sleep(name: string, until: number | Date): Promise<void>
+  /**
+   * Waits without a worker for the oldest signal of this name that the run has not used yet. It
+   * resolves with undefined if none has arrived by the timeout.
+   */
+  waitFor<S extends SignalName<A, W>>(
+    signal: S,
+    options?: WaitOptions & { readonly timeoutMs?: undefined },
+  ): Promise<SignalValue<A, W, S, 'output'>>
+  waitFor<S extends SignalName<A, W>>(
+    signal: S,
+    options: WaitOptions,
+  ): Promise<SignalValue<A, W, S, 'output'> | undefined>
+  /** Reports any JSON value of up to 1,000 characters. A replay does not repeat its reports. */
+  reportProgress(progress: unknown): void
+}
+
+export interface WorkflowOptions {
+  /** How many runs this worker drives at the same time. Waiting runs do not count. Default 10. */
+  readonly concurrency?: number | undefined
+  /** The defaults for the steps of the workflow. */
+  readonly steps?: StepOptions | undefined
+  /** The options of the workflow's queue, such as `keepJobsSeconds` or `fairShare`. */
+  readonly queue?: QueueOptions | undefined
+  /**
+   * Called when a run fails in this worker, or its queue cannot be used. By default it is logged.
+   */
+  readonly onError?: ((error: unknown, runId?: string) => void) | undefined
+}
+
+export interface WorkflowWorker extends AsyncDisposable {
+  /** Resolves when the workflow's queue is declared, so that other applications can start runs. */
+  readonly ready: Promise<void>
+  /** Waits for the running steps, and hands their runs to other workers. Never rejects. */
+  stop(): Promise<void>
+}
+
+export interface StartOptions
+  extends Omit<
+    SubmitOptions,
+    'after' | 'messageId' | 'onDependencyFailure' | 'topic' | 'orderKey' | 'replaceKey'
+  > {
+  /**
+   * The id of the run. As long as a run with this id is kept, `start` returns that run, and its
+   * `isNew` is false.
+   */
+  readonly id?: string | undefined
+}
+
+/**
+ * The handle of a run. Its `retry` continues from the failed step, and is refused if a later step
+ * has run since.
+ */
+export interface WorkflowHandle<A = unknown, W = string> extends Job<WorkflowResult<A, W>> {
+  /**
+   * Sends a signal, which is stored until the run waits for it. It rejects with a
+   * `JobNotFoundError` if there is no such run.
+   * @param options.id A run takes one signal under each id, so that a sender can repeat it.
+   * @returns False if the run has completed, or was cancelled or removed.
+   */
+  signal<S extends SignalName<A, W>>(
+    name: S,
+    value: SignalValue<A, W, S, 'input'>,
+    options?: { readonly id?: string | undefined },
+  ): Promise<boolean>
+}
+
+export interface WorkflowScheduleOptions<Input = unknown> {
+  readonly cron: string
+  /** An IANA name, such as `Europe/Berlin`. Default UTC. */
+  readonly timeZone?: string | undefined
+  readonly input?: Input | undefined
+}
+
+export interface Workflows<A = unknown> {
+  /** Starts a run. It rejects with a `WorkflowNotFoundError` if no worker has ever defined it. */
+  start<W extends WorkflowName<A>>(
+    name: W,
+    input: WorkflowInput<A, W, 'input'>,
+    options?: StartOptions,
+  ): Promise<WorkflowHandle<A, W>>
+  /** Returns the handle of a run, without asking whether it exists. */
+  get<W extends WorkflowName<A>>(name: W, id: string): WorkflowHandle<A, W>
+  /** Starts a run at each time of a cron expression. It replaces a schedule of the same name. */
+  schedule<W extends WorkflowName<A>>(
+    name: W,
+    schedule: string,
+    options: WorkflowScheduleOptions<WorkflowInput<A, W, 'input'>>,
+  ): Promise<{ readonly dueAt: number }>
+  /** Resolves with false if there was no such schedule. */
+  unschedule(name: WorkflowName<A>, schedule: string): Promise<boolean>
+}
+
+/** The methods for workflows that clients and nodes share. */
+export interface WorkflowMethods<A = unknown> {
+  /** Defines a workflow: it declares the workflow's queue, and works on its runs. */
+  workflow<W extends WorkflowName<A>>(
+    name: W,
+    define: (
+      run: WorkflowRun<A, W>,
+      input: WorkflowInput<A, W, 'output'>,
+    ) => WorkflowResult<A, W> | PromiseLike<WorkflowResult<A, W>>,
+    options?: WorkflowOptions,
+  ): WorkflowWorker
+  /** Starts, finds and schedules runs. */
+  readonly workflows: Workflows<A>
+}
+
+/** The same without an API, where the function declares the type of its input. */
+export interface UntypedWorkflowMethods extends Pick<WorkflowMethods, 'workflows'> {
+  /** Defines a workflow: it declares the workflow's queue, and works on its runs. */
+  workflow<Input = unknown>(
+    name: string,
+    define: (run: WorkflowRun, input: Input) => unknown,
+    options?: WorkflowOptions,
+  ): WorkflowWorker
+}

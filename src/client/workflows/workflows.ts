@@ -1,0 +1,108 @@
+/** Starts the runs of workflows, and creates their handles and workers. */
+import type { Env } from '../../base/index.ts'
+import { JOB_HEADER, type JobReport, workflowQueue } from '../../wire/browser.ts'
+import type { CallOptions } from '../api.ts'
+import { checkCallback, checkName, checkOptions } from '../check-options.ts'
+import { OperationRefusedError } from '../errors.ts'
+import type { Job } from '../queue/job-api.ts'
+import { jobErrorOf } from '../queue/job-errors.ts'
+import { MUST_EXIST } from '../queue/job-handle.ts'
+import type { QueueManagement } from '../queue/management-api.ts'
+import { type Definition, Worker, type WorkerClient } from './worker.ts'
+import type {
+  StartOptions,
+  WorkflowHandle,
+  WorkflowOptions,
+  WorkflowScheduleOptions,
+  Workflows,
+  WorkflowWorker,
+} from './workflow-api.ts'
+import { WorkflowNotFoundError } from './workflow-errors.ts'
+
+export interface WorkflowsClient extends WorkerClient {
+  readonly queues: QueueManagement
+  job(queue: string, id: string): Job
+  callWith(options: CallOptions, fun: string): Promise<unknown>
+}
+
+export class ClientWorkflows implements Workflows {
+  readonly #env: Env
+  readonly #client: WorkflowsClient
+  /** The declarations that are under way, so that `start` can follow `workflow` at once. */
+  readonly #declaring = new Map<string, Promise<unknown>>()
+
+  constructor(env: Env, client: WorkflowsClient) {
+    this.#env = env
+    this.#client = client
+  }
+
+  define(workflow: string, define: Definition, options: WorkflowOptions = {}): WorkflowWorker {
+    checkName('the name of a workflow', workflow)
+    checkCallback('the second argument of workflow', define)
+    checkOptions('workflow', options)
+    checkOptions('step', options.steps ?? {})
+    const deps = { env: this.#env, client: this.#client, workflow, defaults: options.steps }
+    const worker = new Worker(deps, define, options)
+    const forget = () => this.#declaring.delete(workflow)
+    this.#declaring.set(workflow, worker.ready.then(forget, forget))
+    return worker
+  }
+
+  async start(name: string, input: unknown, options: StartOptions = {}): Promise<WorkflowHandle> {
+    checkOptions('start', options)
+    const { id: messageId, ...others } = options
+    const submission = { ...others, messageId, [MUST_EXIST]: true }
+    try {
+      return this.#handle(
+        name,
+        await this.#client.submit(await this.#queue(name), input, submission),
+      )
+    } catch (error) {
+      const isMissing =
+        error instanceof OperationRefusedError && error.errorCode === 'queue_not_found'
+      throw isMissing ? new WorkflowNotFoundError(name) : error
+    }
+  }
+
+  get(name: string, id: string): WorkflowHandle {
+    checkName('the name of a workflow', name)
+    return this.#handle(name, this.#client.job(workflowQueue(name), id))
+  }
+
+  async schedule(name: string, schedule: string, options: WorkflowScheduleOptions) {
+    const { input: payload = null, ...times } = options ?? {}
+    const given = { ...times, payload, headers: { [JOB_HEADER]: '[]' } }
+    return this.#client.queues.schedule(await this.#queue(name), schedule, given)
+  }
+
+  async unschedule(name: string, schedule: string): Promise<boolean> {
+    return this.#client.queues.unschedule(await this.#queue(name), schedule)
+  }
+
+  async #queue(name: string): Promise<string> {
+    checkName('the name of a workflow', name)
+    await this.#declaring.get(name)
+    return workflowQueue(name)
+  }
+
+  #handle(workflow: string, job: Job): WorkflowHandle {
+    const client = this.#client
+    const signal: WorkflowHandle['signal'] = async (name, given, options = {}) => {
+      checkName('the name of a signal', name)
+      checkOptions('signal', options)
+      // The id lets a cluster client repeat the request on another node.
+      const ids = { job_id: job.id, signal_id: options.id ?? this.#env.random.ulid() }
+      const send = (value: unknown) => {
+        const kwargs = { queue_name: job.queue, ...ids, name, value: value ?? null }
+        const request = { kwargs, idempotent: true }
+        return client.callWith(request, 'queue_job_signal')
+      }
+      const answer = await (client.checks?.signalling(workflow, name, given, send) ?? send(given))
+      const { state } = answer as Pick<JobReport, 'state'>
+      const error = `signal '${name}' was not delivered; start the run first`
+      if (state === 'unknown') throw jobErrorOf(job.queue, { job_id: job.id, state, error })
+      return state !== 'completed' && state !== 'cancelled' && state !== 'removed'
+    }
+    return Object.assign(job, { signal })
+  }
+}

@@ -1,0 +1,189 @@
+/**
+ * The steps and signals of jobs in PostgreSQL. Calls of different jobs that come at the same time
+ * share one statement, and therefore one commit.
+ */
+import { JOB_STEPS_MAX, type JobHistoryPage, type Suspension } from '../../wire/index.ts'
+import { JOB_PARTS, numberedPart } from '../job-table.ts'
+import { gathered } from './gather.ts'
+import type { Query } from './query.ts'
+import { statement } from './statement.ts'
+
+interface OneJob {
+  readonly queue: number
+  readonly id: string
+}
+
+interface Claimed extends OneJob {
+  readonly consumer: string
+  readonly attempt: number
+}
+
+type Reading = OneJob & { readonly stepPlace: number; readonly signalPlace: number }
+type Appending = Claimed & { readonly place: number; readonly records: string }
+type Suspending = Claimed & { readonly signalsSeen: number; readonly wakeAt: number | null }
+type Signalling = OneJob & { readonly key: string; readonly name: string; readonly value: string }
+
+interface Suspended {
+  readonly outcome: Suspension
+  /** How long the attempt has taken. */
+  readonly ms: number
+  /** The time until the job is due. */
+  readonly waitMs: number | null
+}
+
+/** Each parameter is an array with one entry for each call. */
+type Columns = Readonly<Record<string, readonly unknown[]>>
+
+const READ_AT_ONCE = 64
+const READ_BYTES_MAX = 1_000_000
+const WOKEN_AT_ONCE = 1_000
+const CHARACTERS_AT_ONCE = 4_000_000
+/** What a call weighs besides its records, so that a statement has at most 1,000 calls. */
+const CALL_CHARACTERS = 4_000
+
+/** Signals sort before steps, so a step never arrives before the signal with which it ended. */
+const readHistories = statement<
+  Columns,
+  { place: number; now: number; name: string | null; value: string; total: number | null }
+>(`
+  SELECT place, date_part('epoch', now()) AS now, p.name, p.value, p.total
+  FROM unnest(@queues::integer[], @ids::text[], @signals::text[], @steps::text[])
+    WITH ORDINALITY AS wanted (queue, job, first_signal, first_step, place)
+  LEFT JOIN LATERAL (
+    SELECT name, value, count(*) OVER () AS total,
+           sum(octet_length(value)) OVER (ORDER BY name) - octet_length(value) AS before
+    FROM (VALUES (first_signal, 'signal0'), (first_step, 'step0')) AS range (low, high), LATERAL (
+      SELECT name, value FROM mpreg.job_part
+      WHERE queue = wanted.queue AND job = wanted.job AND name >= low AND name < high OFFSET 0) part
+  ) p ON p.before < ${READ_BYTES_MAX}
+  ORDER BY place, p.name`)
+
+/** The lock keeps a delivery from ending until its step is committed. */
+const appendSteps = statement<Columns, OneJob & { name: string }>(`
+  INSERT INTO mpreg.job_part AS p (queue, job, name, value)
+  SELECT s.queue, s.job, s.name, s.value
+  FROM unnest(@queues::integer[], @ids::text[], @consumers::text[], @attempts::integer[],
+    @names::text[], @values::text[]) AS s (queue, job, consumer, attempt, name, value), LATERAL (
+    SELECT FROM mpreg.message m
+    WHERE m.queue = s.queue AND m.name = s.job AND coalesce(m.due > now(), false)
+      AND s.consumer = ANY (m.consumers) AND m.attempt = s.attempt AND m.deliveries_max > 0
+    LIMIT 1 FOR KEY SHARE) claimed
+  ON CONFLICT (queue, job, name) DO UPDATE SET value = p.value WHERE p.value = excluded.value
+  RETURNING queue, job AS id, name`)
+
+const suspendJobs = statement<Columns, Suspended>(`
+  SELECT outcome, ms, 1000 * (wake_at - date_part('epoch', clock_timestamp())) AS "waitMs"
+  FROM unnest(@queues::integer[], @ids::text[], @consumers::text[], @attempts::integer[],
+      @seen::integer[], @wakes::float8[])
+    WITH ORDINALITY AS s (queue, job, consumer, attempt, seen, wake_at, place),
+    mpreg.suspend_job(queue, job, consumer, attempt, seen, wake_at)
+  ORDER BY place`)
+
+const signalJob = statement<Signalling, { state: string }>(`
+  SELECT mpreg.signal_job(@queue, @id, @key, @name, @value, ${JOB_STEPS_MAX}) AS state`)
+
+const resumeDue = statement<object, { queue: number }>(`
+  WITH due AS MATERIALIZED (
+    SELECT j FROM mpreg.job j WHERE state = 'suspended' AND wake <= now()
+    ORDER BY wake LIMIT ${WOKEN_AT_ONCE} FOR NO KEY UPDATE SKIP LOCKED)
+  SELECT (j).queue, mpreg.resume_job(j)::text FROM due`)
+
+const deleteBlocked = statement<OneJob>(`
+  DELETE FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'blocked'`)
+
+export class PostgresJobSteps {
+  readonly #query: Query
+
+  readonly history = gathered<Reading, JobHistoryPage>({
+    weightMax: READ_AT_ONCE,
+    weightOf: () => 1,
+    run: (readings) => this.#readAll(readings),
+  })
+
+  /** Resolves with false if the attempt is over, or if other records have the place. */
+  readonly append = gathered<Appending, boolean>({
+    weightMax: CHARACTERS_AT_ONCE,
+    weightOf: ({ records }) => CALL_CHARACTERS + records.length,
+    run: (calls) => this.#appendAll(calls),
+  })
+
+  readonly suspend = gathered<Suspending, Suspended>({
+    weightMax: WOKEN_AT_ONCE,
+    weightOf: () => 1,
+    run: (calls) =>
+      suspendJobs(this.#query, {
+        ...columnsOf(calls),
+        seen: calls.map(({ signalsSeen }) => signalsSeen),
+        wakes: calls.map(({ wakeAt }) => wakeAt),
+      }),
+  })
+
+  /** Resumes the due jobs of all queues, and resolves with the numbers of their queues. */
+  readonly wakeDue = gathered<void, number[]>({
+    weightMax: Number.POSITIVE_INFINITY,
+    weightOf: () => 1,
+    run: async (calls) => {
+      const queues = (await resumeDue(this.#query, {})).map(({ queue }) => queue)
+      return calls.map(() => queues)
+    },
+  })
+
+  constructor(query: Query) {
+    this.#query = query
+  }
+
+  /** Resolves with the stored state that the job had, or with `unknown` or `full`. */
+  async signal(signal: Signalling): Promise<string> {
+    const key = `${JOB_PARTS.signalKey}${signal.key}`
+    const [row] = await signalJob(this.#query, {
+      ...signal,
+      key,
+      name: JSON.stringify(signal.name),
+    })
+    return row?.state ?? 'unknown'
+  }
+
+  async dropRelay(queue: number, id: string): Promise<void> {
+    await deleteBlocked(this.#query, { queue, id })
+  }
+
+  async #readAll(readings: readonly Reading[]): Promise<JobHistoryPage[]> {
+    const rows = await readHistories(this.#query, {
+      queues: readings.map(({ queue }) => queue),
+      ids: readings.map(({ id }) => id),
+      signals: readings.map(({ signalPlace }) => numberedPart(JOB_PARTS.signal, signalPlace)),
+      steps: readings.map(({ stepPlace }) => numberedPart(JOB_PARTS.step, stepPlace)),
+    })
+    return [...Map.groupBy(rows, ({ place }) => place).values()].map((parts) => {
+      const textsOf = (prefix: string) =>
+        parts.filter(({ name }) => name?.startsWith(prefix)).map(({ value }) => value)
+      const { now, total } = parts[0] as (typeof parts)[number]
+      const [steps, signals] = [textsOf(JOB_PARTS.step), textsOf(JOB_PARTS.signal)]
+      return { steps, signals, is_complete: parts.length >= (total ?? 0), now }
+    })
+  }
+
+  async #appendAll(calls: readonly Appending[]): Promise<boolean[]> {
+    const names = calls.map(({ place }) => numberedPart(JOB_PARTS.step, place))
+    const values = calls.map(({ records }) => records)
+    const keys = calls.map(({ id, queue }, at) => `${queue} ${id} ${names[at]}`)
+    // Two attempts may compete for one place, and the rows would not tell which one has won.
+    if (new Set(keys).size < keys.length) {
+      const answers: boolean[] = []
+      for (const call of calls) answers.push(...(await this.#appendAll([call])))
+      return answers
+    }
+    const rows = await appendSteps(this.#query, { ...columnsOf(calls), names, values })
+    const stored = new Set(rows.map(({ id, name, queue }) => `${queue} ${id} ${name}`))
+    return keys.map((key) => stored.has(key))
+  }
+}
+
+function columnsOf(calls: readonly Claimed[]): Columns {
+  return {
+    queues: calls.map(({ queue }) => queue),
+    ids: calls.map(({ id }) => id),
+    consumers: calls.map(({ consumer }) => consumer),
+    attempts: calls.map(({ attempt }) => attempt),
+  }
+}

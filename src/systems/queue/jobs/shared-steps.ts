@@ -1,0 +1,64 @@
+/** The steps of jobs in a queue that nodes share. Migration 40 has the rules. */
+import type { SharedQueueStore } from '../../../storage/index.ts'
+import type { JobHistoryPage, JobState, Suspension } from '../../../wire/index.ts'
+import type { QueueState } from '../core/queue-state.ts'
+import type { SharedJobsQueue } from './shared-jobs.ts'
+import type { NewSignal, StepClaim, StepStore } from './step-store.ts'
+
+/** The poll of every node resumes due jobs. A shorter wait also gets a timer of its own. */
+const TIMED_WAIT_MS_MAX = 1_000
+
+export class SharedSteps implements StepStore {
+  readonly #state: QueueState
+  readonly #store: SharedQueueStore['jobs']['steps']
+  readonly #queue: SharedJobsQueue
+  readonly #onDropped: (id: string) => void
+
+  constructor(
+    state: QueueState,
+    store: SharedQueueStore['jobs'],
+    queue: SharedJobsQueue,
+    onDropped: (id: string) => void,
+  ) {
+    this.#onDropped = onDropped
+    this.#state = state
+    this.#store = store.steps
+    this.#queue = queue
+  }
+
+  history(id: string, stepPlace: number, signalPlace: number): Promise<JobHistoryPage> {
+    return this.#store.history({ queue: this.#queue.number, id, stepPlace, signalPlace })
+  }
+
+  append(claim: StepClaim, place: number, records: string): Promise<boolean> {
+    return this.#store.append({ ...claim, queue: this.#queue.number, place, records })
+  }
+
+  async suspend(claim: StepClaim, signalsSeen: number, wakeAt: number | null): Promise<Suspension> {
+    const request = { ...claim, queue: this.#queue.number, signalsSeen, wakeAt }
+    const { ms, outcome, waitMs } = await this.#store.suspend(request)
+    if (outcome !== 'suspended') return outcome
+    this.#queue.suspended(claim, ms)
+    if (waitMs !== null && waitMs <= TIMED_WAIT_MS_MAX)
+      this.#state.env.timers.after(Math.max(0, waitMs) + 1, () => void this.#wakeDue())
+    return outcome
+  }
+
+  async signal(id: string, signal: NewSignal): Promise<JobState | 'full'> {
+    const state = await this.#store.signal({ ...signal, queue: this.#queue.number, id })
+    if (state === 'suspended') this.#queue.changed()
+    return (state === 'queued' ? 'waiting' : state) as JobState | 'full'
+  }
+
+  async dropRelay(id: string): Promise<void> {
+    await this.#store.dropRelay(this.#queue.number, id)
+    this.#onDropped(id)
+  }
+
+  /** If this fails, the next poll resumes the job. */
+  async #wakeDue(): Promise<void> {
+    if (this.#state.isClosed) return
+    await this.#store.wakeDue().catch(() => [])
+    this.#queue.changed()
+  }
+}

@@ -1,0 +1,82 @@
+/** Workflows in PostgreSQL, served by two nodes, keep the same promises as those of one node. */
+import { Pool } from 'pg'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import type { Node } from '../../src/index.ts'
+import { startQueueNode } from '../queue/start-queue-node.ts'
+import {
+  createPostgresServer,
+  isPostgresNeeded,
+  type PostgresServer,
+} from '../storage/postgres-server.ts'
+import { suspended, workflowPromises } from './promises.ts'
+
+describe.runIf(isPostgresNeeded)('workflows in PostgreSQL', () => {
+  let server: PostgresServer
+  let nodes: readonly [Node, Node]
+  beforeAll(async () => {
+    server = await createPostgresServer()
+    await server.start()
+    const persistenceConfig = { mode: 'postgres', postgresUrl: server.url } as const
+    const ada = await startQueueNode('Ada', { persistenceConfig })
+    nodes = [ada, await startQueueNode('Bob', { persistenceConfig, peers: [ada.url] })]
+  })
+  afterAll(async () => {
+    for (const node of nodes) await node.stop()
+    await server.dispose()
+  })
+  workflowPromises(() => nodes)
+
+  async function openDatabase() {
+    const pool = new Pool({ connectionString: server.url })
+    const database = await pool.connect()
+    onTestFinished(() => {
+      database.release()
+      return pool.end()
+    })
+    return database
+  }
+
+  it("start with the application's own transaction, or not at all", async () => {
+    const [ada] = nodes
+    const transaction = await openDatabase()
+    await using _ = ada.workflow('signup', (run, name) => run.step('greet', () => `hello ${name}`))
+    for (const end of ['ROLLBACK', 'COMMIT']) {
+      await transaction.query('BEGIN')
+      await ada.workflows.start('signup', 'Ada', { id: end, transaction })
+      await transaction.query(end)
+    }
+    expect(await ada.workflows.get('signup', 'COMMIT').result()).toBe('hello Ada')
+    expect(await ada.workflows.get('signup', 'ROLLBACK').status()).toMatchObject({
+      state: 'unknown',
+    })
+  })
+
+  it('do not count a suspension as time in the backlog', async () => {
+    const [ada] = nodes
+    const worker = ada.workflow('patient', (run) => run.waitFor('go'))
+    const run = await ada.workflows.start('patient', { text: '",1,' }, { id: 'a\\",7' })
+    await suspended(run)
+    await worker.stop()
+    const before = Date.now() / 1000
+    await run.signal('go', null)
+    const [message] = await ada.anywhere.queues.peek('workflow.patient')
+    expect(message).toMatchObject({ messageId: run.id, payload: { text: '",1,' } })
+    expect(message?.createdAt).toBeGreaterThanOrEqual(before)
+  })
+
+  it('store the steps of concurrent runs in common transactions', async () => {
+    const [ada] = nodes
+    const { promise: allBegun, resolve } = Promise.withResolvers<void>()
+    let begun = 0
+    const together = () => (++begun === 32 ? resolve() : allBegun)
+    await using _ = ada.workflow('batched', (run) => run.step('one', together), { concurrency: 32 })
+    const start = async () => (await ada.workflows.start('batched', null)).result()
+    await Promise.all(Array.from({ length: 32 }, start))
+    const { rows } = await (await openDatabase()).query<{ steps: number; commits: number }>(`
+      SELECT count(*)::integer AS steps, count(DISTINCT p.xmin::text)::integer AS commits
+      FROM mpreg.job_part p JOIN mpreg.queue q ON q.number = p.queue
+      WHERE q.name = 'workflow.batched'`)
+    expect(rows[0]?.steps).toBe(32)
+    expect(rows[0]?.commits).toBeLessThan(32)
+  })
+})
