@@ -1,10 +1,11 @@
 /**
- * Diagnostic channels: lines of a fixed shape that tools parse, each kind with a switch of its own.
+ * Diagnostic channels write log lines in a fixed format for tools to parse. Each channel has its
+ * own switch.
  *
- * A channel is on when its environment variable says so, when it is among the log's debug scopes,
- * or when it was switched on at run time. Its lines reach the sink whatever the log level is, and
- * say at theirs that nothing is wrong. Whoever writes a line asks first, so that a channel that is
- * off costs nothing but the question:
+ * A channel is on if its environment variable is set, if it is among the log's debug scopes, or if
+ * it was switched on at run time. Its lines reach the sink regardless of the log level, and their
+ * own level does not indicate a problem. Callers check the switch first, so that a disabled channel
+ * costs only that check:
  *
  *     if (diagnostics.enabled('peer_dial')) {
  *       diagnostics.line('peer_dial', `[DIAG_PEER_DIAL] node=${word(nodeId)} loop`)
@@ -15,16 +16,16 @@ import type { Log } from './log.ts'
 import { type DiagnosticChannel, diagnosticChannels } from './scopes.ts'
 
 /**
- * Kinds of lines. `connection` goes with the variable and the run-time switch of `peer_dial`, but
- * not with its debug scope: who asks a node why it dials whom does not want every attempt of every
- * other connection of the process.
+ * The kinds of diagnostic lines. `connection` follows the environment variable and run-time switch
+ * of `peer_dial`, but not its debug scope: an operator who investigates peer dialling does not want
+ * every attempt of every other connection in the process.
  */
 export type DiagnosticLine = DiagnosticChannel | 'connection'
 
 export interface DiagnosticSwitch {
   readonly channel: DiagnosticChannel
   readonly variable: string
-  /** Debug scopes, compared as a whole, that switch it on too. */
+  /** Debug scopes that also enable the channel. They must match exactly. */
   readonly scopes: readonly DiagnosticChannel[]
   /** The component that writes the lines. */
   readonly component: string
@@ -59,7 +60,7 @@ function switchOf(channel: DiagnosticChannel): DiagnosticSwitch {
 }
 
 /**
- * One per channel, for help texts and settings pages.
+ * The switch of each channel, for help texts and settings pages.
  * @internal
  */
 export const diagnosticSwitches: readonly DiagnosticSwitch[] = diagnosticChannels.map(
@@ -67,7 +68,10 @@ export const diagnosticSwitches: readonly DiagnosticSwitch[] = diagnosticChannel
 )
 
 export interface DiagnosticsDeps {
-  /** Asked at every use, so that a change of the process's own variables is followed. */
+  /**
+   * The environment variables. They are read on every use, so that changes within the process take
+   * effect.
+   */
   readonly environment: Readonly<Record<string, string | undefined>>
   readonly log: Pick<Log, 'channelOn' | 'always'>
 }
@@ -76,15 +80,18 @@ export interface DiagnosticsSnapshot {
   readonly enabled: readonly DiagnosticChannel[]
   /** Channels whose run-time switch overrides variable and scopes. */
   readonly overridden: readonly DiagnosticChannel[]
-  /** Lines written, by kind; kinds without any are left out. */
+  /** The number of lines written, by kind. Kinds without lines are omitted. */
   readonly lines: Readonly<Partial<Record<DiagnosticLine, number>>>
 }
 
 export interface Diagnostics {
   enabled(kind: DiagnosticLine): boolean
-  /** Writes one line of a channel that is on; one of a channel that is off is left out. */
+  /** Writes one line if its channel is enabled. */
   line(kind: DiagnosticLine, text: string): void
-  /** Switches a channel at run time; `undefined` gives it back to its variable and scopes. */
+  /**
+   * Switches a channel on or off at run time. With `undefined`, its environment variable and debug
+   * scopes apply again.
+   */
   set(channel: DiagnosticChannel, on: boolean | undefined): void
   snapshot(): DiagnosticsSnapshot
 }
@@ -126,12 +133,12 @@ function isTruthy(value: string | undefined): boolean {
   return value !== undefined && TRUTHY.has(value.trim().toLowerCase())
 }
 
-/** A number with fixed decimals. */
+/** Formats a number with a fixed number of decimals. */
 export function fixed(value: number, decimals: number): string {
   return value.toFixed(decimals)
 }
 
-/** Seconds with fixed decimals and their unit: `1.667s`. */
+/** Formats seconds with a fixed number of decimals and the unit, such as `1.667s`. */
 export function seconds(value: number, decimals: number): string {
   return `${value.toFixed(decimals)}s`
 }
@@ -141,14 +148,14 @@ export function flag(value: boolean): string {
 }
 
 /**
- * A value within a line: fields are parted by blanks, so it must have none, and it must not be
- * empty.
+ * Formats a field value. Fields are separated by spaces, so a value must not be empty or contain
+ * whitespace.
  */
 export function word(text: string): string {
   return text === '' ? '_' : text.replace(/\s/g, '_')
 }
 
-/** Free text, which must be the last field of its line: on one line itself. */
+/** Collapses free text into one line. It must be the last field of its diagnostic line. */
 export function restOfLine(text: string): string {
   return text.replace(/\s+/g, ' ').trim()
 }

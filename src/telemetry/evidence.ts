@@ -1,8 +1,11 @@
-/** Why no picture of the process (profile or heap snapshot) was taken. */
+/** A profile or heap snapshot of the process could not be taken. */
 import { MpregError } from '../wire/index.ts'
 
 export class EvidenceRefusedError extends MpregError {
-  /** Another is being taken; or the runtime cannot take any. */
+  /**
+   * `EVIDENCE_BUSY` means that another capture is in progress, and `EVIDENCE_UNAVAILABLE` that the
+   * runtime does not support captures.
+   */
   readonly code: 'EVIDENCE_BUSY' | 'EVIDENCE_UNAVAILABLE'
 
   constructor(

@@ -1,12 +1,14 @@
 /**
- * Telemetry: what a node reports about itself. Pure over `Env`: it opens no socket, file or HTTP
- * server, and knows only base, the records of wire and transport's health. Start reading at log.ts
- * (levels, format) and scopes.ts (who logs under which name); metrics/ is what is measured, alerts/
- * what becomes of a bad value, doctor/ what the facts of all nodes together say is wrong, and
- * refusals.ts why something was not done.
+ * Telemetry is what a node reports about itself. It does all I/O through `Env`, opens no socket,
+ * file or HTTP server, and imports only `base`, the records of `wire` and the health part of
+ * `transport`.
+ *
+ * Start reading at log.ts (levels and format) and scopes.ts (the names under which components log).
+ * metrics/ contains the measurements, alerts/ turns bad values into alerts, doctor/ diagnoses
+ * faults from the facts of all nodes, and refusals.ts records why something was refused.
  */
 
-// The command line reads the answers about measurements, and does not import `wire` itself.
+// Re-exported for the CLI, which reads metrics responses but does not import `wire`.
 export {
   type ListedChange,
   type ManagementAnswer,

@@ -1,4 +1,4 @@
-/** The levels of the log, and which of two is the more severe. */
+/** The log levels and their order of severity. */
 import type { LogLevel } from '../base/index.ts'
 import { LOG_LEVELS } from '../wire/index.ts'
 
@@ -16,7 +16,7 @@ export const severity: Readonly<Record<LogLevel, number>> = {
 /** All levels in ascending order. */
 export const logLevels: readonly LogLevel[] = LOG_LEVELS
 
-/** The level named by `text` in any case, or `undefined`. */
+/** Returns the level that `text` names, ignoring case, or `undefined` if there is none. */
 export function parseLogLevel(text: string): LogLevel | undefined {
   const name = text.trim().toUpperCase()
   return logLevels.find((level) => level === name)

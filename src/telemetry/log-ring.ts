@@ -1,30 +1,30 @@
 /**
- * The latest lines of a log, kept in memory: for whoever asks a node what it said, and has no way
- * to its standard error.
+ * Keeps the latest log lines in memory, for operators who query a node and have no access to its
+ * standard error.
  *
- * Bounded in lines and in characters, so that neither a chatty scope nor a long stack decides how
- * much memory it takes. Only lines that were written are kept: a line that level and scopes switch
- * off is not here either.
+ * The buffer is bounded in both lines and characters, so neither a chatty scope nor a long stack
+ * trace determines its memory use. It holds only lines that were written, not those that the level
+ * and scopes suppress.
  */
 import { BoundedQueue, copiedText, type LogLevel } from '../base/index.ts'
 import type { LogLine } from '../wire/index.ts'
 import { severity } from './log-levels.ts'
 import type { LogScopes } from './scopes.ts'
 
-/** Which lines are wanted; what is left out restricts nothing. */
+/** A filter for log lines. Omitted fields match every line. */
 export interface LogLinesQuery {
-  /** A prefix, as in `log_debug_scopes`. */
+  /** A scope prefix, as in `log_debug_scopes`. */
   readonly scope?: string
-  /** The lowest severity. */
+  /** The lowest level to include. */
   readonly level?: LogLevel
-  /** At most so many, the latest. */
+  /** The maximum number of lines. The latest are returned. */
   readonly limit?: number
 }
 
 export const LOG_LINES_MAX = 1_000
 /** @internal */
 export const LOG_LINES_CHARACTERS_MAX = 256 * 1024
-/** Of one line; a longer one is cut, so that it does not push out all others. */
+/** Maximum length of one line. Longer lines are truncated so that they do not evict all others. */
 const LINE_CHARACTERS_MAX = 8 * 1024
 
 export function createLogRing(scopes: Pick<LogScopes, 'selects'>) {
@@ -39,7 +39,7 @@ export function createLogRing(scopes: Pick<LogScopes, 'selects'>) {
       while (characters > LOG_LINES_CHARACTERS_MAX) characters -= size(kept.shift() as LogLine)
     },
 
-    /** Oldest first. */
+    /** Returns the matching lines, oldest first. */
     lines({ level, limit = LOG_LINES_MAX, scope }: LogLinesQuery = {}): readonly LogLine[] {
       const floor = level === undefined ? Number.NEGATIVE_INFINITY : severity[level]
       const found = [...kept].filter(

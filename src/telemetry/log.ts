@@ -1,21 +1,23 @@
 /**
  * The log of one node: levels, debug scopes, and the format of a line.
  *
- * Text lines keep the shape that existing tools parse:
+ * Text lines keep the format that existing tools parse:
  *
  *     2026-01-31 09:05:07.042 | WARNING  | mpreg.fabric.gossip:-:0 - no peer answered
  *
- * The three parts `module:function:line` are kept, but function and line are always `-` and `0`:
- * finding them would cost a stack capture for every line, and the component's scope already says
- * where to look. A message is one line whatever it contains (control characters are escaped, so
- * that a peer cannot forge a record); the stack of an error follows, indented.
+ * The three parts `module:function:line` are kept, but function and line are always `-` and `0`.
+ * Finding them would cost a stack capture for every line, and the component's scope already says
+ * where to look. A message is always one line, because control characters are escaped so that a
+ * peer cannot forge a record. The stack of an error follows, indented.
  *
- * Each node of a process has its own log; there is no global state here, and no I/O: records go to
- * the sink that was handed in.
+ * Each node in a process has its own log. There is no global state and no I/O here: records go to
+ * the sink that the caller provides.
  *
- * @example const log = createLog({ clock, level: 'INFO', debugScopes: ['fabric.gossip'], sink:
- *   (record) => process.stderr.write(`${record}\n`) }) const gossip =
- *   log.root.scope('fabric.gossip') if (gossip.debugOn) gossip.debug('cycle: 3 targets')
+ * @example
+ * const sink = (record: string) => process.stderr.write(`${record}\n`)
+ * const log = createLog({ clock, level: 'INFO', debugScopes: ['fabric.gossip'], sink })
+ * const gossip = log.root.scope('fabric.gossip')
+ * if (gossip.debugOn) gossip.debug('cycle: 3 targets')
  */
 import {
   type Clock,
@@ -33,31 +35,31 @@ import { createLogScopes, type DiagnosticChannel, type LogScopes, moduleName } f
 export type LogFormat = 'text' | 'json'
 
 /**
- * Takes one whole record without its final newline. Returning false, or throwing, means that the
- * record was lost.
+ * Receives one complete record without its final newline. Returning false or throwing means that
+ * the record was lost.
  */
 export type LogSink = (record: string) => unknown
 
 export interface LogOptions {
   readonly clock: Clock
   readonly level: LogLevel
-  /** Scopes whose DEBUG lines are wanted although `level` is higher; see {@link LogScopes}. */
+  /** Scopes that write DEBUG lines even though `level` is higher; see {@link LogScopes}. */
   readonly debugScopes: readonly string[]
-  /** Who logs under which name; default: the components of every node. */
+  /** The scope names under which components log. Defaults to the components that every node has. */
   readonly scopes?: LogScopes
   readonly sink: LogSink
-  /** Default `text`. */
+  /** The output format. Defaults to `text`. */
   readonly format?: LogFormat
-  /** Paint the level of text lines with ANSI colours. */
+  /** Whether to colour the level in text lines with ANSI codes. */
   readonly colour?: boolean
 }
 
 export interface LogSnapshot {
   readonly level: LogLevel
   readonly debugScopes: readonly string[]
-  /** Records handed to the sink, by level. */
+  /** The number of records passed to the sink, by level. */
   readonly lines: Readonly<Record<LogLevel, number>>
-  /** Records the sink lost. */
+  /** The number of records that the sink lost. */
   readonly dropped: number
 }
 
@@ -70,8 +72,8 @@ export interface Log {
   /** Whether a diagnostic channel is among the debug scopes. */
   channelOn(channel: DiagnosticChannel): boolean
   /**
-   * Writes a line whatever the level and the debug scopes are; for diagnostic channels, which have
-   * switches of their own.
+   * Writes a line regardless of the level and debug scopes. It is meant for diagnostic channels,
+   * which have their own switches.
    */
   always(level: LogLevel, scope: string, message: string): void
   /** The latest lines that were written, oldest first. */
@@ -218,7 +220,7 @@ class ComponentLog implements LogScope {
 function deliver(sink: LogSink, record: string): boolean {
   try {
     const answer = sink(record)
-    // Nobody waits for it, so what it rejects with must end here, not the process.
+    // The promise is not awaited, so swallow a rejection that would otherwise crash the process.
     if (isThenable(answer)) answer.then(undefined, () => {})
     return answer !== false
   } catch {
@@ -226,7 +228,9 @@ function deliver(sink: LogSink, record: string): boolean {
   }
 }
 
-/** `time` is UTC; `error` is there only when the record has a cause. */
+/**
+ * Renders a line as JSON. `time` is in UTC, and `error` is present only if the record has a cause.
+ */
 function renderJson({ timestamp, ...line }: LogLine): string {
   const time = new Date(Math.round(timestamp * 1000)).toISOString()
   return escapeControls(JSON.stringify({ time, ...line }))
@@ -253,8 +257,8 @@ function textRenderer(colour: boolean): (line: LogLine) => string {
 }
 
 /**
- * `YYYY-MM-DD HH:MM:SS.mmm` in local time. The part down to the second is kept between calls: a
- * busy log repeats it.
+ * Returns a formatter for `YYYY-MM-DD HH:MM:SS.mmm` in local time. It caches the text up to the
+ * seconds, which a busy log repeats often.
  */
 function localTimeFormatter(): (wall: number) => string {
   let keptSecond = Number.NaN
@@ -279,7 +283,7 @@ function digits(value: number, width: number): string {
 /** How many errors of a `cause` chain are shown. */
 const causesMax = 5
 
-/** Stack of an error and of the errors it names as its cause; any other value as text. */
+/** Formats the stack traces of an error and its causes. Any other value is converted to text. */
 function describeCause(cause: unknown): string {
   const parts: string[] = []
   try {
@@ -288,7 +292,7 @@ function describeCause(cause: unknown): string {
       current = current instanceof Error ? current.cause : undefined
     }
   } catch {
-    // An error that cannot be read whole.
+    // Reading a property of the error threw.
     parts.push(describeThrown(cause).message)
   }
   return parts.join('\ncaused by: ')

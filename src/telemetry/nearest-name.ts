@@ -5,12 +5,13 @@
 const NAME_CHARACTERS_MAX = 200
 
 /**
- * "Did you mean …?": the closest of a list of known names.
+ * Returns the known name that is closest to `name`, for "Did you mean …?" suggestions.
  *
- * Distance is Levenshtein's (one insertion, deletion or substitution each cost 1). A suggestion
- * further away than a third of the longer name would only confuse, so there is none. A hundred
- * thousand names take some twenty milliseconds: most are given up after a few characters.
- * @param mayBeNamed whether a name may be suggested; asked of few
+ * It uses the Levenshtein distance, in which an insertion, deletion or substitution costs 1. A name
+ * that differs by more than a third of the longer name would only confuse and is not suggested. A
+ * hundred thousand names take about twenty milliseconds, because most are ruled out after a few
+ * characters.
+ * @param mayBeNamed Returns whether a name may be suggested. It is called only for close matches.
  */
 export function nearestName(
   name: string,
@@ -28,7 +29,7 @@ export function nearestName(
       Math.ceil(Math.max(name.length, candidate.length) / 3),
       nearestDistance - 1,
     )
-    // Each character that one has more than the other costs 1, so the distance is at least this.
+    // The distance is at least the difference in length.
     if (Math.abs(lowered.length - loweredCandidate.length) > tolerated) continue
     const distance = editDistance(lowered, loweredCandidate, tolerated)
     if (distance <= tolerated && mayBeNamed(candidate)) {
@@ -39,22 +40,25 @@ export function nearestName(
   return nearest
 }
 
-/** Goes behind "there is no such …"; empty if no known name is close. */
+/**
+ * Returns a suffix for a "there is no such …" message, or an empty string if no known name is
+ * close.
+ */
 export function didYouMean(name: string, known: Iterable<string>): string {
   const nearest = nearestName(name, known)
   return nearest === undefined ? '' : `; did you mean '${nearest}'?`
 }
 
 /**
- * Levenshtein distance in UTF-16 units, one row of the matrix at a time.
- * @param limit beyond it the answer is some number above it: the work ends as soon as that is
- *   certain
+ * Computes the Levenshtein distance in UTF-16 units, one matrix row at a time.
+ * @param limit The computation stops as soon as the distance is certain to exceed this, and returns
+ *   some number above it.
  */
 export function editDistance(a: string, b: string, limit = Number.POSITIVE_INFINITY): number {
   let start = 0
   let endA = a.length
   let endB = b.length
-  // What is common at either end costs nothing.
+  // A common prefix and suffix add nothing to the distance.
   while (start < endA && start < endB && a.charCodeAt(start) === b.charCodeAt(start)) start++
   while (endA > start && endB > start && a.charCodeAt(endA - 1) === b.charCodeAt(endB - 1)) {
     endA--

@@ -1,10 +1,10 @@
 /**
- * "Once per peer per interval": keeps one misbehaving peer from filling the log, and says what was
- * left out.
+ * Limits logging to one line per key and interval, so that one misbehaving peer cannot flood the
+ * log.
  *
- * The first line of a key passes; the next ones within the interval are only counted; the first one
- * after it passes again and reports that count. Keys are bounded: the one heard of longest ago is
- * forgotten, at worst letting an extra line through.
+ * The first line for a key is written. Further lines within the interval are only counted, and the
+ * first line after it reports that count. The number of keys is bounded: the least recently used
+ * one is dropped, which at worst lets one extra line through.
  *
  * @example
  * const oncePerPeer = logOncePer({ clock, intervalMs: 60_000 })
@@ -15,7 +15,7 @@ import type { Clock } from '../base/index.ts'
 export interface OncePerOptions {
   readonly clock: Clock
   readonly intervalMs: number
-  /** Keys remembered at once; default 1000. */
+  /** Maximum number of keys tracked. Defaults to 1000. */
   readonly keysMax?: number
 }
 

@@ -1,6 +1,6 @@
 /**
- * Reasons have stable codes for programs. People read these words, each of which goes on a sentence
- * after a colon.
+ * The human-readable text for each stable reason code. Each text continues a sentence after a
+ * colon.
  */
 const WORDS: Readonly<Record<string, string>> = {
   // failure detection
@@ -18,12 +18,12 @@ const WORDS: Readonly<Record<string, string>> = {
   neighbour_view: 'a new neighbour had found it dead',
   judged: 'its links and reports show it',
   vouched: 'this node had a sign of life of it',
-  // the end of a link
+  // why a link closed
   closed: 'it ended without a goodbye',
   restarted: 'its node started again',
   stopping: 'this node stopped',
   dropped: 'this node closed it',
-  // the list of peers
+  // the peer list
   departed: 'it said goodbye',
   membership_failed: 'failure detection found it dead',
   membership_left: 'it said goodbye',
@@ -40,7 +40,7 @@ const WORDS: Readonly<Record<string, string>> = {
   awaiting_turn: 'others are dialled before it',
   enough_links: 'this node has enough links',
   lost: 'it is gone, and dialled now and then',
-  // ways to clusters
+  // routes to clusters
   fallback_neighbor: 'no way is known, and a neighbour is asked that may know one',
   no_target_cluster: 'no cluster was named',
   already_local: 'it is the cluster of this node',
@@ -49,7 +49,7 @@ const WORDS: Readonly<Record<string, string>> = {
   no_fabric_path: 'no way is known',
   path_mismatch: 'the known way does not begin here',
   no_peer_for_next_hop: 'no link leads to the next cluster on the way',
-  // what is kept out
+  // refusals
   function_blocked: 'its rules block the function',
   function_not_allowed: 'its rules do not list the function',
   cluster_not_admitted: 'it does not let that cluster in',
@@ -62,12 +62,15 @@ const WORDS: Readonly<Record<string, string>> = {
   topic_refused: 'a rule forbids it',
 }
 
-/** The line of an error, without the name of its class. */
+/** Removes the class name prefix from an error line. */
 export function plainError(line: string): string {
   return line.replace(/^\w*Error: /, '')
 }
 
-/** Codes of other releases are shown as words, too. */
+/**
+ * Returns the text for a reason code. Unknown codes from other releases are shown with spaces
+ * instead of underscores.
+ */
 export function reasonWords(code: string): string {
   return Object.hasOwn(WORDS, code) ? (WORDS[code] as string) : code.replaceAll('_', ' ')
 }

@@ -1,58 +1,65 @@
 /**
- * The memory behind "why was this refused, and since when".
+ * The refusal ledger answers the question "why was this refused, and since when?".
  *
- * Whatever refuses something (a call nobody can serve, a route not believed, a peer turned away)
- * records it here under a kind, a subject and a reason. Equal refusals are counted, not listed, so
- * that a client that fails a thousand times a second leaves one record. When the ledger is full the
- * record refused longest ago makes room.
+ * Any component that refuses something (a call that no node can serve, an untrusted route, a
+ * rejected peer) records it here with a kind, a subject and a reason. Identical refusals are
+ * counted, not listed, so a client that fails a thousand times per second leaves one record. When
+ * the ledger is full, the least recently updated record is evicted.
  */
 import { type Clock, copiedText } from '../base/index.ts'
 import { ASKED_TIMES } from './doctor/thresholds.ts'
 
 export type RefusalKind =
   /**
-   * A command no function could be found for, or that could not be sent to where it is. Subject:
-   * the function.
+   * A command for which no function was found, or that could not be forwarded. The subject is the
+   * function.
    */
   | 'call'
-  /** A route message that was not believed. Subject: the destination cluster. */
+  /** A rejected route announcement. The subject is the destination cluster. */
   | 'announcement'
-  /** A message for a cluster that could not go on. Subject: the cluster. */
+  /** A message for a cluster that could not be forwarded. The subject is the cluster. */
   | 'route'
   /**
-   * A node that was not taken for a peer. Subject: its cluster where the rule is about clusters,
-   * else its node id.
+   * A node that was rejected as a peer. The subject is its cluster if the rule concerns clusters,
+   * and otherwise its node id.
    */
   | 'peer'
-  /** A dial that failed. Subject: the url. */
+  /** A failed dial. The subject is the URL. */
   | 'dial'
-  /** A connection turned away before it was one. Subject: its address. */
+  /** A connection that was rejected before it was established. The subject is its address. */
   | 'connection'
-  /** A request of another cluster that was not served. Subject: the function. */
+  /** A request from another cluster that was not served. The subject is the function. */
   | 'admission'
   /**
-   * A call another node would not serve, as its answer said. Subject: the function and the node
-   * called; detail: who refused.
+   * A call that another node refused. The subject is the function and the called node, and the
+   * detail says which node refused.
    */
   | 'remote_call'
-  /** Something that was not published. Subject: the topic. */
+  /** A rejected publication. The subject is the topic. */
   | 'publication'
-  /** A catalog entry kept out by the operator's rules. Subject: the function, else the node. */
+  /**
+   * A catalog entry that the operator's rules rejected. The subject is the function if there is
+   * one, and otherwise the node.
+   */
   | 'catalog'
-  /** Something discovery did not show or do. Subject: the namespace, else the command. */
+  /**
+   * A discovery result that was hidden, or a discovery command that was refused. The subject is the
+   * namespace if there is one, and otherwise the command.
+   */
   | 'discovery'
-  /** A connection that was cut because it did not read. Subject: who it was. */
+  /** A connection that was closed because it did not read its data. The subject is the reader. */
   | 'slow_consumer'
-  /** A command that still ran when the time of its request was over. Subject: the function. */
+  /** A command that was still running at its request's deadline. The subject is the function. */
   | 'timeout'
   /**
-   * What was to leave the node and was lost. Reason: `log` or `alert`; subject of an alert: the
-   * channel.
+   * Output that the node could not deliver. The reason is `log` or `alert`. For an alert, the
+   * subject is the channel.
    */
   | 'output'
 
 /**
- * What a refused call asked of a function besides its name, to find out when it would be served.
+ * The requirements of a refused call besides the function name. They are used to tell when the call
+ * could be served.
  */
 export interface WantedFunction {
   readonly version_constraint: string | null
@@ -66,21 +73,26 @@ export interface Refusal {
   readonly subject: string
   readonly reason: string
   readonly count: number
-  /** Unix seconds. */
+  /** The time of the first refusal, in Unix seconds. */
   readonly first_at: number
   readonly last_at: number
   /**
-   * Of the last few, Unix seconds, the latest last: often today is not what often this year is.
-   * Absent: not reported.
+   * The times of the last few refusals, in Unix seconds, oldest first. Unlike `count`, they show
+   * the recent frequency. Absent if not reported.
    */
   readonly latest_at?: readonly number[]
-  /** What was said the last time; may be empty. */
+  /** The detail of the latest refusal. It may be empty. */
   readonly detail: string
-  /** Of a call, where functions of the name are known: what was asked for the last time. */
+  /**
+   * The requirements of the latest refused call. Set only if functions with that name are known.
+   */
   readonly wanted?: WantedFunction
-  /** Unix seconds since when exactly that has been asked for, and nothing else for this reason. */
+  /**
+   * Since when all calls refused for this reason have had exactly these requirements, in Unix
+   * seconds.
+   */
   readonly wanted_since?: number
-  /** Of a call: who made it lately, as far as that is known. */
+  /** The recent callers of a refused call, as far as they are known. */
   readonly callers?: readonly string[]
 }
 
@@ -88,12 +100,12 @@ export interface RefusalLedgerSnapshot {
   readonly kept: number
   readonly max: number
   readonly recorded_total: number
-  /** Records that made room for others. */
+  /** The number of records that were evicted. */
   readonly forgotten_total: number
 }
 
 export interface RefusalLedger {
-  /** Constant time, whatever is kept. */
+  /** Records a refusal in constant time. */
   record(
     kind: RefusalKind,
     subject: string,
@@ -101,31 +113,31 @@ export interface RefusalLedger {
     detail?: string,
     wanted?: WantedFunction,
   ): void
-  /** What is kept of one subject, the latest first. */
+  /** Returns the records for one subject, newest first. */
   of(kind: RefusalKind, subject: string): Refusal[]
   /**
-   * The latest first.
-   * @param max at most so many
+   * Returns the records, newest first.
+   * @param max The maximum number to return.
    */
   list(max?: number): Refusal[]
   snapshot(): RefusalLedgerSnapshot
 }
 
 export interface RefusalLedgerOptions {
-  /** Records kept. */
+  /** Maximum number of records. */
   readonly max: number
 }
 
-/** Characters kept of each text: subjects and details may come from a peer. */
+/** Maximum length of each stored text. Subjects and details may come from a peer. */
 const TEXT_MAX = 300
-/** Texts in what was wanted, resources among them. */
+/** Maximum number of strings in a call's requirements, including its resources. */
 const WANTED_TEXTS_MAX = 32
 
 export function createRefusalLedger(
   clock: Pick<Clock, 'wall'>,
   { max }: RefusalLedgerOptions,
 ): RefusalLedger {
-  /** The one refused longest ago first. */
+  /** The records, least recently updated first. */
   const records = new Map<string, Refusal>()
   let recorded = 0
   let forgotten = 0
@@ -171,12 +183,15 @@ export function createRefusalLedger(
   }
 }
 
-/** The subject of refused calls of a function on a certain node. */
+/** Returns the subject under which refused calls of a function on a specific node are recorded. */
 export function remoteCall(fun: string, nodeId: string): string {
   return `${fun} on ${nodeId}`
 }
 
-/** Undefined where something else was wanted the last time. */
+/**
+ * Returns since when these requirements have been refused, or undefined if the latest refusal had
+ * different ones.
+ */
 export function wantedSince(
   { wanted, wanted_since }: Pick<Refusal, 'wanted' | 'wanted_since'>,
   question: WantedFunction,
@@ -192,7 +207,10 @@ export function wantedSince(
   return isSame ? wanted_since : undefined
 }
 
-/** Texts of a request may be of any length, and half a constraint would say something else. */
+/**
+ * Returns whether the requirements are small enough to store. They can be of any length, and
+ * truncating a constraint would change its meaning.
+ */
 function isShort({
   function_id,
   resources,

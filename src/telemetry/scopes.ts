@@ -1,19 +1,19 @@
 /**
- * Log scopes: the names that components log under, and the rule by which `log_debug_scopes` selects
- * among them. Those of the node itself stand here; each system declares its own.
+ * Log scopes are the names under which components log. This file defines the node's own scopes and
+ * how `log_debug_scopes` selects among them. Each system declares its own scopes.
  *
- * A component logs under its operator scope (`fabric.gossip`). Deployments that come from the
+ * A component logs under its operator-facing scope (`fabric.gossip`). Deployments migrated from the
  * Python implementation name its modules instead (`mpreg.core.message_queue`), so each component
- * lists those as aliases and answers to either.
+ * lists those as aliases and matches either.
  */
 import { nearestName } from './nearest-name.ts'
 
 export interface LogComponent {
-  /** What logs under this scope, as an operator would say it. */
+  /** An operator-facing description of what logs under this scope. */
   readonly component: string
   /**
-   * Module names of the Python implementation, without the leading `mpreg.`; none where they equal
-   * the scope.
+   * Module names in the Python implementation, without the leading `mpreg.`. Names that equal the
+   * scope are omitted.
    */
   readonly aliases: readonly string[]
 }
@@ -22,7 +22,7 @@ function logs(component: string, ...aliases: string[]): LogComponent {
   return { component, aliases }
 }
 
-/** By scope. */
+/** Log components by scope. */
 export type LogComponents = Readonly<Record<string, LogComponent>>
 
 /** The components of every node. `mpreg` is the root: its scope covers all of them. */
@@ -92,7 +92,10 @@ export const diagnosticChannels = [
 
 export type DiagnosticChannel = (typeof diagnosticChannels)[number]
 
-/** Where a component's lines stand in the log: `mpreg.fabric.gossip`; the root's are `mpreg`. */
+/**
+ * Returns the name under which a scope appears in the log, such as `mpreg.fabric.gossip`. The root
+ * appears as `mpreg`.
+ */
 export function moduleName(scope: string): string {
   return scope === 'mpreg' ? 'mpreg' : `mpreg.${scope}`
 }
@@ -100,21 +103,21 @@ export function moduleName(scope: string): string {
 export interface LogScopes {
   readonly components: LogComponents
   /**
-   * Whether a configured debug scope selects the component that logs under `scope`. A plain string
-   * prefix test, with or without the leading `mpreg.`, against the scope and each alias:
-   * `fabric.queue` selects `fabric.queue_federation` too. Blank selects nothing.
+   * Returns whether a configured debug scope selects the component that logs under `scope`. This is
+   * a plain prefix test against the scope and each alias, with or without the leading `mpreg.`, so
+   * `fabric.queue` also selects `fabric.queue_federation`. A blank value selects nothing.
    */
   selects(configured: string, scope: string): boolean
   /**
-   * One sentence for each configured debug scope that shows nothing: no component has that name, or
-   * none of those it selects exists.
+   * Returns a warning for each configured debug scope that matches no component or diagnostic
+   * channel.
    */
   warnings(configured: readonly string[]): string[]
 }
 
 /**
- * @param ofSystems what the systems of a node declare; takes the place of what this version says it
- *   does not have
+ * @param ofSystems The components that the node's systems declare. They override built-in entries
+ *   with the same scope.
  */
 export function createLogScopes(...ofSystems: readonly LogComponents[]): LogScopes {
   const components: LogComponents = Object.assign({}, logComponents, ...ofSystems)

@@ -1,5 +1,5 @@
 /**
- * What the nodes of a cluster show each other and nobody else: records, tokens, log lines and
+ * The views that nodes share only within their own cluster: audit records, tokens, log lines and
  * settings.
  */
 import type { ManagementViews } from '../../http-api/index.ts'

@@ -1,13 +1,14 @@
 /**
- * Events for those who follow the fabric. Changes of nodes are looked for only while somebody
- * follows, or did a short while ago and may come back: a window that is hidden closes its stream.
+ * Events for subscribers to the fabric's event stream. Node changes are detected only while there
+ * is a subscriber, or while a recent one may return, because a hidden browser window closes its
+ * stream.
  */
 import type { Env } from '../../base/index.ts'
 import type { EventRing } from '../../telemetry/index.ts'
 
 export type FollowedEvents = ReturnType<typeof followedEvents>
 
-/** How long a reader may be away. */
+/** How long change detection continues after the last subscriber has disconnected. */
 const AWAY_MS = 600_000
 
 export function followedEvents({ clock, random }: Pick<Env, 'clock' | 'random'>, ring: EventRing) {
@@ -22,7 +23,7 @@ export function followedEvents({ clock, random }: Pick<Env, 'clock' | 'random'>,
   return {
     publish: ring.publish,
     isFollowed,
-    /** Calls `begin` when somebody follows after a time in which nothing was looked for. */
+    /** Calls `begin` whenever a subscriber arrives while change detection is off. */
     onFollowed: (begin: () => void) => void beginnings.push(begin),
     after: (eventId: string) =>
       isFollowed() && eventId >= begun ? ring.after(eventId) : undefined,

@@ -1,6 +1,6 @@
 /**
- * What several nodes know together: each question goes to those that can answer it, and what does
- * not come in time is left out.
+ * Answers that combine data from several nodes. Each query goes to the nodes that can answer it,
+ * and late responses are omitted.
  */
 
 import type { Clock } from '../../base/index.ts'
@@ -26,14 +26,17 @@ import type { SelfAnswers } from './own-answers.ts'
 import type { SystemViews } from './system-views.ts'
 import type { FabricWork } from './work/fabric-work.ts'
 
-/** Nodes asked what they saw of one that is gone. */
+/** Maximum number of nodes that are asked what they observed of a lost node. */
 const WITNESSES_MAX = 8
-/** Nodes asked for calls that went wrong: those where most of them do. */
+/**
+ * Maximum number of nodes that are asked for problematic calls. Those with the highest failure
+ * rates are asked.
+ */
 const CALL_NODES_MAX = 20
-/** Nodes asked who calls a function, and who was refused. */
+/** Maximum number of nodes that are asked for a function's callers and refusals. */
 const CALLER_NODES_MAX = 20
 
-/** Nodes by themselves, and functions and topics of all of them. */
+/** Returns the views of individual nodes, and of the functions and topics of all nodes. */
 export function nodeAnswers(
   sources: FabricSources,
 ): Pick<ManagementViews, 'debug' | 'functions' | 'node' | 'topics'> {
@@ -44,7 +47,8 @@ export function nodeAnswers(
   async function detailOf(row: NodeRow): Promise<NodeDetail> {
     const { node_id: id, problem_id, reason, status } = row
     const own = status === 'unavailable' ? undefined : await asking.ask(id, 'detail')
-    // It does not know yet what others find wrong with it.
+    // The node may not know yet what others have found wrong with it, so an unhealthy local status
+    // takes precedence.
     if (own !== undefined)
       return { ...own, ...(status !== 'healthy' && { status, reason, problem_id }) }
     const known = nodeDetail(details, row)
@@ -100,12 +104,15 @@ export function nodeAnswers(
   }
 }
 
-/** Where a call, a publication or a message would go, from here or from another cluster. */
+/**
+ * Returns the views that show where a call, publication or message would go, from here or from
+ * another cluster.
+ */
 export function routeAnswers(sources: FabricSources): Pick<ManagementViews, 'resolve' | 'route'> {
   const { asking, details, others, problems, self, table } = sources
   const { clusterId, fabric, nodeId } = details
 
-  /** The first answer of a node of the cluster. */
+  /** Asks up to two nodes of a cluster in turn and returns the first answer. */
   async function askCluster<K extends 'resolve' | 'route'>(
     cluster: string,
     name: K,
@@ -119,8 +126,8 @@ export function routeAnswers(sources: FabricSources): Pick<ManagementViews, 'res
   }
 
   /**
-   * Those where a function is in trouble, those with clients, and those that have it: calls come to
-   * any node.
+   * Returns the nodes to ask about a function: those where it has problems, those that offer it,
+   * and the busiest ones, because calls can arrive at any node.
    */
   function witnessesOf(name: string): string[] {
     const troubled = problems
@@ -164,7 +171,7 @@ export function routeAnswers(sources: FabricSources): Pick<ManagementViews, 'res
   }
 }
 
-/** Calls that did not go well, and how numbers were over time. */
+/** Returns the views of problematic calls and of metric history. */
 export function historyAnswers(
   { asking, details, others, self, startedAt, table }: FabricSources,
   systems: Pick<SystemViews, 'timeline'>,
@@ -173,7 +180,7 @@ export function historyAnswers(
 ): Pick<ManagementViews, 'call' | 'calls' | 'timeline'> {
   const { catalog } = details.fabric
 
-  /** Nodes that have the numbers of a scope. */
+  /** Returns the nodes that hold the metrics of a scope. */
   function nodesWith(kind: string | undefined, subject: string): string[] {
     if (kind === 'node') return [subject]
     if (kind !== 'queue') return []
@@ -189,7 +196,7 @@ export function historyAnswers(
     const [, kind, subject = ''] = /^(\w+):(.*)$/s.exec(question.scope) ?? []
     const nodes = nodesWith(kind, subject)
     for (const id of nodes) {
-      // One that is gone would keep whoever looks waiting.
+      // Skip unavailable nodes, which would keep the user waiting.
       if (table.row(id)?.status === 'unavailable') continue
       const answer = await asking.ask(id, 'timeline', question)
       if (answer !== undefined) return answer
@@ -238,8 +245,9 @@ export function historyAnswers(
 }
 
 /**
- * From a cluster of which no node can be asked.
- * @param path the shortest one that is known; null: none
+ * Builds a route answer from the known links, for a source cluster none of whose nodes can be
+ * queried.
+ * @param path The shortest known path, or null if there is none.
  */
 function routeByLinks(
   from: string,
@@ -265,7 +273,7 @@ function routeByLinks(
   }
 }
 
-/** To a cluster of which only nodes are known that are out of reach. */
+/** Builds the answer for a target cluster whose known nodes are all unreachable. */
 function noRoute(from: string, to: string, seenBy: string): RouteAnswer {
   return {
     from,
@@ -295,7 +303,7 @@ function busiest(rows: readonly NodeRow[]): NodeRow[] {
   return rows.toSorted((a, b) => (b.calls_per_second ?? 0) - (a.calls_per_second ?? 0))
 }
 
-/** Callers and refusals of all nodes that answered. */
+/** Merges the callers and refusals of all nodes that responded. */
 function callsIn(answers: readonly Resolution[]): Pick<Resolution, 'callers' | 'refusals'> {
   const callers = new Map(
     answers.flatMap((answer) => answer.callers).map((row) => [`${row.node_id} ${row.caller}`, row]),

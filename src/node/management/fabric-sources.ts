@@ -6,18 +6,18 @@ import type { DetailSources } from './nodes/node-detail.ts'
 import type { NodeTable } from './nodes/node-table.ts'
 import type { SelfAnswers } from './own-answers.ts'
 
-/** What answers about the whole fabric are made from. */
+/** The data sources for answers about the whole fabric. */
 export interface FabricSources {
   readonly details: DetailSources
   readonly table: NodeTable
-  /** What this node knows by itself. */
+  /** The answers that this node can give without asking others. */
   readonly self: SelfAnswers
   readonly asking: Asking<SelfAnswers>
-  /** Others that are there and can be asked. */
+  /** Returns the other nodes that are up and can be queried. */
   others(isWanted?: (row: NodeRow) => boolean): readonly NodeRow[]
   readonly problems: Pick<NodeProblems, 'present'>
   readonly systems: Pick<Systems, 'tables' | 'views'>
-  /** Of this node, Unix seconds. */
+  /** When this node started, in Unix seconds. */
   readonly startedAt: number
 }
 

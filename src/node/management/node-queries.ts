@@ -1,7 +1,7 @@
 /**
- * Questions to other nodes. Each answers for itself, with the same words that it uses for its own
- * dashboard. However many ask for the same, it is asked once in a while; a node that is slow, or
- * gone, costs a moment and no more.
+ * Queries to other nodes. Each node answers for itself, exactly as it does for its own dashboard.
+ * Identical queries share a briefly cached answer, and a slow or unreachable node delays a response
+ * only by a short timeout.
  */
 import type { Clock, Random } from '../../base/index.ts'
 import type { Catalog } from '../../fabric/index.ts'
@@ -15,21 +15,21 @@ import {
 import type { SystemFunction } from '../../systems/contract/index.ts'
 import { RawJson, REPORT_FUNCTION } from '../../wire/index.ts'
 
-/** What nodes answer about themselves, by the name of the question. */
+/** The handlers with which a node answers queries about itself, by query name. */
 export type Answers = Readonly<Record<string, (question: never) => unknown>>
 
 type Answer = (question: never, askingCluster: string) => unknown
 
 export interface Asking<A extends Answers> {
-  /** Undefined: it does not answer, or cannot. */
+  /** Queries one node. Resolves with undefined if the node does not respond or has no answer. */
   ask<K extends keyof A & string>(
     nodeId: string,
     name: K,
     ...question: Parameters<A[K]>
   ): Promise<Awaited<ReturnType<A[K]>> | undefined>
-  /** Nodes of a version that can be asked. */
+  /** Returns the nodes whose version supports queries. */
   askableNodes(): ReadonlySet<string>
-  /** Those that did, with their answers. */
+  /** Queries several nodes, and resolves with the answers of those that responded. */
   askAll<K extends keyof A & string>(
     nodeIds: readonly string[],
     name: K,
@@ -39,9 +39,9 @@ export interface Asking<A extends Answers> {
   >
 }
 
-/** The questions of this node. */
+/** This node's query client, with control over its cache. */
 export interface OwnAsking<A extends Answers> extends Asking<A> {
-  /** Whatever is asked next is asked anew: somebody has changed something. */
+  /** Clears the cached answers. Call it after something has been changed. */
   forget(): void
 }
 
@@ -51,17 +51,17 @@ export interface AskingDeps {
   readonly clusterId: string
   readonly catalog: Pick<Catalog, 'functionsNamed'>
   readonly callNode: CallNode
-  /** How long a node has to answer; default: as long as somebody who looks at a page waits. */
+  /** The timeout for a query. The default suits a user who is waiting for a dashboard page. */
   readonly patienceMs?: number
-  /** Called after each question. */
+  /** Called after each query. */
   readonly onAsked?: () => void
 }
 
 const PATIENCE_MS = 2_000
-/** Several readers who look at the same cost one question. */
+/** How long answers are cached, so that several readers of the same view cost one query. */
 const STANDS_MS = 1_500
 const STANDING_MAX = 500
-/** Each of them may take a new link. */
+/** Maximum number of nodes queried at once, because each may need a new link. */
 export const ASKED_AT_ONCE_MAX = 50
 const ANSWER_CHARACTERS_MAX = 2_000_000
 
@@ -94,7 +94,7 @@ export function createAsking<A extends Answers>({
         parent,
       )
       const answer = given instanceof RawJson ? given.parse() : given
-      // Anything but text is the failure of a node on the way.
+      // A result that is not a string means that an intermediate node failed.
       return typeof answer === 'string' ? (JSON.parse(answer) ?? undefined) : undefined
     } catch {
       return undefined
@@ -131,8 +131,9 @@ export function createAsking<A extends Answers>({
 }
 
 /**
- * @param answers undefined while the node measures nothing.
- * @param about the node, for those who list it
+ * Returns the function through which other nodes query this one.
+ * @param answers Returns the query handlers, or undefined while the node has no monitoring.
+ * @param about Tags that describe the node to the nodes that list it.
  */
 export function reportFunction(
   answers: () => Answers | undefined,

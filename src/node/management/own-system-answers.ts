@@ -1,6 +1,6 @@
 /**
- * What the systems of this node answer about themselves: to its own dashboard, and to those of
- * other nodes.
+ * The answers of this node's systems about themselves, for its own dashboard and for those of other
+ * nodes.
  */
 import type { SystemRow } from '../../wire/index.ts'
 import type { ListedTable, Systems } from '../wiring/systems.ts'
@@ -9,7 +9,10 @@ import { resolutionOf } from './resolutions.ts'
 
 export function ownSystemAnswers(details: DetailSources, systems: Systems) {
   return {
-    /** Undefined: the system is switched off here, or this version does not have it. */
+    /**
+     * Returns the rows of a table, or undefined if its system is disabled here or does not exist in
+     * this version.
+     */
     rows(type: string) {
       const listed = systems.tables.find((table) => table.type === type)
       return rowsHere(details, listed, false)
@@ -23,14 +26,14 @@ export function ownSystemAnswers(details: DetailSources, systems: Systems) {
       const system = systems.views.find(({ explains }) => explains.some((one) => one.kind === kind))
       if (system?.isEnabled() !== true) return undefined
       const explanation = await details.explain.ask(kind, subject)
-      // Whoever reads it may look at the page of another node.
+      // Name the node explicitly, because the reader may be on another node's dashboard.
       const reason = explanation.reason.replace(/^this node\b/, details.nodeId)
       return resolutionOf(kind, { ...explanation, reason }, [], [], details.nameOf)
     },
   }
 }
 
-/** @param isOfFabric whether rows about other nodes are wanted too */
+/** @param isOfFabric Whether to include rows about other nodes. */
 export function rowsHere(
   { clusterId, name, nameOf, nodeId }: DetailSources,
   table: ListedTable | undefined,

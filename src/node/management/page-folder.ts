@@ -12,14 +12,14 @@ const root = fileURLToPath(new URL('../../..', import.meta.url))
 const built = path.join(root, 'dist', 'ui')
 const builder = path.join(root, 'scripts', 'build-page.mjs')
 const run = promisify(execFile)
-/** Of what a failed build says. */
+/** Number of output lines shown for a failed build. */
 const LINES_SHOWN = 5
 
 let building: Promise<unknown> | undefined
 
 /**
- * Undefined: there is none.
- * @throws Error with what the build said (by way of the promise)
+ * Resolves with the dashboard folder, or undefined if there is none. Rejects with the build output
+ * if the build fails.
  */
 export async function pageFolder(): Promise<string | undefined> {
   const sources = [path.join(root, 'ui'), path.join(root, 'src', 'wire')]
@@ -39,7 +39,7 @@ export async function pageFolder(): Promise<string | undefined> {
   return existsSync(built) ? built : undefined
 }
 
-/** Milliseconds; 0 where there is nothing. */
+/** Returns the latest modification time under these paths in milliseconds, or 0 if none exists. */
 function lastChange(places: readonly string[]): number {
   const files = places.flatMap((place) =>
     statSync(place, { throwIfNoEntry: false })?.isDirectory() === true

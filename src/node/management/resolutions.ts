@@ -1,6 +1,6 @@
 /**
- * Explanations as the management API answers them: where something goes, with candidates that are
- * alike as one.
+ * Converts explanations into management API responses, which show where something would go. Similar
+ * candidates are grouped.
  */
 import type { ExplainedCandidate, Explanation } from '../../telemetry/index.ts'
 import type {
@@ -14,7 +14,7 @@ import type { RouteTrace } from '../wiring/routing.ts'
 
 type NameOf = (nodeId: string) => string
 
-/** Nodes of a group that are named. */
+/** Maximum number of nodes named in a group. */
 const NAMED_MAX = 8
 
 export function resolutionOf(
@@ -40,7 +40,10 @@ export function resolutionOf(
   }
 }
 
-/** Two versions on one node are two candidates. */
+/**
+ * Returns the key by which candidates are grouped. It includes the version, so two versions on one
+ * node stay separate.
+ */
 function likeness({ chosen, facts, qualifies, reasons }: ExplainedCandidate): string {
   const why = reasons.map(({ code, text }) => [code, text])
   return JSON.stringify([chosen, qualifies, facts.version, why])
@@ -65,7 +68,7 @@ function groupOf(alike: readonly ExplainedCandidate[], nameOf: NameOf): Candidat
   }
 }
 
-/** The way of a message, as one node sees it. */
+/** Returns the route that a message would take, as one node sees it. */
 export function routeAnswerOf(
   { candidates, next, reason }: Explanation,
   { candidates: routes, forwarding_plan: plan }: RouteTrace,
@@ -79,7 +82,7 @@ export function routeAnswerOf(
     ]),
   )
   const options = new Map<string, RouteOption>()
-  // Several parts of the node can know the same way: the one that was used counts.
+  // Several routing components may know the same path. The entry that was chosen takes precedence.
   for (const { chosen, facts, id, reasons } of candidates) {
     const path = paths.get(id)
     if (path === undefined || path.length === 0 || options.get(id)?.chosen === true) continue
@@ -106,7 +109,7 @@ export function routeAnswerOf(
 
 function sentence(text: string): string {
   const end = /[.?!]$/.test(text) ? '' : '.'
-  // The address of a node stays as it is, so that it can be recognized.
+  // Do not capitalise a leading node URL, so that it stays recognisable.
   if (/^\w+:\/\//.test(text)) return text + end
   const [first = ''] = text
   return `${first.toUpperCase()}${text.slice(first.length)}${end}`

@@ -1,10 +1,10 @@
 /**
- * Who has acknowledged a problem, on the pages of all nodes. The nodes that see the problem are
- * informed. They silence their alerts about it, and report who has acknowledged it together with
- * the problem. The same holds for an acknowledgement that is taken back.
+ * Shares acknowledgements of problems, so that the dashboards of all nodes show them. The nodes
+ * that see the problem are notified. They silence their alerts about it and report the
+ * acknowledgement together with the problem. Withdrawals are shared in the same way.
  *
- * They get only the id of the problem, and ask the node where it was acknowledged for the name: a
- * call from elsewhere cannot make one up.
+ * The notification carries only the problem id. The receiver asks the originating node who
+ * acknowledged it, so a call from elsewhere cannot forge an acknowledgement.
  */
 
 import { type Cancel, type Env, memberAt } from '../../base/index.ts'
@@ -19,35 +19,35 @@ type About = {
   readonly from: string
   readonly id: string
   /**
-   * Tells two changes of one problem apart: the same question would not be asked again at once.
-   * Nodes of release 0.2.0 leave it out.
+   * Distinguishes two changes of one problem, because an identical query would be answered from the
+   * cache. Nodes of release 0.2.0 omit it.
    */
   readonly at?: number
 }
 
 /**
- * Questions that nodes ask each other. A type, not an interface: its members are looked up by the
- * name of a question.
+ * The queries between nodes about acknowledgements. This is a type and not an interface, because
+ * its members are looked up by query name.
  */
 export type AcknowledgementAnswers = {
-  /** Somebody has acknowledged a problem at another node. */
+  /** Notifies this node that a problem was acknowledged on another node. */
   hearAcknowledged(about: About): Promise<void>
-  /** Who has acknowledged a problem here. Nodes of release 0.2.0 ask this. */
+  /** Returns who acknowledged a problem on this node. Nodes of release 0.2.0 use this query. */
   acknowledgedBy(id: string): string | undefined
-  /** The same, with note and end. */
+  /** Returns the full acknowledgement, including its note and expiry. */
   acknowledgement(
     about: Omit<About, 'from'>,
   ): (Acknowledgement & { readonly observed_at: number }) | undefined
-  /** Somebody has taken an acknowledgement back at another node. */
+  /** Notifies this node that an acknowledgement was withdrawn on another node. */
   hearWithdrawn(about: About): Promise<void>
-  /** Whether a problem is known here that nobody has acknowledged. */
+  /** Returns whether this node knows the problem and it is not acknowledged. */
   isUnacknowledged(about: Omit<About, 'from'>): boolean
 }
 
 export interface SharedAcknowledgementDeps {
   readonly env: Pick<Env, 'clock' | 'timers'>
   readonly nodeId: string
-  /** Of the node. */
+  /** The name of this node. */
   readonly name: string
   readonly problems: Pick<
     NodeProblems,
@@ -99,7 +99,7 @@ export function createSharedAcknowledgements(deps: SharedAcknowledgementDeps) {
       return tellWitnesses(problems.acknowledge(id, by, terms), 'hearAcknowledged')
     },
     withdraw: (id: string) => tellWitnesses(problems.withdraw(id), 'hearWithdrawn'),
-    /** From now on, nodes that were restarted hear again who has acknowledged what they see. */
+    /** Starts periodically resending acknowledgements to nodes that lost them in a restart. */
     start() {
       stopReminding = timers.every(REMIND_MS, () => {
         for (const { id, nodeId: witness } of problems.forgetfulWitnesses())
@@ -111,8 +111,8 @@ export function createSharedAcknowledgements(deps: SharedAcknowledgementDeps) {
 }
 
 /**
- * Who it was and from where, for people who read it at other machines.
- * @param nodeName of the node that was asked
+ * Describes who acted and from where, in a form that makes sense to readers on other hosts.
+ * @param nodeName The name of the node that received the request.
  */
 export function placeOf(
   { actor, address }: Pick<Acknowledging, 'actor' | 'address'>,
@@ -123,8 +123,8 @@ export function placeOf(
 }
 
 /**
- * What another node answers may be anything.
- * @param now by the clock of this one
+ * Extracts the note and expiry from another node's unvalidated answer.
+ * @param now The time on this node, to whose clock the expiry is converted.
  */
 function termsIn(given: unknown, now: number): AcknowledgementTerms {
   const [note, observedAt, until] = ['note', 'observed_at', 'until'].map((name) =>

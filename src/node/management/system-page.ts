@@ -1,11 +1,12 @@
 /**
- * The page of a system, as the management API answers it: nothing but what its definition declares.
+ * Builds a system's dashboard page for the management API, using only what the system's definition
+ * declares.
  */
 import type { SystemDefinition } from '../../systems/contract/index.ts'
 import type { SystemPage } from '../../wire/index.ts'
 import { chartName } from './history/system-metrics.ts'
 
-/** Undefined: it shows nothing. */
+/** Returns a system's page, or undefined if it has none. */
 export function systemPageOf(definition: SystemDefinition): Omit<SystemPage, 'in_use'> | undefined {
   const { doctor, explains = [], metrics = [], name, page, whereNone = '' } = definition
   if (page === undefined) return undefined

@@ -1,6 +1,6 @@
 /**
- * What systems contribute to the dashboard by their definitions: pages with tables over all nodes,
- * charts, and explanations.
+ * The dashboard views that systems declare in their definitions: pages with tables that span all
+ * nodes, charts, and explanations.
  */
 import {
   type Gathered,
@@ -17,16 +17,19 @@ import { systemPageOf } from './system-page.ts'
 
 export interface SystemViews {
   readonly views: Pick<ManagementViews, 'explained' | 'kinds' | 'listed' | 'systems'>
-  /** Of a system: the numbers of all nodes that have it. */
+  /** Returns a system's timeline, combined across all nodes that run it. */
   timeline(question: TimelineQuestion): Promise<Timeline | undefined>
-  /** Asks the nodes of this cluster that have a system which is switched off at this node. */
+  /**
+   * Explains something for a system that is disabled on this node, by asking nodes of this cluster
+   * that run it.
+   */
   explainElsewhere(kind: string, name: string): Promise<object | undefined>
 }
 
-/** Nodes of a cluster that are asked for what all of them know. */
+/** Number of nodes per cluster that are asked for data that all of its nodes share. */
 const ASKED_OF_CLUSTER_MAX = 2
 
-/** Nodes that announce a capability, and their clusters. */
+/** Returns the nodes that announce a capability, mapped to their clusters. */
 function nodesWith(
   { details }: FabricSources,
   capability: string | undefined,
@@ -46,8 +49,8 @@ function someOfEachCluster(rows: readonly NodeRow[]): readonly NodeRow[] {
 }
 
 /**
- * Whom to ask for their rows: those that have some, by what they announce, by what is known here,
- * or by their problems.
+ * Returns the nodes to ask for rows: those that announce the capability, appear in locally known
+ * rows, or have a related problem.
  */
 function askedFor(
   { details, others, problems }: FabricSources,
@@ -67,8 +70,8 @@ function askedFor(
 }
 
 /**
- * The rows of one table, of all nodes. Those that have such a thing and do not answer are listed
- * without their values.
+ * Collects the rows of one table from all nodes. A node that announces the capability but does not
+ * respond is listed without values.
  */
 async function rowsOfAll(sources: FabricSources, type: string): Promise<Gathered<SystemRow>> {
   const { asking, details, systems } = sources
@@ -89,7 +92,8 @@ async function rowsOfAll(sources: FabricSources, type: string): Promise<Gathered
   const rows = new Map((own ?? []).map((row) => [systemRowKey(row), row]))
   for (const row of answers.flatMap(({ answer }) => answer)) {
     const key = systemRowKey(row)
-    // What is known here of others is less than they know.
+    // A node's own answer replaces the less complete row known here. This node's own rows are never
+    // replaced.
     if (rows.get(key)?.node_id !== details.nodeId) rows.set(key, row)
   }
   if (!('name' in table.columns)) {
@@ -174,7 +178,7 @@ export function systemViews(sources: FabricSources): SystemViews {
   }
 }
 
-/** Announced by nodes that have something of a system to show. */
+/** Returns the capabilities that nodes announce if they have data for a system's page. */
 function capabilitiesOf({ capability, page }: SystemDefinition): string[] {
   const all = (page?.tables ?? []).flatMap((table) => table.capability ?? capability ?? [])
   return [...new Set(all)]
@@ -184,7 +188,10 @@ function isHeld({ candidates }: Resolution): boolean {
   return candidates.some(({ chosen }) => chosen)
 }
 
-/** The same question has the same times everywhere. */
+/**
+ * Combines the timelines of several nodes. The same query yields the same times on every node, so
+ * the values line up by index.
+ */
 function together(
   { metrics, scope }: TimelineQuestion,
   all: readonly Timeline[],

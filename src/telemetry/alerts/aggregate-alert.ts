@@ -1,12 +1,12 @@
-/** An aggregate in the shape of an alert, which is what backends and templates can word. */
+/** Converts an aggregate into an alert, because backends and templates can only format alerts. */
 import type { Alert } from '../../wire/index.ts'
 import type { AggregateReport } from './aggregation.ts'
 import type { AlertAggregate } from './notification.ts'
 
-/** Clusters named in a message. */
+/** Maximum number of clusters named in a message. */
 const NAMED_MAX = 10
 
-/** Its id is that of the aggregate, its values are those of the latest alert. */
+/** Returns an alert with the id of the aggregate and the values of its latest alert. */
 export function aggregateAlert(
   report: Pick<AggregateReport, 'aggregate' | 'resolved'> & {
     readonly news?: AggregateReport['news']

@@ -1,11 +1,11 @@
 /**
- * Aggregation: when one metric goes wrong in many places, that is one story and not many.
+ * Alert aggregation: when one metric goes wrong in many places, the alerts are sent as one.
  *
  * The first alert on a metric is sent by itself. A second one within the window opens an aggregate,
- * which is sent at once. After that, alerts on that metric are only counted, and sent once per
- * window. A higher severity is sent at once too: an earlier warning must not delay a critical alert
- * by five minutes. An aggregate closes after a window without news, or when all its alerts are
- * resolved.
+ * which is sent at once. After that, alerts on that metric are only counted, and the aggregate is
+ * sent once per window. A higher severity is sent at once too: an earlier warning must not delay a
+ * critical alert by five minutes. An aggregate closes after a window without new alerts, or when
+ * all its alerts are resolved.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 import type { Alert } from '../../wire/index.ts'
@@ -13,28 +13,28 @@ import type { AlertAggregate } from './notification.ts'
 import { bareAlert, higherSeverity, severityRank } from './records.ts'
 
 /**
- * `closed`: no more will be said of it. `settled`: it was closed before, and now its last alert is
- * resolved.
+ * What happened to an aggregate. `closed` means that it accepts no more alerts. `settled` means
+ * that it was closed earlier and its last alert has now been resolved.
  */
 export type AggregateNews = 'opened' | 'updated' | 'closed' | 'settled'
 
 export interface AggregateReport {
   readonly news: AggregateNews
   readonly aggregate: AlertAggregate
-  /** Where its alerts would have been sent, each by itself. */
+  /** The channels to which the alerts would have been sent individually. */
   readonly channels: readonly string[]
-  /** Whether all its alerts are resolved. */
+  /** Whether all alerts of the aggregate are resolved. */
   readonly resolved: boolean
 }
 
-/** One aggregate, the same object as long as it lasts. */
+/** A handle for an aggregate. It is the same object for the aggregate's whole lifetime. */
 export interface Aggregated {
   readonly id: string
-  /** As it is now. */
+  /** Returns the current state of the aggregate. */
   record(): AlertAggregate
 }
 
-/** Clusters an aggregate names. */
+/** Maximum number of clusters listed in an aggregate. */
 const CLUSTERS_MAX = 1_000
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] }
@@ -54,9 +54,9 @@ export class Aggregation {
   readonly #env: Pick<Env, 'clock' | 'timers'>
   readonly #windowSeconds: number
   readonly #report: (report: AggregateReport) => void
-  /** Open ones, by metric. */
+  /** The open aggregates, by metric name. */
   readonly #openGroups = new Map<string, Group>()
-  /** By alert, as long as it is not resolved. */
+  /** The aggregate of each unresolved alert, by alert id. */
   readonly #groups = new Map<string, Group>()
 
   constructor(
@@ -70,10 +70,10 @@ export class Aggregation {
   }
 
   /**
-   * Takes a new alert: the aggregate it is part of now, or undefined if it should be sent by
-   * itself.
-   * @param active the alerts there are besides it
-   * @param channelsOf where an alert would be sent by itself
+   * Adds a new alert.
+   * @param active The other active alerts.
+   * @param channelsOf Returns the channels to which an alert would be sent individually.
+   * @returns The aggregate that the alert joined, or undefined if it should be sent by itself.
    */
   add(
     alert: Alert,
@@ -91,7 +91,10 @@ export class Aggregation {
     return similar.length === 0 ? undefined : this.#open(alert, similar, channelsOf)
   }
 
-  /** Somebody looks after it; the aggregate, when that is so for all its alerts now. */
+  /**
+   * Marks an alert as no longer needing attention. Returns its aggregate if none of the aggregate's
+   * alerts needs attention now.
+   */
   attend(alertId: string): Aggregated | undefined {
     const group = this.#groups.get(alertId)
     group?.unattended.delete(alertId)
@@ -105,7 +108,7 @@ export class Aggregation {
     this.#release(group, alertId)
   }
 
-  /** The band of an alert changed: another alert takes its place. */
+  /** Replaces an alert in its aggregate with its successor, after the severity band has changed. */
   supersede(alertId: string, byId: string): void {
     const group = this.#groups.get(alertId)
     if (group === undefined) return
@@ -149,7 +152,10 @@ export class Aggregation {
     this.#send(group, 'closed')
   }
 
-  /** One alert less that it has to wait for. */
+  /**
+   * Removes an alert from those that the aggregate waits for. After the last one, the aggregate is
+   * closed or settled.
+   */
   #release(group: Group, alertId: string): void {
     group.unattended.delete(alertId)
     group.unresolved.delete(alertId)
@@ -160,8 +166,8 @@ export class Aggregation {
 
   #include(group: Group, alert: Alert, channels: readonly string[]): void {
     const former = this.#groups.get(alert.alert_id)
-    // It took the place of one in an aggregate that has closed since: only one of the two would
-    // ever hear of its end.
+    // The alert replaced a member of an aggregate that has since closed. Release it from that
+    // aggregate, because only one aggregate is told when the alert resolves.
     if (former !== undefined && former !== group) this.#release(former, alert.alert_id)
     if (group.clusters.size < CLUSTERS_MAX) group.clusters.add(alert.cluster_id)
     group.unresolved.add(alert.alert_id)

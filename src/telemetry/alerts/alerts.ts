@@ -1,12 +1,13 @@
 /**
- * Threshold alerts: each record of measurements is held against the limits, and what goes beyond
- * becomes an alert with a life.
+ * Threshold alerts. Each record of measurements is compared with the limits, and a value beyond a
+ * limit starts an alert with this lifecycle:
  *
  *     firing -> acknowledged -> resolved          (or straight from firing to resolved)
  *
- * There is at most one alert for a metric of a cluster. While it lasts its value is kept current;
- * when the band changes, an alert of the new band takes its place. Acknowledging hides it until it
- * is over or gets worse. It resolves by itself when the value is well back.
+ * There is at most one alert per metric and cluster. While the alert lasts, its value is kept
+ * current. When the severity band changes, an alert of the new band replaces it. Acknowledging an
+ * alert hides it until it resolves or gets worse. It resolves automatically when the value is well
+ * within the limit again.
  *
  * @example
  * const alerts = new Alerts(env, { thresholds: ALERT_PRESETS.production })
@@ -42,27 +43,33 @@ import {
 import { createThroughputBaseline, type ThroughputBaseline } from './throughput-baseline.ts'
 
 export interface AlertsOptions {
-  /** The node whose figures are judged. Messages name it, because its peers may be fine. */
+  /** The node whose metrics are checked. Messages name it, because its peers may be healthy. */
   readonly nodeName?: string
   /** Default: `ALERT_PRESETS.default`. */
   readonly thresholds?: AlertThresholds
-  /** Records with traffic before the throughput of a cluster is judged by its own normal. */
+  /**
+   * Number of records with traffic required before a cluster's throughput is compared with its
+   * baseline.
+   */
   readonly throughputSamplesMin?: number
   /**
-   * What has the largest part in the figure of a cluster, as a part of a sentence. Its alert names
-   * it.
+   * Returns a phrase that names the largest contributor to a cluster's metric. The phrase is
+   * appended to the alert message.
    */
   readonly contributor?: (metric: AlertMetric, clusterId: string) => string | undefined
 }
 
 const THROUGHPUT_SAMPLES_MIN = 5
-/** Checks on end a drop below the normal must last before it is an alert. */
+/**
+ * Number of consecutive checks for which throughput must stay below the baseline before an alert
+ * fires.
+ */
 const DROP_CHECKS = 3
 const HISTORY_MAX = 1_000
-/** Clusters followed at once; one more, and the one heard of longest ago is forgotten. */
+/** Maximum number of clusters tracked. Beyond it, the least recently checked cluster is dropped. */
 const CLUSTERS_MAX = 1_000
 
-/** An alert that had somebody's attention. */
+/** The details of an acknowledged alert. */
 export type Acknowledged = Pick<
   AlertHistoryRecord,
   | 'cluster_id'
@@ -79,7 +86,7 @@ type Entry = Mutable<AlertHistoryRecord>
 interface MetricState {
   readonly metric: AlertMetric
   readonly streaks: BandStreaks
-  /** Its alert, firing or acknowledged. */
+  /** The metric's current alert, either firing or acknowledged. */
   alert: Entry | undefined
 }
 
@@ -95,12 +102,12 @@ export class Alerts {
   readonly #thresholds: AlertThresholds
   readonly #log: LogScope
   readonly #feed: AlertFeed
-  /** In order of the latest check. */
+  /** The tracked clusters, least recently checked first. */
   readonly #clusters = new Map<string, ClusterState>()
-  /** Firing and acknowledged ones, oldest first. */
+  /** The firing and acknowledged alerts, oldest first. */
   readonly #live = new Map<string, Entry>()
   readonly #history = new BoundedQueue<Entry>(HISTORY_MAX)
-  /** Of earlier runs, by cluster and metric. */
+  /** Acknowledgements from before the node restarted, by cluster and metric. */
   readonly #remembered = new Map<string, Acknowledged>()
   #rememberedUntilMs = 0
 
@@ -112,7 +119,10 @@ export class Alerts {
     this.#feed = createAlertFeed({ timers: env.timers, log: this.#log })
   }
 
-  /** Holds one record against the limits; fires, refreshes, replaces and resolves what follows. */
+  /**
+   * Compares one record with the limits, and fires, updates, replaces or resolves alerts
+   * accordingly.
+   */
   check(record: ClusterMeasurements): void {
     const cluster = this.#clusterState(record.cluster_id)
     for (const state of cluster.metrics) {
@@ -143,16 +153,16 @@ export class Alerts {
     return alert_id
   }
 
-  /** Resolves an alert that was raised. */
+  /** Resolves an alert that was started with `raise`. */
   clear(alertId: string): void {
     const entry = this.#live.get(alertId)
     if (entry !== undefined) this.#resolve({ alert: entry }, entry)
   }
 
   /**
-   * Takes an alert off the active ones. Repeating it is fine and changes nothing.
-   * @throws AlertIdRequiredError when the id is empty, AlertNotFoundError when no such alert is
-   *   active
+   * Acknowledges an alert, which removes it from the active list. Repeating the call has no effect.
+   * @throws {AlertIdRequiredError} If the id is empty.
+   * @throws {AlertNotFoundError} If no firing or acknowledged alert has this id.
    */
   acknowledge(alertId: string, by: string, note?: string): AlertHistoryRecord {
     if (alertId === '') throw new AlertIdRequiredError()
@@ -171,7 +181,7 @@ export class Alerts {
     return { ...entry }
   }
 
-  /** Makes an acknowledged alert active again; nothing for any other. */
+  /** Makes an acknowledged alert active again. Does nothing for any other alert. */
   withdraw(alertId: string): void {
     const entry = this.#live.get(alertId)
     if (entry?.state !== 'acknowledged') return
@@ -182,8 +192,8 @@ export class Alerts {
   }
 
   /**
-   * Takes up what was acknowledged before the node started again. When a cause shows once more
-   * within `forMs`, its alert is acknowledged from the beginning, unless it is worse.
+   * Restores the acknowledgements from before the node restarted. If the same condition recurs
+   * within `forMs`, its alert starts as acknowledged, unless the severity is higher.
    */
   remember(acknowledged: readonly Acknowledged[], forMs: number): void {
     this.#rememberedUntilMs = this.#env.clock.monotonic() + forMs
@@ -195,18 +205,21 @@ export class Alerts {
     return [...this.#live.values()].filter(({ state }) => state === 'firing').map(bareAlert)
   }
 
-  /** Those and the acknowledged ones, oldest first. */
+  /** Returns the firing and acknowledged alerts, oldest first. */
   live(): readonly AlertHistoryRecord[] {
     return [...this.#live.values()].map((entry) => ({ ...entry }))
   }
 
-  /** The latest `limit` alerts, whatever became of them, newest last. */
+  /** Returns the latest `limit` alerts in any state, newest last. */
   history(limit: number = HISTORY_MAX): readonly AlertHistoryRecord[] {
     const all = [...this.#history]
     return all.slice(Math.max(0, all.length - limit)).map((entry) => ({ ...entry }))
   }
 
-  /** Calls `subscriber` with every event from now on, never within `check`. Returns how to stop. */
+  /**
+   * Calls `subscriber` with every future event, never synchronously within `check`. Returns a
+   * function that unsubscribes.
+   */
   subscribe(name: string, subscriber: AlertSubscriber): () => void {
     return this.#feed.subscribe(name, subscriber)
   }
@@ -313,7 +326,10 @@ export class Alerts {
     else this.#publish('acknowledged', entry)
   }
 
-  /** The band changed. An acknowledgement holds unless it got worse. */
+  /**
+   * Replaces an alert whose severity band has changed. An acknowledgement carries over unless the
+   * severity is higher.
+   */
   #takeOver(state: MetricState, previous: Entry, next: Entry): void {
     next.replaces = previous.alert_id
     if (previous.state === 'acknowledged') this.#inherit(previous, next)
@@ -321,7 +337,9 @@ export class Alerts {
     this.#resolve(state, previous)
   }
 
-  /** The node may have started again while the cause lasted. */
+  /**
+   * Applies an acknowledgement from before a restart, in case the condition outlasted the restart.
+   */
   #recall(entry: Entry): void {
     const subject = subjectOf(entry)
     const earlier =
@@ -373,7 +391,7 @@ export class Alerts {
     this.#feed.publish({ type, alert: { ...entry } })
   }
 
-  /** A cluster that is not followed any more has no alerts: resolves what it had. */
+  /** Stops tracking a cluster and resolves its alerts. */
   #forget(clusterId: string): void {
     const cluster = this.#clusters.get(clusterId)
     this.#clusters.delete(clusterId)

@@ -1,11 +1,11 @@
 /**
- * What each backend needs in the `config` of a channel. A backend checks it once more when it
- * sends; here it is found before anything fires.
+ * Validates what each backend requires in the `config` of a channel. Backends check again when they
+ * send, but this check finds mistakes before any alert fires.
  */
 import type { ConfigReader } from './config-reader.ts'
 import type { AlertBackendName, ChannelConfig } from './notification.ts'
 
-/** Checks one config, reporting to it. */
+/** Validates one channel config and reports its problems through the reader. */
 export function checkChannelConfig(backend: AlertBackendName, config: ConfigReader): ChannelConfig {
   config.number('timeout', 0.001)
   CHECKS[backend](config)
@@ -60,7 +60,10 @@ function webhookUrl(config: ConfigReader): void {
   httpUrl(config, 'webhook_url')
 }
 
-/** The URL of a webhook is a secret, so it is not quoted. */
+/**
+ * Checks that a value is an HTTP or HTTPS URL. Webhook URLs are secrets, so the error does not
+ * quote the value.
+ */
 function httpUrl(config: ConfigReader, key: string): void {
   const given = config.text(key, { secret: true })
   if (given === undefined || /^https?:$/.test(URL.parse(given)?.protocol ?? '')) return

@@ -1,11 +1,11 @@
 /**
- * Ready-made channels, rules and policies for the common cases. What is not given is as in a
- * settings file that does not give it.
+ * Ready-made channels, rules and policies for common cases. Omitted options have the same defaults
+ * as in a settings file.
  */
 import type { AlertSeverity } from '../../wire/index.ts'
 import type { AlertChannel, EscalationPolicy, RoutingRule } from './notification.ts'
 
-/** What a channel and a rule are when nothing else is said. */
+/** Default values for channels and, below, for rules. */
 export const CHANNEL_DEFAULTS = {
   enabled: true,
   min_severity: 'info',
@@ -67,8 +67,8 @@ export function webhookChannel(
 }
 
 /**
- * `firstChannels` are notified at once, `finalChannels` after five minutes without a reaction and
- * again after an hour.
+ * Returns a policy that notifies `firstChannels` at once. If the alert is not acknowledged, it
+ * notifies `finalChannels` after five minutes and again after an hour.
  */
 export function basicEscalationPolicy(
   policyId: string,

@@ -1,9 +1,9 @@
 /**
- * Reads objects of unknown shape, collecting every problem with the place it is at instead of
- * stopping at the first.
+ * Reads objects of unknown shape. It collects every problem with its location instead of stopping
+ * at the first one.
  *
- * Nothing is converted: the text `"10"` is no number. A reading method returns undefined when the
- * value is absent or was reported.
+ * Values are never coerced: the string `"10"` is not a number. A read method returns undefined if
+ * the value is absent or was reported as invalid.
  */
 import { isObject, listedNames } from '../../base/index.ts'
 import { nearestName } from '../nearest-name.ts'
@@ -16,15 +16,18 @@ export type ConfigProblemCode =
 
 export interface ConfigProblem {
   readonly code: ConfigProblemCode
-  /** Where, as names and indexes: `['channels', 0, 'backend']`. */
+  /** The location of the problem, as keys and indexes: `['channels', 0, 'backend']`. */
   readonly path: readonly (string | number)[]
-  /** The same as text: `channels[0].backend`; empty for the whole document. */
+  /** The path as a string, such as `channels[0].backend`. It is empty for the whole document. */
   readonly key: string
-  /** One sentence without the key; never a secret. */
+  /**
+   * One sentence that describes the problem. It does not repeat the key and never contains a
+   * secret.
+   */
   readonly message: string
 }
 
-/** Characters of a wrong text that are quoted. */
+/** Maximum number of characters quoted from an invalid string. */
 const QUOTED_MAX = 60
 
 export class ConfigReader {
@@ -41,7 +44,7 @@ export class ConfigReader {
       this.report(undefined, 'settings_wrong_type', `expected an object, got ${kindOf(value)}`)
   }
 
-  /** Present, and not null: null is "not given". */
+  /** Returns whether the key is present. A null value counts as absent. */
   has(key: string): boolean {
     return this.#raw(key) !== undefined
   }
@@ -59,7 +62,7 @@ export class ConfigReader {
     return this.#typed(key, expected, isOne) as number | undefined
   }
 
-  /** A text that is not blank. `secret`: it is not quoted when it is wrong. */
+  /** Reads a non-blank string. With `secret`, an invalid value is not quoted in the problem. */
   text(key: string, { secret = false } = {}): string | undefined {
     return this.#typed(key, 'a text that is not blank', isText, secret) as string | undefined
   }
@@ -69,7 +72,7 @@ export class ConfigReader {
     return this.#typed(key, `one of ${choices.join(', ')}`, isOne) as Choice | undefined
   }
 
-  /** A list of texts, or one text with commas between them. */
+  /** Reads a list of strings, given either as an array or as one comma-separated string. */
   texts(key: string): readonly string[] | undefined {
     const raw = this.#raw(key)
     if (isText(raw)) return listedNames(raw)
@@ -84,12 +87,12 @@ export class ConfigReader {
       : new ConfigReader(raw, this.#problems, [...this.path, key])
   }
 
-  /** An object whose absence is the same as an empty one. */
+  /** Reads a nested object, treating an absent one as empty. */
   section(key: string): ConfigReader {
     return new ConfigReader(this.#raw(key) ?? {}, this.#problems, [...this.path, key])
   }
 
-  /** The items of a list of objects; empty when absent. */
+  /** Returns a reader for each object in a list, or an empty array if the list is absent. */
   objects(key: string): readonly ConfigReader[] {
     const list = (this.#typed(key, 'a list', Array.isArray) ?? []) as readonly unknown[]
     return list.map(
@@ -97,7 +100,7 @@ export class ConfigReader {
     )
   }
 
-  /** The value as it is, for objects of free form. */
+  /** Returns the unvalidated value, for free-form objects. */
   raw(): Readonly<Record<string, unknown>> {
     return this.#fields
   }
@@ -106,14 +109,14 @@ export class ConfigReader {
     return Object.keys(this.#fields)
   }
 
-  /** Reports the required keys that are not given, with what they are. */
+  /** Reports each missing key. `keys` maps each required key to its description. */
   require(keys: Readonly<Record<string, string>>): void {
     for (const [key, what] of Object.entries(keys)) {
       if (!this.has(key)) this.report(key, 'settings_missing_key', `is required: ${what}`)
     }
   }
 
-  /** Reports keys nobody asked for. Call it last. */
+  /** Reports every key that has not been read as unknown. Call this method last. */
   refuseOthers(): void {
     for (const key of this.keys()) {
       if (this.#asked.has(key)) continue
@@ -160,7 +163,7 @@ function isText(value: unknown): value is string {
   return typeof value === 'string' && value.trim() !== ''
 }
 
-/** Without the value itself. */
+/** Describes the type of a value without revealing the value. */
 function kindOf(value: unknown): string {
   if (value === null || value === undefined) return 'nothing'
   if (Array.isArray(value)) return 'a list'

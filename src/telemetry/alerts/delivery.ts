@@ -1,10 +1,9 @@
 /**
- * One notification on its way to one channel: attempts, each with a deadline, and pauses between
- * them.
+ * Delivers one notification to one channel, with a timeout for each attempt and delays between
+ * attempts.
  *
- * What may pass by itself (no connection, no answer, a server in trouble) is tried again a second,
- * two and four seconds later, or when the other side asks for it. What would only be refused again
- * is not.
+ * Transient failures (no connection, no response, a server error) are retried after one, two and
+ * four seconds, or later if the server asks for that. Permanent failures are not retried.
  */
 import { type Env, pause } from '../../base/index.ts'
 import {
@@ -16,12 +15,9 @@ import {
 } from './notification.ts'
 
 const RETRY_DELAYS_MS: readonly number[] = [1_000, 2_000, 4_000]
-/**
- * A server that asks for more patience is tried earlier: an alert that comes much later helps
- * nobody.
- */
+/** Upper limit for a retry delay requested by the server, because a very late alert is useless. */
 const RETRY_AFTER_MAX_MS = 60_000
-/** For one attempt, unless the channel's config has a `timeout`, seconds. */
+/** Timeout of one attempt, unless the channel's config sets `timeout` (in seconds). */
 const TIMEOUT_SECONDS = 30
 
 export interface Delivered {
@@ -29,7 +25,10 @@ export interface Delivered {
   readonly retryCount: number
 }
 
-/** Never rejects: whatever goes wrong is an outcome. `signal` ends it early. */
+/**
+ * Delivers a notification, with retries. Never rejects: every failure is returned as an outcome.
+ * Aborting `signal` ends the delivery early.
+ */
 export async function deliver(
   env: Pick<Env, 'timers'>,
   backend: AlertBackend,
@@ -50,7 +49,7 @@ export async function deliver(
   }
 }
 
-/** Settles at the deadline even if the backend does not. */
+/** Makes one attempt. Resolves at the timeout even if the backend has not responded. */
 async function attempt(
   env: Pick<Env, 'timers'>,
   backend: AlertBackend,

@@ -1,9 +1,8 @@
 /**
- * From "this channel should hear of it" to a delivery: may it, how is it worded, and what came of
- * it.
+ * Dispatches notifications to channels: checks whether the channel accepts the notification,
+ * formats it, and records the outcome.
  *
- * Each delivery runs by itself. One channel that hangs or fails is a failed delivery of that
- * channel and nothing to the others.
+ * Deliveries are independent, so a channel that hangs or fails does not affect the others.
  */
 
 import type { Env, LogScope } from '../../base/index.ts'
@@ -28,9 +27,9 @@ import { createRedactor } from './redaction.ts'
 import { Redelivery } from './redelivery.ts'
 import { DEFAULT_TEMPLATES, plainWording, render } from './template.ts'
 
-/** Deliveries under way at once, retries and their pauses included. */
+/** Maximum number of concurrent deliveries, including those waiting to retry. */
 const UNDER_WAY_MAX = 1_000
-/** How often the log says that a channel fails. */
+/** Minimum interval between log messages about a failing channel. */
 const FAILURE_LOG_MS = 60_000
 const MESSAGE_CHARACTERS_MAX = 500
 
@@ -42,7 +41,7 @@ interface Outlet {
 
 export class Dispatcher {
   readonly incidents = new Incidents()
-  /** Notifications by what became of them. */
+  /** Notification counts by outcome. */
   readonly outcomes = { sent: 0, failed: 0, rate_limited: 0 }
   readonly #env: Env
   readonly #backends: Readonly<Partial<Record<AlertBackendName, AlertBackend>>>
@@ -88,7 +87,7 @@ export class Dispatcher {
     this.#redelivery = new Redelivery(env)
   }
 
-  /** Sends word of an alert if the channel takes it. */
+  /** Sends a notification for an alert, if the channel accepts it. */
   trigger(channelId: string, alert: Alert, aggregate: AlertAggregate | null): void {
     const outlet = this.#admit(channelId, alert)
     if (outlet === undefined) return
@@ -101,7 +100,10 @@ export class Dispatcher {
     opens(this.#send(outlet, notification, opens))
   }
 
-  /** Sends a last word, which opens no incident. */
+  /**
+   * Sends the closing notification of an aggregate. Backends that keep incidents are skipped, so
+   * that no incident is opened.
+   */
   conclude(channelId: string, alert: Alert, aggregate: AlertAggregate): void {
     const known = this.#outlets.get(channelId)
     if (known !== undefined && this.#backends[known.channel.backend]?.keepsIncidents === true)
@@ -112,13 +114,13 @@ export class Dispatcher {
   }
 
   /**
-   * Ends the incidents that were opened for an alert. Resolves after the first round, never
-   * rejects.
+   * Resolves the incidents that were opened for an alert. The promise resolves after the first
+   * delivery round and never rejects.
    */
   async resolve(alert: Alert, aggregate: AlertAggregate | null): Promise<void> {
     const end = async (channelId: string, opened: Promise<boolean>): Promise<void> => {
-      // Not before the incident is open, or it would stay open for ever. Past the rate limit: it
-      // ends what the limit let through.
+      // Wait until the incident is open, or it would stay open forever. Resolving bypasses the rate
+      // limit, because it only closes incidents that the limit let through.
       const isOpen = await opened
       const outlet = this.#outlets.get(channelId)
       if (!isOpen || outlet === undefined) return
@@ -131,7 +133,7 @@ export class Dispatcher {
     await Promise.all(opened.map(([channelId, isOpen]) => end(channelId, isOpen)))
   }
 
-  /** Somebody looks after the alert, or it is over: what did not arrive yet is not sent again. */
+  /** Cancels pending redeliveries of an alert that was acknowledged or resolved. */
   attend(alertId: string): void {
     this.#redelivery.forget(alertId)
   }
@@ -141,7 +143,10 @@ export class Dispatcher {
     this.#redelivery.stop()
   }
 
-  /** Why a channel does not take a notification now; null when it does, and that is counted. */
+  /**
+   * Returns why a channel rejects a notification now, or null if it accepts it. An accepted
+   * notification counts against the rate limit.
+   */
   #refusal(outlet: Outlet | undefined, severity: AlertSeverity): string | null {
     if (outlet === undefined) return 'there is no such channel'
     const { enabled, min_severity } = outlet.channel
@@ -186,8 +191,10 @@ export class Dispatcher {
   }
 
   /**
-   * Resolves with whether it arrived in the first round; never rejects.
-   * @param onLaterRound called as each later round begins, with whether it arrives in that one
+   * Sends a notification and schedules redelivery after a transient failure. Resolves with whether
+   * it was delivered in the first round, and never rejects.
+   * @param onLaterRound Called at the start of each later round, with a promise of whether that
+   *   round succeeds.
    */
   async #send(
     outlet: Outlet,
@@ -212,7 +219,7 @@ export class Dispatcher {
     return outcome.success
   }
 
-  /** One round: several tries within seconds. */
+  /** Runs one delivery round, which consists of several attempts within seconds. */
   async #attempt(outlet: Outlet, notification: AlertNotification): Promise<DeliveryOutcome> {
     const { channel } = outlet
     this.#underWay++

@@ -1,10 +1,10 @@
-/** Why an acknowledgement is refused. */
+/** Errors for rejected acknowledgements. */
 import { MpregError } from '../../wire/index.ts'
 
-/** How many ids an error names. */
+/** Maximum number of alert ids listed in an error message. */
 const NAMED_MAX = 20
 
-/** Nothing was said of which alert is meant. */
+/** The request did not specify an alert id. */
 export class AlertIdRequiredError extends MpregError {
   override readonly name = 'AlertIdRequiredError'
   readonly code = 'alert_id_required'
@@ -14,12 +14,12 @@ export class AlertIdRequiredError extends MpregError {
   }
 }
 
-/** No alert of that id is active: it never fired, or is resolved. */
+/** No active alert has this id: the alert never fired or is already resolved. */
 export class AlertNotFoundError extends MpregError {
   override readonly name = 'AlertNotFoundError'
   readonly code = 'alert_not_found'
   readonly alertId: string
-  /** Ids that could have been meant. */
+  /** The ids of the alerts that are active. */
   readonly activeIds: readonly string[]
 
   constructor(alertId: string, activeIds: readonly string[]) {

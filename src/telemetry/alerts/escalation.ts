@@ -1,4 +1,7 @@
-/** Escalation: who is notified if nobody reacts to an alert within 5, 15, 30 and 60 minutes. */
+/**
+ * Escalation notifies further channels if an alert is still unacknowledged after 5, 15, 30 and 60
+ * minutes.
+ */
 import type { Cancel, Timers } from '../../base/index.ts'
 import {
   ESCALATION_LEVELS,
@@ -9,14 +12,14 @@ import {
 
 export type Escalations = ReturnType<typeof createEscalations>
 
-/** Alerts that escalate at once. */
+/** Maximum number of alerts with pending escalations. */
 const SUBJECTS_MAX = 1_000
 
 export function createEscalations(timers: Timers, maxSeconds: number) {
-  /** The levels to come of each subject. */
+  /** The pending escalation levels of each alert or aggregate. */
   const subjects = new Map<string, Map<EscalationLevel, Cancel>>()
 
-  /** Somebody reacted, or it is over. */
+  /** Cancels the escalation of an alert or aggregate that was acknowledged or resolved. */
   function cancel(subjectId: string): void {
     const levels = subjects.get(subjectId)
     if (levels === undefined) return
@@ -26,8 +29,8 @@ export function createEscalations(timers: Timers, maxSeconds: number) {
 
   return {
     /**
-     * Calls `notify` at each level of the policy, except for immediate channels. Replaces what was
-     * scheduled for `subjectId`. False if too many alerts escalate already.
+     * Schedules a call of `notify` for each level of the policy except `immediate`, replacing any
+     * earlier schedule for `subjectId`. Returns false if too many alerts are already escalating.
      */
     schedule(
       subjectId: string,
@@ -61,8 +64,8 @@ export function createEscalations(timers: Timers, maxSeconds: number) {
 }
 
 /**
- * The channels of a level; the default ones where it is there but names none, and none where it is
- * not.
+ * Returns the channels of a level. A level with an empty list uses the default channels, and a
+ * level that the policy omits has none.
  */
 export function channelsOf(policy: EscalationPolicy, level: EscalationLevel): readonly string[] {
   const channels = policy.escalation_levels[level]

@@ -1,26 +1,29 @@
 /**
- * Hands alert events to whoever wants them, without ever waiting for one of them.
+ * Delivers alert events to subscribers without ever waiting for them.
  *
- * Each subscriber has a queue of its own and is called from a timer: evaluating thresholds never
- * runs foreign code, and a subscriber that hangs holds up nobody but itself. Its queue is bounded;
- * what it does not get to in time is dropped, oldest first.
+ * Each subscriber has its own queue and is called from a timer. Threshold evaluation therefore
+ * never runs subscriber code, and a subscriber that hangs delays only itself. The queue is bounded
+ * and drops its oldest events when it overflows.
  */
 import { BoundedQueue, type Cancel, type Env } from '../../base/index.ts'
 import type { AlertEvent } from './records.ts'
 
-/** May return a promise; the next event waits for it. */
+/**
+ * A callback for alert events. If it returns a promise, the next event waits until the promise
+ * settles.
+ */
 export type AlertSubscriber = (event: AlertEvent) => unknown
 
 export type AlertFeed = ReturnType<typeof createAlertFeed>
 
-/** Events a subscriber may be behind. */
+/** Maximum number of events queued for one subscriber. */
 const PENDING_MAX = 1_000
 
 interface Subscription {
   readonly name: string
   readonly subscriber: AlertSubscriber
   readonly queue: BoundedQueue<AlertEvent>
-  /** Set while the subscriber is, or is about to be, at work. */
+  /** True while the queue is being drained or a drain is scheduled. */
   busy: boolean
   cancel: Cancel
 }
@@ -51,7 +54,7 @@ export function createAlertFeed(env: Pick<Env, 'timers' | 'log'>) {
   }
 
   return {
-    /** `name` is for the log. Returns how to stop. */
+    /** Adds a subscriber and returns a function that removes it. `name` is used in log messages. */
     subscribe(name: string, subscriber: AlertSubscriber): () => void {
       const queue = new BoundedQueue<AlertEvent>(PENDING_MAX)
       const subscription: Subscription = {

@@ -1,14 +1,14 @@
 /**
- * Incidents that this node has opened at others, such as PagerDuty: each is resolved when its alert
- * is over.
+ * Tracks the incidents that this node has opened in external services such as PagerDuty, so that
+ * each is resolved when its alert ends.
  *
- * An incident that nobody resolves stays open for ever, and later alerts of the same key join it
- * without a call to anybody. So they outlive the node: an observer stores them, and after a start
- * `remember` takes them back.
+ * An unresolved incident stays open forever, and later alerts with the same key join it without
+ * paging anyone. Incidents must therefore survive a restart: an observer stores them, and
+ * `remember` restores them at startup.
  */
 import type { Alert } from '../../wire/index.ts'
 
-/** As it is stored. */
+/** An incident in its stored form. */
 export interface Incident {
   readonly channel_id: string
   readonly alert: Alert
@@ -16,12 +16,12 @@ export interface Incident {
 
 export type IncidentObserver = (incident: Incident, isOpen: boolean) => void
 
-/** Alerts whose incidents are remembered. */
+/** Maximum number of alerts whose incidents are tracked. */
 const ALERTS_MAX = 10_000
 
 interface Channels {
   readonly alert: Alert
-  /** By channel: whether the incident is open, once that is known. */
+  /** For each channel, a promise of whether the incident was opened. */
   readonly opened: Map<string, Promise<boolean>>
 }
 
@@ -33,11 +33,15 @@ export class Incidents {
     this.#observer = observer
   }
 
-  /** @param opened resolves with whether the channel has taken the notification */
+  /**
+   * Records an attempt to open an incident in a channel.
+   * @param opened Resolves with whether the channel accepted the notification.
+   */
   add(channelId: string, alert: Alert, opened: Promise<boolean>): void {
     const channels = this.#alerts.get(alert.alert_id) ?? { alert, opened: new Map() }
     this.#alerts.set(alert.alert_id, channels)
-    // Aggregates and escalations are sent more than once: the alert is open if any of them arrived.
+    // Aggregates and escalations are sent more than once. The incident is open if any of the
+    // notifications was delivered.
     const before = channels.opened.get(channelId)
     const either =
       before === undefined
@@ -52,8 +56,8 @@ export class Incidents {
   }
 
   /**
-   * Takes out the incidents of an alert.
-   * @returns for each channel whether it has one, once that is known
+   * Removes and returns the incidents of an alert.
+   * @returns For each channel, a promise of whether an incident is open there.
    */
   take(alertId: string): Iterable<[channelId: string, opened: Promise<boolean>]> {
     const channels = this.#alerts.get(alertId)
@@ -61,7 +65,7 @@ export class Incidents {
     return channels?.opened ?? []
   }
 
-  /** The channel has ended it. */
+  /** Tells the observer that the channel has resolved the incident. */
   resolved(channelId: string, alert: Alert): void {
     this.#observer({ channel_id: channelId, alert }, false)
   }

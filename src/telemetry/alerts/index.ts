@@ -1,9 +1,9 @@
 /**
- * Alerts: what is wrong (Alerts), and who is notified (Notifier).
+ * Alerting: `Alerts` detects what is wrong, and `Notifier` decides who is notified.
  *
- * Start at alerts.ts for thresholds and the life of an alert, and at notifier.ts for the way to
- * people. Both are pure over `Env`; what reaches the outside are backends (see
- * {@link AlertBackend}), which monitor/channels brings.
+ * Start at alerts.ts for thresholds and the alert lifecycle, and at notifier.ts for notifications.
+ * Both depend only on `Env`. All I/O is done by backends (see {@link AlertBackend}), which
+ * monitor/channels provides.
  */
 
 export { type Acknowledged, Alerts } from './alerts.ts'

@@ -1,9 +1,9 @@
 /**
- * The records of alert notification: where to (channel), when to whom (rule), and what if nobody
- * reacts (escalation policy); how it is worded (template); what came of it (delivery); and many
- * alerts sent as one (aggregate).
+ * The types for alert notification: destinations (channel), which alerts go where (rule), what
+ * happens if an alert is not acknowledged (escalation policy), formatting (template), results
+ * (delivery), and several alerts sent as one (aggregate).
  *
- * They stand in settings files and are shown to operators under these very names.
+ * The field names appear unchanged in settings files and in the output shown to operators.
  */
 import type { Alert, AlertSeverity } from '../../wire/index.ts'
 
@@ -19,8 +19,8 @@ export const ALERT_BACKENDS = [
 export type AlertBackendName = (typeof ALERT_BACKENDS)[number]
 
 /**
- * What one backend needs to know for one channel. Much of it is secret: it is never logged, shown
- * or put into an error.
+ * The backend-specific settings of one channel. They often contain secrets, so they are never
+ * logged, displayed or included in an error.
  */
 export type ChannelConfig = Readonly<Record<string, unknown>>
 
@@ -29,14 +29,14 @@ export interface AlertChannel {
   readonly backend: AlertBackendName
   readonly config: ChannelConfig
   readonly enabled: boolean
-  /** Alerts below are not sent here. */
+  /** Alerts with a lower severity are not sent to this channel. */
   readonly min_severity: AlertSeverity
   readonly rate_limit_per_minute: number
-  /** Null: `default_<backend>`, if there is one. */
+  /** The id of the template to use. If null, `default_<backend>` is used if it exists. */
   readonly template_name: string | null
 }
 
-/** All that are given must hold. */
+/** The conditions of a routing rule. An alert must meet all that are specified. */
 export interface RuleConditions {
   readonly severity?: AlertSeverity | readonly AlertSeverity[]
   /** Regular expression, anchored at the start of the cluster's id. */
@@ -55,7 +55,7 @@ export interface RoutingRule {
   readonly target_channels: readonly string[]
   readonly escalation_policy_id: string | null
   readonly enabled: boolean
-  /** Lower is asked first. */
+  /** Rules with a lower number are evaluated first. */
   readonly priority: number
 }
 
@@ -73,9 +73,9 @@ export const ESCALATION_LEVELS = Object.keys(ESCALATION_MINUTES) as readonly Esc
 export interface EscalationPolicy {
   readonly policy_id: string
   readonly name: string
-  /** Channels by level. */
+  /** The channels to notify at each level. */
   readonly escalation_levels: Readonly<Partial<Record<EscalationLevel, readonly string[]>>>
-  /** Channels of a level that is there but names none. */
+  /** The channels for any level that is listed with an empty array. */
   readonly default_channels: readonly string[]
   readonly enabled: boolean
 }
@@ -98,11 +98,11 @@ export interface NotifierConfig {
    * suits a fabric in which every node has channels. `all` suits the only node that has any.
    */
   readonly problems?: (typeof NOTIFIED_PROBLEMS)[number]
-  /** Alerts on one metric within this time are sent as one, seconds. */
+  /** Alerts on the same metric within this window are sent as one aggregate. */
   readonly aggregation_window_seconds: number
-  /** Escalation levels later than this after the alert are left out, seconds. */
+  /** Escalation levels that are due later than this after the alert are skipped. */
   readonly max_escalation_seconds: number
-  /** The time `rate_limit_per_minute` is counted over, seconds. */
+  /** The window over which `rate_limit_per_minute` is counted. */
   readonly rate_window_seconds: number
   readonly channels: readonly AlertChannel[]
   readonly routing_rules: readonly RoutingRule[]
@@ -130,25 +130,28 @@ export interface AlertAggregate {
   readonly last_alert: Alert
   readonly affected_clusters: readonly string[]
   readonly common_metric: string
-  /** The highest of them. */
+  /** The highest severity among the alerts. */
   readonly severity: AlertSeverity
   readonly created_at: number
   readonly last_updated: number
-  /** No further word before this time, unless it gets worse; null when closed. */
+  /**
+   * No further notification is sent before this time, unless the severity rises. It is null once
+   * the aggregate is closed.
+   */
   readonly suppressed_until: number | null
 }
 
-/** One message for one channel, in words and as a record. */
+/** One notification for one channel, both as formatted text and as structured data. */
 export interface AlertNotification {
   readonly channel_id: string
-  /** URL of the node that sends it: each judges for itself. */
+  /** The URL of the sending node. Each node evaluates alerts independently. */
   readonly node?: string
   /**
-   * `trigger` reports an alert; `resolve` ends it, and goes only to backends that keep incidents
+   * `trigger` reports an alert. `resolve` ends it, and is sent only to backends that keep incidents
    * open.
    */
   readonly action: 'trigger' | 'resolve'
-  /** The alert, or the aggregate in the shape of one. */
+  /** The alert, or the aggregate converted into an alert. */
   readonly alert: Alert
   readonly aggregate: AlertAggregate | null
   readonly subject: string
@@ -159,25 +162,25 @@ export interface AlertNotification {
 
 export interface DeliveryOutcome {
   readonly success: boolean
-  /** HTTP status or SMTP reply; null when there was no answer. */
+  /** The HTTP status or SMTP reply code, or null if there was no response. */
   readonly code: number | null
   readonly message: string | null
-  /** Whether the same may go well a little later. */
+  /** Whether a later retry may succeed. */
   readonly retriable: boolean
-  /** How long the other side asked to wait before that. */
+  /** The retry delay that the server requested. */
   readonly retryAfterMs?: number
 }
 
 /**
- * Brings notifications to one kind of place. It knows no rules and no limits; those are the
- * notifier's.
+ * Delivers notifications to one kind of destination. Routing rules and rate limits are handled by
+ * the notifier.
  */
 export interface AlertBackend {
-  /** It keeps incidents open, and wants to hear when one is over. */
+  /** Whether the backend keeps incidents open and must be told when they are resolved. */
   readonly keepsIncidents?: boolean
   /**
-   * Settles when `signal` aborts. A refusal or a missing config value is an outcome; only what
-   * nobody foresaw rejects.
+   * Sends a notification. The promise must settle when `signal` aborts. A refusal or a missing
+   * config value is returned as an outcome; only unexpected errors reject.
    */
   send(
     notification: AlertNotification,
@@ -186,7 +189,7 @@ export interface AlertBackend {
   ): Promise<DeliveryOutcome>
 }
 
-/** For what cannot go well as long as the config stays as it is. */
+/** Returns the outcome for a permanent failure, which cannot succeed until the config changes. */
 export function refused(message: string): DeliveryOutcome {
   return { success: false, code: null, message, retriable: false }
 }

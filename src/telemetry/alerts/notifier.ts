@@ -1,12 +1,13 @@
 /**
- * The notifier: sends alerts to people.
+ * The notifier sends alerts to people.
  *
  * It sends a new alert by itself or as part of an aggregate (aggregation.ts), to the channels that
- * its rules name (routing.ts). Channels have a rate limit each, and work in parallel and
- * independently (delivery.ts). If nobody reacts, it notifies more people (escalation.ts).
+ * its rules name (routing.ts). Each channel has a rate limit, and channels work in parallel and
+ * independently (delivery.ts). If an alert is not acknowledged, it notifies more people
+ * (escalation.ts).
  *
- * It does no I/O: how a notification gets to Slack is a backend's business, and backends are handed
- * in. Channel configs hold secrets and never leave it other than to their backend.
+ * The notifier does no I/O. The backends passed to it do the sending, for example to Slack. Channel
+ * configs contain secrets and are passed only to their backend.
  *
  * @example
  * const notifier = new Notifier(env, backends, readNotifierConfig(document))
@@ -32,9 +33,9 @@ import {
 import { type AlertEvent, bareAlert } from './records.ts'
 import { createRouter, type Router } from './routing.ts'
 
-/** Alerts remembered at once; one more, and the oldest is treated as resolved. */
+/** Maximum number of active alerts tracked. Beyond it, the oldest is treated as resolved. */
 const ACTIVE_MAX = 10_000
-/** How often the log repeats what is wrong with the rules or the load. */
+/** Minimum interval between repeated log messages about unrouted alerts or too many escalations. */
 const COMPLAINT_LOG_MS = 3_600_000
 
 export class Notifier {
@@ -46,18 +47,18 @@ export class Notifier {
   readonly #escalations: Escalations
   readonly #aggregation: Aggregation
   readonly #complaints: OncePer
-  /** Neither acknowledged nor resolved. */
+  /** The alerts that are neither acknowledged nor resolved. */
   readonly #active = new Map<string, Alert>()
   /** Aggregates whose escalation has begun. */
   readonly #escalated = new WeakSet<Aggregated>()
-  /** Alerts with incidents of an earlier run that have not fired again. */
+  /** Alerts that have incidents from before the restart and have not fired again. */
   readonly #earlier = new Map<string, Alert>()
   #cancelEarlier: Cancel = () => {}
   #isStopped = false
 
   /**
-   * @param node URL of the node whose alerts these are
-   * @param undelivered called for each notification that did not arrive
+   * @param node The URL of the node that raises the alerts.
+   * @param undelivered Called for each notification that could not be delivered.
    */
   constructor(
     env: Env,
@@ -78,13 +79,13 @@ export class Notifier {
     this.#complaints = logOncePer({ clock: env.clock, intervalMs: COMPLAINT_LOG_MS })
   }
 
-  /** Takes one event of the alerts' life and returns at once. */
+  /** Handles one alert lifecycle event and returns immediately. */
   handle({ type, alert }: AlertEvent): void {
     if (!this.#config.enabled || this.#isStopped) return
     const bare = bareAlert(alert)
     if (type === 'resolved') {
-      // An alert that merely changed its band stays part of its aggregate, until the one that took
-      // its place is known.
+      // An alert that only changed its severity band stays in its aggregate until the event for its
+      // replacement arrives.
       if (alert.replaced_by === undefined) this.#end(alert.alert_id)
       else this.#attend(alert.alert_id)
       void this.#dispatcher.resolve(bare, null)
@@ -95,15 +96,15 @@ export class Notifier {
     else this.#attend(alert.alert_id)
   }
 
-  /** Incidents that are open at others. */
+  /** The incidents that are open in external services. */
   get incidents(): Pick<Incidents, 'observe'> {
     return this.#dispatcher.incidents
   }
 
   /**
-   * Takes back the incidents of an earlier run. Those whose alert has not fired again by then are
-   * resolved.
-   * @param ms after which a cause that lasts has shown again
+   * Restores the incidents from before a restart. An incident is resolved if its alert does not
+   * fire again within `ms`.
+   * @param ms The time within which an ongoing condition is expected to fire again.
    */
   remember(incidents: readonly Incident[], ms: number): void {
     for (const { alert, channel_id } of incidents) {
@@ -116,18 +117,18 @@ export class Notifier {
     })
   }
 
-  /** Resolves all incidents, because nobody will know of them after this run. */
+  /** Resolves all incidents. Used when they will not be remembered after this process stops. */
   async resolveAll(): Promise<void> {
     const alerts = this.#dispatcher.incidents.alerts()
     await Promise.all(alerts.map((alert) => this.#dispatcher.resolve(alert, null)))
   }
 
-  /** Notifications by what became of them, since the start. */
+  /** Notification counts by outcome, since startup. */
   get outcomes(): Dispatcher['outcomes'] {
     return this.#dispatcher.outcomes
   }
 
-  /** Ends what is under way; nothing is sent any more. */
+  /** Aborts the deliveries in progress and stops all further notifications. */
   stop(): void {
     this.#isStopped = true
     this.#cancelEarlier()
@@ -137,7 +138,7 @@ export class Notifier {
     this.#active.clear()
   }
 
-  /** Where an alert goes at once. */
+  /** Returns the channels that are notified of an alert immediately. */
   #targetsOf(alert: Alert): readonly string[] {
     const { channels, policy } = this.#route(alert)
     return policy === null
@@ -205,7 +206,7 @@ export class Notifier {
     if (resolved) void this.#dispatcher.resolve(alert, aggregate)
   }
 
-  /** Somebody reacted, or there is no need to any more. */
+  /** Stops escalation and redelivery for an alert that was acknowledged, replaced or resolved. */
   #attend(alertId: string): void {
     this.#active.delete(alertId)
     this.#escalations.cancel(alertId)

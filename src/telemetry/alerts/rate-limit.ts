@@ -1,12 +1,12 @@
 /**
- * At most so many events in any stretch of time: exact, unlike a token bucket, and remembering no
- * more than the limit.
+ * A sliding-window rate limiter. Unlike a token bucket it is exact, and it stores no more
+ * timestamps than the limit.
  */
 import { BoundedQueue, type Clock } from '../../base/index.ts'
 
 export type RateLimit = ReturnType<typeof createRateLimit>
 
-/** @param eventsMax at least 1 */
+/** @param eventsMax Maximum number of events per window. Must be at least 1. */
 export function createRateLimit(
   clock: Pick<Clock, 'monotonic'>,
   eventsMax: number,
@@ -14,7 +14,7 @@ export function createRateLimit(
 ) {
   const passed = new BoundedQueue<number>(eventsMax)
 
-  /** Only the latest `eventsMax` are kept, so the oldest of them alone decides. */
+  /** Only the latest `eventsMax` timestamps are kept, so it is enough to check the oldest. */
   function mayPass(): boolean {
     const oldestMs = passed.peek()
     return (
@@ -25,7 +25,7 @@ export function createRateLimit(
   }
 
   return {
-    /** Counts an event now if it is within the limit; false when it is not. */
+    /** Records an event and returns true if it is within the limit. Otherwise returns false. */
     tryPass(): boolean {
       if (!mayPass()) return false
       passed.push(clock.monotonic())

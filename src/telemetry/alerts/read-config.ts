@@ -1,9 +1,8 @@
 /**
- * From a settings document to the configuration of a notifier.
+ * Parses a settings document into a notifier configuration.
  *
- * Everything that would otherwise come to light when an alert is on and nobody hears of it is found
- * here: keys misspelt, values of a wrong type, rules that name channels there are not, config a
- * backend needs.
+ * It catches mistakes that would otherwise surface only when an alert is not delivered: misspelt
+ * keys, values of the wrong type, rules that name unknown channels, and missing backend config.
  */
 import { ALERT_SEVERITIES, type AlertSeverity, MpregError } from '../../wire/index.ts'
 import { checkChannelConfig } from './channel-config.ts'
@@ -24,7 +23,7 @@ import {
 } from './notification.ts'
 import { DEFAULT_TEMPLATES } from './template.ts'
 
-/** Everything that is wrong with one document. */
+/** Lists all problems found in one notifier configuration. */
 export class NotifierConfigError extends MpregError {
   override readonly name = 'NotifierConfigError'
   readonly code = 'notifier_config_invalid'
@@ -39,10 +38,10 @@ export class NotifierConfigError extends MpregError {
 }
 
 /**
- * A document with `channels`, `routing_rules`, `escalation_policies`, `templates` and the
- * notifier's own settings, all of them optional.
+ * Parses a document with `channels`, `routing_rules`, `escalation_policies`, `templates` and the
+ * notifier's own settings, all of which are optional.
  *
- * @throws NotifierConfigError naming every problem
+ * @throws {NotifierConfigError} If the document is invalid. The error lists every problem.
  */
 export function readNotifierConfig(document: unknown): NotifierConfig {
   const problems: ConfigProblem[] = []
@@ -67,7 +66,7 @@ export function readNotifierConfig(document: unknown): NotifierConfig {
   return config
 }
 
-/** Items with an id, each only once. */
+/** Reads a list of items and checks that each has a unique id. */
 function unique<T>(
   readers: readonly ConfigReader[],
   idKey: string,
@@ -186,7 +185,10 @@ function readTemplate(reader: ConfigReader): AlertTemplate {
   }
 }
 
-/** A name that leads nowhere is an alert that goes nowhere. */
+/**
+ * Reports references to unknown channels, policies and templates, which could leave alerts
+ * undelivered.
+ */
 function checkReferences(config: NotifierConfig, root: ConfigReader): void {
   const channels = new Set(config.channels.map(({ channel_id }) => channel_id))
   const policies = new Set(config.escalation_policies.map(({ policy_id }) => policy_id))

@@ -1,33 +1,37 @@
 /**
- * Records of alerts: for subscribers and in the history. The wire object itself is declared in
- * wire.
+ * The alert records used for subscribers and in the history. The wire format of an alert is
+ * declared in the `wire` module.
  */
 import { ALERT_SEVERITIES, type Alert, type AlertSeverity, type Problem } from '../../wire/index.ts'
 import type { AlertMetric } from './thresholds.ts'
 
 /**
- * What alerts are judged by: of a cluster's metrics record those fields that have thresholds. A
- * value that is null or absent was not measured, and changes nothing.
+ * The input for alert checks: the fields of a cluster's metrics record that have thresholds. A null
+ * or absent value was not measured and is ignored.
  */
 export type ClusterMeasurements = { readonly cluster_id: string } & {
   readonly [M in AlertMetric]?: number | null
 }
 
-/** An alert as the history keeps it. */
+/** An alert as it is stored in the history. */
 export interface AlertHistoryRecord extends Alert {
-  /** The alert of another band that this one took the place of. */
+  /** The id of the alert in another severity band that this alert replaced. */
   readonly replaces?: string
-  /** The alert of another band that took the place of this one, which was resolved by that. */
+  /**
+   * The id of the alert in another severity band that replaced, and thereby resolved, this alert.
+   */
   readonly replaced_by?: string
 }
 
-/** `fired` needs somebody's attention, `acknowledged` has it, `resolved` is over. */
+/**
+ * A change in an alert's state: it fired and needs attention, was acknowledged, or was resolved.
+ */
 export interface AlertEvent {
   readonly type: 'fired' | 'acknowledged' | 'resolved'
   readonly alert: AlertHistoryRecord
 }
 
-/** Position in the order of severities: `info` 0, `emergency` 4. */
+/** Returns the rank of a severity, from 0 for `info` to 4 for `emergency`. */
 export function severityRank(severity: AlertSeverity): number {
   return ALERT_SEVERITIES.indexOf(severity)
 }
@@ -36,7 +40,7 @@ export function higherSeverity(one: AlertSeverity, other: AlertSeverity): AlertS
   return severityRank(one) >= severityRank(other) ? one : other
 }
 
-/** The ten fields every alert is shown with, without its life. */
+/** Returns only the ten basic fields of an alert, without the lifecycle details. */
 export function bareAlert(alert: Alert): Alert {
   const {
     alert_id,

@@ -1,13 +1,16 @@
 /**
- * Keeps a channel's secrets out of messages about it.
+ * Removes a channel's secrets from messages about that channel.
  *
- * Answers and errors of backends go into statistics and the log, and a server may well repeat a
- * token or a URL in them. Whatever a config holds is taken for a secret, save the values known to
- * be none; each occurrence in a text is masked.
+ * Backend responses and errors end up in statistics and logs, and a server may echo a token or a
+ * URL in them. Every config value is treated as a secret unless its key is known to be public, and
+ * every occurrence is masked.
  */
 import type { ChannelConfig } from './notification.ts'
 
-/** What may be seen: needed to make sense of an error, and worth nothing to a stranger. */
+/**
+ * Config keys whose values are not masked. They help to explain errors and are of no use to an
+ * attacker.
+ */
 const PUBLIC_KEYS: ReadonlySet<string> = new Set([
   'smtp_server',
   'smtp_port',
@@ -18,17 +21,17 @@ const PUBLIC_KEYS: ReadonlySet<string> = new Set([
   'timeout',
 ])
 
-/** A shorter one would mask innocent words. */
+/** Shorter values are not masked, because they would match ordinary words. */
 const SECRET_CHARACTERS_MIN = 4
-/** How deep a config is searched; those of the backends here have two levels. */
+/** Maximum depth to which a config is searched. The built-in backends use two levels. */
 const DEPTH_MAX = 4
 
-/** A function that masks the secrets of `config` in a text. */
+/** Returns a function that masks the secrets of `config` in a string. */
 export function createRedactor(config: ChannelConfig): (text: string) => string {
   const secrets = new Set<string>()
   for (const [key, value] of Object.entries(config))
     if (!PUBLIC_KEYS.has(key)) collect(value, secrets, DEPTH_MAX)
-  // The longest first: a URL is masked as one before its path is.
+  // Replace the longest secrets first, so that a whole URL is masked before its path is.
   const ordered = [...secrets]
     .filter(({ length }) => length >= SECRET_CHARACTERS_MIN)
     .sort((a, b) => b.length - a.length)
@@ -41,12 +44,12 @@ function collect(value: unknown, secrets: Set<string>, depth: number): void {
   }
   if (typeof value !== 'string') return
   secrets.add(value)
-  // `Authorization: Bearer abc`
+  // Also mask each word, such as the token in `Authorization: Bearer abc`.
   for (const part of value.split(/\s+/)) secrets.add(part)
   const url = URL.parse(value)
   if (url === null) return
   for (const part of [url.href, url.pathname + url.search, url.search, url.username, url.password])
     secrets.add(part)
-  // The token of a webhook is the end of its path.
+  // The last path segment of a webhook URL is its token.
   secrets.add(url.pathname.slice(url.pathname.lastIndexOf('/') + 1))
 }

@@ -1,10 +1,10 @@
 /**
- * Notifications that their channel could not take: each is sent again, with growing pauses, until
- * it arrives or is not needed any more.
+ * Resends failed notifications, with increasing delays, until they are delivered or no longer
+ * needed.
  *
- * Trouble of the network is when alerts arise and when they cannot leave. For each alert and
- * channel only the newest notification counts, so that a channel gets the state of now and not the
- * history of the outage.
+ * Network trouble both causes alerts and prevents their delivery. Only the newest notification per
+ * alert and channel is kept, so that a channel receives the current state and not the history of
+ * the outage.
  */
 import type { Cancel, Env } from '../../base/index.ts'
 
@@ -13,28 +13,31 @@ import type { Cancel, Env } from '../../base/index.ts'
  * repeats.
  */
 const PAUSES_MS = [60_000, 120_000, 300_000] as const
-/** Alerts whose notifications are followed at once; one more, and the oldest is given up. */
+/** Maximum number of alerts tracked for redelivery. Beyond it, the oldest is dropped. */
 const ALERTS_MAX = 10_000
 
 /** The newest notification of one alert for one channel. */
 export interface Attempted {
   readonly alertId: string
   readonly channelId: string
-  /** Rounds that failed. */
+  /** Number of failed delivery rounds. */
   failures: number
   cancel: Cancel
 }
 
 export class Redelivery {
   readonly #timers: Env['timers']
-  /** By alert and channel. */
+  /** The newest notifications, by alert id and channel id. */
   readonly #newest = new Map<string, Map<string, Attempted>>()
 
   constructor({ timers }: Pick<Env, 'timers'>) {
     this.#timers = timers
   }
 
-  /** A notification is about to be sent. It takes the place of an earlier one that waits. */
+  /**
+   * Registers a notification that is about to be sent. It replaces any earlier one that is waiting
+   * for redelivery.
+   */
   begin(alertId: string, channelId: string): Attempted {
     const channels = this.#newest.get(alertId) ?? new Map<string, Attempted>()
     channels.get(channelId)?.cancel()
@@ -46,7 +49,7 @@ export class Redelivery {
     return attempted
   }
 
-  /** It has arrived, or never will. */
+  /** Stops tracking a notification that was delivered or has failed permanently. */
   end(attempted: Attempted): void {
     if (!this.#isNewest(attempted)) return
     const channels = this.#newest.get(attempted.alertId)
@@ -54,14 +57,20 @@ export class Redelivery {
     if (channels?.size === 0) this.#newest.delete(attempted.alertId)
   }
 
-  /** It has not arrived. `send` is called after a pause, if it is still needed then. */
+  /**
+   * Schedules `send` after a delay for a notification that failed, unless it is no longer needed by
+   * then.
+   */
   postpone(attempted: Attempted, send: () => unknown): void {
     if (!this.#isNewest(attempted)) return
     const at = Math.min(attempted.failures++, PAUSES_MS.length - 1)
     attempted.cancel = this.#timers.after(PAUSES_MS[at] as number, () => void send())
   }
 
-  /** Somebody looks after the alert, or it is over: nothing that waits is sent. */
+  /**
+   * Cancels all pending redeliveries of an alert, for example because it was acknowledged or
+   * resolved.
+   */
   forget(alertId: string): void {
     for (const { cancel } of this.#newest.get(alertId)?.values() ?? []) cancel()
     this.#newest.delete(alertId)

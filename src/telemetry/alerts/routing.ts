@@ -1,22 +1,22 @@
 /**
- * Routing rules: which channels get an alert, and who is notified if nobody reacts. Decides; sends
+ * Routing rules select the channels and the escalation policy for an alert. This file sends
  * nothing.
  */
 import type { Alert } from '../../wire/index.ts'
 import type { AlertLabel, EscalationPolicy, RoutingRule, RuleConditions } from './notification.ts'
 
 export interface Route {
-  /** In the order of the rules, each once. */
+  /** The target channels, in rule order and without duplicates. */
   readonly channels: readonly string[]
-  /** Of the first matching rule that names one which is there and enabled. */
+  /** The policy of the first matching rule that names an existing, enabled policy. */
   readonly policy: EscalationPolicy | null
 }
 
 export type Router = (alert: Alert) => Route
 
 /**
- * @throws SyntaxError when a `cluster_pattern` is no regular expression; those from settings have
- *   been checked
+ * @throws {SyntaxError} If a `cluster_pattern` is not a valid regular expression. Patterns from
+ *   settings have already been validated.
  */
 export function createRouter(
   rules: readonly RoutingRule[],

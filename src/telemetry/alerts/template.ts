@@ -1,8 +1,8 @@
 /**
- * How an alert is worded: templates with placeholders in braces, and what is said without one.
+ * Formats alerts, either with a template that has placeholders in braces or with a plain default.
  *
- * Values come from anywhere (a cluster names itself), so they are escaped for the place they go to
- * (text-escapes.ts), and within JSON they cannot end a string.
+ * The values are untrusted (a cluster chooses its own name), so they are escaped for their
+ * destination (text-escapes.ts). In a JSON body they cannot terminate a string.
  */
 import type { Alert } from '../../wire/index.ts'
 import type { AlertBackendName, AlertTemplate } from './notification.ts'
@@ -25,7 +25,10 @@ export interface Wording {
   readonly body: string
 }
 
-/** Used by channels that name no template, and replaced by a configured one of the same id. */
+/**
+ * The templates for channels that specify none. A configured template with the same id overrides
+ * the default.
+ */
 export const DEFAULT_TEMPLATES: readonly AlertTemplate[] = [
   {
     template_id: 'default_console',
@@ -47,9 +50,9 @@ export const DEFAULT_TEMPLATES: readonly AlertTemplate[] = [
 ]
 
 /**
- * The wording of an alert by a template. A body that is JSON with placeholders in its strings stays
- * JSON.
- * @param node that sends it
+ * Formats an alert with a template. If the body is JSON with placeholders in its strings, the
+ * result is valid JSON too.
+ * @param node The sending node.
  */
 export function render(template: AlertTemplate, alert: Alert, node = ''): Wording {
   const look = (name: Placeholder): string => textFor(template.backend, rawValue(alert, node, name))
@@ -88,7 +91,7 @@ function rawValue(alert: Alert, node: string, name: Placeholder): string {
 
 const placeholder = new RegExp(`\\{(${PLACEHOLDERS.join('|')})\\}`, 'g')
 
-/** Braces around anything else stay as they are. */
+/** Replaces the known placeholders. Braces around any other text are left unchanged. */
 function fill(template: string, look: (name: Placeholder) => string): string {
   return template.replace(placeholder, (_, name: Placeholder) => look(name))
 }
@@ -103,7 +106,7 @@ function isJson(text: string): boolean {
   }
 }
 
-/** Unix seconds as `2026-01-31T09:05:07.042Z`. */
+/** Formats Unix seconds as in `2026-01-31T09:05:07.042Z`. */
 export function isoTime(seconds: number): string {
   return new Date(seconds * 1000).toISOString()
 }

@@ -1,12 +1,12 @@
 /**
- * Text of others within an alert, as each kind of place wants it: a cluster and a node name
- * themselves, and what they are called must neither mention a channel, fake a link, begin a header
- * nor steer a terminal. Places that take JSON get data, which is only cut.
+ * Escapes untrusted text in an alert for each kind of destination. Clusters and nodes choose their
+ * own names, and a name must not be able to mention a channel, fake a link, inject a header or
+ * control a terminal. For destinations that accept JSON, text is only truncated.
  */
 import { printable } from '../../base/index.ts'
 import type { AlertBackendName } from './notification.ts'
 
-/** Of one value; a message is a sentence. */
+/** Maximum length of one value. An alert message is only one sentence. */
 const CHARACTERS_MAX = 500
 
 export function textFor(backend: AlertBackendName, text: string): string {
@@ -23,7 +23,7 @@ const ESCAPES: Readonly<Record<AlertBackendName, (text: string) => string>> = {
   // https://docs.slack.dev/messaging/formatting-message-text#escaping
   slack: (text) =>
     shown(text).replace(/[&<>]/g, (character) => SLACK_ENTITIES[character] as string),
-  // Markdown; mentions are switched off for the whole message.
+  // Escape Markdown. Mentions are disabled separately, for the whole message.
   discord: (text) => shown(text).replace(/[\\*_~`|<>[\]()#@-]/g, '\\$&'),
   webhook: cut,
   pagerduty: cut,

@@ -1,12 +1,12 @@
 /**
- * Which value of which metric is how bad, and when it is good again.
+ * Maps metric values to severity bands, and decides when a metric has recovered.
  *
- * A metric has three limits. A value reaches a band when it is at its limit or beyond, in the
- * metric's direction of bad. It leaves a band only some way back from the limit (hysteresis), so
- * that a value which trembles around a limit is one alert and not fifty.
+ * Each metric has three limits. A value enters a band when it reaches or passes the band's limit in
+ * the metric's bad direction. It leaves the band only once it is some distance back from the limit
+ * (hysteresis), so a value that oscillates around a limit causes one alert and not fifty.
  */
 
-/** Highest first: the order in which bands are tried. */
+/** The severity bands, highest first, which is the order in which they are checked. */
 export const ALERT_BANDS = ['critical', 'error', 'warning'] as const
 export type AlertBand = (typeof ALERT_BANDS)[number]
 
@@ -22,16 +22,19 @@ export const ALERT_METRICS = [
 ] as const
 export type AlertMetric = (typeof ALERT_METRICS)[number]
 
-/** Throughput has none: it is judged by the cluster's own normal. */
+/**
+ * The limits for each metric. Throughput has no fixed limits, because it is compared with the
+ * cluster's own baseline.
+ */
 export type AlertThresholds = Readonly<Record<Exclude<AlertMetric, 'throughput_rps'>, AlertLimits>>
 
-/** How far back from its limit a value must be to leave a band, as a share of the limit. */
+/** How far a value must move back from a limit to leave the band, as a fraction of the limit. */
 const HYSTERESIS = 0.1
 
 interface MetricTraits {
-  /** Which way is bad. */
+  /** Whether high or low values are bad. */
   readonly bad: 'high' | 'low'
-  /** The best value there can be, where the way back to good ends. */
+  /** The best possible value, which bounds the hysteresis. */
   readonly best: number
   readonly name: string
   readonly unit: string
@@ -79,7 +82,7 @@ const RESOURCES = {
   memory_usage_percent: limits(80, 90, 95),
 } as const
 
-/** Limits to start from. */
+/** Predefined sets of limits. */
 export const ALERT_PRESETS: Readonly<Record<AlertPreset, AlertThresholds>> = {
   default: {
     avg_latency_ms: limits(100, 500, 1000),
@@ -111,8 +114,8 @@ export function reaches(metric: AlertMetric, value: number, limit: number): bool
 }
 
 /**
- * Whether a value is far enough from a limit it once reached; at most half the way to the best
- * value is asked for.
+ * Returns whether a value has moved far enough back from a limit to leave its band. It never has to
+ * move more than halfway to the best value.
  * @internal
  */
 export function hasLeft(metric: AlertMetric, value: number, limit: number): boolean {
@@ -122,7 +125,7 @@ export function hasLeft(metric: AlertMetric, value: number, limit: number): bool
   return value >= Math.min(limit + step, (limit + best) / 2)
 }
 
-/** One metric of one cluster over time: how many checks on end each band was reached. */
+/** The number of consecutive checks in which one metric of one cluster has reached each band. */
 export interface BandStreaks extends Record<AlertBand, number> {}
 
 export function freshStreaks(): BandStreaks {
@@ -130,9 +133,10 @@ export function freshStreaks(): BandStreaks {
 }
 
 /**
- * The band a metric is in after this check, undefined for none. Counts the check in `streaks`.
- * @param held the band it was in before
- * @param checks how many checks on end a band must be reached to be entered
+ * Returns the band of a metric after this check, or undefined if it is in none. Updates `streaks`.
+ * @param held The band that the metric was in before.
+ * @param checks The number of consecutive checks in which a band must be reached before it is
+ *   entered.
  */
 export function stepBand(
   metric: AlertMetric,
@@ -155,7 +159,10 @@ function isAtMost(band: AlertBand, other: AlertBand): boolean {
   return ALERT_BANDS.indexOf(band) >= ALERT_BANDS.indexOf(other)
 }
 
-/** A figure as people read it. Those that are not known here are of other releases. */
+/**
+ * Formats a metric value and its limit for people. Unknown metrics come from nodes of other
+ * releases.
+ */
 export function figureText(metric: string, value: number, limit: number): string {
   const { name, unit } = isAlertMetric(metric)
     ? TRAITS[metric]
@@ -167,7 +174,9 @@ export function isAlertMetric(name: string): name is AlertMetric {
   return Object.hasOwn(TRAITS, name)
 }
 
-/** What an alert says: `Elevated latency at node api-2 in cluster eu: 123.4ms`. */
+/**
+ * Returns the message of an alert, such as `Elevated latency at node api-2 in cluster eu: 123.4ms`.
+ */
 export function alertMessage(
   metric: AlertMetric,
   band: AlertBand,

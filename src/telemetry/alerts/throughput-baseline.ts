@@ -1,27 +1,29 @@
 /**
- * A cluster's own normal throughput, against which a drop is judged.
+ * Tracks a cluster's normal throughput, the baseline against which drops are detected.
  *
- * "5 requests a second" is nothing to worry about on an idle cluster and an outage on a busy one.
- * So the limits are shares of the median of what the cluster did lately, and there are none while
- * that is unknown (too few samples) or small (a cluster that idles).
+ * Five requests per second is normal on an idle cluster and an outage on a busy one. The limits are
+ * therefore fractions of the cluster's recent median throughput. There are no limits while the
+ * median is unknown (too few samples) or small (an idle cluster).
  *
- * What is measured during a drop must not become the normal by which the drop is measured: it is
- * held out, for up to an hour. A change that lasts longer than that is the new normal.
+ * Samples taken during a drop must not become the baseline for that drop, so they are excluded for
+ * up to an hour. A change that lasts longer becomes the new baseline.
  */
 import { BoundedQueue, type Clock } from '../../base/index.ts'
 import type { AlertLimits } from './thresholds.ts'
 
-/** A cluster whose normal is below this is not judged, requests a second. */
+/**
+ * Throughput is not checked for a cluster whose baseline is below this many requests per second.
+ */
 const BASELINE_MIN_RPS = 5
-/** Shares of the normal at which the bands begin. */
+/** The fractions of the baseline at which the bands begin. */
 const DROP_SHARES: AlertLimits = { warning: 0.5, error: 0.2, critical: 0.05 }
-/** Samples the normal is taken from. */
+/** Number of recent samples from which the baseline is computed. */
 const SAMPLES_MAX = 100
 const HOLD_OUT_MS = 3_600_000
 
 export type ThroughputBaseline = ReturnType<typeof createThroughputBaseline>
 
-/** @param samplesMin before a cluster is judged */
+/** @param samplesMin The number of samples required before throughput is checked. */
 export function createThroughputBaseline(clock: Pick<Clock, 'monotonic'>, samplesMin: number) {
   const samples = new BoundedQueue<number>(SAMPLES_MAX)
   let droppingSinceMs: number | undefined
@@ -41,12 +43,15 @@ export function createThroughputBaseline(clock: Pick<Clock, 'monotonic'>, sample
   }
 
   return {
-    /** By which throughput is judged; if it is not, why not. */
+    /** Returns the throughput limits, or a string that explains why there are none. */
     limits(): AlertLimits | string {
       known ??= judge()
       return known
     },
-    /** Takes a sample; zero is none. `dropping`: it is part of a drop and held out. */
+    /**
+     * Records a sample. Zero is ignored. `dropping` marks a sample as part of a drop, which is
+     * excluded from the baseline.
+     */
     record(rps: number, dropping: boolean) {
       if (dropping) droppingSinceMs ??= clock.monotonic()
       else droppingSinceMs = undefined

@@ -1,14 +1,14 @@
 /**
- * Ages in sentences grow while the sentences are kept. What another node has said is shown as it
- * would say it now.
+ * Updates ages such as "5 min ago" in stored sentences, so that a report from another node reads as
+ * if it had been written now.
  */
 import { duration } from './examination.ts'
 
-/** As {@link duration} writes it. */
+/** Matches an age in the format of {@link duration}. */
 const AGE = /(?<![\d.])(\d+) (s|min|h) ago\b/g
 const UNIT_SECONDS: Readonly<Record<string, number>> = { s: 1, min: 60, h: 3_600 }
 
-/** @param seconds since the text was written */
+/** @param seconds The time since the text was written. */
 export function aged(text: string, seconds: number): string {
   if (seconds < 1) return text
   return text.replace(

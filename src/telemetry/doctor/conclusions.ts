@@ -1,6 +1,6 @@
 /**
- * From the suspicions of many nodes to one conclusion for each fault, with what it brings about
- * below it.
+ * Merges the raw findings of many nodes into one conclusion per fault, with the fault's
+ * consequences grouped under it.
  */
 
 import { slowNodes } from '../detectors/slow-nodes.ts'
@@ -16,40 +16,46 @@ import {
 } from './finding.ts'
 import { causesAmong, rootOf } from './root-causes.ts'
 
-/** Lines of evidence kept of one finding: the first few say it, hundreds hide it. */
+/**
+ * Maximum number of evidence lines per finding. The first few make the point, and hundreds would
+ * bury it.
+ */
 export const EVIDENCE_MAX = 12
 /**
- * Consequences of a fault that are listed with a sentence; of further ones, only code and subject
+ * Maximum number of consequences listed with their summary. For the rest, only the code and subject
  * are listed.
  */
 const CONSEQUENCES_MAX = 12
-/** Times kept of one fault that several nodes saw. */
+/** Maximum number of timestamps kept for a fault that several nodes saw. */
 const TIMES_MAX = 100
 
-/** A fault that no other explains. */
+/** A root cause, which no other fault explains, together with its consequences. */
 export interface Conclusion {
   /**
    * The fault is as severe as its worst consequence. A threshold alert counts only if it is about
    * the same function as the fault.
    */
   readonly fault: Suspicion
-  /** The worst first. */
+  /** The faults that it causes, most severe first. */
   readonly consequences: readonly Suspicion[]
 }
 
-/** One finding for each fault. What it brings about is part of its evidence: none gets lost. */
+/**
+ * Returns one finding per root cause. Its consequences become part of its evidence, so that none is
+ * lost.
+ */
 export function concluded(suspicions: readonly Suspicion[]): Finding[] {
   return conclusions(suspicions).map(findingOf)
 }
 
-/** With what it brings about as part of its evidence. */
+/** Converts a conclusion into a finding whose evidence includes the consequences. */
 export function findingOf({ consequences, fault }: Conclusion): Finding {
   return plain({ ...fault, evidence: [...fault.evidence, ...consequenceLines(consequences)] })
 }
 
 /**
- * One for each fault, the most severe first. The same fault seen by several nodes is one, with the
- * evidence of all.
+ * Returns one conclusion per root cause, most severe first. Reports of the same fault from several
+ * nodes are merged, together with their evidence.
  */
 export function conclusions(suspicions: readonly Suspicion[]): Conclusion[] {
   const merged = new Map<string, Suspicion>()
@@ -89,7 +95,7 @@ function isAboutSameFunction(one: Suspicion, other: Suspicion): boolean {
   )
 }
 
-/** As evidence of their cause. */
+/** Formats consequences as evidence lines for their cause. */
 function consequenceLines(consequences: readonly Suspicion[]): string[] {
   const listed = consequences.slice(0, CONSEQUENCES_MAX).map(({ summary }) => `hence: ${summary}`)
   const others = consequences
@@ -100,7 +106,10 @@ function consequenceLines(consequences: readonly Suspicion[]): string[] {
     : [...listed, `hence ${others.length} more: ${others.join(', ')}`]
 }
 
-/** In the words of who takes it most seriously: others may have seen less of it. */
+/**
+ * Merges two reports of one fault. The wording of the more severe report is kept, because the other
+ * node may have seen less.
+ */
 function joined(one: Suspicion, other: Suspicion): Suspicion {
   const isFirst = worse(one.severity, other.severity) === one.severity
   const [a, b] = isFirst ? [one, other] : [other, one]
@@ -118,7 +127,7 @@ function joined(one: Suspicion, other: Suspicion): Suspicion {
     ...(b.withdrawnAt !== undefined && {
       withdrawnAt: Math.max(a.withdrawnAt ?? 0, b.withdrawnAt),
     }),
-    // One that lasts for somebody lasts.
+    // The fault is ongoing if any node reports it as ongoing.
     ...(acted && b.acted && { acted: [...acted, ...b.acted].slice(-TIMES_MAX) }),
     ...(minor && b.minor && { minor }),
     ...earliest(a.since, b.since),

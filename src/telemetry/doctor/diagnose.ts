@@ -1,13 +1,13 @@
 /**
- * The doctor: what is wrong with a fabric, at which node, and what to do about it, from what its
- * nodes say of themselves.
+ * The doctor uses the facts that nodes report to work out what is wrong with a fabric, at which
+ * node, and what to do about it.
  *
  *     const findings = diagnose(await allFacts(), unreachable)
  *     findings.length === 0     // healthy
  *
- * Pure: the same facts give the same findings. Each family of faults has a file of rules;
- * thresholds.ts says from when on something is a fault, conclusions.ts how the word of several
- * nodes about one fault becomes one finding, and root-causes.ts which fault explains which.
+ * It is pure: the same facts give the same findings. Each family of faults has a file of rules.
+ * thresholds.ts defines when something counts as a fault, conclusions.ts merges the reports of
+ * several nodes into one finding, and root-causes.ts decides which fault explains which.
  */
 
 import { concluded } from './conclusions.ts'
@@ -30,11 +30,11 @@ import { droppedReaders, slowReaders } from './rules/slow-readers.ts'
 import type { SystemDoctor } from './system-doctor.ts'
 
 /**
- * The most severe first; nothing for a healthy fabric.
+ * Returns the findings, most severe first. The list is empty for a healthy fabric.
  *
- * @param facts of every node that answered
- * @param unreachable nodes that were asked and did not
- * @param doctors of the systems
+ * @param facts The facts of every node that responded.
+ * @param unreachable The nodes that were queried and did not respond.
+ * @param doctors The diagnostic rules of the systems.
  * @internal
  */
 export function diagnose(
@@ -63,7 +63,7 @@ const CALL_RULES: readonly Rule[] = [
   alertUndelivered,
 ]
 
-/** What all rules say, before it is known what explains what. */
+/** Runs all rules and returns their raw findings, before root-cause analysis. */
 export function suspicionsOf(exam: Examination, doctors: readonly SystemDoctor[]): Suspicion[] {
   const examined = (rules: readonly Pick<Rule, 'examine'>[]): Suspicion[] =>
     rules.flatMap((one) => one.examine(exam))
@@ -80,7 +80,10 @@ export function suspicionsOf(exam: Examination, doctors: readonly SystemDoctor[]
   ]
 }
 
-/** Whom to ask next: nodes the others know that have monitoring and were not asked. */
+/**
+ * Returns the nodes to query next: peers of the known nodes that have a monitoring URL and have not
+ * been queried yet.
+ */
 export function nodesToAsk(
   facts: readonly NodeFacts[],
   asked: ReadonlySet<string>,

@@ -1,4 +1,4 @@
-/** The facts of all nodes that answered, and what several rules ask of them. */
+/** The facts of all nodes that responded, with the queries that several rules share. */
 
 import type { Refusal, RefusalKind } from '../refusals.ts'
 import { type ClockOffset, clockOffsets } from './facts/clock-offsets.ts'
@@ -26,39 +26,45 @@ export interface Refused {
   readonly refusal: Refusal
 }
 
-/** @template Facts what nodes report of a system besides what all of them report */
+/** @template Facts The system-specific facts that nodes report in addition to the common ones. */
 export interface Examination<Facts extends object = object> {
   readonly nodes: readonly (NodeFacts & Facts)[]
   readonly unreachable: readonly UnreachableNode[]
   node(nodeId: string): NodeFacts | undefined
   /**
-   * What the nodes that answered say of one, by node id. Nodes that answered themselves are among
-   * them.
+   * What the responding nodes report about each peer, by the peer's node id. This includes peers
+   * that responded themselves.
    */
   readonly sightings: ReadonlyMap<string, readonly Sighting[]>
-  /** It said goodbye to somebody. */
+  /** Returns whether any node reports that this node left gracefully. */
   isDeparted(nodeId: string): boolean
   clusterOf(nodeId: string): string | undefined
-  /** Clusters with a link between them that is, was, or is configured, to each other. */
+  /**
+   * The neighbours of each cluster. Two clusters are neighbours if a current, past or configured
+   * link connects them.
+   */
   readonly neighbours: ReadonlyMap<string, ReadonlySet<string>>
-  /** Whether an event that a node reports, with the time of its own clock, counts as present. */
+  /**
+   * Returns whether an event is recent enough to count as current. `at` is measured by the clock of
+   * the reporting node.
+   */
   isRecent(by: NodeFacts, at: number): boolean
   readonly recentSeconds: number
-  /** Those that count as present. */
+  /** Returns the refusals of these kinds that are recent and have not stopped. */
   refusals(...kinds: readonly RefusalKind[]): readonly Refused[]
-  /** Nodes whose clock is not that of the others. */
+  /** The offset of each node's clock from that of the others. */
   readonly clocks: readonly ClockOffset[]
-  /** Functions of a name, on any node. */
+  /** Returns the functions with this name on all nodes. */
   offers(name: string): readonly OfferedFunction[]
-  /** What a node says of times can be believed. */
+  /** Returns whether the node's clock is accurate enough to trust the times that it reports. */
   trustsClock(nodeId: string): boolean
 }
 
-/** What a node knows of others without their facts. */
+/** What a node knows about the rest of the fabric without querying other nodes for their facts. */
 export interface KnownFabric {
-  /** Functions of a name, wherever they are. */
+  /** Returns the functions with this name on all nodes. */
   offers(name: string): readonly OfferedFunction[]
-  /** Clusters with a link between them that is, or was a while ago. */
+  /** Pairs of clusters that are linked now or were linked recently. */
   readonly borders: Iterable<readonly [string, string]>
 }
 
@@ -68,11 +74,14 @@ export type OfferedFunction = Pick<FunctionFacts, 'function_id' | 'resources' | 
 
 export interface ExamineOptions {
   readonly known?: KnownFabric
-  /** Unix seconds by the clock of whoever asks: with few nodes, one more opinion about the time. */
+  /**
+   * The caller's time, in Unix seconds. It is an additional reference clock, which helps when there
+   * are few nodes.
+   */
   readonly observedAt?: number
   /**
-   * What is longer ago is over, s. Shorter than usual for one who has mended something, and wants
-   * to know that it holds.
+   * Events older than this many seconds count as over. Use a shorter time than the default to
+   * verify a fix.
    */
   readonly recentSeconds?: number
 }
@@ -135,7 +144,10 @@ export function examine(
   }
 }
 
-/** A program asked for it again and again, and for much longer than that it has not. */
+/**
+ * Returns whether an application repeated the refused request regularly, and has now been silent
+ * for much longer than its usual interval.
+ */
 function hasStopped(
   { count, first_at, kind, latest_at: times = [] }: Refusal,
   now: number,
@@ -185,7 +197,7 @@ function neighboursAmong(
   return neighbours
 }
 
-/** Seconds in the words of a sentence. */
+/** Formats a duration in seconds for use in a sentence. */
 export function duration(seconds: number): string {
   const whole = Math.max(0, Math.round(seconds))
   if (whole < 120) return `${whole} s`
@@ -193,19 +205,19 @@ export function duration(seconds: number): string {
   return `${Math.round(whole / 3_600)} h`
 }
 
-/** Text that may have an end of its own. */
+/** Appends a full stop unless the text already ends with punctuation. */
 export function asSentence(text: string): string {
   return /[.!?…]$/.test(text) ? text : `${text}.`
 }
 
-/** When something was refused the last few times, Unix seconds, the latest last. */
+/** Returns the last few times of a refusal, in Unix seconds, oldest first. */
 export function timesOf({ last_at, latest_at }: Refusal): readonly number[] {
   return latest_at ?? [last_at]
 }
 
 /**
- * How often something was refused within the time that counts as present; up to
- * {@link ASKED_TIMES}. If a node reports no times, its count is used.
+ * Returns the number of recent refusals, up to {@link ASKED_TIMES}. If the node reports no times,
+ * its total count is used.
  */
 export function timesRefused(
   exam: Pick<Examination, 'isRecent'>,
@@ -214,7 +226,7 @@ export function timesRefused(
   return latest_at === undefined ? count : latest_at.filter((at) => exam.isRecent(by, at)).length
 }
 
-/** How often something was refused, and since when, in the words of a node. */
+/** Returns an evidence line that says how often a node refused something, and since when. */
 export function refusalLine({ by, refusal }: Refused): string {
   const { count, detail, first_at, last_at } = refusal
   const last = duration(by.wall_clock - last_at)

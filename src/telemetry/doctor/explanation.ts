@@ -1,9 +1,9 @@
 /**
- * An explanation: what a node would do about a function, a route, a peer, a topic or something of a
- * system, what it considered, and why.
+ * An explanation says what a node would do about a function, route, peer, topic or system resource,
+ * which candidates it considered, and why.
  */
 
-/** The kinds of every node, and those that systems declare. */
+/** The kinds that every node can explain, plus any that systems declare. */
 export type ExplanationKind = 'function' | 'route' | 'peer' | 'topic' | (string & {})
 
 export interface Explanation {
@@ -11,26 +11,27 @@ export interface Explanation {
   readonly name: string
   /** The outcome in one word. */
   readonly verdict: string
-  /** Why, in one sentence. */
+  /** The reason for the verdict, in one sentence. */
   readonly reason: string
-  /** Unix seconds since when; null: not known. */
+  /** The time since which the verdict has applied, in Unix seconds, or null if unknown. */
   readonly since: number | null
-  /** Of a peer: what holds now, then what has happened, the latest last. */
+  /** For a peer, its current state followed by past events, oldest first. */
   readonly evidence?: readonly Evidence[]
-  /** The chosen one first, then those that would do, then the others. */
+  /** The chosen candidate first, then the others that qualify, then the rest. */
   readonly candidates: readonly ExplainedCandidate[]
-  /** Commands that show more. */
+  /** Commands that show more detail. */
   readonly next: readonly string[]
 }
 
 export interface Evidence {
   /**
-   * The part of the node that says so: `link`, `dialling`, `failure detection`, `list of peers`.
+   * The part of the node that provides the evidence: `link`, `dialling`, `failure detection` or
+   * `list of peers`.
    */
   readonly what: string
-  /** Unix seconds at which it happened; null: it holds now. */
+  /** The time of the event in Unix seconds, or null if this describes the current state. */
   readonly at: number | null
-  /** A few words. */
+  /** A short description. */
   readonly text: string
 }
 
@@ -40,20 +41,23 @@ export interface ExplainedCandidate {
   readonly cluster_id: string | null
   readonly qualifies: boolean
   readonly chosen: boolean
-  /** Why it does not qualify, or why it was chosen or passed over. */
+  /** Why the candidate does not qualify, or why it was chosen or passed over. */
   readonly reasons: readonly ExplainedReason[]
-  /** What speaks for and against it: version, load, score, … */
+  /** The data on which the candidate was assessed, such as version, load and score. */
   readonly facts: Readonly<Record<string, unknown>>
 }
 
 export interface ExplainedReason {
-  /** Stable. */
+  /** A stable, machine-readable code for the reason. */
   readonly code: string
-  /** A sentence without its subject. */
+  /** The reason as a phrase whose implied subject is the candidate. */
   readonly text: string
 }
 
-/** The chosen one first, then those that qualify; the order is kept otherwise. */
+/**
+ * Sorts the chosen candidate first, followed by those that qualify. The order is otherwise
+ * preserved.
+ */
 export function inOrderOfChoice(candidates: readonly ExplainedCandidate[]): ExplainedCandidate[] {
   return [...candidates].sort(
     (a, b) => Number(b.chosen) - Number(a.chosen) || Number(b.qualifies) - Number(a.qualifies),

@@ -1,48 +1,54 @@
-/** What the doctor finds: a fault, where it is, what shows it, and what to do. */
+/** A finding of the doctor: a fault, its location, the evidence, and the remedy. */
 import type { Acknowledgement, Silence, Subject } from '../../wire/index.ts'
 
-/** `info` is no fault: somebody may have made a slip. */
+/** The severities, highest first. `info` is not a fault; it may be a one-off mistake by a user. */
 export const SEVERITIES = ['critical', 'warning', 'info'] as const
 export type Severity = (typeof SEVERITIES)[number]
 
 export interface Finding {
-  /** Of the problem, where the node that was asked knows it. */
+  /** The id of the problem, if the queried node knows it. */
   readonly id?: string
-  /** Unix seconds since when, where that is known. */
+  /** When the fault began, in Unix seconds, if known. */
   readonly since?: number
   readonly severity: Severity
-  /** Stable name of the kind of fault: one of {@link FINDING_CODES}, or of a system. */
+  /**
+   * A stable name for the kind of fault: one of {@link FINDING_CODES}, or a code defined by a
+   * system.
+   */
   readonly code: string
-  /** The node at fault, or where the fault shows when no single node is. */
+  /** The node at fault. If no single node is at fault, the node where the fault is visible. */
   readonly node: string
-  /** What it is about: a peer, a function, a cluster. */
+  /** What the finding is about, such as a peer, a function or a cluster. */
   readonly subject: string
-  /** Separates it from what has the same subject elsewhere: the cluster of a queue. */
+  /**
+   * Distinguishes findings with the same subject in different places, such as the cluster of a
+   * queue.
+   */
   readonly place?: string
-  /** One sentence. */
+  /** A one-sentence description of the fault. */
   readonly summary: string
-  /** What the sentence names that has a page of its own. */
+  /** The things named in the summary that have their own page. */
   readonly subjects: readonly Subject[]
-  /** What was seen, each line by one node. */
+  /** The observations behind the finding. Each line comes from one node. */
   readonly evidence: readonly string[]
-  /** One sentence: what to do. */
+  /** What to do about the fault, in one sentence. */
   readonly remedy: string
-  /** What shows more, or does it. */
+  /** A command that shows more detail or applies the remedy. */
   readonly command: string
   /**
-   * Whose machine the command is for: a node, or the address of a client. Absent: it does the same
-   * on any.
+   * The host on which to run the command, given as a node or a client's address. Absent if any host
+   * will do.
    */
   readonly machine?: string
-  /** Who has taken note of it already. */
+  /** Set if the finding has been acknowledged. */
   readonly acknowledged?: Acknowledgement
-  /** The planned work that it belongs to. */
+  /** The silence for planned work that covers this finding. */
   readonly silenced?: Silence
 }
 
 /**
- * Those of the node itself. docs/operate/operations.md lists them, and those of the systems after
- * them.
+ * The finding codes of the node itself. docs/operate/operations.md lists them, followed by the
+ * codes of the systems.
  */
 export const FINDING_CODES = [
   // peers
@@ -110,16 +116,22 @@ const DEGRADATION_CODES = [
 export type DegradationCode = (typeof DEGRADATION_CODES)[number]
 export const DETECTOR_CODES = [...DEGRADATION_CODES, 'limit_near'] as const
 
-/** A finding in the making, and how it relates to others. */
+/** A raw finding, with the information needed to relate it to other findings. */
 export interface Suspicion extends Finding {
-  /** Nodes that are unhealthy because of it; default: `node`, where it is about that node. */
+  /**
+   * The nodes that this fault makes unhealthy. Defaults to `node` if the finding is about that
+   * node.
+   */
   readonly nodes?: readonly string[]
   /**
-   * What many nodes with this fault are or do, after their number: `nodes have a clock that is
-   * off`. Absent: each is a fault of its own.
+   * The phrase that follows the count when many nodes have this fault, such as `nodes have a clock
+   * that is off`. If it is absent, each is reported separately.
    */
   readonly many?: string
-  /** Too little to be a problem by itself: it is listed only where it explains one. */
+  /**
+   * Marks a fault that is too small to be a problem by itself. It is listed only if it explains
+   * another fault.
+   */
   readonly minor?: boolean
   /** A sentence that is added to the summary if no other fault explains this one. */
   readonly unexplained?: string
@@ -127,40 +139,48 @@ export interface Suspicion extends Finding {
   readonly detail?: string
   /** The sentence of the summary that names the change which this fault followed. */
   readonly afterChange?: string
-  /** Nodes that show by any later sign of life that it is wrong, or over. */
+  /** Any later sign of life from one of these nodes shows that the finding is wrong or over. */
   readonly refutedBy?: readonly string[]
-  /** Alerts about the same fault, by their ids at the node that says so. */
+  /** The ids, at the reporting node, of alerts about the same fault. */
   readonly alerts?: readonly string[]
-  /** When an acknowledgement was last taken back, Unix seconds: earlier ones no longer count. */
+  /**
+   * When an acknowledgement was last withdrawn, in Unix seconds. Earlier acknowledgements no longer
+   * count.
+   */
   readonly withdrawnAt?: number
   /**
-   * What this fault brings about, as `kind:name`. What it explains stands below it: root-causes.ts
-   * has the rule.
+   * What this fault causes, each as `kind:name`. Faults with a matching entry in `effects` are
+   * grouped under it; see root-causes.ts.
    */
   readonly causes?: readonly string[]
-  /** By which it is recognised as brought about by another, the likeliest first. */
+  /** The entries in another fault's `causes` that would explain this fault, most likely first. */
   readonly effects?: readonly string[]
   /**
-   * What a figure consists of: the effect that each part would be, and its share, of 1. Parts that
-   * come of one fault count together.
+   * The components of a metric, each with its effect key and its share from 0 to 1. Components with
+   * the same root cause are added together.
    */
   readonly parts?: readonly { readonly effect: string; readonly share: number }[]
   /**
-   * When the fault acted, if it did so for moments only. It explains nothing else. Absent: it
-   * lasts.
+   * The periods in which an intermittent fault was active. It explains nothing outside them. Absent
+   * for an ongoing fault.
    */
   readonly acted?: readonly Period[]
-  /** At which times the fault was seen, Unix seconds, of the last few. Absent: it lasts. */
+  /**
+   * The last few times that the fault was observed, in Unix seconds. Absent for an ongoing fault.
+   */
   readonly seenAt?: readonly number[]
 }
 
-/** Unix seconds. */
+/** A period of time, in Unix seconds. */
 export interface Period {
   readonly from: number
   readonly until: number
 }
 
-/** Faults with the same key are one, whoever saw them. */
+/**
+ * Returns the identity of a fault. Reports with the same key describe the same fault, whichever
+ * node they come from.
+ */
 export function faultKey({
   code,
   place = '',
@@ -170,8 +190,8 @@ export function faultKey({
 }
 
 /**
- * The worst first. Of those, figures come after what may drive them there, and what began first
- * before what may have come of it.
+ * Orders findings by severity, highest first. Within a severity, metric alerts follow their
+ * possible causes, and earlier findings precede later ones that they may have caused.
  */
 export function inOrder(a: Finding, b: Finding): number {
   return (
@@ -184,7 +204,10 @@ export function inOrder(a: Finding, b: Finding): number {
   )
 }
 
-/** An alert on a rate or a load: it says how much goes wrong, and never why. */
+/**
+ * Returns whether a finding is a metric alert, such as one on a rate or a load. Such an alert shows
+ * how much is wrong, but not why.
+ */
 export function isFigure({ code }: Pick<Finding, 'code'>): boolean {
   return code === 'alert_active'
 }
@@ -194,7 +217,7 @@ export function isDegradation({ code }: Pick<Finding, 'code'>): boolean {
   return DEGRADATION_CODES.some((known) => known === code)
 }
 
-/** Among problems of one severity, known causes come first, then symptoms, and then figures. */
+/** Ranks problems of equal severity: known causes come first, then symptoms, then metric alerts. */
 export function vagueness(finding: Pick<Finding, 'code'>): number {
   return isFigure(finding) ? 2 : Number(isDegradation(finding))
 }

@@ -1,26 +1,28 @@
 /**
- * Which fault explains which. That both are there is no reason: both must name the same fact.
+ * Decides which fault explains which. It is not enough that two faults coincide: both must name the
+ * same key.
  *
- * A fault lists what it brings about (`causes: ['peer:b']`: what needs node b fails), another one
- * by which of these it would be recognised (`effects: ['peer:b']`). For what lasts, that is enough:
- * a node that is gone explains whatever was only there. A fault that acted for moments (`acted`),
- * such as a stall, explains only what has times (`seenAt`), all of them in these moments. And
- * nothing explains what was over before it began.
+ * A fault lists what it causes (`causes: ['peer:b']` means that anything that needs node b fails).
+ * Another fault lists the keys that would explain it (`effects: ['peer:b']`). For an ongoing fault
+ * a match is sufficient: a node that is down explains the loss of anything that only it had. An
+ * intermittent fault (`acted`), such as a stall, explains only faults with observation times
+ * (`seenAt`) that all fall within its active periods. No fault explains something that ended before
+ * it began.
  *
- * A figure may consist of many small parts (`parts`). What is at the bottom of half of it explains
- * it.
+ * A metric may consist of many small components (`parts`). It is explained by the root cause behind
+ * at least half of it.
  */
 import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
 import { isDegradation, isFigure, type Period, type Suspicion, vagueness } from './finding.ts'
 
-/** What comes of a fault is noticed up to this much later, s: by a timer, or by another node. */
+/** The effect of a fault may be noticed up to this much later, by a timer or by another node. */
 const NOTICED_LATER_SECONDS = 2
-/** A fault may have begun this much before it was noticed, s. */
+/** A fault may have begun this long before it was noticed. */
 const BEGAN_EARLIER_SECONDS = 15
-/** Less than this share of a figure explains nothing. */
+/** The minimum share of a metric that a cause must account for to explain it. */
 const SHARE_MIN = 0.5
 
-/** The cause of each fault that another one among them explains, by their keys. */
+/** Returns a map from the key of each explained fault to the key of its cause. */
 export function causesAmong(faults: ReadonlyMap<string, Suspicion>): ReadonlyMap<string, string> {
   const byEffect = new Map<string, string[]>()
   for (const [key, { causes = [] }] of faults) {
@@ -36,16 +38,17 @@ export function causesAmong(faults: ReadonlyMap<string, Suspicion>): ReadonlyMap
       .flatMap((effect) => byEffect.get(effect) ?? [])
       .find(
         (one) =>
-          // Two that would explain each other: one of them does.
+          // Avoid cycles: if two faults would explain each other, only one becomes the cause.
           rootOf(one, causeOf) !== key && hasActedOn(faults.get(one) as Suspicion, fault),
       )
-  // A rule accepts a detector's finding as its cause only if that finding says more. Rules choose
-  // first, so that such a finding stays on top whichever node reported it.
+  // A rule's finding accepts a detector's finding as its cause only if the latter is more
+  // informative. Rule findings pick their causes first, so that such a detector finding remains the
+  // root whichever node reported it.
   for (const [key, fault] of [...faults].sort(([, a], [, b]) => vagueness(a) - vagueness(b))) {
     const cause = causeBy(fault.effects ?? [], key, fault)
     if (cause !== undefined) causeOf.set(key, cause)
   }
-  // Only now it is known what is at the bottom of each part.
+  // This needs a second pass, because the root cause of each component is known only now.
   for (const [key, fault] of faults) {
     const cause = causeOf.has(key) ? undefined : causeOfMost(key, fault, causeBy, causeOf)
     if (cause !== undefined) causeOf.set(key, cause)
@@ -53,10 +56,13 @@ export function causesAmong(faults: ReadonlyMap<string, Suspicion>): ReadonlyMap
   return causeOf
 }
 
-/** The first fault that would bring about one of these effects, and has acted on this fault. */
+/**
+ * Returns the key of the first fault that causes one of these effects and whose timing fits this
+ * fault.
+ */
 type CauseBy = (effects: readonly string[], key: string, fault: Suspicion) => string | undefined
 
-/** What is at the bottom of half of a figure. */
+/** Returns the root cause that accounts for at least half of a metric, if there is one. */
 function causeOfMost(
   key: string,
   fault: Suspicion,
@@ -73,14 +79,14 @@ function causeOfMost(
   return [...shares].find(([, share]) => share >= SHARE_MIN)?.[0]
 }
 
-/** What is at the bottom of it all; the fault itself, if nothing explains it. */
+/** Returns the key of a fault's root cause, or its own key if no other fault explains it. */
 export function rootOf(key: string, causeOf: ReadonlyMap<string, string>): string {
   let root = key
   for (let cause = causeOf.get(root); cause !== undefined; cause = causeOf.get(root)) root = cause
   return root
 }
 
-/** By their times. */
+/** Returns whether the timing of a fault allows it to have caused `effect`. */
 function hasActedOn({ acted, since }: Suspicion, effect: Suspicion): boolean {
   const { seenAt = [] } = effect
   if (acted !== undefined) {
@@ -92,7 +98,8 @@ function hasActedOn({ acted, since }: Suspicion, effect: Suspicion): boolean {
       return seenAt.filter(isHit).length > seenAt.length / 2
     }
     const isThen = (at: number): boolean => acted.some((period) => isIn(period, at))
-    // A figure is made of many calls, and nothing else would drive all of them.
+    // A metric aggregates many calls, and one cause need not account for all of them, so one
+    // matching time is enough.
     return isFigure(effect) ? seenAt.some(isThen) : seenAt.length > 0 && seenAt.every(isThen)
   }
   return (

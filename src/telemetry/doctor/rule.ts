@@ -1,6 +1,6 @@
 /**
- * A rule of the doctor as a row: how its cases are found in the facts, and a column for each thing
- * that is reported about a case.
+ * Defines a doctor rule declaratively, like a table row: `find` selects the cases from the facts,
+ * and each other column computes one field of the finding for a case.
  *
  *     rule({
  *       code: 'disk_slow',
@@ -11,8 +11,8 @@
  *       …
  *     })
  *
- * Without the column `node`, it is the `node` of the case. Without a subject, a rule is about the
- * node. The page of the node is linked unless `subjects` names others.
+ * The `node` column defaults to the case's `node` property, and the subject defaults to the node.
+ * The finding links to the node's page unless `subjects` specifies others.
  */
 import { type Examination, type Refused, refusalLine } from './examination.ts'
 import type { FactsCheck } from './facts/facts-shape.ts'
@@ -20,7 +20,7 @@ import type { Suspicion } from './finding.ts'
 import { subjects } from './subjects.ts'
 import type { SystemDoctor } from './system-doctor.ts'
 
-/** The same for all cases, or computed from one. */
+/** Either a constant for all cases or a function of one case. */
 type Column<Case, Value> = Value | ((one: Case) => Value)
 
 type Suspected = Omit<Suspicion, 'evidence' | 'id' | 'node' | 'subject' | 'subjects'> &
@@ -33,7 +33,7 @@ type Columns<Case> = {
 export type RuleColumns<Facts extends object, Case> = Columns<Case> & {
   /** Stable name of the kind of fault. */
   readonly code: string
-  /** All cases in the facts, each with what the other columns need. */
+  /** Returns all cases found in the facts, each with the data that the other columns need. */
   readonly find: (exam: Examination<Facts>) => readonly Case[]
 } & (Case extends { readonly node: string } ? unknown : { readonly node: unknown })
 
@@ -64,7 +64,7 @@ export function rule<Facts extends object, Case>({
   }
 }
 
-/** Columns of most rules about what nodes have refused. */
+/** The columns shared by most rules about refusals. */
 export const refusalColumns = {
   severity: 'warning',
   node: ({ by }: Refused) => by.node_id,
@@ -72,7 +72,7 @@ export const refusalColumns = {
   evidence: (refused: Refused) => [refusalLine(refused)],
 } as const
 
-/** The doctor of a system whose rules are rows. */
+/** Builds a system's doctor from declarative rules. */
 export function doctorOf<Facts extends object>(
   facts: FactsCheck,
   rules: readonly Rule<Facts>[],

@@ -1,14 +1,11 @@
 /**
- * Commands for people to paste into a POSIX shell. Names in them come from others, so each is
- * quoted until the shell can only read it back as the one word it is: a name never runs anything,
- * never is an option, and never spreads over lines.
+ * Builds commands for people to paste into a POSIX shell. The names in them are untrusted, so each
+ * is quoted as a single word. A name can never execute anything, be read as an option, or span
+ * several lines.
  */
 import { printable } from '../../base/index.ts'
 
-/**
- * @param name what the command is about: its argument, or the value of the option that `command`
- *   ends with
- */
+/** @param name The command's argument, or the value of the option with which `command` ends. */
 export function shellCommand(
   command: string,
   name: string,
@@ -25,14 +22,17 @@ export function shellCommand(
 }
 
 /**
- * Whether a command that another program wrote runs `mpreg` and nothing else, and stands on a line
- * as it is.
+ * Returns whether a command from another process runs only `mpreg` and can be printed unchanged on
+ * one line.
  */
 export function isPastable(command: string): boolean {
   return command.startsWith('mpreg ') && QUOTED_WORDS.test(command) && isPlain(command)
 }
 
-/** Nothing in these is special to a shell, unless it stands in front. */
+/**
+ * Matches words that need no quoting. `=` is excluded as the first character, where a shell may
+ * treat it specially.
+ */
 const PLAIN_WORD = /^[\w@%+:,./-][\w@%+=:,./-]*$/
 const QUOTED_WORDS = /^(?:[\w@%+=:,./ -]|'[^']*'|\\'|\$'(?:[^'\\]|\\[^'])*')+$/
 
@@ -48,8 +48,8 @@ function isPlain(text: string): boolean {
 }
 
 /**
- * Within `$'…'`. A quote is written by its number: shells that do not know the form would take it
- * for the end.
+ * Escapes a character inside `$'…'`. A quote is written in octal, because shells that do not
+ * support this form would take it for the closing quote.
  */
 function escaped(character: string): string {
   if (!/['\\!]/.test(character) && isPlain(character)) return character

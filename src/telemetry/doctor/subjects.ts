@@ -1,7 +1,7 @@
-/** The parts of a sentence that have a page of their own. */
+/** Builds subjects: the parts of a summary that link to their own page. */
 import type { Subject } from '../../wire/index.ts'
 
-/** @param text as it stands in the sentence; default: the name */
+/** @param text The text as it appears in the sentence. Defaults to the id. */
 type Named = (id: string, text?: string) => Subject
 
 const named =
@@ -18,7 +18,7 @@ export const subjects = {
     id: `${clusterId}/${name}`,
     text: name,
   }),
-  /** None for a cluster that is not known. */
+  /** Returns the subject for a cluster, or an empty list if the cluster is unknown. */
   clusters: (id: string | undefined): readonly Subject[] =>
     id === undefined ? [] : [{ kind: 'cluster', id, text: id }],
 } as const

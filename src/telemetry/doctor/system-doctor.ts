@@ -1,5 +1,5 @@
 /**
- * What the doctor knows of one system: what its facts look like, and what is wrong with a fabric by
+ * A system's contribution to the doctor: the shape of its facts and the rules that find faults in
  * them.
  */
 import type { Examination } from './examination.ts'
@@ -7,10 +7,13 @@ import type { FactsCheck } from './facts/facts-shape.ts'
 import type { Suspicion } from './finding.ts'
 
 export interface SystemDoctor<Facts extends object = object> {
-  /** Codes of its findings, as docs/operate/operations.md lists them. */
+  /** The codes of the system's findings, as listed in docs/operate/operations.md. */
   readonly codes: readonly string[]
-  /** Facts come from other nodes, maybe of another version: only those that pass are judged. */
+  /**
+   * Validates the system's facts, which may come from a node of another version. Only valid facts
+   * are examined.
+   */
   readonly facts: FactsCheck
-  /** Pure: the same facts give the same findings. */
+  /** Returns the raw findings. It must be pure: the same facts give the same findings. */
   examine(exam: Examination<Facts>): readonly Suspicion[]
 }

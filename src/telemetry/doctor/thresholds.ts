@@ -1,209 +1,222 @@
 /**
- * From when on something is a fault. Each number with its unit and the reason for it: an alarm
- * nobody can argue with.
+ * The thresholds at which something counts as a fault. Each states its unit and its rationale, so
+ * that every alarm can be justified.
  */
 
 /**
- * A refusal counts as present this long, s. Whoever asks the doctor has just seen something fail;
- * what failed longer ago and not since is over. Less when the one who asks says so (`mpreg doctor
- * --since`).
+ * How long a refusal counts as current. People run the doctor just after seeing a failure, so an
+ * older failure that has not recurred is over. `mpreg doctor --since` can shorten this time.
  */
 export const RECENT_SECONDS = 300
 
 /**
- * Requests for what is not there, of those that count as present. One is a slip, and a second the
- * same slip tried again; a program that is wrong asks for it a third time.
+ * Number of recent requests for something missing at which they count as a fault. One is a typo and
+ * a second is the same typo retried, but a faulty application asks a third time.
  */
 export const ASKED_TIMES = 3
 
 /**
- * Whoever has asked this often, or for the last {@link ASKED_TIMES} times within so many seconds,
- * is a program: nobody types as fast. What people try by hand counts for longer, since they ask the
- * doctor afterwards.
+ * A caller is taken for an application if it has asked this many times, or if its last
+ * {@link ASKED_TIMES} requests fell within `TYPED_SECONDS`, faster than anyone types. Manual
+ * attempts stay current for longer, because the user runs the doctor afterwards.
  */
 export const STOPPED_TIMES = 10
 export const TYPED_SECONDS = 3
 /**
- * What a program asked for is over once it has not asked for this long, s, and for so many times
- * its usual pause.
+ * An application's refused requests count as over once it has been silent for this long and for
+ * `STOPPED_PAUSES` times its usual interval.
  */
 export const STOPPED_SECONDS = 10
 export const STOPPED_PAUSES = 5
 /**
- * Programs ask several times at once, and again after a pause. Up to this, s, it counts as their
- * usual one.
+ * Applications may send requests in bursts. A pause between bursts up to this long counts as their
+ * usual interval.
  */
 export const BURSTS_SECONDS = 12
-/** The same of functions that do not end: further calls may still run, s. */
+/**
+ * Like `STOPPED_SECONDS`, but for hanging functions. It is longer because more calls may still be
+ * running.
+ */
 export const HANGING_STOPPED_SECONDS = 30
 
-/** Calls of a function that fail, as a share: with fewer, it works for most. */
+/**
+ * The fraction of calls that must fail for a function to count as failing. Below it, most calls
+ * succeed.
+ */
 export const FAILING_SHARE = 0.5
-/** A function that fails this share of its calls, and this many of them, works for nobody. */
+/**
+ * A function counts as completely broken if this fraction of its calls, and at least
+ * `FAILING_ALL_TIMES` calls, have failed.
+ */
 export const FAILING_ALL_SHARE = 0.9
 export const FAILING_ALL_TIMES = 10
 /**
- * A function works again once so many calls went well after the last failure, and that is so long
- * ago, s: calls may still be running.
+ * A function has recovered after this many successful calls since its last failure, if that failure
+ * is at least `WORKING_SECONDS` old. The delay allows for calls that are still running.
  */
 export const WORKING_CALLS = 3
 export const WORKING_SECONDS = 10
 
 /**
- * A function hangs if none of its calls ends, and one has been open for this long, s, and for so
- * many times as long as the longest that ever ended.
+ * A function is hanging if none of its calls completes, and one has been running for this long and
+ * for `HANGING_LONGER_TIMES` times as long as the slowest completed call.
  */
 export const HANGING_SECONDS = 5
 export const HANGING_LONGER_TIMES = 3
-/** With fewer calls that have ended, it is not known how long a function takes. */
+/** Minimum number of completed calls needed to know how long a function normally takes. */
 export const HANGING_KNOWN_CALLS = 5
 
 /**
- * A link that broke without a word may be back within this time, s: a supervisor's restart takes
- * that long. A node that failure detection has found dead has had its time already.
+ * Grace period for a link that dropped unexpectedly, long enough for a supervisor to restart the
+ * node. It does not apply to a node that failure detection has already declared dead.
  */
 export const LINK_LOST_SECONDS = 5
 /**
- * A link whose breaking led to a node being found dead broke no longer before, s. One that broke
- * earlier did not: the node lived on.
+ * Maximum time between a link breaking and its node being declared dead for the two events to be
+ * related. If the link broke earlier, the node outlived it.
  */
 export const VERDICT_SECONDS = 60
-/** What a node sent before its end may still arrive within this time, s, by way of others. */
+/** How long messages that a node sent before it exited may still arrive through other nodes. */
 export const UNDER_WAY_SECONDS = 2
 /**
- * All nodes of a cluster that were lost within this time, s, have a cause in common. Failure
- * detection takes half of it for the last of them.
+ * Nodes of a cluster that are all lost within this time are assumed to have a common cause. Failure
+ * detection needs half of this time for the last of them.
  */
 export const LOST_TOGETHER_SECONDS = 60
 /**
- * A node this young, s, may not have reached its seeds yet: nodes of a cluster start one after the
- * other.
+ * A node younger than this may not have reached its seeds yet, because the nodes of a cluster start
+ * one after another.
  */
 export const SETTLING_SECONDS = 10
 /**
- * Two dials of a node that cannot be reached are no further apart, s, in a fabric of up to a
- * hundred nodes, however many have failed.
+ * Maximum time between two dials of an unreachable node, however many have failed, in a fabric of
+ * up to a hundred nodes.
  */
 export const DIALED_AGAIN_SECONDS = 60
 /**
- * Failed dials in a row, each of which tries two or three times. One may meet a node that is
- * starting.
+ * Number of consecutive failed dials that count as a fault. Each dial makes two or three attempts.
+ * A single dial may fail because the node is still starting.
  */
 export const DIAL_FAILURES = 2
 
-/** Reconnects within 10 minutes. One is an accident, two may be an upgrade; three are a pattern. */
+/**
+ * Number of reconnects within 10 minutes at which a link counts as flapping. One is an accident and
+ * two may be an upgrade, but three are a pattern.
+ */
 export const FLAPS = 3
 
 /**
- * Times a node came back as another process after one that ended without a goodbye, within this
- * time, s. One is a kill, two may be an upgrade that was tried again. Supervisors wait up to five
- * minutes before they start a process that keeps ending, and it takes its time to end.
+ * Number of restarts without a goodbye, within `CRASH_RESTARTS_SECONDS`, that count as a crash
+ * loop. One may be a kill, and two a retried upgrade. The window is long because supervisors wait
+ * up to five minutes before restarting a crashing process, which then takes time to crash again.
  */
 export const CRASH_RESTARTS = 3
 export const CRASH_RESTARTS_SECONDS = 1_800
 
 /**
- * Times a node came back as another process after one that said goodbye, within this time, s. A
- * rolling upgrade restarts a node once, one that is corrected a few times.
+ * Number of graceful restarts, within `GOODBYE_RESTARTS_SECONDS`, that count as a restart loop. A
+ * rolling upgrade restarts a node once, or a few times if it needs correcting.
  */
 export const GOODBYE_RESTARTS = 5
 export const GOODBYE_RESTARTS_SECONDS = 600
 
 /**
- * A stall, ms: others wait as long for a probe's answer, directly and through relays, before they
- * suspect a node.
+ * The shortest stall that counts as a fault. Peers wait this long for a probe reply, directly and
+ * through relays, before they suspect a node.
  */
 export const STALL_MS = 1_000
 /**
- * A link ends if the other node answers no ping for at least so long, ms: over TCP; WebSocket links
- * wait longer.
+ * The shortest time without a ping reply after which a link is closed. This applies to TCP;
+ * WebSocket links wait longer.
  */
 export const LINK_ENDS_MS = 4_000
 /**
- * So long after the last stall, s, and after twice the pause between them, a node is well. The
- * stall is then listed only where it explains something.
+ * A node counts as recovered when its last stall is older than this and older than twice the
+ * interval between its stalls. The stall is then listed only if it explains another fault.
  */
 export const STALL_OVER_SECONDS = 20
 export const STALL_OVER_PAUSES = 2
 /**
- * A single stall shorter than this, ms, in which no function is known to have run, may be a garbage
+ * A single stall shorter than this, during which no function is known to have run, may be a garbage
  * collection.
  */
 export const BLOCKED_UNNAMED_MS = 2_000
 /**
- * A node that got no processor for less than this in all, ms, of the time that counts as present,
- * works on a busy machine: 5 % of it. And with each stall shorter than the second one, ms, no other
- * node takes it for dead.
+ * A node that was starved of CPU for less than this in total (5% of the recent window) merely runs
+ * on a busy host. If each stall is also shorter than `STARVED_LONG_MS`, no peer declares it dead.
  */
 export const STARVED_TOTAL_MS = 15_000
 export const STARVED_LONG_MS = 5_000
-/** Stalls while a process loads its code, s, are no fault. */
+/** Stalls within this time after startup, while the process loads its code, are not faults. */
 export const STALL_STARTUP_SECONDS = 3
 
 /**
- * An alert lasts from here on, s: figures are held against their limits every five seconds, and
- * what two of those show may be a burst.
+ * Minimum age at which an alert counts as lasting. Metrics are checked every five seconds, and two
+ * bad checks may be only a burst.
  */
 export const ALERT_LASTING_SECONDS = 10
 /**
- * Nothing that an error rate or a latency consists of has happened for this long, s: the figure
- * still looks back, and the fault is over.
+ * If the main contributor to an error rate or latency has not been seen for this long, the fault is
+ * over, even though the metric's window still includes it.
  */
 export const FIGURE_OVER_SECONDS = 6
 
 /**
- * Clocks of a healthy fabric agree within this, s. NTP keeps milliseconds; half a minute makes logs
- * and traces of two nodes unreadable.
+ * Maximum clock offset in a healthy fabric. NTP achieves milliseconds, and half a minute makes the
+ * logs and traces of two nodes hard to correlate.
  */
 export const CLOCK_OFFSET_SECONDS = 30
-/** Routes announced by a clock further off, s, are refused. */
+/** Routes are rejected if the announcer's clock is off by more than this. */
 export const CLOCK_OFFSET_CRITICAL_SECONDS = 60
 
 /**
- * An operator's key that ends within this time, s, and has no successor, is to be replaced now: a
- * week has a working day in it.
+ * An operator-supplied key that expires within this time and has no successor should be replaced
+ * now. A week always includes a working day.
  */
 export const KEY_EXPIRY_NOTICE_SECONDS = 7 * 86_400
 
 /**
- * A certificate that ends within this time, s, is to be renewed now. Tools that renew certificates
- * do so 30 days before the end, so by then one that is not renewed by itself shows, and there is
- * time to order a new one.
+ * A certificate that expires within this time should be renewed now. Automatic tools renew 30 days
+ * before expiry, so this reveals certificates that are not renewed automatically and leaves time to
+ * order new ones.
  */
 export const CERTIFICATE_NOTICE_SECONDS = 30 * 86_400
 /**
- * Below this, s, it is urgent: a week has a working day in it, and after the end nobody can
- * connect.
+ * Within this time of expiry, renewal is urgent, because nothing can connect afterwards. A week
+ * always includes a working day.
  */
 export const CERTIFICATE_URGENT_SECONDS = 7 * 86_400
 
 /**
- * A node that takes the place of another has its name while the others still believe that the old
- * one is there, s.
+ * How long a shared name is tolerated. A replacement node has the name of the old one while peers
+ * still believe that the old one is up.
  */
 export const NAME_SHARED_SECONDS = 30
-/** Two that have both given signs of life for so long, s, run side by side. */
+/**
+ * Two nodes with the same name that have both shown signs of life for this long are running
+ * concurrently.
+ */
 export const NAME_TOGETHER_SECONDS = 4
 
 /**
- * Different releases for longer than this, s, are no upgrade that goes on: nodes were forgotten.
- * Careful operators try a new release on a few nodes for a week.
+ * If releases stay mixed for longer than this, nodes were probably left out of an upgrade. Careful
+ * operators try a new release on a few nodes for a week.
  */
 export const RELEASES_LASTING_SECONDS = 8 * 86_400
 
 /**
- * A process that was replaced comes back when two have the same URL. Once may be a link that was
- * slow to break.
+ * Number of times that a replaced process must link again to indicate that two processes share a
+ * URL. A single time may be a link that was slow to close.
  */
 export const RETURNS = 2
 
 /**
- * Of the heap that a process may have, what is in use after a full garbage collection. Above this,
- * most of its time soon goes into the next ones.
+ * The fraction of the heap limit in use after a full garbage collection at which memory counts as
+ * short. Above it, the process soon spends most of its time collecting garbage.
  */
 export const HEAP_SHARE = 0.8
 /**
- * A process whose memory grows until nothing is left within this time, s, does not come back from
- * it. Nodes look at themselves every 5 s.
+ * A process that will exhaust its heap within this time at its current growth rate is not expected
+ * to recover. Nodes check themselves every 5 s.
  */
 export const HEAP_LEFT_SECONDS = 60

@@ -1,27 +1,27 @@
 /**
- * How every known cluster does, as this node sees it.
+ * Computes the health of every known cluster, as this node sees it.
  *
- * A foreign cluster is judged by the links to its nodes, and one to which there is none by what
- * failure detection holds of its nodes. The own cluster is this node and its peers: it is there as
- * long as this node is, and losing the last peer makes it smaller, not unavailable.
+ * A remote cluster is assessed by the links to its nodes or, if there are none, by the failure
+ * detection state of its nodes. The local cluster consists of this node and its peers. It is
+ * available as long as this node runs: losing the last peer only makes it smaller.
  */
 import type { ClusterHealth, ConnectionMetrics, HealthStatus } from '../../wire/index.ts'
 import { CLUSTER_CRITICAL, CLUSTER_DEGRADED } from './constants.ts'
 import type { FederationLink } from './federation-links.ts'
 
-/** A node that is known, linked or not. */
+/** A known node, whether or not it is linked. */
 export interface KnownNode {
   readonly node_id: string
   readonly cluster_id: string
-  /** 1 for one that failure detection holds to be alive, 0 for one it does not. */
+  /** 1 if failure detection considers the node alive, otherwise 0. */
   readonly alive: number
-  /** Unix seconds. */
+  /** When the node was last seen, in Unix seconds. */
   readonly last_seen: number
 }
 
 /**
- * @param nowS Unix seconds: this node's own heartbeat
- * @param known all nodes that are listed: they say which clusters there are
+ * @param nowS The current time in Unix seconds, used as this node's own heartbeat.
+ * @param known All listed nodes. They determine which clusters exist.
  */
 export function clusterHealthMap(
   links: readonly FederationLink[],
@@ -41,7 +41,10 @@ export function clusterHealthMap(
   return map
 }
 
-/** @param selfHeardAt given for the own cluster: this node counts as one more that answers */
+/**
+ * @param selfHeardAt Given only for the local cluster, where this node counts as one more healthy
+ *   member.
+ */
 function clusterHealth(
   clusterId: string,
   links: readonly FederationLink[],
@@ -77,7 +80,7 @@ export function statusOfRate(rate: number): HealthStatus {
   return rate >= CLUSTER_CRITICAL ? 'degraded' : 'critical'
 }
 
-/** Mean success rate of links in percent; 100 without any. */
+/** Returns the mean success rate of the links in percent, or 100 if there are none. */
 export function successRatePercent(links: readonly FederationLink[]): number {
   return links.length === 0
     ? 100

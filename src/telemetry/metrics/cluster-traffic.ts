@@ -1,6 +1,6 @@
 /**
- * Calls to each cluster in the last five minutes: how fast, how many failed, and which clusters
- * stand out.
+ * Tracks the latency and failures of calls to each cluster over the last five minutes, and ranks
+ * the clusters by them.
  */
 import { type Clock, Histogram, SlidingWindow } from '../../base/index.ts'
 import {
@@ -13,7 +13,7 @@ import {
 import { LatencyWindow } from './latency-window.ts'
 import { percent } from './system-meter.ts'
 
-/** What is known of calls to other clusters; null where none was made. */
+/** Statistics of calls to other clusters. Rates and latencies are null if no call was made. */
 export interface CrossCluster {
   readonly calls: number
   readonly success_rate_percent: number | null
@@ -30,9 +30,12 @@ export interface RankedCluster {
 }
 
 export interface ClusterRanking {
-  /** Slow (95th percentile beyond the latency warning) or failing, worst first. */
+  /**
+   * The clusters that are failing or slow (95th percentile beyond the latency warning), worst
+   * first.
+   */
   readonly slow: readonly RankedCluster[]
-  /** Neither slow nor failing, fastest first. */
+  /** The clusters that are neither slow nor failing, fastest first. */
   readonly fast: readonly RankedCluster[]
 }
 
@@ -44,7 +47,7 @@ interface Traffic {
   readonly failures: SlidingWindow
 }
 
-/** One histogram a minute: there may be many clusters. */
+/** Only one histogram per minute is kept, because there may be many clusters. */
 const SLOTS = 5
 
 export function createClusterTraffic(clock: Clock, localClusterId: string) {
@@ -71,8 +74,8 @@ export function createClusterTraffic(clock: Clock, localClusterId: string) {
 
   return {
     /**
-     * A node of the cluster got its link; the last one that leaves takes the cluster's numbers with
-     * it.
+     * Records a new link to a node of the cluster. When the last link closes, the cluster's
+     * statistics are discarded.
      */
     joined(clusterId: string) {
       const known = clusters.get(clusterId)
@@ -99,10 +102,10 @@ export function createClusterTraffic(clock: Clock, localClusterId: string) {
       const traffic = clusters.get(clusterId)
       return traffic && summary([traffic])
     },
-    /** All clusters but the own one. */
+    /** Returns the combined statistics of all clusters except the local one. */
     crossCluster: (): CrossCluster =>
       summary([...clusters].filter(([id]) => id !== localClusterId).map(([, traffic]) => traffic)),
-    /** Only clusters with enough calls take part; nobody is ranked by guessing. */
+    /** Ranks the clusters that have had enough calls for a meaningful result. */
     ranking(): ClusterRanking {
       const measured: RankedCluster[] = []
       for (const [cluster_id, traffic] of clusters) {

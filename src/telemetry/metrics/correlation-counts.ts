@@ -1,5 +1,6 @@
 /**
- * What the events across systems add up to, kept as they arrive: no reader ever scans the history.
+ * Totals of cross-system events. They are updated as events arrive, so readers never scan the
+ * history.
  */
 import { BoundedQueue, type Clock } from '../../base/index.ts'
 import type { CorrelationMetrics } from '../../wire/index.ts'
@@ -9,8 +10,8 @@ import { LatencyWindow } from './latency-window.ts'
 import { percent } from './system-meter.ts'
 
 /**
- * The fields of the record that events alone decide; links to peers and transports supply the
- * others.
+ * The correlation metrics that depend only on events. Peer links and transports supply the other
+ * fields.
  */
 export type CountedCorrelations = Omit<
   CorrelationMetrics,
@@ -28,7 +29,7 @@ const PAIRS = [
   'queue_to_cache',
 ] as const
 
-/** @param settle called before anything is read: pending requests are reported then */
+/** @param settle Called before each read, to flush the pending requests. */
 export function createCorrelationCounts(clock: Clock, settle: () => void = () => {}) {
   const pairEvents = new Map<string, number>(PAIRS.map((pair) => [pair, 0]))
   const hops = new BoundedQueue<number>(HOPS_LISTED_MAX)
@@ -56,16 +57,19 @@ export function createCorrelationCounts(clock: Clock, settle: () => void = () =>
       }
       if ('circuit_breaker' in metadata) circuitBreakerEvents++
     },
-    /** A correlation id was heard of for the first time. */
+    /** Counts a correlation id that is seen for the first time. */
     correlationSeen() {
       correlations++
     },
-    /** Correlations with nothing in them but one request each, of which no more is kept. */
+    /** Counts correlations that consist of a single request each and whose details are not kept. */
     requestsSeen(latenciesMs: Float64Array, nowMs: number) {
       correlations += latenciesMs.length
       latencies.recordAll(latenciesMs, nowMs)
     },
-    /** Chains in the history, and those among them with a failure. */
+    /**
+     * Adjusts the number of chains in the history. `chainFailed` does the same for chains with a
+     * failure.
+     */
     chainKept(by: 1 | -1) {
       chains += by
     },

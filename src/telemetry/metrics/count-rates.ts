@@ -1,4 +1,4 @@
-/** How fast counts rise, from a look at them every few seconds. */
+/** Computes rates from counters that are sampled every few seconds. */
 import type { Clock } from '../../base/index.ts'
 
 interface Sample {
@@ -13,7 +13,7 @@ export function createCountRates(clock: Pick<Clock, 'monotonic'>) {
   let lookedMs: number | undefined
 
   return {
-    /** Looks at all counts there are: what is missing is forgotten. */
+    /** Samples all counters. Names that are missing from `all` are forgotten. */
     look(all: Iterable<readonly [name: string, ...counts: readonly number[]]>) {
       const atMs = clock.monotonic()
       const now: typeof known = new Map()
@@ -21,11 +21,11 @@ export function createCountRates(clock: Pick<Clock, 'monotonic'>) {
       // topic.
       const samples = new Map<string, Sample>()
       for (const [name, ...counts] of all) {
-        // What was not there at the last look has been counted from zero.
+        // A name that was missing from the previous sample has been counting from zero.
         const before =
           known.get(name) ??
           (lookedMs === undefined ? [] : [{ atMs: lookedMs, counts: counts.map(() => 0) }])
-        // Whoever counted has begun anew.
+        // A count that has decreased means that the counter was reset.
         const isSame =
           before.at(-1)?.counts.every((count, at) => count <= (counts[at] ?? 0)) === true
         const recent = isSame ? before.filter((one) => atMs - one.atMs <= RATE_MS) : []
@@ -37,7 +37,10 @@ export function createCountRates(clock: Pick<Clock, 'monotonic'>) {
       known = now
       lookedMs = atMs
     },
-    /** Of each name, a second, over the last minute or so: in the order of the counts. */
+    /**
+     * Yields each name with its rates per second over roughly the last minute, in the order of its
+     * counts.
+     */
     *rates(): Iterable<readonly [name: string, ...rates: readonly number[]]> {
       for (const [name, samples] of known) {
         const [first, last] = [samples[0], samples.at(-1)] as [Sample, Sample]

@@ -1,9 +1,9 @@
 /**
- * What happens across systems, as typed events, and the record each becomes.
+ * Typed cross-system events, and their conversion into records.
  *
- * A caller says what happened in its own terms (a publication reached a subscriber, a peer was
- * dialed); which systems that touches, and what goes into the metadata, is decided here and nowhere
- * else. `id` is the id of the request that everything of one story shares.
+ * A caller describes what happened in its own terms, such as a publication reaching a subscriber or
+ * a peer being dialled. Only this file decides which systems are involved and what goes into the
+ * metadata. `id` is the request id that all related events share.
  */
 import type { EventSystem, HealthStatus, MonitoringEventType } from '../../wire/index.ts'
 
@@ -14,7 +14,7 @@ interface Outcome {
 }
 
 export type CrossSystemEvent =
-  /** `subject`: the command, topic or queue it is about. */
+  /** `subject` is the command, topic or queue that the request concerns. */
   | {
       readonly kind: 'request_start'
       readonly id: string
@@ -35,8 +35,9 @@ export type CrossSystemEvent =
       readonly commands: readonly string[]
     } & Outcome)
   /**
-   * A request went on to another node and was answered. `hopCount`: hops to where it ran, if the
-   * answer has them; `foreign`: the node is of another cluster.
+   * A request was forwarded to another node and answered. `hopCount` is the number of hops to the
+   * executing node, if the response includes it. `foreign` means that the node belongs to another
+   * cluster.
    */
   | ({
       readonly kind: 'hop'
@@ -47,7 +48,7 @@ export type CrossSystemEvent =
       readonly hopCount?: number
       readonly foreign: boolean
     } & Outcome)
-  /** Something was published; `from` is the system that did, when it was not a client. */
+  /** A message was published. `from` is the publishing system, unless a client published it. */
   | ({
       readonly kind: 'publish'
       readonly id: string
@@ -99,7 +100,7 @@ export type CrossSystemEvent =
       readonly system: EventSystem
     }
 
-/** What else is known of an event: values that JSON can hold. */
+/** Additional data about an event. The values must be JSON-serialisable. */
 type Metadata = Readonly<Record<string, unknown>>
 
 /** An event before it has its ids and its time. */
@@ -113,16 +114,18 @@ export interface EventInput {
   readonly metadata?: Metadata
   readonly error_message?: string | null
   readonly tracking_id?: string
-  /** Unix seconds, when it was not now. */
+  /** The time of the event in Unix seconds. Defaults to now. */
   readonly timestamp?: number
   /**
-   * The node's own upkeep rather than part of somebody's request: never counted as a correlation,
-   * and kept apart so that it cannot push requests out of the history.
+   * Marks an event as node maintenance and not part of a request. Such events never count as
+   * correlations, and are stored separately so that they cannot evict requests from the history.
    */
   readonly upkeep?: boolean
 }
 
-/** The record of an event; its tracking id is the id of its story. */
+/**
+ * Converts an event into its record. The tracking id is the request id that related events share.
+ */
 export function eventInput(event: CrossSystemEvent): EventInput {
   switch (event.kind) {
     case 'request_start':
@@ -136,7 +139,8 @@ export function eventInput(event: CrossSystemEvent): EventInput {
       }
     case 'hop':
       return {
-        // Only what leaves the cluster is federation; a hop within it is the transport's.
+        // Only a hop that leaves the cluster counts as federation. A hop within it counts as
+        // transport.
         ...chained(
           event,
           'cross_system_correlation',
@@ -208,8 +212,8 @@ export function eventInput(event: CrossSystemEvent): EventInput {
 }
 
 /**
- * Written out member by member: this one runs for every request, and spreading objects costs ten
- * times as much.
+ * The fields are written out one by one, because this runs for every request and object spreading
+ * costs ten times as much.
  */
 function request(
   event: Extract<CrossSystemEvent, { readonly kind: 'request_start' | 'request_complete' }>,

@@ -1,10 +1,12 @@
 /**
- * The history of events across systems: a chain for each correlation id, and what is running now.
+ * The history of cross-system events. It keeps a chain of events per correlation id and tracks the
+ * running requests.
  *
- * Everything is bounded by the ring of events and the size of each: chains only point at events in
- * it, and lose those that fall out. Upkeep (gossip, dials, health checks) has a smaller ring of its
- * own. Under load only so many new chains a second are kept in detail; what is left out is still
- * counted. All counters are kept as events arrive; reading them scans nothing.
+ * Memory is bounded by the event ring buffer and the size of each event: chains only refer to
+ * events in the buffer and lose those that are evicted. Maintenance events (gossip, dials, health
+ * checks) have their own smaller buffer. Under load, only a limited number of new chains per second
+ * are kept in detail, and the rest are only counted. All counters are updated as events arrive, so
+ * reading them scans nothing.
  *
  * @example
  * const events = new EventLog(env)
@@ -29,22 +31,22 @@ import { type CorrelationCounts, createCorrelationCounts } from './correlation-c
 import { type CrossSystemEvent, type EventInput, eventInput } from './cross-system-event.ts'
 import { keptId, keptMetadata, keptText, shortId } from './kept-text.ts'
 
-/** Bounds, where others than those of a node are wanted. */
+/** Overrides for the default limits of a node. */
 export interface EventLogOptions {
   readonly eventsMax?: number
   readonly upkeepEventsMax?: number
   readonly chainsPerSecondMax?: number
   readonly activeMax?: number
-  /** Called before anything is counted up: pending requests are reported then. */
+  /** Called before counts are read, to flush the pending requests. */
   readonly settle?: () => void
 }
 
 interface Chain {
   readonly events: MonitoringEvent[]
-  /** Part of somebody's request: it counts as a correlation. */
+  /** Whether the chain belongs to a request and therefore counts as a correlation. */
   counted: boolean
   failed: boolean
-  /** Part of somebody's request that has not completed. */
+  /** Whether the chain belongs to a request that has not completed. */
   open: boolean
 }
 
@@ -64,15 +66,15 @@ export class EventLog {
   readonly #upkeepEventsMax: number
   readonly #activeMax: number
   readonly #chains = new Map<string, Chain>()
-  /** Requests that are running, and since when, monotonic ms. */
+  /** The running requests, with their start times in monotonic ms. */
   readonly #active = new Map<string, number>()
   readonly #events: BoundedQueue<MonitoringEvent>
   readonly #upkeepEvents: BoundedQueue<MonitoringEvent>
   readonly #admission: ReturnType<typeof createAdmission>
   readonly #upkeepAdmission = createAdmission(UPKEEP_CHAINS_PER_SECOND_MAX)
   /**
-   * While there are none, nobody needs to look up whether the request that ends has a story:
-   * hashing its id costs more than all else.
+   * The number of open chains. While it is zero, a completed request needs no chain lookup, which
+   * matters because hashing its id costs more than everything else.
    */
   #openChains = 0
   readonly #one = new Float64Array(1)
@@ -95,8 +97,8 @@ export class EventLog {
   }
 
   /**
-   * A request that has ended: its start and its completion at once, as two {@link report}s, but for
-   * next to nothing while new stories are left out.
+   * Records the start and completion of a finished request. This equals two calls of
+   * {@link report}, but costs almost nothing while new chains are being skipped.
    */
   answered(
     id: string,
@@ -132,8 +134,8 @@ export class EventLog {
   }
 
   /**
-   * Whether a request that succeeded now, and began nothing else, is only counted: as one of
-   * {@link leftOut}, which may come later.
+   * Returns whether a request that has just succeeded, and caused no other events, should only be
+   * counted. The caller then passes its latency to {@link leftOut}, possibly later.
    */
   leavesOut(nowMs: number): boolean {
     if (this.#openChains > 0 || this.#admission.hasRoom(nowMs)) return false
@@ -141,17 +143,17 @@ export class EventLog {
     return true
   }
 
-  /** Requests that were {@link leavesOut left out}, by how long they took. */
+  /** Counts requests that were {@link leavesOut skipped}, given their latencies. */
   leftOut(latenciesMs: Float64Array, nowMs: number): void {
     this.counts.requestsSeen(latenciesMs, nowMs)
   }
 
-  /** Records what happened; returns the tracking id. */
+  /** Records an event and returns its tracking id. */
   report(event: CrossSystemEvent): string {
     return this.record(eventInput(event))
   }
 
-  /** Records a ready-made event; returns the tracking id. */
+  /** Records an already converted event and returns its tracking id. */
   record(input: EventInput): string {
     const nowMs = this.#clock.monotonic()
     const id = shortId(input.tracking_id || `mon-${this.#random.ulid()}`)
@@ -172,19 +174,22 @@ export class EventLog {
     return this.#chains.has(shortId(correlationId))
   }
 
-  /** Whether a new story would be kept now. */
+  /** Returns whether a new chain would be kept now. */
   hasRoom(): boolean {
     return this.#admission.hasRoom(this.#clock.monotonic())
   }
 
-  /** Events of a correlation id in the order they were recorded; empty when it is unknown. */
+  /**
+   * Returns the events of a correlation id in the order in which they were recorded, or an empty
+   * list if the id is unknown.
+   */
   timeline(correlationId: string): readonly MonitoringEvent[] {
     return [...(this.#chains.get(shortId(correlationId))?.events ?? [])]
   }
 
   /**
-   * The events of a correlation id, or else of a tracking id, by time: a request is reported when
-   * it has ended, after the events on its way.
+   * Returns the events of a correlation id or, failing that, of a tracking id. They are sorted by
+   * time, because a request is reported only when it ends, after the events that it caused.
    */
   story(id: string): readonly MonitoringEvent[] {
     const known = shortId(id)
@@ -198,10 +203,10 @@ export class EventLog {
     return this.#active.size
   }
 
-  /** Stops counting what runs for longer than five minutes as running. */
+  /** Stops tracking requests that have been running for more than five minutes. */
   sweep(): void {
     const sinceMs = this.#clock.monotonic() - ACTIVE_CLEANUPS_MAX * CLEANUP_INTERVAL_MS
-    // They stand in the order in which they started.
+    // The map is ordered by start time.
     for (const [id, startMs] of this.#active) {
       if (startMs >= sinceMs) return
       this.#active.delete(id)
@@ -221,11 +226,11 @@ export class EventLog {
     }
   }
 
-  /** Whether an event may begin a new chain; counts it where it may not. */
+  /** Returns whether an event may start a new chain. A request that may not is still counted. */
   #admits(type: MonitoringEventType, upkeep: boolean, nowMs: number): boolean {
     const admission = upkeep ? this.#upkeepAdmission : this.#admission
     if (admission.admits(nowMs, type === 'request_complete')) return true
-    // A correlation that is left out is counted once: when it starts.
+    // A skipped correlation is counted once, when it starts.
     if (!upkeep && type === 'request_start') this.counts.correlationSeen()
     return false
   }
@@ -273,9 +278,7 @@ export class EventLog {
     ;(upkeep ? this.#upkeepEvents : this.#events).push(event)
   }
 
-  /**
-   * An event fell out of its ring: its chain, where it is the oldest as a rule, lets go of it too.
-   */
+  /** Removes an evicted event from its chain, where it is usually the oldest. */
   #forget(event: MonitoringEvent): void {
     const chain = this.#chains.get(event.correlation_id)
     if (chain === undefined) return
@@ -299,7 +302,7 @@ export class EventLog {
   }
 }
 
-/** How many new chains a second may still be kept. */
+/** Creates a limiter for the number of new chains kept per second. */
 function createAdmission(perSecondMax: number) {
   let second = Number.NEGATIVE_INFINITY
   let admitted = 0
@@ -307,15 +310,13 @@ function createAdmission(perSecondMax: number) {
   let fullUntilMs = Number.NEGATIVE_INFINITY
   return {
     hasRoom: (nowMs: number): boolean => nowMs >= fullUntilMs,
-    /**
-     * A story was left out since there is no room, which there will be at the end of the second.
-     */
+    /** Records that a chain was skipped because the limit for the current second was reached. */
     leftOut(): void {
       leftOutAtMs = fullUntilMs
     },
     /**
-     * A completion whose start was left out would make half a story, and take the place of a whole
-     * one.
+     * Returns whether a new chain may be kept. A completion whose start may have been skipped is
+     * refused, because half a chain would take the place of a complete one.
      */
     admits(nowMs: number, isCompletion: boolean): boolean {
       if (isCompletion && nowMs - leftOutAtMs < LEFT_OUT_MEMORY_MS) return false

@@ -1,6 +1,6 @@
 /**
- * What failed in the last five minutes, by function and reason. Only failures are counted, so what
- * works costs nothing.
+ * Counts the failures of the last five minutes by function and reason. Successful calls cost
+ * nothing.
  */
 import { type Clock, copiedText } from '../../base/index.ts'
 import { RECENT_MS } from './constants.ts'
@@ -11,13 +11,13 @@ export interface LargestPart {
   readonly function: string
   readonly reason: string
   readonly failed: number
-  /** Failures of all functions. */
+  /** The number of failures of all functions. */
   readonly total: number
-  /** Functions by their failures, the most first; the first few. */
+  /** The few functions with the most failures, in descending order. */
   readonly functions: readonly (readonly [fun: string, failed: number])[]
-  /** Unix seconds, when it failed last. */
+  /** When the function last failed, in Unix seconds. */
   readonly last_at: number
-  /** When anything did. */
+  /** When any function last failed, in Unix seconds. */
   readonly any_last_at: number
 }
 
@@ -36,10 +36,10 @@ interface Slot {
 
 const SLOTS = 10
 const SLOT_MS = RECENT_MS / SLOTS
-/** Different failures in one slot. Of further ones, only their number is kept. */
+/** Maximum number of distinct failures per slot. Further ones count only towards the total. */
 const COUNTS_MAX = 200
 const TEXT_MAX = 300
-/** Functions that are named: further ones have too few failures to matter. */
+/** Maximum number of functions listed. The rest have too few failures to matter. */
 const FUNCTIONS_MAX = 20
 
 export function createFailureCounts(clock: Pick<Clock, 'monotonic' | 'wall'>) {
@@ -58,7 +58,8 @@ export function createFailureCounts(clock: Pick<Clock, 'monotonic' | 'wall'>) {
     record(fun: string, reason: string) {
       const slot = current()
       slot.total++
-      // The number of an order makes no reason of its own.
+      // Ignore digits, so that errors that differ only in an order number, for example, count as
+      // one reason.
       const key = copiedText(`${fun}\n${reason.replace(/\d+/g, '0')}`, TEXT_MAX)
       const known = slot.counts.get(key)
       if (known !== undefined) {
@@ -96,7 +97,7 @@ export function createFailureCounts(clock: Pick<Clock, 'monotonic' | 'wall'>) {
 
 type Counted = readonly [key: string, count: Count]
 
-/** Those that belong together, the group with the most failures first. */
+/** Groups the counts by name, with the group that has the most failures first. */
 function groupsOf(
   all: readonly Counted[],
   nameOf: (one: Counted) => string,

@@ -1,10 +1,10 @@
 /**
- * The links to peer nodes and what became of the requests sent over them: one state for each peer,
- * whichever side dialed.
+ * Tracks the links to peers and the outcomes of the requests sent over them. There is one state per
+ * peer, whichever side dialled.
  *
- * Health and success rates are judged by the last five minutes. Links within the own cluster are
- * followed too, since its health consists of them. Whatever says cross-cluster counts links to
- * other clusters only.
+ * Health and success rates cover the last five minutes. Links within the local cluster are tracked
+ * too, because its health is derived from them. Cross-cluster metrics count only links to other
+ * clusters.
  */
 
 import { type Clock, type Histogram, SlidingWindow } from '../../base/index.ts'
@@ -24,16 +24,18 @@ import {
   type SystemSource,
 } from './system-meter.ts'
 
-/** A link as it is reported. */
+/** The reported state of a link. */
 export interface FederationLink {
   readonly remote_cluster_id: string
   readonly remote_node_id: string
-  /** Of its latest status message; at first, when it connected. */
+  /** When the peer's latest status message arrived. Initially, when the peer connected. */
   readonly last_health_check_at: number
   readonly is_healthy: boolean
-  /** 0 to 1, of the last five minutes; 1 without requests. */
+  /**
+   * The success rate over the last five minutes, from 0 to 1. It is 1 if there were no requests.
+   */
   readonly success_rate: number
-  /** Smoothed; null before the first. */
+  /** The smoothed round-trip time, or null before the first measurement. */
   readonly round_trip_ms: number | null
 }
 
@@ -46,7 +48,10 @@ export interface FederationLinksDeps {
 interface LinkState {
   readonly clusterId: string
   statusAt: number
-  /** Monotonic: a step of the wall clock must not change anybody's health. */
+  /**
+   * The time of the last error. It is monotonic, so that a jump of the wall clock does not affect
+   * link health.
+   */
   lastErrorMs: number
   roundTripMs: number | null
   readonly recent: SlidingWindow
@@ -57,7 +62,7 @@ export class FederationLinks implements SystemSource {
   readonly localClusterId: string
   readonly traffic: ClusterTraffic
   readonly #clock: Clock
-  /** By node id. */
+  /** The link states, by node id. */
   readonly #states = new Map<string, LinkState>()
   readonly #meter: SystemMeter
 
@@ -72,7 +77,10 @@ export class FederationLinks implements SystemSource {
     })
   }
 
-  /** A peer became reachable over its first link. Again for the same node: it keeps its counts. */
+  /**
+   * Records that a peer's first link has opened. A repeated call for the same node keeps its
+   * counts.
+   */
   opened(nodeId: string, clusterId: string): void {
     const known = this.#states.get(nodeId)
     if (known?.clusterId === clusterId) {
@@ -92,7 +100,7 @@ export class FederationLinks implements SystemSource {
     })
   }
 
-  /** Its last link is gone. */
+  /** Records that a peer's last link has closed. */
   closed(nodeId: string): void {
     const state = this.#states.get(nodeId)
     if (state === undefined) return
@@ -100,15 +108,15 @@ export class FederationLinks implements SystemSource {
     this.traffic.left(state.clusterId)
   }
 
-  /** A status message of the peer arrived. */
+  /** Records that a status message has arrived from the peer. */
   statusSeen(nodeId: string): void {
     const state = this.#states.get(nodeId)
     if (state !== undefined) state.statusAt = this.#clock.wall()
   }
 
   /**
-   * A request sent over the link was answered (`ok`, whatever the answer says), or was not.
-   * `latencyMs`: null where it says nothing.
+   * Records the outcome of a request sent over the link. `ok` means that a response arrived,
+   * whatever its content. `latencyMs` is null if the duration is not meaningful.
    */
   forwarded(nodeId: string, latencyMs: number | null, ok: boolean): void {
     const nowMs = this.#clock.monotonic()
@@ -122,7 +130,7 @@ export class FederationLinks implements SystemSource {
     state.lastErrorMs = nowMs
   }
 
-  /** A keep-alive or probe came back. */
+  /** Records the round-trip time of a keep-alive or probe. */
   roundTrip(nodeId: string, ms: number): void {
     const state = this.#states.get(nodeId)
     if (state === undefined || !(ms >= 0)) return
@@ -143,12 +151,12 @@ export class FederationLinks implements SystemSource {
     }))
   }
 
-  /** Of calls to other clusters in the last five minutes. */
+  /** Returns statistics of the calls to other clusters in the last five minutes. */
   crossCluster(): CrossCluster {
     return this.traffic.crossCluster()
   }
 
-  /** Of requests over all links since the start, ms. A copy. */
+  /** Returns a copy of the histogram of request latencies, in ms, over all links since startup. */
   lifetimeLatencies(): Histogram {
     return this.#meter.lifetimeLatencies()
   }

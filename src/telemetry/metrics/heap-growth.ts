@@ -4,17 +4,20 @@ interface Sample {
   readonly bytes: number
 }
 
-/** Older samples say nothing of what goes on now. */
+/** Older samples do not reflect the current growth. */
 const WINDOW_MS = 30_000
-/** Growth over less time is a single piece of work. */
+/** Growth over a shorter time may come from a single piece of work. */
 const SPAN_MIN_MS = 8_000
-/** Of the limit. A process that starts fills its heap as fast as one that leaks, but not as far. */
+/**
+ * The fraction of the limit that must be in use before a prediction is made. A starting process
+ * fills its heap as fast as a leaking one, but not as far.
+ */
 const SHARE_MIN = 0.5
 const SAMPLES_MAX = 100
 
 /**
- * Foresees when a process that leaks has no memory left. A leak of some MB a second ends a small
- * process within half a minute.
+ * Predicts when a leaking process will run out of memory. A leak of a few MB per second crashes a
+ * small process within half a minute.
  */
 export class HeapGrowth {
   #samples: Sample[] = []
@@ -26,7 +29,10 @@ export class HeapGrowth {
     this.#samples.push({ atMs, bytes })
   }
 
-  /** @returns null: it does not grow, or there is room */
+  /**
+   * @returns The seconds until the limit is reached, or null if the heap is not growing or still
+   *   has plenty of room.
+   */
   secondsUntil(limitBytes: number, nowMs: number): number | null {
     const first = this.#samples[0]
     const last = this.#samples.at(-1)

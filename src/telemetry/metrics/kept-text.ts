@@ -1,11 +1,14 @@
 /**
- * Texts that others chose (names of commands, topics, error messages, ids), as they are kept:
- * bounded in size, and by themselves.
+ * Prepares untrusted text (command names, topics, error messages, ids) for storage, by limiting its
+ * size and copying it into an independent string.
  */
 import { copiedText } from '../../base/index.ts'
 import { ID_CHARACTERS_MAX, TEXT_CHARACTERS_MAX } from './constants.ts'
 
-/** At most {@link TEXT_CHARACTERS_MAX} characters; one that was cut ends in an ellipsis. */
+/**
+ * Returns a copy of at most {@link TEXT_CHARACTERS_MAX} characters. Truncated text ends in an
+ * ellipsis.
+ */
 export function keptText(text: string): string {
   return copiedText(
     text.length > TEXT_CHARACTERS_MAX ? `${text.slice(0, TEXT_CHARACTERS_MAX - 1)}…` : text,
@@ -16,12 +19,15 @@ export function keptId(id: string): string {
   return copiedText(shortId(id))
 }
 
-/** An id as it is looked up: no longer than it was kept. */
+/** Truncates an id to its stored length, for lookups. */
 export function shortId(id: string): string {
   return id.length > ID_CHARACTERS_MAX ? id.slice(0, ID_CHARACTERS_MAX) : id
 }
 
-/** Of a list as much as a text may have characters. */
+/**
+ * Truncates the strings and lists in metadata. A list may have as many characters in total as one
+ * string.
+ */
 export function keptMetadata(
   metadata: Readonly<Record<string, unknown>>,
 ): Readonly<Record<string, unknown>> {

@@ -1,29 +1,28 @@
 /**
- * Latencies of late, and of the whole life, from one recording.
+ * Records each latency once, and provides both recent and lifetime histograms.
  *
- * A mean over everything since the start never forgets one bad minute, and drowns the next. So the
- * latest stretch of time has histograms of its own, one for each slot of a ring; a slot that ends
- * is also merged into the one of the lifetime. A record is written down, one after another in
- * memory, and sorted into the histogram with a few hundred others: each by itself would fetch what
- * a busy node has long replaced in its caches.
+ * A lifetime mean never forgets one bad minute and hides the next. The recent window therefore has
+ * its own ring of histograms, one per slot, and each finished slot is also merged into the lifetime
+ * histogram. Values are appended to a buffer and added to the histogram a few hundred at a time,
+ * because adding them one by one would cause CPU cache misses on a busy node.
  */
 import { Histogram } from '../../base/index.ts'
 import { RECENT_MS } from './constants.ts'
 
 export interface LatencyWindowOptions {
-  /** Into how many steps the window falls; each holds a histogram. Default 10. */
+  /** The number of slots in the window, each with its own histogram. Defaults to 10. */
   readonly slots?: number
 }
 
-/** Latencies that wait to be sorted in. */
+/** Number of latencies buffered before they are added to the histogram. */
 const WAITING_MAX = 256
 
 export class LatencyWindow {
   readonly #slots: Histogram[]
   readonly #slotMs: number
-  /** Slots that have ended. */
+  /** The merged histogram of all finished slots. */
   readonly #ended = new Histogram()
-  /** Of the current slot. */
+  /** The buffered latencies of the current slot. */
   readonly #waiting = new Float64Array(WAITING_MAX)
   #waitingCount = 0
   #latest: number
@@ -48,13 +47,13 @@ export class LatencyWindow {
     if (this.#waitingCount === WAITING_MAX) this.#settle()
   }
 
-  /** @param nowMs of the last one */
+  /** @param nowMs The time of the last latency in the batch. */
   recordAll(latenciesMs: Float64Array, nowMs: number): void {
     if (nowMs >= this.#endMs) this.#moveTo(nowMs)
     for (let i = 0; i < latenciesMs.length; i++) this.#current.record(latenciesMs[i] as number)
   }
 
-  /** The last five minutes, less at most one slot. A copy. */
+  /** Returns a new histogram of the last five minutes, minus at most one slot. */
   recent(nowMs: number): Histogram {
     this.#moveTo(nowMs)
     this.#settle()
@@ -63,7 +62,7 @@ export class LatencyWindow {
     return merged
   }
 
-  /** Everything since the start. A copy. */
+  /** Returns a new histogram of all latencies since startup. */
   lifetime(): Histogram {
     this.#settle()
     const merged = new Histogram()

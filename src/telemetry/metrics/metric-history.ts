@@ -1,10 +1,10 @@
 /**
- * The history of metrics: a point every collection for the last hour, a point every minute for the
- * last day.
+ * The history of metrics: one point per collection for the last hour, and one point per minute for
+ * the last day.
  *
- * Each series is a pair of rings of numbers, so a day of one metric takes 17 KB. A metric without a
- * source at some moment has no point there. Age is counted in monotonic time, so a step of the wall
- * clock neither loses nor revives points.
+ * Each series is a pair of numeric ring buffers, so a day of one metric takes 17 KB. A metric has
+ * no point for times at which it had no value. Age is measured in monotonic time, so a jump of the
+ * wall clock neither drops nor revives points.
  */
 import type { Clock } from '../../base/index.ts'
 import type { TimeseriesPoint } from '../../wire/index.ts'
@@ -27,7 +27,7 @@ export function createMetricHistory(clock: Clock) {
   const fine = createTier(FINE_POINTS_MAX)
   const coarse = createTier(COARSE_POINTS_MAX)
   const names = new Set<string>()
-  /** The minute that is filling. */
+  /** The running totals for the current minute. */
   const minute = new Map<string, { sum: number; count: number }>()
   let minuteNumber = Math.floor(clock.monotonic() / COARSE_STEP_MS)
   let last: Moment | undefined
@@ -39,7 +39,10 @@ export function createMetricHistory(clock: Clock) {
   }
 
   return {
-    /** One moment of every metric; null or undefined where a metric has no value now. */
+    /**
+     * Appends the current value of every metric. Pass null or undefined for a metric that has no
+     * value now.
+     */
     append(values: Readonly<Record<string, number | null | undefined>>) {
       const now = { atMs: clock.monotonic(), at: clock.wall() }
       const number = Math.floor(now.atMs / COARSE_STEP_MS)
@@ -65,11 +68,14 @@ export function createMetricHistory(clock: Clock) {
       }
       fine.add(now, row)
     },
-    /** The points of the last `hours`, oldest first; undefined for what was never appended. */
+    /**
+     * Returns the points of the last `hours`, oldest first, or undefined for a metric that was
+     * never appended.
+     */
     series(metric: string, hours: number): readonly TimeseriesPoint[] | undefined {
       if (!names.has(metric)) return undefined
       const sinceMs = clock.monotonic() - hours * HOUR_MS
-      // Fine points as far as they reach, minutes before them.
+      // Use the fine points as far back as they reach, and the per-minute points before that.
       const recent = fine.points(metric, sinceMs, Number.POSITIVE_INFINITY)
       return [...coarse.points(metric, sinceMs, fine.oldestMs()), ...recent]
     },
@@ -79,7 +85,9 @@ export function createMetricHistory(clock: Clock) {
   }
 }
 
-/** A ring of moments with a column of numbers for each metric; NaN where there is none. */
+/**
+ * Creates a ring buffer of timestamps with one column of values per metric. Missing values are NaN.
+ */
 function createTier(capacity: number) {
   const times = new Float64Array(capacity)
   const walls = new Float64Array(capacity)

@@ -1,54 +1,56 @@
 /**
- * A metric as it is declared: what it is called, what it means, and how it is read from the part of
- * the node that counts. The same declaration gives the exposition for Prometheus and a line of
+ * Metric declarations: a metric's name, its meaning, and how to read it from the part of the node
+ * that counts it. One declaration produces both the Prometheus exposition and a line in
  * docs/reference/metrics.md.
  */
 import type { Histogram } from '../../base/index.ts'
 
 export type MetricValue = number | Histogram
 export interface Sample {
-  /** One for each of the metric's labels, in their order. */
+  /** The label values, in the order of the metric's labels. */
   readonly labels: readonly string[]
   readonly value: MetricValue
 }
 
-/** What becomes of the series beyond the bound: the sum of them, or the one that matters most. */
+/** How series beyond the limit are combined: as their sum, or as the lowest or highest value. */
 export type Overflow = 'sum' | 'lowest' | 'highest'
 
 export interface Metric<Source> {
-  /** Of a counter without `_total`, which the exposition adds. */
+  /** The metric name. For a counter it omits `_total`, which the exposition adds. */
   readonly name: string
   readonly type: 'counter' | 'gauge' | 'histogram'
   readonly help: string
-  /** Base unit, with which the name ends; undefined for plain numbers. */
+  /** The base unit, with which the name ends. Undefined for plain numbers. */
   readonly unit: 'seconds' | 'bytes' | 'ratio' | undefined
   readonly labels: readonly string[]
   readonly overflow: Overflow
   /**
-   * The event after which it reads differently, or one for each value of its label; empty: not
-   * named. For the tests of programs that declare metrics.
+   * The event that changes the metric, or one such event per label value. It is empty if none is
+   * named. Applications that declare metrics can use it in their tests.
    */
   readonly movedBy: MovedBy
-  /** Undefined or empty: this node has no such thing, and the metric is left out. */
+  /**
+   * Reads the samples. If there are none, the metric does not apply to this node and is omitted.
+   */
   read(source: Source): readonly Sample[]
 }
 
-/** A metric and what was read of it. */
+/** A metric with the samples that were read from it. */
 export interface MetricReading {
   readonly metric: Omit<Metric<never>, 'read'>
   readonly samples: readonly Sample[]
 }
 
-/** Metrics that stand together in the guide. */
+/** A group of metrics that are documented together. */
 export interface MetricSection<Source> {
   readonly title: string
   readonly metrics: readonly Metric<Source>[]
 }
 
-/** What a source may give instead of a number when it has none. */
+/** A metric value, or null or undefined if the source has none. */
 type Figure = MetricValue | null | undefined
 type Plain<Source> = (source: Source) => Figure
-/** Pairs of a label and its value, or an object of them. */
+/** Values by label, either as pairs or as an object. */
 type Figures =
   | Iterable<readonly [label: string, value: Figure]>
   | Readonly<Partial<Record<string, Figure>>>
@@ -59,8 +61,8 @@ interface Shape {
   readonly overflow?: Overflow
 }
 /**
- * What follows the help text: the function that reads. Programs may name the event that moves the
- * metric before it.
+ * The arguments after the help text: the read function, optionally preceded by the event that
+ * changes the metric.
  */
 type Reader<Read> = [read: Read] | [movedBy: MovedBy, read: Read, shape?: Shape]
 
@@ -150,7 +152,7 @@ export function histogramBy<Source>(
   return metric('histogram', name, help, [label], [read], labelled)
 }
 
-/** A gauge of value 1 whose labels are the information. */
+/** Declares a gauge with the constant value 1, whose labels carry the information. */
 export function info<Source>(
   name: string,
   help: string,
@@ -163,8 +165,8 @@ export function info<Source>(
 }
 
 /**
- * Metrics that each show one member of the same counts.
- * @param rows help text and member by the name of the metric
+ * Declares several metrics that each expose one field of the same counts object.
+ * @param rows The help text and field name, by metric name.
  */
 export function metricTable<Source, Member extends string>(
   kind: typeof counter | typeof gauge,

@@ -1,6 +1,4 @@
-/**
- * From error rates and latencies to one score and one word: the formulas.
- */
+/** The formulas that turn error rates and latencies into a health score and status. */
 import type { EventSystem, HealthStatus, OverallHealth, SystemMetrics } from '../../wire/index.ts'
 import {
   ERROR_RATE_CRITICAL,
@@ -10,18 +8,19 @@ import {
   SCORE_DEGRADED,
 } from './constants.ts'
 
-/** What a system is judged by. */
+/** The inputs for a system's health score. */
 export interface SystemFacts {
   readonly error_rate_percent: number
   /**
-   * The 95th percentile where one is known, else the mean: a mean hides a few very slow calls, or
-   * lets one stand for all.
+   * The 95th percentile if known, otherwise the mean. The mean is less useful, because a few very
+   * slow calls either disappear in it or dominate it.
    */
   readonly latency_ms: number
 }
 
 /**
- * Errors weigh 0.6, latency 0.4; a latency of `latencyMaxMs` or more loses all of its share.
+ * Computes a health score in which errors weigh 0.6 and latency 0.4. A latency of `latencyMaxMs` or
+ * more loses the entire latency component.
  * @internal
  */
 export function systemScore(
@@ -40,8 +39,8 @@ function statusOfScore(score: number): HealthStatus {
 }
 
 /**
- * What one health check of a system says: stricter on latency than the overall score, and a score
- * of 0 means that nothing works.
+ * Returns the result of one system's health check. It is stricter on latency than the overall
+ * score, and a score of 0 means unavailable.
  */
 export function systemCheck(facts: SystemFacts): {
   readonly score: number
@@ -51,7 +50,7 @@ export function systemCheck(facts: SystemFacts): {
   return { score, status: score === 0 ? 'unavailable' : statusOfScore(score) }
 }
 
-/** How a system does, by what it measures. */
+/** Returns a system's health, based on its metrics. */
 export function systemHealth(
   reading: Pick<SystemMetrics, 'error_rate_percent' | 'p95_latency_ms'>,
 ): ReturnType<typeof systemCheck> {
@@ -61,14 +60,17 @@ export function systemHealth(
   })
 }
 
-/** The status a system is counted under. */
+/** Returns the status under which a system is counted in the overall health. */
 function systemStatus(facts: SystemFacts | undefined): HealthStatus {
   if (facts === undefined) return 'unavailable'
   if (facts.error_rate_percent <= 100 * ERROR_RATE_WARNING) return 'healthy'
   return facts.error_rate_percent <= 100 * ERROR_RATE_CRITICAL ? 'degraded' : 'critical'
 }
 
-/** Mean score of the systems there are; each of the six counted under its status. */
+/**
+ * Returns the mean score of the systems that are present, and counts each of the six systems under
+ * its status.
+ */
 export function overallHealth(
   systems: Readonly<Record<EventSystem, SystemFacts | undefined>>,
 ): OverallHealth {

@@ -1,6 +1,6 @@
 /**
- * The performance answers, composed from what monitor, links and performance service say. Nothing
- * is counted here.
+ * Builds the performance responses from the monitor, the links and the performance service. This
+ * file keeps no counters.
  */
 import type { Bottlenecks, ClusterPerformance, PerformanceSummary } from '../../wire/index.ts'
 import { connectionMetrics, statusOfRate, successRatePercent } from './cluster-health.ts'
@@ -37,7 +37,7 @@ export function performanceSummaryView(
   }
 }
 
-/** Undefined for a cluster this node does not know. */
+/** Returns a cluster's performance, or undefined if this node does not know the cluster. */
 export function clusterPerformanceView(
   monitor: UnifiedMonitor,
   performance: PerformanceService,
@@ -60,8 +60,8 @@ export function clusterPerformanceView(
 }
 
 /**
- * Values that were measured and lie beyond their limit. Alerts, the fourth kind of bottleneck, are
- * not known here.
+ * Returns the measured values that exceed their limit. Alerts, the fourth kind of bottleneck, are
+ * not available here.
  */
 export function bottlenecksView(
   monitor: UnifiedMonitor,

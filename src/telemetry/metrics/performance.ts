@@ -1,8 +1,8 @@
 /**
- * Measures this node and its process every five seconds, and reads trends from the monitor's
+ * Measures this node and its process every five seconds, and derives trends from the monitor's
  * history.
  *
- * Who wants to judge a measurement (threshold alerts) listens; a listener that throws is logged.
+ * Consumers such as threshold alerts register a listener. Errors thrown by the listener are logged.
  */
 
 import type { Cancel, Env, LogScope } from '../../base/index.ts'
@@ -18,7 +18,7 @@ import { type KeptMetric, outcomesIn, type UnifiedMonitor } from './unified-moni
 export interface PerformanceDeps {
   readonly env: Env
   readonly monitor: UnifiedMonitor
-  /** Without one, processor and memory are unknown. */
+  /** Without a probe, CPU and memory usage are unknown. */
   readonly probe?: ProcessProbe
 }
 
@@ -56,17 +56,20 @@ export class PerformanceService {
     this.#deps.probe?.stop()
   }
 
-  /** Calls the listener with each measurement from now on, and the one before no more. */
+  /** Sets the listener for future measurements, replacing the previous one. */
   onMeasured(listener: (measured: Measurements) => void): void {
     this.#listener = listener
   }
 
-  /** Undefined before the first. */
+  /** The latest measurement, or undefined before the first. */
   get latest(): Measurements | undefined {
     return this.#latest
   }
 
-  /** The process, at the latest measurement; null without a probe or before the first. */
+  /**
+   * The process reading of the latest measurement. Null without a probe or before the first
+   * measurement.
+   */
   get process(): ProcessReading | null {
     return this.#process
   }
@@ -83,7 +86,7 @@ export class PerformanceService {
   trends(): PerformanceTrends {
     const throughput = this.trend('requests_per_second', TREND_RULES.throughput)
     const errorRate = this.trend('error_rate_percent', TREND_RULES.error_rate)
-    // An idle node has no error rate in its history, and that counts as a stable one.
+    // An idle node has no error rate in its history, which counts as stable.
     const isIdle = errorRate === 'insufficient_data' && throughput !== 'insufficient_data'
     return {
       latency_trend: this.trend('latency_ms', TREND_RULES.latency),

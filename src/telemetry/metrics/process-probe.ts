@@ -1,39 +1,45 @@
 /**
- * What the process costs the machine. The numbers come from the runtime, so whoever owns the
- * process hands a probe in; without one they are absent.
+ * The resource usage of the process. The numbers come from the runtime, so the owner of the process
+ * supplies a probe. Without a probe they are absent.
  */
 export interface ProcessReading {
   /**
-   * Percent of one core since the reading before; null at the first. A node is one core's work, so
-   * 100 is all it can use by itself.
+   * CPU usage since the previous reading as a percentage of one core, or null for the first
+   * reading. A node runs on one core, so by itself it can use at most 100.
    */
   readonly cpu_usage_percent: number | null
-  /** Processor time used since the process began, seconds. */
+  /** The CPU time used since the process started. */
   readonly cpu_seconds_total: number
   /** Resident memory in bytes. */
   readonly rss_bytes: number
   readonly heap_used_bytes: number
-  /** What was in use after the last full garbage collection. Absent: there was none. */
+  /** The heap in use after the last full garbage collection. Absent if there has been none. */
   readonly heap_kept_bytes?: number
-  /** With more than this, the process ends. */
+  /** The heap size at which the process crashes. */
   readonly heap_limit_bytes?: number
-  /** Until then, at the rate at which it grows; null: it does not. */
+  /**
+   * Time until the heap limit is reached at the current growth rate. Null if the heap is not
+   * growing.
+   */
   readonly heap_left_seconds?: number | null
-  /** What the process may use at most: of its container where it has one, else of the machine. */
+  /**
+   * The memory available to the process: its container's limit if there is one, otherwise the
+   * host's memory.
+   */
   readonly memory_limit_bytes: number
   /**
-   * How late the event loop ran since the reading before, 99th percentile in ms; null without a
+   * The 99th percentile of event loop delay since the previous reading, or null if there is no
    * sample.
    */
   readonly event_loop_p99_ms: number | null
-  /** Unix seconds. */
+  /** When the process started, in Unix seconds. */
   readonly started_at: number
 }
 
 export interface ProcessProbe {
   start(): void
   stop(): void
-  /** What happened since the last call: a probe has one reader. */
+  /** Returns the usage since the previous call. A probe therefore supports only one reader. */
   read(): ProcessReading
   /** Returns the use of memory without affecting `read`. Needed only if `read` has effects. */
   readonly memory?:

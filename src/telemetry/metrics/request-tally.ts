@@ -1,7 +1,7 @@
 /**
- * Requests that succeeded without detailed events: only their durations count. They are collected,
- * and passed to the meter and the event log by the hundred, or when one of those is read. One by
- * one, each would load data that a busy node no longer has in its caches.
+ * Batches the durations of successful requests that have no detailed events. They are passed to the
+ * meter and the event log a few hundred at a time, or when one of those is read. Passing them one
+ * by one would cause CPU cache misses on a busy node.
  */
 import type { EventLog } from './event-log.ts'
 import type { SystemMeter } from './system-meter.ts'
@@ -10,14 +10,16 @@ export interface RequestTally {
   /** @param nowMs The monotonic time at which the request ended. */
   add(durationMs: number, nowMs: number): void
   /**
-   * Passes on what was collected. Call it before a measurement is read, and before later events are
-   * reported.
+   * Flushes the batch. Call it before a measurement is read, and before later events are reported.
    */
   settle(): void
 }
 
 const WAITING_MAX = 256
-/** What waits ended within one of these stretches: windows move by whole ones. */
+/**
+ * All requests in a batch ended within one interval of this length, because the windows advance by
+ * whole intervals.
+ */
 const STRETCH_MS = 1_000
 
 export function createRequestTally(

@@ -1,22 +1,25 @@
 /**
- * What one system (RPC, publish/subscribe, queue, cache, federation) does: how much, how fast, how
- * often it fails.
+ * Measures the throughput, latency and error rate of one system (RPC, publish/subscribe, queue,
+ * cache or federation).
  *
  *     const meter = createSystemMeter(env.clock, { system: 'rpc', systemName: 'node-a',
  *       activeConnections: () => clients.size })
  *     meter.record(endMs - startMs, true, endMs)
  *     meter.metrics().error_rate_percent
  *
- * `record` stands in the way of every call, so it allocates nothing and adds up within a second
- * what fixed windows then take. Error rate and percentiles are those of the last five minutes;
- * lifetime values stand beside them, for comparing and for monotonic counters.
+ * `record` is on the hot path of every call, so it allocates nothing and accumulates each second's
+ * operations before adding them to the windows. The error rate and percentiles cover the last five
+ * minutes. Lifetime values are provided too, for comparison and for monotonic counters.
  */
 import { type Clock, type Histogram, SlidingWindow } from '../../base/index.ts'
 import type { MonitoredSystem, SystemMetrics } from '../../wire/index.ts'
 import { HOUR_MS, MINUTE_MS, RECENT_MS } from './constants.ts'
 import { LatencyWindow } from './latency-window.ts'
 
-/** The record that travels, with what every system here knows beyond it. */
+/**
+ * The wire record of a system's metrics, plus the additional values that this implementation
+ * tracks.
+ */
 export interface SystemReading extends SystemMetrics {
   readonly p50_latency_ms: number
   readonly operations_last_5_minutes: number
@@ -24,8 +27,8 @@ export interface SystemReading extends SystemMetrics {
   readonly total_operations: number
   readonly total_failures: number
   /**
-   * Operations whose outcome is known, which failures are a share of: all, but for messages that
-   * still are in a queue.
+   * The operations with a known outcome, which is the denominator of the error rate. Only messages
+   * that are still in a queue are excluded.
    */
   readonly outcomes_last_5_minutes: number
   readonly total_outcomes: number
@@ -34,7 +37,7 @@ export interface SystemReading extends SystemMetrics {
   readonly lifetime_p95_latency_ms: number
 }
 
-/** What the unified monitor reads; a meter is one, and so is whatever else yields a reading. */
+/** A source of readings for the unified monitor, such as a meter. */
 export interface SystemSource {
   metrics(): SystemReading
 }
@@ -44,25 +47,28 @@ export interface SystemMeterInit {
   /** The node's name. */
   readonly systemName: string
   readonly activeConnections: () => number
-  /** Called before anything is read: who still has operations to record does it then. */
+  /** Called before each read, so that pending operations can be recorded first. */
   readonly settle?: () => void
 }
 
 export interface SystemMeter extends SystemSource {
   /**
-   * An operation ended, or so many that took as long; null where nobody measured. `nowMs` is the
-   * clock's monotonic reading that ended the measurement: passing it on saves reading the clock,
-   * which costs more than everything else here.
+   * Records a finished operation, or several with the same duration. The duration is null if it was
+   * not measured. `nowMs` is the monotonic time at the end of the measurement. Passing it saves a
+   * clock read, which costs more than everything else here.
    */
   record(durationMs: number | null, ok: boolean, nowMs?: number, operations?: number): void
-  /** So many operations that succeeded, all within the second of `nowMs`. */
+  /** Records a batch of successful operations that all ended within the same second as `nowMs`. */
   recordAll(durationsMs: Float64Array, nowMs: number): void
-  /** Latencies in ms since the start: what a monotonic exposition is rendered from. A copy. */
+  /**
+   * Returns a copy of the histogram of latencies, in ms, since startup. The monotonic exposition is
+   * rendered from it.
+   */
   lifetimeLatencies(): Histogram
 }
 
 const WINDOW_STEPS = 60
-/** A step of every window is a multiple of this. */
+/** The bucket length of every window is a multiple of this. */
 const SETTLE_MS = MINUTE_MS / WINDOW_STEPS
 
 export function createSystemMeter(
@@ -77,8 +83,8 @@ export function createSystemMeter(
   let operations = 0
   let failures = 0
   /**
-   * Operations of one second that are in no window yet: all of them fall into the same step of
-   * each.
+   * The operations of the current second that have not been added to the windows yet. In each
+   * window they all fall into the same bucket.
    */
   let waiting = 0
   let waitingEndMs = Number.NEGATIVE_INFINITY
@@ -147,7 +153,7 @@ export function createSystemMeter(
   }
 }
 
-/** `part` of `whole` in percent; `ofNothing` when there is no whole. */
+/** Returns `part` as a percentage of `whole`, or `ofNothing` if `whole` is zero. */
 export function percent(part: number, whole: number, ofNothing: number): number {
   return whole === 0 ? ofNothing : (100 * part) / whole
 }

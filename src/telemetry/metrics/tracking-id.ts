@@ -1,8 +1,8 @@
-/** Ids of events that are part of no request. */
+/** Tracking ids for events that do not belong to a request. */
 import type { Random } from '../../base/index.ts'
 import type { EventSystem } from '../../wire/index.ts'
 
-/** A new id of something that belongs to `system`; unknown systems share a prefix. */
+/** Returns a new id with the prefix of `system`. Unknown systems share one prefix. */
 export function systemTrackingId(random: Pick<Random, 'ulid'>, system: string): string {
   return `${PREFIXES.get(system) ?? 'sys'}-${random.ulid()}`
 }

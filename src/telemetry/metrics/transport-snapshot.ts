@@ -1,6 +1,6 @@
 /**
- * The health of transport endpoints as it is reported, and what all of them together say of the
- * transport as a system.
+ * Converts the health of transport endpoints into its reported form, and combines it into the
+ * health of the transport as a whole.
  */
 import type { EndpointHealthSnapshot } from '../../transport/index.ts'
 import type { TransportHealthSnapshot } from '../../wire/index.ts'
@@ -23,8 +23,8 @@ export function transportHealthSnapshot(health: EndpointHealthSnapshot): Transpo
 }
 
 /**
- * Weighted by operations of the last hour. Endpoints without operations have nothing to say, but
- * they are there.
+ * Averages the endpoints, weighted by their operations in the last hour. If no endpoint had
+ * operations, the transport counts as present and healthy.
  */
 export function transportFacts(
   snapshots: Readonly<Record<string, TransportHealthSnapshot>>,

@@ -1,15 +1,15 @@
 /**
- * Where a series of values is heading: its last third against its first, read for what the metric
- * means.
+ * Computes the trend of a series by comparing its last third with its first.
  *
- * More latency is worse, more throughput is not. And a change too small to matter in absolute terms
- * is none: from 0 to 0.1 ms is any number of percent.
+ * The meaning depends on the metric: more latency is worse, but more throughput is better. Changes
+ * that are small in absolute terms are ignored, because a rise from 0 to 0.1 ms is an arbitrarily
+ * large percentage.
  */
 import type { Trend } from '../../wire/index.ts'
 
 export interface TrendRule {
   readonly better: 'lower' | 'higher'
-  /** Changes smaller than this, in the metric's unit, are no change. */
+  /** Changes smaller than this, in the metric's unit, are ignored. */
   readonly floor: number
 }
 

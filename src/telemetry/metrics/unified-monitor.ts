@@ -1,9 +1,9 @@
 /**
- * One view over all systems: their metrics, what crosses between them, and how the whole does.
+ * A single view of all systems: their metrics, the events between them, and the overall health.
  *
- * Systems are attached as they come to exist; one that fails to answer is treated as absent and
- * never stops the others. Everything is computed at most once a second, however many ask. Three
- * loops run while started: history (5 s), clean-up (60 s), health checks (10 s).
+ * Systems are attached as they are created. A system that throws is treated as absent and does not
+ * affect the others. Readings are computed at most once per second, however many readers there are.
+ * Three loops run after `start`: history (5 s), clean-up (60 s) and health checks (10 s).
  */
 
 import type { Cancel, Env, LogScope } from '../../base/index.ts'
@@ -42,13 +42,16 @@ import { type Verdict, withVerdict } from './verdict.ts'
 export interface UnifiedMonitorDeps {
   readonly env: Env
   readonly events: EventLog
-  /** Attached as the federation system, and the source of what is said about other clusters. */
+  /**
+   * The peer links. They are attached as the federation system and supply the metrics about other
+   * clusters.
+   */
   readonly links: FederationLinks
-  /** Running requests, which are reported when they end. */
+  /** Returns the number of running requests that are not reported until they end. */
   readonly runningRequests?: () => number
 }
 
-/** The systems' own members are there with everything that is known of them. */
+/** The unified metrics, with the full reading of each system. */
 export type UnifiedReading = Omit<UnifiedMetrics, MonitoredSystem> &
   Readonly<Record<MonitoredSystem, SystemReading | null>>
 
@@ -87,13 +90,13 @@ export class UnifiedMonitor {
     this.#failureLog = logOncePer({ clock, intervalMs: MINUTE_MS })
   }
 
-  /** Replaces what was attached for the system. */
+  /** Sets the metrics source of a system, replacing any previous one. */
   attach(system: Exclude<MonitoredSystem, 'federation'>, source: SystemSource): void {
     this.#sources.set(system, source)
     this.#computed = undefined
   }
 
-  /** By endpoint. */
+  /** Sets the source of the transport's health snapshots, which are keyed by endpoint. */
   attachTransport(snapshots: () => Readonly<Record<string, TransportHealthSnapshot>>): void {
     this.#transport = snapshots
     this.#computed = undefined
@@ -128,8 +131,8 @@ export class UnifiedMonitor {
   }
 
   /**
-   * Returns the reading without the verdict. Threshold alerts judge this one, because they become
-   * problems and would otherwise keep themselves alive.
+   * Returns the reading without the verdict. Threshold alerts use this reading, because they become
+   * problems that affect the verdict and would otherwise sustain themselves.
    */
   measured(): UnifiedReading {
     const nowMs = this.#clock.monotonic()
@@ -263,8 +266,8 @@ export class UnifiedMonitor {
 }
 
 /**
- * Events decide most of it; links to other clusters and transports the rest. In the order of the
- * protocol.
+ * Builds the correlation metrics, with the fields in protocol order. Most come from events, and the
+ * rest from cross-cluster links and transports.
  */
 function correlationMetrics(
   counted: CountedCorrelations,
@@ -283,7 +286,7 @@ function correlationMetrics(
   return {
     ...pairs,
     federation_message_hops,
-    // Without a single call to another cluster these say what the protocol says for "none".
+    // If no call went to another cluster, these fields have the protocol's values for "none".
     cross_cluster_latency_p95_ms: cross.p95_latency_ms ?? 0,
     federation_success_rate_percent: cross.success_rate_percent ?? 100,
     transport_health_scores: Object.fromEntries(
@@ -317,7 +320,7 @@ function collectedLine({
   return `collected health=${status} score=${score.toFixed(2)} rps=${rps.toFixed(2)} latency_ms=${latencyMs.toFixed(2)} took_ms=${collection_info.collection_duration_ms.toFixed(2)}`
 }
 
-/** Of all systems together, in the last five minutes. */
+/** Returns the operations and failures of all systems in the last five minutes. */
 export function outcomesIn(reading: UnifiedReading): {
   readonly operations: number
   readonly failures: number

@@ -1,7 +1,7 @@
 /**
- * Expresses the verdict of the list of problems in the statuses and scores of the older health
- * paths. The problems decide the status. The measured score is scaled into that status's range,
- * so that a reader who compares the score with a limit reaches the same verdict.
+ * Maps the verdict of the problem list to the statuses and scores of the older health endpoints.
+ * The problems determine the status. The measured score is scaled into that status's range, so that
+ * a client that compares the score with a limit reaches the same verdict.
  */
 import type { FabricHealth, HealthStatus, Problem } from '../../wire/index.ts'
 import { SCORE_CRITICAL, SCORE_DEGRADED } from './constants.ts'
@@ -22,7 +22,7 @@ const RANGES = {
   critical: { status: 'critical', min: 0, max: SCORE_CRITICAL - SCORE_STEP },
 } as const
 
-/** Returns the worst severity of the problems. Those of severity `info` are no faults. */
+/** Returns the worst severity of the problems. Problems of severity `info` are not faults. */
 export function verdictOf(problems: readonly Pick<Problem, 'severity'>[]): Verdict {
   if (problems.some(({ severity }) => severity === 'critical')) return 'critical'
   return problems.some(({ severity }) => severity === 'warning') ? 'warning' : 'healthy'

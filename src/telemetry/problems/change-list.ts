@@ -1,6 +1,6 @@
 /**
- * What the fabric did in the last 24 hours. Many changes of one kind within a minute are one line
- * with a count: `30 nodes were restarted`.
+ * The changes in the fabric during the last 24 hours. Changes of one kind within a minute are
+ * merged into one line with a count, such as `30 nodes were restarted`.
  */
 import type { Env } from '../../base/index.ts'
 import type { Change, Problem, Subject } from '../../wire/index.ts'
@@ -8,21 +8,24 @@ import type { Change, Problem, Subject } from '../../wire/index.ts'
 /** Something that happened to one node, or to one pair of clusters. */
 export interface FabricChange {
   readonly type: string
-  /** Unix seconds. */
+  /** When the change happened, in Unix seconds. */
   readonly at: number
-  /** One sentence. */
+  /** A one-sentence description. */
   readonly text: string
   readonly subjects: readonly Subject[]
-  /** After the number, where there are several: `nodes were restarted`. Absent: it stands alone. */
+  /**
+   * The phrase that follows the count in a merged line, such as `nodes were restarted`. If it is
+   * absent, the change is never merged.
+   */
   readonly many?: string
   readonly clusterId: string | null
-  /** Default: the fabric itself. */
+  /** Who made the change. Absent if the fabric made it by itself. */
   readonly actor?: string
 }
 
 interface Joinable {
   readonly many: string
-  /** What has changed already: the same node twice is not two nodes. */
+  /** The subjects already counted in this line, so that one node is not counted twice. */
   readonly about: ReadonlySet<string>
 }
 
@@ -30,15 +33,18 @@ export const CHANGES_KEPT_SECONDS = 86_400
 const CHANGES_MAX = 2_000
 const TOGETHER_SECONDS = 60
 const SUBJECTS_MAX = 3
-/** A problem that began so long after a change, s, may have come of it. */
+/** A problem that began within this time after a change may have been caused by it. */
 const CONSEQUENCE_SECONDS = 300
-/** Problems begin when their cause did, changes when they were noticed, s. */
+/**
+ * How much earlier than a change its problem may be dated. Problems are dated from their cause, but
+ * changes from when they were noticed.
+ */
 const NOTICED_SECONDS = 15
 
 export function createChangeList({ clock, random }: Pick<Env, 'clock' | 'random'>) {
-  /** Those noted last are the last. */
+  /** The changes in the order in which they were recorded. */
   let kept: Change[] = []
-  /** By the ids of lines that others may join. */
+  /** The lines into which further changes may still be merged, by id. */
   const joinable = new Map<string, Joinable>()
   let knownSince = clock.wall()
 
@@ -49,7 +55,7 @@ export function createChangeList({ clock, random }: Pick<Env, 'clock' | 'random'
   }
 
   return {
-    /** Returns the line that shows it. */
+    /** Records a change and returns the line that shows it. */
     note({ actor, at, clusterId, many, subjects, text, type }: FabricChange): Change {
       closeOldLines(at)
       const about = subjects.map(({ id }) => id).join('\n')
@@ -82,18 +88,21 @@ export function createChangeList({ clock, random }: Pick<Env, 'clock' | 'random'
       ].slice(-CHANGES_MAX)
       return change
     },
-    /** The latest first, each with the problem that may have come of it. */
+    /**
+     * Returns the changes in a time range, newest first, each with the problem that it may have
+     * caused.
+     */
     between: (since: number, until: number, problems: readonly Problem[]): readonly Change[] =>
       kept
         .filter(({ at }) => at >= since && at <= until)
         .sort((a, b) => b.at - a.at || (a.event_id < b.event_id ? -1 : 1))
         .map((change) => ({ ...change, problem_id: problemAfter(change, problems)?.id ?? null })),
-    /** Takes up what an earlier run of the node noted. */
+    /** Restores the changes recorded before the node restarted. */
     restore(changes: readonly Change[]) {
       kept = [...changes, ...kept].slice(-CHANGES_MAX)
       knownSince = Math.min(knownSince, ...changes.map(({ at }) => at))
     },
-    /** Unix seconds: nothing is known before. */
+    /** The start of the known history, in Unix seconds. */
     get knownSince(): number {
       return knownSince
     },
@@ -105,8 +114,8 @@ function canJoin(line: Joinable | undefined, many: string | undefined, about: st
 }
 
 /**
- * One that is about the same node or cluster: what merely came next has nothing to do with it. To
- * take notice of a problem changes nothing.
+ * Returns a problem that began soon after a change and concerns the same node or cluster. Timing
+ * alone is not enough. Acknowledging a problem never causes one.
  */
 function problemAfter(
   { at, subjects, type }: Pick<Change, 'at' | 'subjects' | 'type'>,

@@ -1,20 +1,24 @@
 /**
- * The same fault at many nodes is one problem with a count: a list of hundreds hides the others.
+ * Groups the same fault at many nodes into one problem with a count, because a list of hundreds
+ * would hide other problems.
  */
 import { type Conclusion, EVIDENCE_MAX } from '../doctor/conclusions.ts'
 import type { Suspicion } from '../doctor/finding.ts'
 
-/** Fewer stand one by one. */
+/** Minimum size of a group. Fewer faults are listed individually. */
 const MANY = 10
 const NAMED = 3
 
-/** What stands in the place of several conclusions, and which those were. */
+/** A conclusion that replaces a group of similar ones, with the faults of that group. */
 export interface Crowd extends Conclusion {
-  /** Empty: it is no crowd. */
+  /** The grouped faults. Empty for a conclusion that is not a group. */
   readonly members: readonly Suspicion[]
 }
 
-/** Keeps the order, with a crowd in the place of the first of its members. */
+/**
+ * Groups similar conclusions. The order is preserved, and each group takes the position of its
+ * first member.
+ */
 export function crowded(conclusions: readonly Conclusion[]): Crowd[] {
   const alike = Map.groupBy(conclusions, ({ fault: { code, many } }) =>
     many === undefined ? undefined : code,

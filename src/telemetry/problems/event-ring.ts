@@ -1,9 +1,10 @@
 /**
- * What the event stream of the management API sends, and the latest of it for readers that were
- * away.
+ * Publishes the events for the management API's event stream, and buffers the latest ones for
+ * readers that reconnect.
  *
- * Ids rise, so a reader that names the last one it got is sent what came after it, whether that one
- * is still here or not. Numbers are not kept: the next ones take their place.
+ * Ids increase, so a reader that supplies the last id it received gets everything after it, even if
+ * that event is no longer buffered. `numbers` events are not buffered, because each supersedes the
+ * previous one.
  */
 import { BoundedQueue, type Cancel, type Env } from '../../base/index.ts'
 import type { ManagementEvent, ManagementEventType } from '../../wire/index.ts'
@@ -23,14 +24,17 @@ export function createEventRing(
   max: number = EVENTS_KEPT,
 ) {
   const observers = new Set<(event: ManagementEvent) => void>()
-  /** Nothing is known of events up to this one. */
+  /** Events up to and including this id are no longer available. */
   let lost = random.ulid()
   const kept = new BoundedQueue<ManagementEvent>(max, ({ event_id }) => {
     lost = event_id
   })
 
   return {
-    /** Names the cluster and node that it concerns, if it is one. */
+    /**
+     * Publishes an event. The last argument names the cluster and node, if the event concerns a
+     * single one.
+     */
     publish<K extends ManagementEventType>(
       type: K,
       payload: PayloadOf<K>,
@@ -47,13 +51,16 @@ export function createEventRing(
       if (type !== 'numbers') kept.push(event)
       for (const observer of observers) observer(event)
     },
-    /** Those after an id, the oldest first; undefined when some of them are lost. */
+    /**
+     * Returns the events after an id, oldest first, or undefined if some of them are no longer
+     * buffered.
+     */
     after: (eventId: string): readonly ManagementEvent[] | undefined =>
       eventId < lost ? undefined : [...kept].filter(({ event_id }) => event_id > eventId),
     get oldestId(): string | null {
       return kept.peek()?.event_id ?? null
     },
-    /** Called within the turn in which something happens. */
+    /** Registers an observer that is called synchronously for each event. */
     observe(observer: (event: ManagementEvent) => void): Cancel {
       observers.add(observer)
       return () => observers.delete(observer)

@@ -1,9 +1,9 @@
 /**
- * The problems that one node knows, and what the facts of several nodes show besides.
+ * Combines the problems that one node knows with the findings from the facts of several nodes.
  *
- * The problems come first, in the words, with the severity and in the order of the node: its
- * dashboard, its API and its alerts say the same. What the facts add to a problem becomes part of
- * its evidence; what no problem covers stands apart.
+ * The node's problems come first and keep its wording, severity and order, so that they match its
+ * dashboard, API and alerts. Whatever the facts add to a problem becomes part of its evidence.
+ * Findings that no problem covers are listed separately.
  */
 import type { Problem } from '../../wire/index.ts'
 import { type Conclusion, conclusions, findingOf } from '../doctor/conclusions.ts'
@@ -12,28 +12,28 @@ import { type Crowd, crowded } from './crowds.ts'
 import { faultId } from './problem-id.ts'
 
 export interface ComparedFindings {
-  /** In the order of the node. */
+  /** The node's problems, in the node's order. */
   readonly known: readonly Finding[]
-  /** Only the facts of several nodes show them. The worst first. */
+  /** Findings that only the facts of several nodes reveal, most severe first. */
   readonly others: readonly Finding[]
 }
 
 export interface CompareOptions {
   /**
-   * Leave out problems that the facts do not show: whoever asks counts only the latest failures,
-   * and the node counts older ones.
+   * Whether to omit problems that the facts do not confirm. Use it when the caller considers only
+   * the latest failures, because the node also counts older ones.
    */
   readonly onlyShown?: boolean
   /**
-   * Whether the asked node has heard of the alerts of a node. It knows whether their cause is over,
-   * which the facts of one moment do not show.
+   * Returns whether the queried node has received another node's alerts. If so, it knows whether
+   * their cause is over, which a snapshot of facts does not show.
    */
   readonly hasHeardOf?: (nodeId: string) => boolean
 }
 
 /**
- * @param suspicions by the facts of all nodes that answered.
- * @param problems as the node lists them
+ * @param suspicions The raw findings from the facts of all nodes that responded.
+ * @param problems The problems as the queried node lists them.
  */
 export function comparedFindings(
   suspicions: readonly Suspicion[],
@@ -50,7 +50,8 @@ export function comparedFindings(
     )
     const effects = found.filter(({ fault }) => isConsequence(problem, fault))
     for (const one of [...same, ...causes, ...effects]) others.delete(one)
-    // Facts never show what the detectors find. That is listed only while it lasts.
+    // The facts never show what the detectors find. Such problems are kept, because they are listed
+    // only while they last.
     const isMeasured = DETECTOR_CODES.some((code) => code === problem.code)
     if (onlyShown && !isMeasured && same.length + causes.length === 0) continue
     known.push(knownFinding(problem, same[0]?.fault, causes))
@@ -59,12 +60,12 @@ export function comparedFindings(
   return { known, others: [...others].filter(isNews).map(findingOf) }
 }
 
-/** One fault, or the same of many nodes. */
+/** Returns a conclusion's fault and, for a group, the faults of all its members. */
 function faultsOf({ fault, members }: Crowd): readonly Suspicion[] {
   return [fault, ...members]
 }
 
-/** It may be the same fault of many nodes. */
+/** Returns whether a problem describes this fault, either alone or as part of a group of nodes. */
 function isAbout({ code, id, nodes, nodes_count }: Problem, fault: Suspicion): boolean {
   return (
     id.startsWith(`${faultId(fault)}-`) ||
@@ -72,7 +73,7 @@ function isAbout({ code, id, nodes, nodes_count }: Problem, fault: Suspicion): b
   )
 }
 
-/** The node lists it below the problem. */
+/** Returns whether the node lists this fault as a consequence of the problem. */
 function isConsequence({ consequences }: Problem, fault: Suspicion): boolean {
   const ids = new Set(fault.subjects.map(({ id }) => id))
   return consequences.some(
@@ -81,8 +82,8 @@ function isConsequence({ consequences }: Problem, fault: Suspicion): boolean {
 }
 
 /**
- * @param fault the same by the facts.
- * @param causes what explains it by the facts of several nodes, and the node does not know
+ * @param fault The matching fault found in the facts.
+ * @param causes Causes that the facts of several nodes reveal and the queried node does not know.
  */
 function knownFinding(
   problem: Problem,

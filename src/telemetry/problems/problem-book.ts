@@ -1,13 +1,13 @@
 /**
- * The problems of a fabric: each fault once, from when it was first seen until it is over, and what
- * was wrong in the last 30 days.
+ * Tracks the problems of a fabric. Each fault is listed once, from when it is first seen until it
+ * ends, and ended problems are kept for 30 days.
  *
  *     const book = new ProblemBook(env)
- *     book.update(suspicions)      // every few seconds, all that hold at present
- *     book.present()               // the worst first, causes with what they bring about
+ *     book.update(suspicions)      // every few seconds, with all current raw findings
+ *     book.present()               // most severe first, each cause with its consequences
  *
- * A problem that goes and comes back within a few minutes is the same one. One that turns out to be
- * brought about by another is no longer listed: its id then leads to its cause.
+ * A problem that ends and recurs within a few minutes counts as the same problem. A problem that
+ * turns out to be caused by another is no longer listed, and its id then resolves to its cause.
  */
 import { type Cancel, copiedText, type Env } from '../../base/index.ts'
 import type { FabricHealth, Problem, Silence } from '../../wire/index.ts'
@@ -38,71 +38,82 @@ export type ProblemHealth = Pick<
 
 interface Entry {
   problem: Problem
-  /** The fault with which the id of the problem begins. */
+  /** The fault id with which the problem's id begins. */
   readonly idPrefix: string
   alerts: readonly string[]
   faults: readonly string[]
   /**
-   * When it last became more severe, Unix seconds: whoever acknowledged it before did not know
-   * that.
+   * When the problem last became more severe, in Unix seconds. Earlier acknowledgements no longer
+   * count.
    */
   worsenedAt: number
-  /** When an acknowledgement was last taken back, Unix seconds: other nodes may still report it. */
+  /**
+   * When an acknowledgement was last withdrawn, in Unix seconds. Other nodes may still report that
+   * acknowledgement.
+   */
   withdrawnAt: number
-  /** The node ended before the problem did: it may have lasted since. */
+  /** Set if the node stopped while the problem was ongoing, so it may have continued since. */
   readonly isUnfinished?: boolean
-  /** What its observers know of it, and since when, monotonic ms. */
+  /** What was last reported to the observers, and when (in monotonic ms). */
   reported: { readonly state: string; readonly words: string; readonly atMs: number } | undefined
 }
 
 /** Problems that have ended are kept for as long as the measurements that show them. */
 export const PROBLEMS_KEPT_SECONDS = 30 * 86_400
 /**
- * A problem that is back within this time, s, had not ended: refused calls count as present for as
- * long.
+ * A problem that recurs within this time is treated as never having ended. Refused calls count as
+ * current for the same time.
  */
 const FLICKER_SECONDS = 300
-/** Away for less, s, it has lasted all the time: two looks may miss it. */
+/**
+ * A problem that disappears for less than this keeps its start time, because two checks may simply
+ * miss it.
+ */
 const PAUSE_SECONDS = 15
 const PRESENT_MAX = 500
 const PAST_MAX = 1_000
 const CONSEQUENCES_MAX = 50
 const NODES_MAX = 100
 const TEXT_MAX = 2_000
-/** Two nodes notice the same fault within this time, s. */
+/** Two nodes are assumed to notice the same fault within this time of each other. */
 const NOTICED_SECONDS = 600
-/** Sentences count seconds: their observers get new ones this often, ms. */
+/**
+ * Minimum interval between reports when only the wording has changed. The texts contain elapsed
+ * times, so they change constantly.
+ */
 const REPORTED_AGAIN_MS = 30_000
 /**
- * What failed until then belongs to a cause that is over, s: calls were under way, and the next
- * look comes after a few seconds.
+ * Failures within this time after a cause has ended are still attributed to it: calls were in
+ * flight, and checks run only every few seconds.
  */
 const AFTERMATH_SECONDS = 10
 
 export class ProblemBook {
   readonly #clock: Env['clock']
   readonly #silenceOf: (problem: Problem) => Silence | undefined
-  /** By their fault, the worst first. */
+  /** The current problems by fault id, most severe first. */
   #present = new Map<string, Entry>()
-  /** Faults that were problems, and by which one they are explained now. */
+  /** Former problems that another fault now explains, each with the id of that fault. */
   #explained = new Map<string, { readonly entry: Entry; readonly cause: string }>()
-  /** Faults that are problems, alone or with the same ones of other nodes. */
+  /** Maps each listed fault to its problem, which may be a group covering several nodes. */
   #listed = new Map<string, Entry>()
   /**
-   * Alerts on figures by their fault, and when one of the problems last explained them, Unix
-   * seconds.
+   * When each metric alert or symptom was last explained by a problem, in Unix seconds, by fault
+   * id.
    */
   readonly #figures = new Map<string, number>()
-  /** Nodes that were out of reach, and when they last were, Unix seconds. */
+  /** When each node was last unreachable, in Unix seconds. */
   readonly #missed = new Map<string, number>()
-  /** The one that ended last is the last. */
+  /** The ended problems, in the order in which they ended. */
   #past: Entry[] = []
   readonly #observers = new Set<(problem: Problem) => void>()
   #knownSince: number
   #status: FabricHealth['status'] = 'healthy'
   #statusSince: number
 
-  /** @param silenceOf the planned work that a problem belongs to */
+  /**
+   * @param silenceOf Returns the silence for planned work that covers a problem, if there is one.
+   */
   constructor(
     { clock }: Pick<Env, 'clock'>,
     silenceOf: (problem: Problem) => Silence | undefined = () => undefined,
@@ -113,11 +124,11 @@ export class ProblemBook {
     this.#statusSince = this.#knownSince
   }
 
-  /** Takes all suspicions that hold at present, whoever has them. */
+  /** Updates the problems from the complete set of current raw findings of all nodes. */
   update(suspicions: readonly Suspicion[]): void {
     const now = this.#clock.wall()
     const seen = new Map<string, Entry>()
-    /** What each fault is explained by, or part of, now. */
+    /** Maps each fault to the fault that now explains or includes it. */
     const causes = new Map<string, string>()
     for (const { members, ...conclusion } of this.#concluded(suspicions)) {
       const fault = faultId(conclusion.fault)
@@ -152,7 +163,7 @@ export class ProblemBook {
     this.markSilenced()
   }
 
-  /** Finds out which problems belong to planned work. Called when that has changed, too. */
+  /** Marks the problems that a silence covers. Call it whenever the silences change, too. */
   markSilenced(): void {
     for (const entry of this.#present.values()) {
       const { silenced: _, ...problem } = entry.problem
@@ -162,7 +173,10 @@ export class ProblemBook {
     }
   }
 
-  /** The worst first, and of those the one that began first. */
+  /**
+   * Returns the current problems, most severe first. Within a severity, causes precede symptoms,
+   * and older problems precede newer ones.
+   */
   present(): readonly Problem[] {
     return [...this.#present.values()]
       .map(({ problem }) => problem)
@@ -175,7 +189,7 @@ export class ProblemBook {
       )
   }
 
-  /** Of the last 24 hours, the latest first. */
+  /** Returns the ended problems that are still kept, most recently ended first. */
   past(): readonly Problem[] {
     return this.#past
       .map(({ problem }) => problem)
@@ -187,7 +201,8 @@ export class ProblemBook {
   }
 
   /**
-   * Undefined: it does not last. Who did it first stays, until somebody gives another note or end.
+   * Acknowledges a problem and returns it, or returns undefined if it is unknown or has ended. The
+   * first acknowledgement stays until a caller supplies a different note or expiry.
    */
   acknowledge(id: string, by: string, terms: AcknowledgementTerms = {}): Problem | undefined {
     const entry = this.#entryAt(id)
@@ -209,7 +224,7 @@ export class ProblemBook {
     return entry.problem
   }
 
-  /** Problems whose acknowledgement has come to its end, by their ids. */
+  /** Returns the ids of the problems whose acknowledgement has expired. */
   unattended(): readonly string[] {
     const now = this.#clock.wall()
     return [...this.#present.values()].flatMap(({ problem: { acknowledged, id } }) =>
@@ -217,14 +232,18 @@ export class ProblemBook {
     )
   }
 
-  /** Takes an acknowledgement back. Undefined: the problem does not last. */
+  /**
+   * Withdraws an acknowledgement and returns the problem, or returns undefined if it is unknown or
+   * has ended.
+   */
   withdraw(id: string): Problem | undefined {
     const entry = this.#entryAt(id)
     if (entry === undefined || entry.problem.until !== null) return undefined
     const { acknowledged } = entry.problem
     if (acknowledged !== null) {
       const { at, until = Number.POSITIVE_INFINITY } = acknowledged
-      // All nodes give one that ends by itself the same time.
+      // For an expired acknowledgement, use its expiry time, so that all nodes record the same
+      // time.
       entry.withdrawnAt = timeAfter(Math.min(this.#clock.wall(), until), at)
       entry.problem = { ...entry.problem, acknowledged: null }
       this.#report(entry)
@@ -232,23 +251,26 @@ export class ProblemBook {
     return entry.problem
   }
 
-  /** The id of the problem that an alert is part of; null: none. */
+  /** Returns the id of the problem that an alert belongs to, or null if there is none. */
   problemOf(alertId: string): string | null {
     const entry = [...this.#present.values()].find(({ alerts }) => alerts.includes(alertId))
     return entry?.problem.id ?? null
   }
 
-  /** Alerts about a problem and what it brings about, by their ids. */
+  /** Returns the ids of the alerts about a problem and its consequences. */
   alertsOf(id: string): readonly string[] {
     return this.#entryAt(id)?.alerts ?? []
   }
 
-  /** What a problem is made of, as {@link faultId}: one fault, or the same of many nodes. */
+  /**
+   * Returns the {@link faultId} of each fault in a problem: either a single fault, or the same
+   * fault at many nodes.
+   */
   faultsOf(id: string): readonly string[] {
     return this.#entryAt(id)?.faults ?? []
   }
 
-  /** The suspicion, with who has acknowledged its problem. */
+  /** Returns the raw finding with the acknowledgement state of its problem. */
   marked(suspicion: Suspicion): Suspicion {
     const entry = this.#listed.get(faultId(suspicion))
     if (entry === undefined) return suspicion
@@ -281,10 +303,10 @@ export class ProblemBook {
     return () => this.#observers.delete(observer)
   }
 
-  /** Takes up what an earlier run of the node knew. */
+  /** Restores the problems from before the node restarted. */
   restore(problems: readonly Problem[]): void {
     const now = this.#clock.wall()
-    // Whether those that lasted still do, the next suspicions say.
+    // Problems that were ongoing are restored as ended. The next update reopens those that persist.
     const entries = problems.map((problem): Entry => {
       const until = problem.until ?? problem.last_at
       return {
@@ -326,16 +348,17 @@ export class ProblemBook {
   }
 
   /**
-   * The same problem, if it was there a moment ago.
-   * @param since when the fault began, if that is known: after the end of an earlier one it is
-   *   another
+   * Reopens and returns the problem for this fault if it ended only recently.
+   * @param since When the fault began, if known. A fault that began after the earlier problem ended
+   *   is a new problem.
    */
   #reopened(fault: string, now: number, since = 0): Entry | undefined {
     const entry = this.#past.findLast((past) => past.idPrefix === fault)
     const until = entry?.problem.until ?? now
     if (entry === undefined || now - until > FLICKER_SECONDS || since > until) return undefined
     this.#past = this.#past.filter((other) => other !== entry)
-    // It was over for a while: that is not how long it has lasted.
+    // The problem was absent for a while, so move its start time forward to keep its duration
+    // accurate.
     if (now - until > PAUSE_SECONDS && entry.isUnfinished !== true)
       entry.problem = { ...entry.problem, since: Math.min(now, Math.max(until, since || now)) }
     return entry
@@ -347,8 +370,9 @@ export class ProblemBook {
   }
 
   /**
-   * A figure looks back for minutes. Nothing has failed since its cause ended, so it is over, too.
-   * A node that was cut off brings along what failed there meanwhile.
+   * Returns whether a metric alert or symptom is only the aftermath of a cause that has ended.
+   * Metrics cover the last few minutes, so if nothing has failed since the cause ended, the alert
+   * is over too. Likewise, a node that was cut off reports old failures when it returns.
    */
   #isAftermath({ consequences, fault }: Conclusion): boolean {
     if (vagueness(fault) === 0) return false
@@ -398,7 +422,9 @@ export class ProblemBook {
   }
 }
 
-/** Remembers the worst severity of a problem that has become less severe. */
+/**
+ * Returns the `worst_severity` field for a problem that has become less severe, or false otherwise.
+ */
 function worstSeverity(before: Problem | undefined, severity: Problem['severity']) {
   const worst = before?.worst_severity ?? before?.severity ?? severity
   return SEVERITIES.indexOf(worst) < SEVERITIES.indexOf(severity) && { worst_severity: worst }
@@ -439,7 +465,8 @@ function entryOf(
     consequences: consequences
       .slice(0, CONSEQUENCES_MAX)
       .map(({ code, subjects, summary }) => ({ code, summary, subjects })),
-    // Whoever did it before it worsened knew of something less bad.
+    // An acknowledgement from before the problem worsened applied to something less severe, and no
+    // longer counts.
     acknowledged: latestAcknowledgement(
       before?.acknowledged,
       fault.acknowledged,
@@ -463,12 +490,12 @@ function entryOf(
   return entry
 }
 
-/** They count seconds. */
+/** Returns the texts of a problem. They contain elapsed times, so they change often. */
 function wordsOf({ consequences, evidence, summary }: Problem): string {
   return [summary, ...evidence, ...consequences.map((one) => one.summary)].join('\n')
 }
 
-/** What is reported at once when it changes. */
+/** Serialises the fields whose changes are reported immediately. */
 function stateOf({
   acknowledged,
   consequences,

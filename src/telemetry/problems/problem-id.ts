@@ -1,28 +1,28 @@
 /**
- * Ids of problems: `peer_vanished-1k3f9zq-t2v5x1`, from the code, the subject and the second in
- * which it began.
+ * Problem ids, such as `peer_vanished-1k3f9zq-t2v5x1`, consist of the code, a hash of the subject,
+ * and the second in which the problem began.
  *
- * Nodes see the same problem begin at slightly different times. So a node that is asked for an id
- * of another one looks for a problem of the same code and subject that was there at that time.
+ * Nodes see the same problem begin at slightly different times. A node that is given another node's
+ * id therefore looks for a problem with the same code and subject that existed at that time.
  */
 import { faultKey, type Suspicion } from '../doctor/finding.ts'
 
 type Fault = Pick<Suspicion, 'code' | 'place' | 'subject'>
 
 /**
- * The same for a fault of the same kind and subject, whenever it is there.
- * @param since Unix seconds
+ * Returns the id of a problem, which is its fault id followed by its start time.
+ * @param since The start time, in Unix seconds.
  */
 export function problemId(fault: Fault, since: number): string {
   return `${faultId(fault)}-${Math.floor(since).toString(36)}`
 }
 
-/** What the ids of all problems with this code and subject begin with. */
+/** Returns the prefix that the ids of all problems with this code and subject share. */
 export function faultId(fault: Fault): string {
   return `${fault.code}-${hash(faultKey(fault)).toString(36)}`
 }
 
-/** Undefined for what is no id. */
+/** Parses a problem id. Returns undefined if it is malformed. */
 export function readProblemId(
   id: string,
 ): { readonly fault: string; readonly since: number } | undefined {

@@ -1,13 +1,14 @@
-/** Whether a problem belongs to planned work, by the silences that run. */
+/** Decides whether an active silence for planned work covers a problem. */
 import type { Problem, Silence, Subject } from '../../wire/index.ts'
 
 /** A problem, or what is known of an alert. */
 export type SilencedThing = Pick<Problem, 'code' | 'nodes' | 'subjects'>
 
 /**
- * A problem of several nodes is silenced while each of them is. One that makes no node unhealthy is
- * silenced with any node or cluster that it names.
- * @param clusterOf a node; undefined: not known
+ * Returns the silence that covers a problem, if any. A problem that affects several nodes is
+ * silenced only while all of them are. A problem that makes no node unhealthy is silenced if any
+ * node or cluster that it names is.
+ * @param clusterOf Returns the cluster of a node, or undefined if it is unknown.
  */
 export function silenceOf(
   { code, nodes, subjects }: SilencedThing,

@@ -1,6 +1,6 @@
 /**
- * Traces: spans of what a node does, where they are recorded, and reports for callers who ask for
- * them. Start at tracer.ts.
+ * Tracing: the spans of a node's work, their recorders, and reports for callers that request them.
+ * Start at tracer.ts.
  */
 export { createBaggageCarrier } from './baggage.ts'
 export {

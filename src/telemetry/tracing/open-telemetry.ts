@@ -1,6 +1,6 @@
 /**
- * Spans as calls of the OpenTelemetry API. The API is handed in, since a process that registers no
- * SDK need not even load it.
+ * Records spans through the OpenTelemetry API. The API is passed in, so that a process without an
+ * SDK does not have to load it.
  */
 import type {
   Span as ApiSpan,
@@ -18,7 +18,7 @@ import {
 } from '../../base/index.ts'
 import type { RecordedSpan, SpanRecorder } from './recorder.ts'
 
-/** `@opentelemetry/api`, as far as it is used. */
+/** The parts of `@opentelemetry/api` that are used. */
 export type OpenTelemetryApi = Pick<
   typeof import('@opentelemetry/api'),
   | 'ROOT_CONTEXT'
@@ -33,7 +33,7 @@ export type OpenTelemetryApi = Pick<
 export interface OpenTelemetryOptions {
   readonly api: OpenTelemetryApi
   readonly tracer: ApiTracer
-  /** Whether a trace begins here; default: the sampler of the SDK decides. */
+  /** Decides whether to start a new trace. By default, the SDK's sampler decides. */
   readonly samples?: () => boolean
 }
 
@@ -114,7 +114,7 @@ export function createOpenTelemetryRecorder({
         },
         parent === undefined && isDetached ? ROOT_CONTEXT : contextOf(parent),
       )
-      // Without a usable SDK behind it, the API gives spans that have no ids.
+      // Without a working SDK, the API returns spans that have no ids.
       return api.isSpanContextValid(span.spanContext()) ? new Recorded(span) : undefined
     },
     within(unrecorded, work) {
@@ -128,7 +128,7 @@ export function createOpenTelemetryRecorder({
   }
 }
 
-/** Seconds and nanoseconds since the epoch. */
+/** Converts Unix seconds to a pair of seconds and nanoseconds. */
 function hrTime(seconds: number): HrTime {
   const whole = Math.floor(seconds)
   return [whole, Math.round((seconds - whole) * 1e9)]

@@ -1,11 +1,11 @@
 /**
- * Spans as text of the OTLP (https://opentelemetry.io/docs/specs/otlp/#json-protobuf-encoding). A
- * node with a collector records them itself, since what an SDK and its exporter do for a span costs
- * about three times as much.
+ * Records spans as OTLP JSON (https://opentelemetry.io/docs/specs/otlp/#json-protobuf-encoding). A
+ * node with a collector records spans itself, because an SDK and its exporter cost about three
+ * times as much per span.
  *
- * Where few calls are traced, all code for it runs cold and is many times slower than in a loop. So
- * as little as can be is done while a call waits: ids are drawn when somebody asks for them, and
- * text is made for many spans at once.
+ * When few calls are traced, the tracing code runs cold and is many times slower than in a hot
+ * loop. As little as possible is therefore done during a call: ids are generated on first use, and
+ * spans are serialised in batches.
  */
 import type { SpanContext } from '@opentelemetry/api'
 import {
@@ -21,20 +21,20 @@ import type { OpenTelemetryApi } from './open-telemetry.ts'
 import type { RecordedSpan, SpanRecorder } from './recorder.ts'
 
 export interface OtlpRecorderOptions {
-  /** To be part of what the application traces in this process, if it does. */
+  /** Used to join the application's own traces in this process, if it has any. */
   readonly api: Pick<OpenTelemetryApi, 'context' | 'trace'>
   readonly random: Pick<Random, 'bytes'>
-  /** Whether a trace begins here. */
+  /** Decides whether to start a new trace. */
   readonly samples: () => boolean
   readonly onEnd: (span: EndedSpan) => void
 }
 
 export interface EndedSpan {
-  /** Its JSON. */
+  /** Returns the span as OTLP JSON. */
   text(): string
 }
 
-/** `Span.SpanKind` of the protocol. */
+/** The values of `Span.SpanKind` in OTLP. */
 const KINDS: Readonly<Record<SpanKind, number>> = {
   internal: 1,
   server: 2,
@@ -43,16 +43,16 @@ const KINDS: Readonly<Record<SpanKind, number>> = {
   consumer: 5,
 }
 /**
- * `SpanFlags` of the protocol, beside those of the context: whether it is known where the parent
- * is, and that it is on another node.
+ * The OTLP `SpanFlags` beyond the trace flags: whether it is known if the parent is remote, and
+ * whether it is.
  */
 const PARENT_KNOWN = 0x100
 const PARENT_REMOTE = 0x200
 const SAMPLED = 1
 const STATUS_ERROR = 2
-/** Drawn at once. */
+/** Number of random bytes generated at once for ids. */
 const ID_POOL_BYTES = 4_096
-/** Longest text of a failure in a span. */
+/** Maximum length of the failure message in a span. */
 const FAILURE_CHARACTERS_MAX = 4_096
 
 export function createOtlpRecorder(options: OtlpRecorderOptions): SpanRecorder {
@@ -62,7 +62,7 @@ export function createOtlpRecorder(options: OtlpRecorderOptions): SpanRecorder {
 class OtlpRecorder implements SpanRecorder {
   readonly samples: () => boolean
   readonly onEnd: (span: EndedSpan) => void
-  /** Draws an id of so many bytes, in hexadecimal. */
+  /** Generates a hexadecimal id of the given number of bytes. */
   readonly newId: (bytes: number) => string
   readonly #api: OtlpRecorderOptions['api']
 
@@ -89,13 +89,13 @@ class OtlpRecorder implements SpanRecorder {
     return this.withSpan({ traceId, spanId, traceFlags: 0, isRemote: true }, work)
   }
 
-  /** Runs `work` so that what the application traces in it belongs to the span. */
+  /** Runs `work` so that the application's spans inside it become children of `span`. */
   withSpan<T>(span: SpanContext, work: () => T): T {
     const { context, trace } = this.#api
     return context.with(trace.setSpanContext(context.active(), span), work)
   }
 
-  /** Undefined: it belongs to a trace that is not recorded. */
+  /** Returns the position of a new span in its trace, or undefined if that trace is not sampled. */
   #placeUnder(parent: TraceContext | RecordedSpan | undefined): Place | undefined {
     if (parent instanceof OtlpSpan) {
       return {
@@ -199,16 +199,19 @@ class OtlpSpan implements RecordedSpan {
   }
 }
 
-/** Where a span stands in its trace. */
+/** The position of a span in its trace. */
 interface Place {
-  /** Undefined: a trace of its own, whose id nobody has asked for yet. */
+  /** Undefined for a new trace whose id has not been generated yet. */
   traceId: string | undefined
   readonly parentId: string | undefined
   readonly tracestate: string | undefined
   readonly flags: number
 }
 
-/** What a collector is sent before and after spans, which are separated by commas. */
+/**
+ * Returns the text that goes before and after the comma-separated spans in a request to a
+ * collector.
+ */
 export function otlpRequestAround(
   resource: SpanAttributes,
   scope: { readonly name: string; readonly version: string },
@@ -218,7 +221,7 @@ export function otlpRequestAround(
   return { head, tail: ']}]}]}' }
 }
 
-/** @param attributes their names are words of this code */
+/** @param attributes Their keys come from this code base, so they are not escaped. */
 function attributesText(attributes: SpanAttributes | undefined): string {
   let text = ''
   for (const key in attributes)
@@ -247,7 +250,10 @@ function idsIn({ traceparent }: Pick<TraceContext, 'traceparent'>): {
   return { traceId: traceparent.slice(3, 35), parentId: traceparent.slice(36, 52) }
 }
 
-/** Ids of so many bytes, in hexadecimal. One of zeros would be none. */
+/**
+ * Returns a generator of hexadecimal ids of a given number of bytes. All-zero ids are invalid and
+ * are skipped.
+ */
 function createIds(random: Pick<Random, 'bytes'>): (bytes: number) => string {
   let pool = Buffer.alloc(0)
   let used = 0
@@ -264,7 +270,10 @@ function createIds(random: Pick<Random, 'bytes'>): (bytes: number) => string {
   }
 }
 
-/** Of Unix seconds. Together they are more than a number holds. */
+/**
+ * Converts Unix seconds to nanoseconds. The result is a string, because it exceeds the precision of
+ * a number.
+ */
 function nanoseconds(seconds: number): string {
   const whole = Math.floor(seconds)
   return `${whole}${String(Math.floor((seconds - whole) * 1e9)).padStart(9, '0')}`

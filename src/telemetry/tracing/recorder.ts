@@ -1,4 +1,7 @@
-/** Where spans are recorded, to the tracer: OpenTelemetry, or whatever else knows traces. */
+/**
+ * The interface through which the tracer records spans, in OpenTelemetry or another tracing
+ * backend.
+ */
 import type { SpanInit, TraceContext } from '../../base/index.ts'
 
 /** Reads and sets the baggage of the application's context. */
@@ -8,12 +11,14 @@ export interface BaggageCarrier {
 }
 
 export interface SpanRecorder {
-  /** Whether a trace begins with work that has no context. */
+  /** Returns whether to start a trace for work that has no trace context. */
   samples(): boolean
   /**
-   * @param parent undefined: it begins a trace, unless code around it is at work on one
-   * @param at Unix seconds
-   * @returns undefined: it is not recorded, and other nodes need not know
+   * Starts a span.
+   * @param parent If undefined, the span starts a new trace, unless the surrounding code has an
+   *   active one.
+   * @param at The start time, in Unix seconds.
+   * @returns The span, or undefined if it is not recorded and other nodes need not be told.
    */
   start(
     parent: TraceContext | RecordedSpan | undefined,
@@ -21,20 +26,23 @@ export interface SpanRecorder {
     init: SpanInit,
     at: number,
   ): RecordedSpan | undefined
-  /** Does work for a trace that is not recorded, so that code within it begins none of its own. */
+  /**
+   * Runs work in the context of an unrecorded trace, so that code inside it does not start a new
+   * trace.
+   */
   within<T>(context: Pick<TraceContext, 'traceparent' | 'tracestate'>, work: () => T): T
 }
 
 export interface RecordedSpan {
-  /** False: it was decided not to record this one. */
+  /** False if the span was not sampled. */
   readonly isRecording: boolean
   readonly traceparent: string
   readonly tracestate: string | undefined
   within<T>(work: () => T): T
   set(attributes: NonNullable<SpanInit['attributes']>): void
   /**
-   * @param at Unix seconds
-   * @param failure undefined: it succeeded
+   * @param at The end time, in Unix seconds.
+   * @param failure The error message, or undefined on success.
    */
   end(at: number, failure: string | undefined): void
 }

@@ -1,11 +1,11 @@
 /**
- * Every so many-th at random: each piece of work is taken with the same probability, independent of
- * all others. Chance is asked once for each that is taken, not for each that comes: what lies
- * between two of them is geometrically distributed.
+ * Random sampling, in which each piece of work is selected independently with the same probability.
+ * The gaps between selections are geometrically distributed, so a random number is needed only once
+ * per selection and not for every piece of work.
  */
 import type { Random } from '../../base/index.ts'
 
-/** @param ratio 0 to 1 */
+/** @param ratio The sampling probability, from 0 to 1. */
 export function createSampling(random: Pick<Random, 'next'>, ratio: number): () => boolean {
   if (ratio >= 1) return () => true
   if (ratio <= 0) return () => false

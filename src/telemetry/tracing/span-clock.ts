@@ -1,11 +1,14 @@
 /**
- * Time for spans: Unix seconds that advance with the monotonic clock, finer than the wall clock's
- * own steps. Follows the wall clock when that was set: two spans of one piece of work may then be
- * apart by the correction, but neither lasts longer or shorter for it.
+ * The clock for spans. It returns Unix seconds but advances with the monotonic clock, which is
+ * finer than the wall clock. If the wall clock is set, this clock follows it. Two spans of one
+ * piece of work may then be shifted against each other, but their durations are unaffected.
  */
 import type { Clock } from '../../base/index.ts'
 
-/** Beyond this the wall clock was set; below it is its coarseness, milliseconds. */
+/**
+ * A larger deviation means that the wall clock was set. Smaller ones come from its millisecond
+ * resolution.
+ */
 const DEVIATION_MS_MAX = 5
 
 export function createSpanClock({ monotonic, wall }: Clock): () => number {

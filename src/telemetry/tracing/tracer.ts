@@ -1,11 +1,11 @@
 /**
- * The tracer of one node: records spans where a recorder is there to take them, hands on the
- * context where none is, and gathers reports of what was done where a caller asked for those, which
- * needs no recorder at all.
+ * The tracer of one node. It records spans if there is a recorder, and otherwise only propagates
+ * the context. If a caller requests reports of the work done, it collects them too, which needs no
+ * recorder.
  *
- * Reports form a tree as spans do: work that was handed to other nodes reports inside of the span
- * that handed it on. A node that works for another adds its reports to those it was given, and
- * sends them all on or back.
+ * Reports form a tree, like spans: work delegated to other nodes is reported inside the span that
+ * delegated it. A node that works for another appends its reports to those it received, and sends
+ * them all onward or back.
  */
 import type {
   Clock,
@@ -21,9 +21,9 @@ import { createSpanClock } from './span-clock.ts'
 
 export interface TracerDeps {
   readonly clock: Clock
-  /** Who reports. */
+  /** Returns the node that is named in reports. */
   readonly node: () => string
-  /** Asked for each request; undefined: spans are not recorded. */
+  /** Called for each request. If it returns undefined, spans are not recorded. */
   readonly recorder: () => SpanRecorder | undefined
   /** Without a carrier, baggage is only passed on. */
   readonly carrier?: () => BaggageCarrier | undefined
@@ -89,8 +89,8 @@ export function createTracer({
 }
 
 /**
- * Work for a trace that somebody decided not to record: the decision is handed on, and holds for
- * the code that does the work.
+ * A span of a trace that was not sampled. The decision is propagated, and also applies to the code
+ * that does the work.
  */
 class UnrecordedSpan implements TraceSpan {
   readonly context: TraceContext
@@ -132,7 +132,7 @@ class Span implements TraceSpan {
   readonly #init: SpanInit
   readonly #place: Pick<TraceContext, 'traceparent' | 'tracestate'>
   readonly #recorded: RecordedSpan | undefined
-  /** Reports of those before; undefined: reports are not asked for. */
+  /** The reports received from earlier hops, or undefined if no reports were requested. */
   readonly #before: string | undefined
   readonly #baggage: string | undefined
   readonly #startedAt: number
@@ -223,7 +223,10 @@ class Span implements TraceSpan {
     this.#children = undefined
   }
 
-  /** JSON of a {@link TraceHop}, with those of the children, finished or not. */
+  /**
+   * Returns this span as the JSON of a {@link TraceHop}, including both finished and unfinished
+   * children.
+   */
   #report(): string {
     const nowMs = this.#deps.clock.monotonic()
     const took = this.#tookMs ?? nowMs - this.#startedMs
@@ -247,7 +250,7 @@ class Span implements TraceSpan {
   }
 }
 
-/** A JSON list with one more element. */
+/** Appends an element to a serialised JSON array. */
 function appended(list: string, element: string): string {
   return `${list.slice(0, -1)}${list === '[]' ? '' : ','}${element}]`
 }

@@ -1,6 +1,6 @@
 /**
- * Further paths of actions on nodes, by what they are about. They concern the node that is asked,
- * unless the body has the `node_id` of another one.
+ * Alternative paths for node actions, named after what they affect. They apply to the node that
+ * receives the request, unless the body has the `node_id` of another node.
  */
 import { Type } from 'typebox'
 import { isObject } from '../../../base/index.ts'
@@ -9,11 +9,11 @@ import type { ActionTable } from './action-table.ts'
 
 export interface ActionAlias {
   readonly path: string
-  /** On a node. */
+  /** The name of the node action. */
   readonly action: string
-  /** Unless the body says otherwise. */
+  /** Default input values, which the request body can override. */
   readonly input?: Readonly<Record<string, unknown>>
-  /** Member of the input that the path has as its `{id}`. */
+  /** The input field that receives the path's `{id}` parameter. */
   readonly idMember?: string
 }
 
@@ -31,8 +31,8 @@ const ALIASES: readonly ActionAlias[] = [
 ]
 
 /**
- * @param nodeId of this node.
- * @param commandOf serves the path that the table gives an action
+ * @param nodeId The id of this node.
+ * @param commandOf Returns the command that serves an action at its regular path.
  */
 export function aliasCommands(
   nodeId: string,

@@ -1,7 +1,7 @@
 /**
- * What was ordered in the last day: an order that is repeated under its key gets the first answer,
- * and one that was under way when the node was killed is found again. Kept in the storage of the
- * node, where it has one.
+ * A journal of the orders of the last day. An order that is repeated with the same idempotency key
+ * gets the first result, and an order that was running when the node was killed is recovered. The
+ * journal is persisted if the node has storage.
  */
 import { createHash } from 'node:crypto'
 import type { Clock, Env, LogScope } from '../../../base/index.ts'
@@ -10,18 +10,27 @@ import { errorLine } from '../../../wire/index.ts'
 import { type ActionOrder, type Done, isRefused, type Outcome, refused } from './order.ts'
 
 interface Kept {
-  /** Once it is done, without its input: that can name thousands of messages. */
+  /**
+   * The order. Once it is done, it is stored without its input, which can name thousands of
+   * messages.
+   */
   readonly order: ActionOrder
   /** See {@link contentOf}. */
   readonly content: string
-  /** What it is about to do, as one sentence; null: it is not done again after a restart. */
+  /**
+   * One sentence that says what the action will do. Null if the action is not resumed after a
+   * restart.
+   */
   readonly plan: string | null
-  /** Null: it has begun. */
+  /** The result, or null while the action is running. */
   readonly done: Done | null
 }
 
 export interface Work {
-  /** What would be done now, or why it cannot be. Absent: it is not done again after a restart. */
+  /**
+   * Returns a preview of the action, or its refusal. Absent if the action is not resumed after a
+   * restart.
+   */
   plan?(): Promise<Outcome>
   run(): Promise<Outcome>
 }
@@ -29,9 +38,9 @@ export interface Work {
 type Resume = (order: ActionOrder, plan: string | null) => Promise<Outcome>
 
 interface Entry {
-  /** Of its record. */
+  /** The id of the order's audit record. */
   readonly id: string
-  /** `queue purge` */
+  /** The subject and name of the action, such as `queue purge`. */
   readonly what: string
   readonly content: string
   readonly answer: Promise<Outcome>
@@ -47,9 +56,9 @@ const ENTRIES_MAX = 10_000
 export class ActionJournal {
   readonly #clock: Clock
   readonly #log: LogScope
-  /** By key, the oldest first. */
+  /** The entries by key, oldest first. */
   readonly #entries = new Map<string, Entry>()
-  /** Undefined: nothing is kept. */
+  /** The store for the journal, or undefined if it is not persisted. */
   #keys: Keys | undefined
 
   constructor({ clock, log }: Pick<Env, 'clock' | 'log'>) {
@@ -58,8 +67,8 @@ export class ActionJournal {
   }
 
   /**
-   * Takes up what was kept.
-   * @param resume ends what had begun when the node was killed
+   * Loads the persisted journal.
+   * @param resume Finishes an order that was running when the node was killed.
    */
   async open(keys: Keys, resume: Resume): Promise<void> {
     this.#keys = keys
@@ -78,12 +87,12 @@ export class ActionJournal {
     return this.#entries.has(key)
   }
 
-  /** Id of the record of an order: a repetition has that of the first one. */
+  /** Returns the id of an order's audit record. A repeated order has the id of the first one. */
   recordId({ id, key }: ActionOrder): string {
     return this.#entries.get(key ?? id)?.id ?? id
   }
 
-  /** Carries out an order, unless that was done. What was refused can be tried again. */
+  /** Executes an order unless it has been executed already. A refused order can be retried. */
   async once(order: ActionOrder, work: Work): Promise<Outcome> {
     const key = order.key ?? order.id
     this.#forgetOld()
@@ -108,8 +117,8 @@ export class ActionJournal {
   async #begin(key: string, begun: Kept, work: Work): Promise<Outcome> {
     if (this.#keys === undefined) return this.#end(key, begun, work.run)
     const planned = await work.plan?.()
-    // Also after a refused preview: what the order lacked, such as a queue of another node, can
-    // appear before it runs.
+    // Store a plan even if the preview was refused. Whatever was missing, such as another node's
+    // queue, may appear before the action runs.
     const kept = { ...begun, plan: planned === undefined ? null : planOf(begun.order, planned) }
     await this.#keep(key, kept)
     return this.#end(key, kept, work.run)
@@ -117,7 +126,7 @@ export class ActionJournal {
 
   async #end(key: string, begun: Kept, run: () => Promise<Outcome>): Promise<Outcome> {
     const outcome = await run()
-    // Without a key nobody can ask for it again.
+    // An order without a key cannot be repeated, so its result is not kept.
     if (isRefused(outcome) || begun.order.key === null) {
       this.#entries.delete(key)
       await this.#keep(key, undefined)
@@ -130,8 +139,9 @@ export class ActionJournal {
   }
 
   /**
-   * An operator may want to free a disk that is full: what cannot be kept is done all the same.
-   * @param kept undefined: nothing any more
+   * Persists a journal entry. A storage failure is only logged and the action still runs, because
+   * an operator may be trying to free a full disk.
+   * @param kept The entry, or undefined to remove it.
    */
   async #keep(key: string, kept: Kept | undefined): Promise<void> {
     try {
@@ -158,7 +168,7 @@ function planOf(order: ActionOrder, preview: Outcome): string {
   return isRefused(preview) ? `${actionName(order)} was ordered` : preview.summary
 }
 
-/** A hash of what a repetition has in common with the first order. */
+/** Returns a hash of the fields that a repeated order must share with the first one. */
 function contentOf({ action, force, input, subject, target }: ActionOrder): string {
   const text = JSON.stringify([subject, action, target, input, force])
   return createHash('sha256').update(text).digest('base64')

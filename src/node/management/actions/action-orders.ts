@@ -1,9 +1,9 @@
 /**
- * Orders that people give through this node. Each is carried out where the thing is that it is
- * about.
+ * Handles the orders that operators give through this node. Each order is executed on the node that
+ * holds its target.
  *
- * Another node gets no more than the number of an order, and asks the node that gave it what it
- * says. So nobody can change a node by a call, and it knows who is behind the order.
+ * The other node receives only the id of an order, and fetches the content from the issuing node. A
+ * plain call therefore cannot change a node, and the executing node knows who is behind the order.
  */
 import type { Clock, Random } from '../../../base/index.ts'
 import {
@@ -29,17 +29,17 @@ import {
 import { type ActionRequest, actionRequest } from './request.ts'
 
 /**
- * Questions that nodes ask each other. A type, not an interface: its members are looked up by the
- * name of a question.
+ * The queries between nodes for executing orders. This is a type and not an interface, because its
+ * members are looked up by query name.
  */
 export type ActionAnswers = DrainAnswers &
   TargetAnswers & {
-    /** Carries out what another node has ordered. */
+    /** Executes an order that another node has issued. */
     takeAction(
       question: { readonly from: string; readonly id: string },
       askingCluster?: string,
     ): Promise<Outcome>
-    /** An order that this node has sent. */
+    /** Returns an order that this node has sent. */
     sentAction(id: string): ActionOrder | undefined
   }
 
@@ -49,13 +49,16 @@ export interface ActionOrdersDeps {
   readonly table: ActionTable
   readonly targets: ActionTargets
   readonly runner: Pick<ActionRunner, 'carryOut' | 'knows' | 'record'>
-  /** Waits as long as an action may take. */
+  /** Queries other nodes, with a timeout long enough for an action. */
   readonly asking: Asking<ActionAnswers>
-  /** Why another cluster may not call a function here; undefined: it may. */
+  /** Returns why another cluster may not call a function here, or undefined if it may. */
   refusalOf(cluster: string, fun: string): string | undefined
 }
 
-/** The members of the answer, and whether it is that of an earlier order with the same key. */
+/**
+ * The fields of the response, and whether it repeats the result of an earlier order with the same
+ * key.
+ */
 export interface PerformedAction extends Omit<Done, 'is_secret'> {
   readonly command: string
   readonly confirm: string | null
@@ -63,7 +66,7 @@ export interface PerformedAction extends Omit<Done, 'is_secret'> {
 
 interface SentOrder {
   readonly order: ActionOrder
-  /** Its node has asked what it says. */
+  /** Whether the executing node has fetched the order. */
   isFetched: boolean
 }
 
@@ -74,11 +77,11 @@ export class ActionOrders {
   readonly answers: ActionAnswers
   readonly #deps: ActionOrdersDeps
   readonly #earlierDrains: EarlierDrains
-  /** By number. The nodes that they are for may ask for them. */
+  /** The orders in flight by id, so that the executing nodes can fetch them. */
   readonly #sentOrders = new Map<string, SentOrder>()
   /**
-   * Nodes that carry out an order, by its key: a repetition is for the same ones, also if the thing
-   * is gone by then.
+   * The executing nodes of each order, by idempotency key. A repeated order goes to the same nodes,
+   * even if its target no longer exists.
    */
   readonly #nodesByKey = new Map<string, readonly string[]>()
 
@@ -131,7 +134,10 @@ export class ActionOrders {
     }
   }
 
-  /** For the record of a denied request. Where several nodes have the name, it is kept as typed. */
+  /**
+   * Resolves the target for the audit record of a denied request. An ambiguous node name is kept as
+   * it was typed.
+   */
   #deniedTarget(subject: string, asked: string): Target {
     try {
       return this.#deps.targets.resolve(subject, asked)
@@ -140,7 +146,10 @@ export class ActionOrders {
     }
   }
 
-  /** @throws RequestRefusal */
+  /**
+   * @throws {RequestRefusal} If the request is invalid or not permitted, or its target is
+   *   ambiguous.
+   */
   #requestOf(action: ListedAction, asked: ManagementOrder): ActionRequest {
     const { table, targets } = this.#deps
     const target = targets.resolve(action.definition.subject, asked.params.id ?? '')
@@ -153,8 +162,8 @@ export class ActionOrders {
   }
 
   /**
-   * An order without input, reason or permissions: for denied requests, and for drains of release
-   * 0.2.0.
+   * Builds an order without input, reason or permissions, for denied requests and for drains from
+   * release 0.2.0.
    */
   #plainOrder(target: Target) {
     const { env, nodeId } = this.#deps
@@ -171,7 +180,10 @@ export class ActionOrders {
     }
   }
 
-  /** @throws RequestRefusal */
+  /**
+   * Performs a request. Rejects with `RequestRefusal` if the action is refused or lacks a required
+   * confirmation.
+   */
   async perform(request: ActionRequest): Promise<PerformedAction> {
     const { action, confirm } = request
     const order = this.#orderOf(request)
@@ -199,7 +211,7 @@ export class ActionOrders {
     return { ...done, command, confirm: typed }
   }
 
-  /** @throws RequestRefusal */
+  /** @throws {RequestRefusal} If the outcome is a refusal. */
   #done(outcome: Outcome): Done {
     if (!isRefused(outcome)) return outcome
     const { message, reason, status, suggestions } = outcome.refusal
@@ -218,7 +230,7 @@ export class ActionOrders {
         const here = { ...order, node_id: node }
         const outcome = await (node === nodeId ? runner.carryOut(here) : this.#send(here))
         const named = inName(targets.nameOf(node), outcome)
-        // People have to know which of them has what.
+        // With several nodes, prefix each summary with the name of its node.
         return nodes.length === 1 || isRefused(named)
           ? named
           : { ...named, summary: `${targets.nameOf(node)}: ${named.summary}` }
@@ -228,7 +240,8 @@ export class ActionOrders {
     // A refused order may go to other nodes when it is repeated.
     if (isRefused(outcome) && !outcomes.some(isUnknown)) this.#nodesByKey.delete(order.key ?? '')
     const isRepeated = !isRefused(outcome) && outcome.is_repeated === true
-    // Nodes record what they do themselves.
+    // Executing nodes write their own audit records, so record here only if this node was not one
+    // of them.
     if (!order.dry_run && !isRepeated && !nodes.includes(nodeId))
       await runner.record(order, outcome)
     return outcome
@@ -263,10 +276,11 @@ export class ActionOrders {
     const { asking, env, nodeId, refusalOf, runner } = this.#deps
     const sent = await asking.ask(from, 'sentAction', id)
     if (sent?.node_id !== nodeId) return refused(403, `${from} has given it no such order`)
-    // Actions compare it with the times of messages here, and the clock of the other node may be
-    // wrong.
+    // Use the local clock. Actions compare this time with local message times, and the other node's
+    // clock may be wrong.
     const order = { ...sent, at: env.clock.wall() }
-    // Else a cluster could do what its clients may not call.
+    // Apply the federation rules, or another cluster could use actions to do what its clients may
+    // not call.
     const fun = `${order.subject}_${order.action.replaceAll('-', '_')}`
     if (cluster === undefined || refusalOf(cluster, fun) === undefined)
       return runner.carryOut(order, from)
@@ -281,7 +295,7 @@ export class ActionOrders {
     if (key === null || isDry) return targets.nodesFor(order, action)
     const known = () => this.#nodesByKey.get(key) ?? (runner.knows(key) ? [nodeId] : undefined)
     const found = known() ?? (await targets.nodesFor(order, action))
-    // The thing may have been removed for the same order meanwhile.
+    // A concurrent request with the same key may have removed the target in the meantime.
     if ('refusal' in found) return known() ?? found
     for (const old of this.#nodesByKey.keys()) {
       if (this.#nodesByKey.size < KEYS_MAX) break
@@ -296,14 +310,17 @@ function isUnknown(outcome: Outcome): boolean {
   return isRefused(outcome) && outcome.refusal.is_unknown === true
 }
 
-/** @param name whose refusal it is */
+/** Prefixes the message of a refusal with the name of the node that refused. */
 function inName(name: string, outcome: Outcome): Outcome {
   if (!isRefused(outcome)) return outcome
   const { refusal } = outcome
   return { refusal: { ...refusal, message: `${name}: ${refusal.message}` } }
 }
 
-/** Of separate things of one name: what was done to some of them was done. */
+/**
+ * Combines the outcomes for separate targets with the same name. The order counts as done if it
+ * succeeded for any of them.
+ */
 function together(outcomes: readonly Outcome[]): Outcome {
   const [first] = outcomes as readonly [Outcome]
   if (outcomes.length === 1) return first
@@ -322,7 +339,7 @@ function together(outcomes: readonly Outcome[]): Outcome {
   return { ...best, summary, details: summed(done.map(({ details }) => details)) }
 }
 
-/** Numbers are added; of anything else the first counts. */
+/** Merges details. Numbers are summed, and for any other value the first one wins. */
 function summed(all: readonly Done['details'][]): Done['details'] {
   const sum: Record<string, unknown> = {}
   for (const details of all) {

@@ -1,6 +1,6 @@
 /**
- * Carries out orders on the node that they concern: it checks them, runs the action, and has the
- * record on disk before the answer.
+ * Executes orders on the node that they concern. It validates the order, runs the action, and
+ * persists the audit record before responding.
  */
 import type { Env } from '../../../base/index.ts'
 import type { Settings } from '../../../settings/index.ts'
@@ -30,11 +30,14 @@ export interface ActionRunnerDeps {
   readonly settings: Pick<Settings, 'clusterId' | 'mgmtEnabled'>
   readonly table: ActionTable
   readonly audit: Pick<Audit, 'latest' | 'record'>
-  /** Why others need this node; undefined: it can be taken out of service. */
+  /**
+   * Resolves with the reason why other nodes need this one, or undefined if it can be taken out of
+   * service.
+   */
   neededBecause(): Promise<string | undefined>
 }
 
-/** Who asked waits no longer than this; the action goes on. */
+/** Maximum time that the caller waits for a result. The action continues afterwards. */
 const ANSWER_MS = 8_000
 
 export class ActionRunner {
@@ -47,8 +50,8 @@ export class ActionRunner {
   }
 
   /**
-   * Ends what was under way when the node was killed.
-   * @param keys where the node keeps something
+   * Opens the journal and finishes the orders that were running when the node was killed.
+   * @param keys The node's key-value store.
    */
   open(keys: Pick<Promised<KeyValueStore>, 'list' | 'put' | 'remove'>): Promise<void> {
     return this.#journal.open(keys, (order, plan) => this.#resume(order, plan))
@@ -59,7 +62,7 @@ export class ActionRunner {
     return this.#journal.has(key)
   }
 
-  /** @param via the node that sent the order; undefined: it was given here */
+  /** @param via The node that sent the order, or undefined if it was issued on this node. */
   async carryOut(order: ActionOrder, via?: string): Promise<Outcome> {
     const action = this.#deps.table.find(order.subject, order.action)
     const refusal = await this.#refusalOf(action, order, via)
@@ -70,7 +73,7 @@ export class ActionRunner {
     }
     if (order.dry_run) return this.#preview(action, order)
     const work = this.#journal.once(order, {
-      // Only what runs again after a restart needs it.
+      // Only actions that are resumed after a restart need a plan.
       ...(action.definition.endsWithProcess !== true && {
         plan: () => this.#preview(action, order),
       }),
@@ -120,7 +123,10 @@ export class ActionRunner {
     }
   }
 
-  /** @param plan what was to be done when the node was killed; undefined: it begins now */
+  /**
+   * @param plan The plan stored before the node was killed, or undefined if the action is starting
+   *   now.
+   */
   async #run(
     action: ListedAction,
     order: ActionOrder,
@@ -169,7 +175,10 @@ export class ActionRunner {
     return this.#deps.table.call(subject, id, undo.action, undo.input as Done['details'], undo.url)
   }
 
-  /** Long work goes on after the answer, and is recorded when it ends. */
+  /**
+   * Responds with `accepted` if the action takes too long. It then continues, and is recorded when
+   * it ends.
+   */
   async #withinTime(work: Promise<Outcome>, order: ActionOrder): Promise<Outcome> {
     const { promise, resolve } = Promise.withResolvers<Outcome>()
     const cancel = this.#deps.env.timers.after(ANSWER_MS, () =>
@@ -186,13 +195,16 @@ export class ActionRunner {
     return outcome
   }
 
-  /** The node was killed while the action ran: now it runs to its end, or is known not to have. */
+  /**
+   * Handles an action that was running when the node was killed. It is either run to completion or
+   * recorded as not completed.
+   */
   async #resume(order: ActionOrder, plan: string | null): Promise<Outcome> {
     const { audit, table } = this.#deps
     const action = table.find(order.subject, order.action)
-    // At any time: the clock may have been set back.
+    // Search without a time limit, because the clock may have been set back.
     const known = audit.latest(0, Number.POSITIVE_INFINITY).find(({ id }) => id === order.id)
-    // The refusal was the answer, so the action must not run now.
+    // The order was already refused, so the action must not run now.
     if (known?.outcome === 'refused') return refused(409, known.text)
     if (known !== undefined)
       return {
@@ -209,8 +221,8 @@ export class ActionRunner {
   }
 
   /**
-   * In the audit.
-   * @returns its id
+   * Writes the outcome of an order to the audit log.
+   * @returns The id of the audit record.
    */
   async record(order: ActionOrder, outcome: Outcome, via?: string): Promise<string> {
     const { audit, table } = this.#deps
@@ -237,7 +249,7 @@ export class ActionRunner {
   }
 }
 
-/** What an action gets of an order. */
+/** Builds the arguments that an action receives from an order. */
 function argumentsOf(order: ActionOrder) {
   const { actor, address, at, force, id, input, name, reason, target } = order
   const by = { actor, address, reason, isForced: force }
@@ -251,7 +263,10 @@ function refusalFor(error: unknown): Refused {
     : refused(409, reason)
 }
 
-/** An action that ends on the way has done some of its work, and the record must not deny that. */
+/**
+ * Converts an error into a refusal. An interrupted action may have done part of its work, so the
+ * outcome is then marked as unknown.
+ */
 function failureOf(error: unknown, wasKilled: boolean): Refused {
   const reason = reasonOf(error)
   if (wasKilled) {
@@ -263,7 +278,7 @@ function failureOf(error: unknown, wasKilled: boolean): Refused {
   return refused(409, why, { is_unknown: true })
 }
 
-/** @param done as the definition of the action has it */
+/** @param done The past participle from the action's definition, such as `drained`. */
 function refusalText(order: ActionOrder, done: string, { refusal }: Refused): string {
   const { is_unknown: isUnknown, message } = refusal
   const what = whatOf(order)
@@ -274,7 +289,7 @@ function refusalText(order: ActionOrder, done: string, { refusal }: Refused): st
 
 const KINDS: ReadonlySet<string> = new Set(['cluster', 'function', 'node', 'queue', 'topic'])
 
-/** Links of the record: only to what has a page in the dashboard. */
+/** Returns the links for the audit record. Only subjects that have a dashboard page are linked. */
 function subjectsOf({ name, subject, target }: ActionOrder): readonly Subject[] {
   return KINDS.has(subject) ? [{ kind: subject as Subject['kind'], id: target, text: name }] : []
 }

@@ -1,6 +1,6 @@
 /**
- * All that can be done through a node: what its systems declare, and what every node lets be done
- * to itself.
+ * All actions available through a node: those that its systems declare, and those on the node
+ * itself.
  */
 import { type Static, type TObject, type TSchema, Type } from 'typebox'
 import { RequestRefusal } from '../../../http-api/index.ts'
@@ -15,13 +15,13 @@ import {
 } from '../../../wire/index.ts'
 import { reasonOf } from './order.ts'
 
-/** Whoever declares actions: a system of the node, or the node itself. */
+/** A provider of actions, which is either a system or the node itself. */
 export interface ActionSource {
   readonly actions?: readonly ActionDefinition[]
   readonly subjects?: Readonly<Record<string, ActionSubject>>
-  /** Announced by nodes that have it. */
+  /** The capability that nodes with this system announce. */
   readonly capability?: string | undefined
-  /** Undefined: switched off here. */
+  /** Returns the API that the actions use, or undefined if the system is disabled on this node. */
   api(): unknown
 }
 
@@ -29,26 +29,28 @@ export interface ListedAction {
   readonly definition: ActionDefinition
   readonly offered: OfferedAction
   readonly source: ActionSource
-  /** Undefined: whatever node has the system has the thing. */
+  /** Locates the action's target. If undefined, every node that runs the system has the target. */
   readonly subject: ActionSubject | undefined
-  /** The whole body of a request. */
+  /** The schema of the whole request body. */
   readonly body: FrameSchema<ActionBody>
 }
 
-/** With the input of the action beside. */
+/** The common request fields plus the action's own input. */
 type ActionBody = Static<TObject<typeof actionRequest>> & Readonly<Record<string, unknown>>
 
-/** In the command of an action that nobody can do without one. */
+/** The placeholder shown in the command of an action that requires a reason. */
 const REASON_TO_FILL_IN = 'WHY'
 
 export class ActionTable {
-  /** Without those that the settings switch off. */
+  /** All actions except those that the settings disable. */
   readonly all: readonly ListedAction[]
-  /** In the settings, and no action. */
+  /** Names that the settings disable but that match no action. */
   readonly unknownNames: readonly string[]
   readonly #off: ReadonlySet<string>
 
-  /** @param off names of actions, as `queue.purge`, or of all on a kind of thing, as `queue` */
+  /**
+   * @param off The disabled actions, either individually (`queue.purge`) or by subject (`queue`).
+   */
   constructor(sources: readonly ActionSource[], off: readonly string[]) {
     const subjects = Object.assign({}, ...sources.map((source) => source.subjects))
     this.#off = new Set(off)
@@ -63,7 +65,7 @@ export class ActionTable {
     this.all = declared.filter(({ definition }) => !this.isOff(definition))
   }
 
-  /** Undefined: this node knows no such action, or its settings switch it off. */
+  /** Returns an action, or undefined if this node does not know it or its settings disable it. */
   find(subject: string, name: string): ListedAction | undefined {
     return this.all.find(
       ({ definition }) => definition.subject === subject && definition.name === name,
@@ -75,8 +77,8 @@ export class ActionTable {
   }
 
   /**
-   * An action ready to be sent.
-   * @param url of the only monitoring service that can do it
+   * Builds a ready-to-send call of an action, including its CLI command.
+   * @param url The monitoring service to use, if only that one can perform the action.
    */
   call(
     subject: string,
@@ -96,13 +98,13 @@ export class ActionTable {
   }
 }
 
-/** The whole body of a request, for the documentation. */
+/** Returns the schema of the whole request body, for the documentation. */
 export function bodyOf({ definition: { confirm, input } }: ListedAction): TSchema {
   const { confirm: typed, ...others } = actionRequest
   return Type.Object({ ...input, ...others, ...(confirm === true && { confirm: typed }) })
 }
 
-/** @throws RequestRefusal 400 */
+/** @throws {RequestRefusal} With status 400 if the body has unknown fields or invalid values. */
 export function checkedBody(
   { body: schema, definition }: ListedAction,
   body: Readonly<Record<string, unknown>>,
@@ -121,7 +123,7 @@ export function checkedBody(
   )
 }
 
-/** @throws RequestRefusal 400 */
+/** @throws {RequestRefusal} With status 400 if the body does not match the schema. */
 export function parsedBody<T>(schema: FrameSchema<T>, body: unknown): T {
   const wrong = complaintAbout(schema, body)
   if (wrong !== undefined) throw new RequestRefusal(400, `the body is not as expected: ${wrong}`)
@@ -145,8 +147,8 @@ function listed(
   const { confirm = false, description, input = {}, name, needsReason, offeredWhen } = definition
   const { isRare = false, permission, subject, title, undoneBy } = definition
   const schema = Type.Object({ ...input })
-  // In a statement of its own: inside the cast, the compiler takes seconds to infer the schema from
-  // the result.
+  // Keep this in a separate statement. Inside the cast, the compiler takes seconds to infer the
+  // schema from the result type.
   const body: FrameSchema<unknown> = frameSchema<TSchema>(
     Type.Object({ ...input, ...actionRequest }),
   )
@@ -172,8 +174,8 @@ function listed(
 }
 
 /**
- * A command of its own has an option for each member, `mpreg act` has `--input`. Lists repeat the
- * option.
+ * Converts an input field to CLI options. A dedicated command has one option per field, while
+ * `mpreg act` uses `--input`. A list repeats the option.
  */
 function optionsOf(name: string, value: unknown, isOwnCommand: boolean): string[] {
   if (value === undefined || value === null) return []

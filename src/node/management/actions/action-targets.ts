@@ -1,4 +1,4 @@
-/** Finds what an action is about, and the nodes that have it. */
+/** Resolves the target of an action and finds the nodes that hold it. */
 import { nearestName } from '../../../telemetry/index.ts'
 import type { NodeRow } from '../../../wire/index.ts'
 import type { Fabric } from '../../wiring/fabric.ts'
@@ -11,8 +11,8 @@ import { type ActionOrder, type Refused, refused, whatOf } from './order.ts'
 export type Target = Pick<ActionOrder, 'cluster_id' | 'name' | 'target'>
 
 /**
- * Questions that nodes ask each other. A type, not an interface: its members are looked up by the
- * name of a question.
+ * The queries between nodes for locating a target. This is a type and not an interface, because its
+ * members are looked up by query name.
  */
 export type TargetAnswers = {
   /** See {@link ActionSubject.partOf}. */
@@ -38,8 +38,8 @@ export class ActionTargets {
   }
 
   /**
-   * @param asked `CLUSTER/NAME`, or the name alone for this cluster; a name or URL of a node.
-   * @throws RequestRefusal where several nodes have the name
+   * @param asked `CLUSTER/NAME`, or only the name for this cluster. For a node, its name or URL.
+   * @throws {RequestRefusal} If several nodes have the name.
    */
   resolve(subject: string, asked: string): Target {
     const { actions, clusterId, nodes } = this.#deps
@@ -59,7 +59,7 @@ export class ActionTargets {
     return { target: `${cluster_id}/${name}`, name, cluster_id }
   }
 
-  /** Nodes that carry out an order: one for each separate thing of the name. */
+  /** Returns the nodes that execute an order, one for each separate target with that name. */
   async nodesFor(order: ActionOrder, action: ListedAction): Promise<readonly string[] | Refused> {
     const { nodes, nodeId } = this.#deps
     if (order.subject === 'node') {
@@ -90,7 +90,10 @@ export class ActionTargets {
     return this.#deps.nodes.row(nodeId)?.name ?? nodeId
   }
 
-  /** By what tells them apart; this node first. */
+  /**
+   * Returns one node for each separate instance of the target, keyed by the instance's identity.
+   * This node comes first.
+   */
   async #parts(
     order: ActionOrder,
     action: ListedAction,
@@ -121,7 +124,7 @@ export class ActionTargets {
     return subject?.announcedBy?.(this.#deps.fabric.catalog, cluster_id ?? '', name) ?? []
   }
 
-  /** Those that may have it and do not announce it, as a drained node does. */
+  /** Returns the nodes that may hold the target without announcing it, such as a drained node. */
   #ableNodes({ cluster_id: cluster }: ActionOrder, { source }: ListedAction): readonly string[] {
     const { asking, fabric, nodes } = this.#deps
     const { capability } = source

@@ -1,4 +1,4 @@
-/** Orders to drain a node between this release and 0.2.0, which knows no other action. */
+/** Exchanges drain orders with nodes of release 0.2.0, which supports no other action. */
 import { type DrainState, FORCE_NEEDED } from '../../../wire/index.ts'
 import type { Asking } from '../node-queries.ts'
 import {
@@ -23,8 +23,8 @@ type DrainOutcome =
   | Refused
 
 /**
- * Questions that nodes ask each other. A type, not an interface: its members are looked up by the
- * name of a question.
+ * The queries that nodes of release 0.2.0 use for drains. This is a type and not an interface,
+ * because its members are looked up by query name.
  */
 export type DrainAnswers = {
   takeOrder(question: { readonly from: string; readonly id: string }): Promise<DrainOutcome>
@@ -34,7 +34,7 @@ export type DrainAnswers = {
 export interface EarlierDrainsDeps {
   readonly nodeId: string
   readonly asking: Asking<DrainAnswers>
-  /** An order of a node of 0.2.0, without what that knows not. */
+  /** Executes an order from a 0.2.0 node, which supplies only these fields. */
   carryOut(
     order: Pick<ActionOrder, 'action' | 'actor' | 'address' | 'force'>,
     via: string,
@@ -54,7 +54,10 @@ export class EarlierDrains {
     }
   }
 
-  /** Has a node of 0.2.0 do it. Undefined: it cannot, or does not answer. */
+  /**
+   * Sends a drain or undrain order to a 0.2.0 node. Resolves with undefined for any other action,
+   * or if the node does not respond.
+   */
   async send(order: ActionOrder, id: string): Promise<Outcome | undefined> {
     const { action, actor, address, force, name, node_id } = order
     if (order.subject !== 'node' || !(action === 'drain' || action === 'undrain')) return undefined
@@ -88,12 +91,15 @@ export class EarlierDrains {
   }
 }
 
-/** Release 0.2.0 refuses with 409 only what others need. */
+/**
+ * Release 0.2.0 responds with 409 only if other nodes need the node, so that refusal can be
+ * overridden with force.
+ */
 function asNeeded({ refusal }: Refused): Refused {
   return refusal.status === 409 ? { refusal: { ...refusal, reason: FORCE_NEEDED } } : { refusal }
 }
 
-/** What was done, for the record. */
+/** Returns the summary of a drain or undrain for the audit log. */
 export function drainText(name: string, isOut: boolean, isUnchanged: boolean): string {
   const text = isOut ? `${name} was taken out of service` : `${name} takes work again`
   return isUnchanged ? `${text}, as before` : text

@@ -1,14 +1,14 @@
-/** What operators do to the part of a node in the fabric: its links, and what it announces. */
+/** Operator actions on a node's links and announcements. */
 import { Type } from 'typebox'
 import { counted, maskCredentials } from '../../../base/index.ts'
 import { type ActionOutcome, actionsOn, NeededError } from '../../../systems/contract/index.ts'
 import { resolveNode } from '../nodes/find-node.ts'
 import type { NodeControl } from './node-control.ts'
 
-/** The answer to whoever asked leaves over the links that are closed then. */
+/** The delay before the links close, because the response to the caller may travel over them. */
 const DETACH_MS = 1_000
 const URL_LENGTH_MAX = 2_048
-/** In a refusal. */
+/** Maximum number of links listed in a refusal. */
 const LINKS_NAMED = 5
 
 const action = actionsOn<NodeControl>('node')
@@ -172,14 +172,18 @@ function isLinked({ running }: NodeControl, id: string): boolean {
   return running.fabric.peers.sender.isConnected(running.fabric.peers.resolve(id))
 }
 
-/** @throws Error for what is neither a known node nor an address, and on a detached node */
+/**
+ * @throws {Error} If the node is detached, or if `asked` is this node or is neither a known node
+ *   nor an address.
+ */
 function urlOf({ nodes, running }: NodeControl, asked: string): string {
   if (running.fabric.isDetached)
     throw new Error('this node is detached, and links to none: attach it first')
   const known = resolveNode(nodes, asked)
   if (known === running.nodeId) throw new Error(`${asked} is this node itself`)
   if (known !== undefined) return known
-  // `URL` leaves out the default port of a scheme, as in wss://oak.example:443.
+  // Check the port with a pattern, because `URL` drops a scheme's default port, as in
+  // wss://oak.example:443.
   const hasPort = /^(?:wss?|tcps?):\/\/[^/?#]+:\d+(?:[/?#]|$)/i.test(asked)
   if (hasPort && URL.canParse(asked)) return asked
   throw new Error(
@@ -187,7 +191,10 @@ function urlOf({ nodes, running }: NodeControl, asked: string): string {
   )
 }
 
-/** @throws Error where there is no such link, and NeededError where it is the only one */
+/**
+ * @throws {Error} If there is no link to the peer.
+ * @throws {NeededError} If it is the node's only link and the action is not forced.
+ */
 function linkedPeer(control: NodeControl, asked: string, isForced: boolean): string {
   const id = control.running.fabric.peers.resolve(resolveNode(control.nodes, asked) ?? asked)
   const links = linksOf(control.running)

@@ -1,4 +1,4 @@
-/** More log of a node for a time, and its end before that. */
+/** Actions that change a node's log level temporarily, and that restore it early. */
 import { Type } from 'typebox'
 import type { LogLevel } from '../../../base/index.ts'
 import { actionsOn } from '../../../systems/contract/index.ts'
@@ -78,7 +78,7 @@ export const logActions = [
   }),
 ]
 
-/** @throws Error for scopes under which no component logs */
+/** @throws {Error} If no component logs under one of the scopes. */
 function wantedOf({ log }: LogSwitches, { level, scopes }: LogInput): LogSetting {
   const [warning] = log.scopes.warnings(scopes ?? [])
   if (warning !== undefined) throw new Error(warning)

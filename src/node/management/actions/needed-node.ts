@@ -1,6 +1,6 @@
 /**
- * Whether others need a node: as the last one of its cluster, for a majority, or as the only way to
- * another cluster.
+ * Decides whether a node is needed: as the last node of its cluster, for a majority, or as the only
+ * route to another cluster.
  */
 import { isSameNodeUrl } from '../../../base/index.ts'
 import type { Majority } from '../../../systems/contract/index.ts'
@@ -9,13 +9,16 @@ import type { ClusterEdge, NodeDetail, NodeRow } from '../../../wire/index.ts'
 export interface NeededNodeFacts {
   readonly nodeId: string
   readonly clusterId: string
-  /** All that this node knows, itself included. */
+  /** All nodes that this node knows, including itself. */
   readonly nodes: readonly NodeRow[]
-  /** Groups in which it has a vote. */
+  /** The groups in which this node has a vote. */
   readonly majorities: readonly Majority[]
-  /** Between clusters, as this node knows them. */
+  /** The links between clusters, as this node knows them. */
   readonly edges: readonly ClusterEdge[]
-  /** Of other working nodes of its cluster. Undefined: one of them did not answer. */
+  /**
+   * The links of the other working nodes in this cluster, or undefined if one of them did not
+   * respond.
+   */
   readonly siblingLinks: NodeDetail['links'] | undefined
 }
 
@@ -28,8 +31,8 @@ export interface NodeReport {
 }
 
 /**
- * The nodes as they report themselves. Gossip is late: of two drained one after the other, the
- * second must know of the first.
+ * Updates the rows with the status that each node has just reported. Gossip lags, and if two nodes
+ * are drained in succession, the second must know about the first.
  */
 export function reportedRows(
   nodes: readonly NodeRow[],
@@ -44,7 +47,8 @@ export function reportedRows(
 }
 
 /**
- * The first reason against taking this node out of service, with what to do; undefined: it can go.
+ * Returns the first reason not to take this node out of service, with a remedy, or undefined if
+ * there is none.
  */
 export function neededBecause(facts: NeededNodeFacts): string | undefined {
   const { clusterId, nodeId, nodes } = facts
@@ -61,7 +65,7 @@ export function neededBecause(facts: NeededNodeFacts): string | undefined {
     : `it has the only link to cluster ${cut}: link another node of cluster ${clusterId} with that one first`
 }
 
-/** Whether the group decides now, and would not without this node. */
+/** Returns whether the group has a majority now and would lose it without this node. */
 function isBroken({ members, missing }: Majority, { nodeId, nodes }: NeededNodeFacts): boolean {
   const drained = nodes.filter(({ status }) => status === 'drained').map(({ node_id }) => node_id)
   const away = [...missing, ...drained]
@@ -70,9 +74,9 @@ function isBroken({ members, missing }: Majority, { nodeId, nodes }: NeededNodeF
   return 2 * present.length > members.length && 2 * others.length <= members.length
 }
 
-/** Clusters that only this node links with its own. */
+/** Returns the clusters that only this node connects to its own cluster. */
 function clustersCutOff({ clusterId, edges, nodes, siblingLinks }: NeededNodeFacts): string[] {
-  // One that cannot be asked may have links of its own.
+  // A node that did not respond may have such links too.
   if (siblingLinks === undefined) return []
   const open = edges.filter(({ status }) => status === 'up')
   const linked = open.flatMap((edge) => (edge.known_by === 'link' ? otherEnd(edge, clusterId) : []))
@@ -81,7 +85,7 @@ function clustersCutOff({ clusterId, edges, nodes, siblingLinks }: NeededNodeFac
       .filter(({ cluster_id, status }) => cluster_id !== clusterId && status === 'up')
       .map(({ cluster_id }) => cluster_id),
   )
-  // A set that grows is read to its new end.
+  // Iterating over a Set also visits the entries that are added during the loop.
   for (const cluster of reached)
     for (const edge of open)
       for (const next of otherEnd(edge, cluster)) if (next !== clusterId) reached.add(next)

@@ -1,4 +1,4 @@
-/** What can be done to a node as a whole. */
+/** Actions on a node as a whole. */
 import { Type } from 'typebox'
 import { actionsOn } from '../../../systems/contract/index.ts'
 import type { DrainState } from '../../../wire/index.ts'
@@ -10,7 +10,7 @@ import type { NodeControl } from './node-control.ts'
 import { routeActions } from './route-actions.ts'
 import { checkStart, settingsActions } from './settings-actions.ts'
 
-/** Kinds of unfinished work that a preview names. */
+/** Maximum number of kinds of unfinished work listed in a preview. */
 const LEFT_NAMED = 5
 const RESTART_SECONDS = 30
 const RESTART_SECONDS_MAX = 3_600
@@ -104,7 +104,7 @@ function setDrained({ running }: NodeControl, name: string, isOut: boolean) {
   }
 }
 
-/** @throws Error where nobody would start it again */
+/** @throws {Error} If no supervisor is known that would restart the node. */
 function restartText(
   { restart, running }: NodeControl,
   name: string,

@@ -1,4 +1,4 @@
-/** What actions on a node reach of it. */
+/** The parts of a node that node actions can access. */
 import type { ClusterEdge } from '../../../wire/index.ts'
 import type { Restart } from '../../lifecycle/restart.ts'
 import type { NodeTable } from '../nodes/node-table.ts'
@@ -9,6 +9,6 @@ export interface NodeControl extends SettingsControl {
   readonly nodes: Pick<NodeTable, 'row' | 'rows'>
   /** Links between clusters, as this node knows them. */
   edges(): readonly ClusterEdge[]
-  /** Null: it has no monitoring service. */
+  /** Returns the URL of the node's monitoring service, or null if it has none. */
   monitoringUrl(): string | null
 }

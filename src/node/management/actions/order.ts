@@ -1,21 +1,24 @@
 /**
- * An order to do something, as it goes from the node that was asked to the one that it concerns,
- * and what became of it.
+ * An order to perform an action, as sent from the node that received the request to the node that
+ * executes it, and the order's possible outcomes.
  */
 import { describeThrown } from '../../../base/index.ts'
 import type { ActionCall, ActionPermission, RefusalReason, Subject } from '../../../wire/index.ts'
 
 export interface ActionOrder {
-  /** Of its record, at all nodes that take part. */
+  /** The id of the order's audit record, which is the same on all nodes involved. */
   readonly id: string
-  /** That carries it out. */
+  /** The node that executes the order. */
   readonly node_id: string
   readonly subject: string
   readonly action: string
-  /** The thing, for paths and commands: a node's URL, `CLUSTER/NAME` of anything else. */
+  /**
+   * The target as used in paths and commands: the URL for a node, and `CLUSTER/NAME` for anything
+   * else.
+   */
   readonly target: string
   readonly cluster_id: string | null
-  /** For sentences. */
+  /** The target's display name, for messages. */
   readonly name: string
   readonly input: Readonly<Record<string, unknown>>
   readonly reason: string | null
@@ -23,42 +26,45 @@ export interface ActionOrder {
   readonly dry_run: boolean
   readonly actor: string
   readonly address: string
-  /** What the actor may do. */
+  /** The actor's permissions. */
   readonly permissions: readonly ActionPermission[]
-  /** Of the actor for this order: repeated, it is done once. Null: it will not be repeated. */
+  /**
+   * The actor's idempotency key, so that a repeated order is executed only once. Null if the order
+   * will not be repeated.
+   */
   readonly key: string | null
-  /** Id of the record of what it takes back. */
+  /** The id of the audit record of the change that this order undoes. */
   readonly reverts?: string
-  /** Unix seconds, by the clock of the node that carries it out. */
+  /** The time of the order in Unix seconds, by the clock of the executing node. */
   readonly at: number
 }
 
 export interface Done {
   readonly status: 'applied' | 'accepted' | 'unchanged' | 'dry_run'
-  /** One sentence. */
+  /** A one-sentence description of the result. */
   readonly summary: string
   readonly details: Readonly<Record<string, unknown>>
   readonly undo: ActionCall | null
-  /** Of the record; null for a dry run. */
+  /** The id of the audit record, or null for a dry run. */
   readonly audit_id: string | null
-  /** Links of the record, if not to the thing. */
+  /** The links for the audit record. By default it links to the target. */
   readonly subjects?: readonly Subject[]
-  /** The details are not stored. */
+  /** If set, the details are secret and are not stored. */
   readonly is_secret?: boolean
-  /** It was done before: this is the answer of then. */
+  /** Set if the order was executed earlier and this is the stored result. */
   readonly is_repeated?: boolean
 }
 
 export interface Refused {
   readonly refusal: {
-    /** Of HTTP. */
+    /** The HTTP status code. */
     readonly status: number
     readonly message: string
-    /** What would have been accepted. */
+    /** Values that would have been accepted. */
     readonly suggestions?: readonly string[]
-    /** It may have been done all the same. */
+    /** Set if the action may have been performed despite the refusal. */
     readonly is_unknown?: boolean
-    /** For programs, where there is something that they can do about it. */
+    /** A machine-readable reason, set if a client can act on it. */
     readonly reason?: RefusalReason
   }
 }
@@ -77,12 +83,12 @@ export function isRefused(outcome: Outcome): outcome is Refused {
   return 'refusal' in outcome
 }
 
-/** What it is done to, as it stands in a sentence. */
+/** Returns the target of an order as it appears in a sentence. */
 export function whatOf({ name, subject }: Pick<ActionOrder, 'name' | 'subject'>): string {
   return subject === 'node' ? name : `${subject} ${name}`
 }
 
-/** Why something was not done, for people: without the name of the error. */
+/** Returns the first line of an error's message, without the error's name. */
 export function reasonOf(error: unknown): string {
   return describeThrown(error).message.split('\n', 1)[0] as string
 }

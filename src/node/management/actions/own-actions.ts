@@ -1,5 +1,6 @@
 /**
- * The actions of a running node: the table of all, and what carries them out here or sends them on.
+ * Assembles the actions of a running node: the action table, and the parts that execute orders
+ * locally or forward them.
  */
 import type { ManagementCommand } from '../../../http-api/index.ts'
 import type { ActionSubject } from '../../../systems/contract/index.ts'
@@ -29,9 +30,9 @@ export interface OwnActionsDeps {
   readonly clients: ClientControl
   readonly problems: ProblemControl
   readonly asking: OwnAsking<SelfAnswers>
-  /** Waits as long as an action may take. */
+  /** Queries other nodes, with a timeout long enough for an action. */
   readonly patient: Asking<ActionAnswers>
-  /** What people did on the nodes of the cluster, the latest first. */
+  /** Returns the audit records of all nodes in the cluster, newest first. */
   records(): Promise<readonly AuditRecord[]>
 }
 
@@ -107,7 +108,7 @@ function sourcesOf({ clients, node, problems }: OwnActionsDeps): ActionSource[] 
   ]
 }
 
-/** Why this node cannot be taken out of service now. */
+/** Returns why this node cannot be taken out of service now, or undefined if it can. */
 async function neededNow({ asking, node }: OwnActionsDeps): Promise<string | undefined> {
   const { edges, nodes, running } = node
   const { host, nodeId } = running
@@ -118,7 +119,7 @@ async function neededNow({ asking, node }: OwnActionsDeps): Promise<string | und
     cluster_id === clusterId && node_id !== nodeId && status !== 'unavailable'
   const known = nodes.rows()
   const asked = known.filter(isSibling).map(({ node_id }) => node_id)
-  // A sibling may have been drained since it last answered.
+  // Clear the cached answers, because another node may have been drained since it last responded.
   asking.forget()
   const reports = await asking.askAll(asked, 'detail')
   const rows = reportedRows(known, reports)

@@ -1,4 +1,4 @@
-/** What people do about a problem as a whole. It changes no node, and all nodes show it. */
+/** Actions on a problem as a whole. They change no node, and all nodes show their effect. */
 import { Type } from 'typebox'
 import { actionsOn } from '../../../systems/contract/index.ts'
 import { type Problem, SILENCE_MINUTES_MAX } from '../../../wire/index.ts'
@@ -87,7 +87,7 @@ export const problemActions = [
 
 const NOBODY = 'Nobody has acknowledged it'
 
-/** @throws Error where nothing can be acknowledged any more */
+/** @throws {Error} If the problem is unknown or has ended. */
 function presentProblem(problem: Problem | undefined, id: string): Problem {
   if (problem === undefined)
     throw new Error(`there is no problem ${JSON.stringify(id)}, and was none in the last 24 hours`)

@@ -1,4 +1,4 @@
-/** Reads what somebody asks for by HTTP. */
+/** Parses an HTTP request for an action. */
 import { Type } from 'typebox'
 import { isObject } from '../../../base/index.ts'
 import { type ManagementOrder, RequestRefusal } from '../../../http-api/index.ts'
@@ -10,17 +10,23 @@ import type { ActionOrder } from './order.ts'
 export interface ActionRequest {
   readonly action: ListedAction
   readonly order: Omit<ActionOrder, 'at' | 'id' | 'node_id'>
-  /** The name of the thing, as typed by whoever asks; undefined: it was not typed. */
+  /**
+   * The target's name as the caller typed it to confirm the action, or undefined if it was not
+   * given.
+   */
   readonly confirm: string | undefined
 }
 
 type Body = Readonly<Record<string, unknown>>
 
 const SWITCH = { true: true, '': true, 1: true, false: false, 0: false } as const
-/** Programs of release 0.2.0 take a drained node back with `{"enabled": false}`. */
+/** Clients of release 0.2.0 undrain a node with `{"enabled": false}`. */
 const earlierDrain = frameSchema(Type.Object({ enabled: Type.Optional(Type.Boolean()) }))
 
-/** @throws RequestRefusal 400 or 403 */
+/**
+ * @throws {RequestRefusal} With status 400 if the request is invalid, or 403 if the actor may not
+ *   use `force`.
+ */
 export function actionRequest(
   listed: ListedAction,
   asked: ManagementOrder,
@@ -50,15 +56,15 @@ export function actionRequest(
       actor,
       address,
       permissions: ACTION_PERMISSIONS.filter((one) => permissions.includes(one)),
-      // Two people may take the same key.
+      // Prefix the key with the actor, because two people may choose the same key.
       key: idempotencyKey === undefined ? null : `${actor} ${idempotencyKey}`,
     },
   }
 }
 
 /**
- * Members that are null count as left out.
- * @throws RequestRefusal 400
+ * Removes null fields, which count as omitted.
+ * @throws {RequestRefusal} With status 400 if the body is not an object.
  */
 function withoutNulls(body: unknown): Body {
   if (body === undefined || body === null) return {}
@@ -67,8 +73,9 @@ function withoutNulls(body: unknown): Body {
 }
 
 /**
- * The action that a body asks for: a drain of release 0.2.0 may be an undrain.
- * @throws RequestRefusal 400
+ * Returns the action that a body requests. A drain request in the format of release 0.2.0 may mean
+ * an undrain.
+ * @throws {RequestRefusal} With status 400 if `enabled` is not a boolean.
  */
 function resolveAction(
   action: ListedAction,
@@ -82,7 +89,7 @@ function resolveAction(
   return { action: isOn ? action : (table.find('node', 'undrain') ?? action), body: others }
 }
 
-/** @throws RequestRefusal 400 */
+/** @throws {RequestRefusal} With status 400 if the value is not a recognised boolean. */
 function isDryRun(asked: unknown = 'false'): boolean {
   const known = SWITCH[String(asked) as keyof typeof SWITCH]
   if (known === undefined)

@@ -1,6 +1,6 @@
 /**
- * Takes back what a record is about, with the action that the record names: on whatever node that
- * is, and once.
+ * Undoes the change in an audit record by running the undo action that the record names. The action
+ * runs only once, on whichever node it concerns.
  */
 import { Type } from 'typebox'
 import { isObject } from '../../../base/index.ts'
@@ -27,7 +27,7 @@ export interface RevertsDeps {
   readonly targets: Pick<ActionTargets, 'resolve'>
   readonly orders: Pick<ActionOrders, 'perform'>
   readonly audit: Pick<Audit, 'record'>
-  /** Of all nodes of the cluster, the latest first. */
+  /** Returns the audit records of all nodes in the cluster, newest first. */
   records(): Promise<readonly AuditRecord[]>
 }
 
@@ -41,7 +41,7 @@ export function revertCommand(deps: RevertsDeps): ManagementCommand {
     path: '/audit/{id}/revert',
     description:
       'Undo a change by the id of its audit record, unless its subject has changed again since. Requires permission for the action that undoes it',
-    // The action that does it may need more.
+    // The undo action itself may require a higher permission.
     permission: 'acknowledge',
     query: { dry_run: 'true: change nothing, and answer what would be done' },
     body: Type.Object({ ...bodyMembers }),
@@ -69,7 +69,10 @@ export function revertCommand(deps: RevertsDeps): ManagementCommand {
 
 type Refused = Pick<ManagementOrder, 'actor' | 'address' | 'params'>
 
-/** @param after the records that came after it, the latest first */
+/**
+ * Returns the call that undoes a record, or the reason why it cannot be undone.
+ * @param after The later records, newest first.
+ */
 function wayBack(
   record: AuditRecord,
   after: readonly AuditRecord[],
@@ -90,7 +93,10 @@ function wayBack(
     : { why: `${since.actor} has changed it since: ${since.text}` }
 }
 
-/** @throws RequestRefusal */
+/**
+ * Runs the undo action. Rejects with `RequestRefusal` if it is refused or there is nothing left to
+ * undo.
+ */
 async function takeBack(
   { orders, table, targets }: RevertsDeps,
   asked: ManagementOrder,
@@ -112,7 +118,8 @@ async function takeBack(
     )
   const whole = { ...asked, body: isObject(body) ? { ...input, ...body } : (body ?? input) }
   const request = actionRequest(listed, whole, targets.resolve(subject, target), table)
-  // Whoever asks for it, and at whatever node: it is done once.
+  // The key depends only on the record, so the undo runs once, regardless of the actor and the node
+  // that is asked.
   const order = { ...request.order, key: `revert ${id}`, reverts: id }
   const { is_repeated: isRepeated, ...answer } = await orders.perform({ ...request, order })
   if (answer.status === 'unchanged')

@@ -1,6 +1,6 @@
 /**
- * What operators do to the routes of a node to other clusters. What they change ends with the
- * process; the settings say what holds after a restart.
+ * Operator actions on a node's routes to other clusters. The changes last until the process ends;
+ * after a restart, the settings apply again.
  */
 import { isDeepStrictEqual } from 'node:util'
 import { type Static, type TObject, Type } from 'typebox'
@@ -18,7 +18,10 @@ type Direction = (typeof DIRECTIONS)[number]
 
 const names = (description: string) =>
   Type.Optional(Type.Array(Type.String({ minLength: 1 }), { description, maxItems: 1_000 }))
-/** As the settings name them, each a condition; those that are left out restrict nothing. */
+/**
+ * The conditions of a route policy, named as in the settings. An omitted condition restricts
+ * nothing.
+ */
 const conditions = {
   max_hops: Type.Optional(Type.Integer({ minimum: 1, description: 'Longest route' })),
   allowed_destinations: names('Only routes to these clusters'),
@@ -105,7 +108,8 @@ export const routeActions = [
       return {
         summary: `${name} took its routes to ${cluster} back from ${counted(receivers.length, 'neighbouring cluster')}`,
         details: { clusters: receivers },
-        // Routes to other clusters may be withdrawn too, and stay so.
+        // Undo only this cluster, because routes to other clusters may be withdrawn too and must
+        // stay so.
         undo: { action: 'recompute-routes', input: { destination_cluster: cluster } },
       }
     },
@@ -193,8 +197,10 @@ function notWithdrawn(name: string, cluster: string): string {
 }
 
 /**
- * @returns neighbouring clusters that have the routes.
- * @throws Error where there are none, and NeededError for clusters without another way
+ * Checks that the routes to a cluster can be withdrawn.
+ * @returns The neighbouring clusters that have received the routes.
+ * @throws {Error} If there are no routes to the cluster, or if it is this node's own cluster.
+ * @throws {NeededError} If a neighbour has no other known route and the action is not forced.
  */
 function withdrawable(
   { edges, running }: NodeControl,
@@ -223,8 +229,8 @@ function withdrawable(
 }
 
 /**
- * @returns clusters that are not on the map of links.
- * @throws NeededError where they could not be reached
+ * @returns The clusters that the link-state map cannot reach, if the mode is `only`.
+ * @throws {NeededError} If there are such clusters and the action is not forced.
  */
 function checkMap(
   { running }: NodeControl,
@@ -251,9 +257,9 @@ function refusedBy(
 }
 
 /**
- * With the weights that the node has now.
- * @returns null for one that is as good as none.
- * @throws SettingsError for names that are no patterns
+ * Builds a route policy from the conditions, keeping the node's current weights.
+ * @returns The policy, or null if it is equivalent to having no policy.
+ * @throws {SettingsError} If a name is not a valid pattern.
  */
 function policyFrom(
   { fabric }: NodeControl['running'],

@@ -1,4 +1,4 @@
-/** Reading the settings file of a node again, while it runs. */
+/** Reloads the settings file of a running node. */
 import { changedSettings, SettingsError, snakeCase } from '../../../settings/index.ts'
 import { actionsOn, NeededError } from '../../../systems/contract/index.ts'
 import { changedByHand } from '../../lifecycle/changed-by-hand.ts'
@@ -41,8 +41,8 @@ export const settingsActions = [
 ]
 
 /**
- * Changes nothing.
- * @throws Error naming all that is wrong in the file
+ * Reads the settings file and returns the differences without applying them.
+ * @throws {Error} If there is no settings file, or if it is invalid. The error lists all problems.
  */
 function readAgain({ log, running, settings }: SettingsControl) {
   if (settings.again === undefined)
@@ -66,8 +66,9 @@ function readAgain({ log, running, settings }: SettingsControl) {
 }
 
 /**
- * A newer version that is installed by now may know more settings, so force goes past it.
- * @throws NeededError where a process that starts now would end at once
+ * Checks that the settings file is valid before a restart. `force` skips this check, because a
+ * newly installed version may support more settings.
+ * @throws {NeededError} If a process started now would exit immediately.
  */
 export function checkStart({ settings }: Pick<SettingsControl, 'settings'>): void {
   try {

@@ -1,6 +1,6 @@
 /**
- * Planned work: what operators say beforehand, so that its problems notify nobody. It changes no
- * node, and all nodes know it.
+ * Silences let operators announce planned work, so that the resulting problems send no
+ * notifications. A silence changes no node and is shared by all nodes.
  */
 import { Type } from 'typebox'
 import { type ActionOrder, actionsOn } from '../../../systems/contract/index.ts'
@@ -14,7 +14,7 @@ import { whatOf } from './order.ts'
 
 export interface SilenceControl {
   readonly silences: Pick<Silences, 'of' | 'set'>
-  /** Of the node that is asked. */
+  /** The name of the node that received the request. */
   readonly name: string
   nodes(): readonly Pick<NodeRow, 'cluster_id'>[]
 }
@@ -40,7 +40,7 @@ function silencing(subject: Silence['subject'], whose: string) {
     action({
       ...shared,
       name: 'silence',
-      // Several of them stand beside one problem.
+      // The title names the subject, because several silence actions appear next to one problem.
       title: `Silence this ${subject}`,
       description: `Suppress notifications for problems of ${whose} during planned work. The problems are still shown, marked as silenced`,
       done: 'silenced',
@@ -103,14 +103,16 @@ function silencing(subject: Silence['subject'], whose: string) {
   ]
 }
 
-/** For the rest of its time, with the reason that was given. */
+/**
+ * Returns the undo action that restores a silence for its remaining time, with its original reason.
+ */
 function silencedAgain({ reason, until }: Silence, now: number) {
   return { action: 'silence', input: { minutes: Math.ceil((until - now) / 60), reason } }
 }
 
 /**
- * Nodes are looked up before.
- * @throws Error
+ * Checks that a cluster or kind of problem exists. Nodes have already been resolved at this point.
+ * @throws {Error} If the id is unknown.
  */
 function refuseUnknown(
   { nodes }: Pick<SilenceControl, 'nodes'>,

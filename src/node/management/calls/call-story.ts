@@ -1,11 +1,11 @@
-/** One call from its arrival to its answer, as the node knows it that it came to. */
+/** Describes one call from its arrival to its response, as seen by the node that received it. */
 import type { CallStory } from '../../../http-api/index.ts'
 import type { CallRow, CallSpan, MonitoringEvent } from '../../../wire/index.ts'
 
 export interface StorySources {
   readonly nodeId: string
   nameOf(nodeId: string): string
-  /** In the order of time. */
+  /** Returns the events of a call in chronological order. */
   eventsOf(id: string): readonly MonitoringEvent[]
   noted(id: string): Omit<CallRow, 'node_id'> | undefined
 }
@@ -29,7 +29,7 @@ export function storyOf(sources: StorySources, id: string): CallStory | undefine
     .map((event): CallSpan => {
       const { error_message: error, event_type: type, latency_ms: ms, timestamp } = event
       const about = event.metadata as About
-      // What another node did is known by the time its answer took.
+      // Work on another node is represented by the time that its response took.
       const where = about.target_node ?? nodeId
       return {
         node_id: where,
@@ -49,7 +49,7 @@ export function storyOf(sources: StorySources, id: string): CallStory | undefine
   }
 }
 
-/** Null: nowhere. */
+/** Returns the node on which a call ran, or null if it was refused and did not run. */
 export function ranOn(
   { eventsOf, nodeId }: Pick<StorySources, 'eventsOf' | 'nodeId'>,
   { id, outcome }: Pick<CallRow, 'id' | 'outcome'>,

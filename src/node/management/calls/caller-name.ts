@@ -3,7 +3,10 @@ import { type Caller, knownIdentity } from '../../../rpc/index.ts'
 
 const TEXT_MAX = 300
 
-/** Names a caller by its credential, else as it calls itself, else by its address. */
+/**
+ * Names a caller by its credential if it has one, otherwise by its self-reported name or its
+ * address.
+ */
 export function callerName(caller: Caller): string {
   return caller.connectionId === ''
     ? 'this node'

@@ -1,5 +1,5 @@
 /**
- * The latest calls that came in here and were refused, failed or took long: the others are only
+ * Keeps the latest incoming calls that were refused, failed or were slow. All other calls are only
  * counted.
  */
 import { BoundedQueue, type Clock, copiedText } from '../../../base/index.ts'
@@ -22,13 +22,19 @@ type CallNote = Omit<CallRow, 'node_id'>
 
 export type RanCall = Pick<CallRow, 'at' | 'duration_ms' | 'function'>
 
-/** A call that takes longer is slow, unless its function waits for something to come. */
+/**
+ * A call that takes longer than this counts as slow, unless its function is designed to wait for
+ * something.
+ */
 export const SLOW_MS = 1_000
 const CALLS_MAX = 1_000
 const LONG_MAX = 100
 const TEXT_MAX = 300
 
-/** Not run at all: nobody has the function, or nobody may or can take the call now. */
+/**
+ * The error codes of calls that did not run at all, because the function is unknown, forbidden,
+ * rate limited or overloaded.
+ */
 const REFUSALS: ReadonlySet<unknown> = new Set([
   RPC_CODES.commandNotFound,
   RPC_CODES.forbidden,
@@ -43,8 +49,8 @@ export function createCallNotes(clock: Pick<Clock, 'wall'>) {
 
   return {
     /**
-     * Returns the note.
-     * @param error undefined: it took long
+     * Records a call and returns the record.
+     * @param error The call's error, or undefined if the call was only slow.
      */
     note({ cmds, u }: RpcRequest, caller: Caller, durationMs: number, error: unknown): CallNote {
       const call = {
@@ -64,19 +70,19 @@ export function createCallNotes(clock: Pick<Clock, 'wall'>) {
       return call
     },
     /**
-     * A command of another node took long here. That node notes the call; this one has to know what
-     * ran while it stood still.
+     * Records a slow command that ran here for another node. That node records the call itself, but
+     * this node must know what ran during an event loop stall.
      */
     noteLong(fun: string, durationMs: number) {
       const at = clock.wall() - durationMs / 1000
       long.push({ function: copiedText(fun, TEXT_MAX), at, duration_ms: durationMs })
     },
-    /** All that took long here, or failed, the latest first. */
+    /** Returns all recorded slow, failed and refused calls, newest first. */
     ran: (): readonly RanCall[] => [...calls, ...long].sort((a, b) => b.at - a.at),
-    /** The latest first, as far as this node knows where they ran. */
+    /** Returns the recorded calls, newest first, without the node on which they ran. */
     latest: () => [...calls].reverse(),
     find: (id: string) => [...calls].find((call) => call.id === id),
-    /** Who was refused each function, the latest first. */
+    /** Returns the refused callers of each function, most recent first. */
     refusedCallers(): ReadonlyMap<string, ReadonlySet<string>> {
       const refused = [...calls].reverse().filter(({ outcome }) => outcome === 'refused')
       const byFunction = Map.groupBy(refused, (call) => call.function)
@@ -94,7 +100,7 @@ function outcomeOf(error: unknown): CallOutcomeKind {
   return REFUSALS.has(rpcCode) ? 'refused' : 'failed'
 }
 
-/** With its cause, which is what the caller reads too. */
+/** Returns the error message including its cause, as the caller sees it. */
 function reasonOf(error: unknown): string {
   const object = error instanceof RpcError ? error.toObject() : error
   if (!isErrorObject(object)) return errorLine(error)

@@ -14,14 +14,14 @@ export interface TraceSources {
   nameOf(nodeId: string): string
 }
 
-/** Each round of questions follows the trace over one more hop. */
+/** Maximum number of query rounds. Each round follows the trace over one more hop. */
 const ROUNDS_MAX = 8
 const IDS_PER_ROUND_MAX = 200
 const BARS_MAX = 500
 
 /**
- * Adds the nested calls and jobs to the story of a request.
- * @param story What the entry node knows of the request, if it still knows anything.
+ * Adds the nested calls and jobs to the description of a request.
+ * @param story What the entry node knows about the request, if it still knows anything.
  */
 export async function withNestedWork(
   sources: TraceSources,
@@ -79,7 +79,8 @@ class Waterfall {
 
   #addStep(parent: PlacedSpan, step: NestedStep, depth: number): void {
     const { error, id, ms, name, offset_ms } = step
-    // The span of a call says more than its step. The spans of a send are the message's deliveries.
+    // For a call, its own span has more detail than the step. For a send, the spans are the
+    // message's deliveries.
     if (this.#spans.get(id)?.[0]?.name === name) return this.addSpans(id, depth)
     const at = parent.at + offset_ms / 1000
     this.#add(

@@ -1,4 +1,4 @@
-/** Functions and topics of all nodes, as the catalog has them. */
+/** Builds the rows for the functions and topics of all nodes from the catalog. */
 
 import { compareVersions, parseVersion, threeDigits } from '../../../base/index.ts'
 import type { Catalog } from '../../../fabric/index.ts'
@@ -18,8 +18,8 @@ export interface CatalogSources {
 }
 
 /**
- * By their names. Those that every node has by itself are left out.
- * @param numbers of all nodes that answered
+ * Returns one row per function, sorted by name. Built-in functions are omitted.
+ * @param numbers The statistics from all nodes that responded.
  */
 export function functionRows(
   { catalog, isBuiltin, row }: CatalogSources,
@@ -30,7 +30,8 @@ export function functionRows(
     catalog.list('functions').filter(({ identity }) => !isBuiltin(identity.name)),
     ({ identity }) => identity.name,
   )
-  // A function that is asked for and that nobody has is what an operator looks for.
+  // Include functions that are called but that no node offers, because operators look for exactly
+  // these.
   for (const { name, refused } of numbers)
     if (refused > 0 && !byName.has(name) && !isBuiltin(name)) byName.set(name, [])
   return [...byName]
@@ -51,7 +52,7 @@ export function functionRows(
           all.filter((one) => one.is_failing === true).length,
         ),
         calls_per_second: threeDigits(calls),
-        // Of no calls none has failed.
+        // Without calls there is no failure rate.
         failed_percent:
           calls === 0
             ? null
@@ -67,12 +68,13 @@ export function functionRows(
 }
 
 /**
- * Each node counts as much as calls came to it: one that is slow and has few is no slow function.
+ * Averages the 95th percentiles, weighted by each node's call rate, so that one slow node with few
+ * calls does not make the function look slow.
  */
 function p95Of(numbers: readonly FunctionNumbers[]): number | null {
   const measured = numbers.filter(({ p95_ms }) => typeof p95_ms === 'number')
   const calls = sum(measured.map((one) => one.calls_per_second))
-  // Calls of a moment ago are no rate yet.
+  // Very recent calls have no rate yet, so weight the nodes equally in that case.
   const weights = measured.map((one) =>
     calls === 0 ? 1 / measured.length : one.calls_per_second / calls,
   )
@@ -86,14 +88,14 @@ function sum(numbers: readonly number[]): number {
 }
 
 /**
- * By their patterns.
- * @param rates of all nodes that answered
+ * Returns one row per topic pattern, sorted by pattern.
+ * @param rates The message rates from all nodes that responded.
  */
 export function topicRows(
   { catalog }: Pick<CatalogSources, 'catalog'>,
   rates: ReturnType<WorkRates['topics']>,
 ): TopicRow[] {
-  // Each subscriber gets the same messages.
+  // Every subscriber receives the same messages, so use the highest rate and not the sum.
   const fastest = new Map<string, number>()
   for (const [pattern, rate] of rates)
     fastest.set(pattern, Math.max(rate, fastest.get(pattern) ?? 0))
@@ -117,14 +119,14 @@ function shortOrNull(rate: number | undefined): number | null {
   return rate === undefined ? null : threeDigits(rate)
 }
 
-/** In which a node takes no calls, the least bad first. */
+/** The statuses in which a node accepts no calls, least severe first. */
 const NOT_SERVING: readonly ManagedStatus[] = ['drained', 'detached', 'unavailable']
 
 /**
- * A function is as well as its own calls: a node can be critical because of another function, and
- * serve this one.
- * @param ofNodes those that have it
- * @param failing on how many of them it fails
+ * Returns a function's status, which depends on its own calls. A node can be critical because of
+ * another function and still serve this one.
+ * @param ofNodes The statuses of the nodes that offer the function.
+ * @param failing The number of these nodes on which it is failing.
  */
 function statusOf(ofNodes: readonly ManagedStatus[], failing: number): ManagedStatus {
   const serving = ofNodes.filter((status) => !NOT_SERVING.includes(status)).length

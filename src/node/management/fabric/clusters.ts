@@ -1,12 +1,12 @@
-/** Clusters as sums of their nodes, and what is known of the links between them. */
+/** Aggregates nodes into clusters, and lists the known links between clusters. */
 import { threeDigits } from '../../../base/index.ts'
 import type { ClusterEdge, ClusterRow, ManagedStatus, NodeRow } from '../../../wire/index.ts'
 import type { Fabric } from '../../wiring/fabric.ts'
 import { together } from '../nodes/vitals.ts'
 
 /**
- * @param nodes by their ids.
- * @returns by their ids
+ * @param nodes The nodes, sorted by id.
+ * @returns The clusters, sorted by id.
  */
 export function clusterRows(nodes: readonly NodeRow[]): ClusterRow[] {
   return [...Map.groupBy(nodes, ({ cluster_id }) => cluster_id)]
@@ -25,7 +25,7 @@ export function clusterRows(nodes: readonly NodeRow[]): ClusterRow[] {
     .sort((a, b) => (a.cluster_id < b.cluster_id ? -1 : 1))
 }
 
-/** As bad as the worst of its nodes: one that is gone is not hidden behind one that is slow. */
+/** Derives a cluster's status from its worst node, so that a slow node does not mask a lost one. */
 function statusOf(
   counts: Partial<Record<ManagedStatus, number>>,
   nodes: number,
@@ -55,8 +55,8 @@ export interface EdgeDeps {
 }
 
 /**
- * Links of this node, lost ones among them, then those on the ways that other clusters have
- * announced.
+ * Returns this node's links to other clusters, including lost ones, followed by the links on routes
+ * that other clusters have announced.
  */
 export function clusterEdges({
   clusterId: own,

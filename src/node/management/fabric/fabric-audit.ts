@@ -6,8 +6,8 @@ import type { Asking } from '../node-queries.ts'
 type Range = { readonly since: number; readonly until: number }
 
 /**
- * Questions that nodes ask each other. A type, not an interface: its members are looked up by the
- * name of a question.
+ * The query between nodes for audit records. This is a type and not an interface, because its
+ * members are looked up by query name.
  */
 export type AuditAnswers = {
   audit(range: Range, askingCluster?: string): Promise<readonly AuditRecord[] | undefined>
@@ -21,7 +21,7 @@ export interface FabricAuditDeps {
   others(isWanted: (row: NodeRow) => boolean): readonly NodeRow[]
 }
 
-/** Of one node. */
+/** Maximum number of records from one node. */
 const RECORDS_MAX = 1_000
 
 export function createFabricAudit({ asking, audit, clusterId, nodeId, others }: FabricAuditDeps) {
@@ -44,8 +44,8 @@ export function createFabricAudit({ asking, audit, clusterId, nodeId, others }: 
       const all = [...own, ...answers.flatMap(({ answer }) => answer)]
       const ordered = new Set(all.flatMap(({ id, through }) => (through === null ? id : [])))
       const rows = all
-        // An order for another node is recorded on both, by nodes of release 0.2.0 under different
-        // ids.
+        // An order for another node is recorded on both nodes, so drop the duplicate. Nodes of
+        // release 0.2.0 record it under different ids.
         .filter(
           ({ action, id, through }) =>
             through === null || !(action === undefined ? answered.has(through) : ordered.has(id)),

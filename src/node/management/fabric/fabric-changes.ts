@@ -1,6 +1,6 @@
 /**
- * Notes what the fabric does: nodes that start, vanish, leave or change their version, and clusters
- * that lose or make their link.
+ * Records changes in the fabric: nodes that start, vanish, leave or change their version, and
+ * clusters that gain or lose a link.
  */
 import {
   type Cancel,
@@ -39,15 +39,18 @@ export interface FabricChangesDeps {
 
 interface KnownNode {
   readonly row: NodeRow
-  /** Of its process. */
+  /** The instance id of the node's process. */
   readonly instance: string | undefined
 }
 
 const NAMESPACE = 'changes'
 const LOOK_MS = 5_000
-/** This node's own start counts, and that of nodes which were started together with it, s. */
+/**
+ * Node starts up to this long before this node's own start are recorded, which covers this node and
+ * those started together with it.
+ */
 const BEGINNING_SECONDS = 10
-/** A node that has just started learns of the others one by one, s. */
+/** How long a newly started node needs to discover the existing nodes and links. */
 const SETTLING_SECONDS = 30
 
 export class FabricChanges {
@@ -71,7 +74,7 @@ export class FabricChanges {
     this.#startedAt = env.clock.wall()
   }
 
-  /** The latest first. */
+  /** Returns the changes in a time range, newest first. */
   between(since: number, until: number): readonly Change[] {
     const { problems } = this.#deps
     return this.#list.between(since, until, [...problems.present(), ...problems.past()])
@@ -81,7 +84,10 @@ export class FabricChanges {
     return this.#list.knownSince
   }
 
-  /** @throws StorageError (by way of the promise) */
+  /**
+   * Restores the stored changes and starts watching. Rejects with `StorageError` if the storage
+   * cannot be read.
+   */
   async start(storage: Pick<StateStorage, 'keys'> | undefined): Promise<void> {
     const found =
       storage === undefined
@@ -133,7 +139,10 @@ export class FabricChanges {
     this.#note({ type, at, text: `${name} ${what}.`, subjects, many, clusterId: cluster_id })
   }
 
-  /** A node that was not known before: it has just started, or this node has just learned of it. */
+  /**
+   * Handles a previously unknown node, which has either just started or just been discovered by
+   * this node.
+   */
   #noteNewNode({ instance, row }: KnownNode): void {
     if (row.status === 'unavailable') return
     const now = this.#clock.wall()
@@ -184,7 +193,7 @@ export class FabricChanges {
       else this.#compare(node, known)
     }
     for (const [id, { row }] of before) {
-      // One that vanished is forgotten after a while, which is no news.
+      // A vanished node is eventually forgotten, which is not a change worth recording.
       if (!this.#nodes.has(id) && row.status !== 'unavailable')
         this.#noteNode('node_left', row, 'left', 'nodes left')
     }
@@ -197,7 +206,8 @@ export class FabricChanges {
       const was = this.#links.get(key)
       this.#links.set(key, edge)
       const isUp = status === 'up'
-      // Links between other clusters come to be known when a route begins to lead over them.
+      // Only this node's own links count as new. Links between other clusters merely become known
+      // when a route starts to use them.
       const isNew =
         was === undefined &&
         isUp &&
@@ -224,7 +234,7 @@ export class FabricChanges {
     this.#acknowledged.add(id)
     if (this.#acknowledged.size > 1_000)
       this.#acknowledged.delete(this.#acknowledged.values().next().value as string)
-    // Taken up from an earlier run.
+    // The acknowledgement dates from before this node started.
     if (by.at < this.#startedAt) return
     const clusterId = this.#deps.table.row(about[0] ?? '')?.cluster_id ?? null
     this.#note({

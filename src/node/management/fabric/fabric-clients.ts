@@ -1,6 +1,6 @@
 /**
- * Clients of all nodes of this cluster that can be asked. Other clusters learn neither their
- * addresses nor the names of their tokens.
+ * Lists the clients of all reachable nodes in this cluster. Other clusters learn neither the
+ * clients' addresses nor the names of their tokens.
  */
 import {
   type ClientsFilter,
@@ -22,13 +22,13 @@ import { resolveNode } from '../nodes/find-node.ts'
 import type { NodeTable } from '../nodes/node-table.ts'
 
 /**
- * Questions that nodes ask each other. A type, not an interface: its members are looked up by the
- * name of a question.
+ * The queries between nodes about clients. This is a type and not an interface, because its members
+ * are looked up by query name.
  */
 export type ClientAnswers = {
-  /** Undefined: the asker is of another cluster. */
+  /** Returns this node's clients, or undefined if the asking node belongs to another cluster. */
   clients(question: ClientsQuestion, askingCluster?: string): OwnClientList | undefined
-  /** Messages that a consumer has of a queue of this node. */
+  /** Returns the messages that a consumer holds from a queue on this node. */
   heldBy(
     question: HeldQuestion,
     askingCluster?: string,
@@ -37,7 +37,7 @@ export type ClientAnswers = {
 
 export interface FabricClientsDeps {
   readonly running: RunningFabric
-  /** Of this node. */
+  /** The name of this node. */
   readonly name: string
   readonly table: NodeTable
   readonly asking: Asking<ClientAnswers>
@@ -46,7 +46,7 @@ export interface FabricClientsDeps {
 
 export class FabricClients {
   readonly answers: ClientAnswers
-  /** For actions. */
+  /** The interface that client actions use. */
   readonly control: ClientControl
   readonly #deps: FabricClientsDeps
   readonly #own: OwnClients
@@ -79,15 +79,15 @@ export class FabricClients {
     })
   }
 
-  /** @throws RequestRefusal for a node that is not known */
+  /** Lists the clients. Rejects with `RequestRefusal` if the filter names an unknown node. */
   async view({ node, text }: ClientsFilter): ReturnType<ManagementViews['clients']> {
     const { asking, others, running, table } = this.#deps
     const at = node === undefined ? null : resolveNode(table, node)
     if (at === undefined) throw new RequestRefusal(404, `no node ${node} is known here`)
     const question = { node: at, text }
     const having = new Set(running.fabric.catalog.list('queues').map(({ node_id }) => node_id))
-    // Only some can be asked at once: the node that is meant, then those whose queues the clients
-    // may use.
+    // Only a limited number of nodes can be queried at once. Prefer the requested node, then nodes
+    // with queues that the clients may use.
     const rank = (id: string): number => 2 * Number(id !== at) + Number(!having.has(id))
     const { clusterId } = running.host.settings
     const ids = others().flatMap((row) => (row.cluster_id === clusterId ? [row.node_id] : []))
@@ -107,7 +107,7 @@ export class FabricClients {
   }
 }
 
-/** With the messages that its process got through its node. */
+/** Adds the messages that the client's process holds from queues on other nodes. */
 function withAway(row: ClientRow, away: readonly AwayMessages[]): ClientRow {
   const more = away.filter(
     ({ program, through }) => program === row.program && through === row.node_id,

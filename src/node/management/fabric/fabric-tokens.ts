@@ -1,12 +1,15 @@
-/** Signed tokens that the nodes of a cluster know, with when each was used last. */
+/**
+ * Lists the signed tokens that the nodes of a cluster know, with the time at which each was last
+ * used.
+ */
 import type { NodeRow, TokenRow } from '../../../wire/index.ts'
 import type { NodeTokens } from '../../tokens/node-tokens.ts'
 import { mergedTokenRows, ownTokenRows } from '../../tokens/token-rows.ts'
 import type { Asking } from '../node-queries.ts'
 
 /**
- * Questions that nodes ask each other. A type, not an interface: its members are looked up by the
- * name of a question.
+ * The query between nodes for tokens. This is a type and not an interface, because its members are
+ * looked up by query name.
  */
 export type TokenAnswers = {
   tokens(question: null, askingCluster?: string): readonly TokenRow[] | undefined

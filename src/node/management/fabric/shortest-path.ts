@@ -1,7 +1,7 @@
-/** The shortest way along known links, for clusters of which no node can be asked. */
+/** Finds the shortest path over known links, for clusters none of whose nodes can be queried. */
 import type { ClusterEdge } from '../../../wire/index.ts'
 
-/** Null: none is known. */
+/** Returns the shortest path between two clusters, or null if none is known. */
 export function wayAlong(edges: readonly ClusterEdge[], from: string, to: string): string[] | null {
   const paths = new Map([[from, [from]]])
   for (const [cluster, path] of paths) {

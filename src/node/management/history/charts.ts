@@ -1,8 +1,8 @@
 /**
- * Numbers over the last 24 hours, for charts: of this node, of the fabric and of each of its
- * clusters as far as their nodes report them, and whatever else is given (queues, systems). Of
- * other nodes the last two hours are kept, for when they cannot be asked any more. Memory is
- * bounded by the number of scopes.
+ * Metric history of the last 24 hours, for charts. It covers this node, the fabric and each cluster
+ * as far as their nodes report, and any other scope supplied (queues, systems). For other nodes the
+ * last two hours are kept, in case they can no longer be queried. Memory is bounded by the number
+ * of scopes.
  */
 import type { Cancel, Env } from '../../../base/index.ts'
 import { createMetricHistory, type MetricHistory } from '../../../telemetry/index.ts'
@@ -12,7 +12,7 @@ import { createMinuteHistory, type Numbers, type SubjectHistory } from './minute
 export interface ChartQuestion {
   readonly scope: string
   readonly metrics: readonly string[]
-  /** Unix seconds. */
+  /** The start of the range, in Unix seconds. */
   readonly since: number
   readonly until: number
   readonly stepSeconds: number
@@ -26,9 +26,12 @@ const HOUR_SECONDS = 3_600
 const MINUTE_SECONDS = 60
 
 const COLLECTED_A_MINUTE = 12
-/** An hour before a node was gone is there for as long as the node is remembered: another hour. */
+/**
+ * Two hours are kept, so that the hour before a node was lost stays available for the further hour
+ * in which the node is remembered.
+ */
 const REPORTS = { minutes: 120, subjectsMax: 500 } as const
-/** What nodes report. */
+/** The metrics that nodes report to each other. */
 export const REPORTED_METRICS = [
   'calls_per_second',
   'failed_percent',
@@ -40,9 +43,9 @@ export const REPORTED_METRICS = [
 ] as const
 
 /**
- * @param read what there is now, by scope: the most important first
- * @param readMinute the same of scopes that may be many: kept by the minute only
- * @param readReports the same of other nodes that are there: the nearest first
+ * @param read Returns the current values by scope, most important first.
+ * @param readMinute Like `read`, for scopes that may be numerous. They are kept only per minute.
+ * @param readReports Like `read`, for the other live nodes, nearest first.
  */
 export function createCharts(
   { clock, timers }: Pick<Env, 'clock' | 'timers'>,
@@ -50,7 +53,7 @@ export function createCharts(
   readMinute: () => Iterable<readonly [scope: string, Numbers]> = () => [],
   readReports: () => Iterable<readonly [scope: string, Numbers]> = () => [],
 ) {
-  /** The one without news for longest first. */
+  /** The histories by scope, least recently updated first. */
   const histories = new Map<string, { readonly since: number; readonly history: MetricHistory }>()
   const minutes = createMinuteHistory(clock)
   const reports = createMinuteHistory(clock, REPORTS)
@@ -58,7 +61,7 @@ export function createCharts(
   let collected = 0
 
   function collect(): void {
-    // Not at the start, when the fabric is not known yet.
+    // Skip the first collection, when the fabric is not known yet.
     if (collected++ % COLLECTED_A_MINUTE === 1) {
       minutes.add(readMinute())
       reports.add(readReports())
@@ -104,7 +107,7 @@ export function createCharts(
   const aMinute = (): number => MINUTE_SECONDS
 
   return {
-    /** Undefined: nothing is known of the scope. */
+    /** Returns the timeline of a scope, or undefined if the scope is unknown. */
     timeline(question: ChartQuestion) {
       const known = histories.get(question.scope)
       if (known === undefined) {
@@ -113,19 +116,19 @@ export function createCharts(
       }
       const { history, since } = known
       const hours = Math.max(0, clock.wall() - question.since + MINUTE_SECONDS) / HOUR_SECONDS
-      // Of what is older than an hour a minute is kept as one point; the one in which they begin
-      // may have lost its own.
+      // Points older than an hour each cover a minute. So may those in the minute at the boundary,
+      // whose fine points may be gone.
       const covers = (at: number): number =>
         at >= clock.wall() - HOUR_SECONDS + MINUTE_SECONDS ? 0 : MINUTE_SECONDS
       const pointsOf = (metric: string): SubjectPoints => history.series(metric, hours)
       return drawn(question, since, pointsOf, covers)
     },
-    /** The same of another node: what it reported here. */
+    /** Like `timeline`, but built from what another node has reported to this one. */
     reportedBy(question: ChartQuestion) {
       const known = reports.of(question.scope)
       return known && drawn(question, known.since, known.points, aMinute)
     },
-    /** The last numbers that another node reported, and when. */
+    /** Returns the last values that another node reported, and their time. */
     lastReport(nodeId: string): { readonly at: number; readonly numbers: Numbers } | undefined {
       const known = reports.of(`node:${nodeId}`)
       const last = REPORTED_METRICS.flatMap((metric) => {
@@ -151,8 +154,9 @@ export function createCharts(
 type SubjectPoints = ReturnType<SubjectHistory['points']>
 
 /**
- * The mean of what lies in the step that ends at each time; null where nothing does.
- * @param covers how long before it a point of that time stands for, s
+ * Returns, for each time, the mean of the points in the step that ends there, or null if there are
+ * none.
+ * @param covers Returns how many seconds before its timestamp a point represents.
  */
 function spread(
   points: readonly (readonly [number, number])[],

@@ -1,6 +1,6 @@
 /**
- * Numbers of many subjects by the minute. With four metrics a day takes 23 kB, so there is room for
- * all clusters of a large fabric.
+ * Per-minute metric history for many subjects. A day of four metrics takes 23 kB, so there is room
+ * for all clusters of a large fabric.
  */
 import type { Clock } from '../../../base/index.ts'
 import type { TimeseriesPoint } from '../../../wire/index.ts'
@@ -8,9 +8,9 @@ import type { TimeseriesPoint } from '../../../wire/index.ts'
 export type Numbers = Readonly<Record<string, number | null | undefined>>
 
 export interface SubjectHistory {
-  /** Unix seconds. */
+  /** The start of the history, in Unix seconds. */
   readonly since: number
-  /** The oldest first. Undefined: there is no such metric. */
+  /** Returns the points of a metric, oldest first, or undefined if the metric is unknown. */
   points(metric: string): readonly TimeseriesPoint[] | undefined
 }
 
@@ -26,7 +26,7 @@ const METRICS_MAX = 8
 interface Kept {
   readonly since: number
   readonly columns: Map<string, Float32Array>
-  /** The last minute with numbers. */
+  /** The last minute for which values were added. */
   last: number
 }
 
@@ -46,7 +46,7 @@ export function createMinuteHistory(
     return added
   }
 
-  /** What is there from a day ago, and subjects of which there is nothing else. */
+  /** Clears a ring slot for reuse, and drops subjects that have no newer data. */
   function clear(slot: number): void {
     for (const [subject, { columns, last }] of kept) {
       if (minutes - last >= length) kept.delete(subject)
@@ -54,7 +54,7 @@ export function createMinuteHistory(
     }
   }
 
-  /** Undefined: there is no room for a further metric. */
+  /** Returns the column of a metric, or undefined if the limit on metrics has been reached. */
   function columnOf({ columns }: Kept, metric: string): Float32Array | undefined {
     const known = columns.get(metric)
     if (known !== undefined || columns.size >= METRICS_MAX) return known
@@ -64,7 +64,7 @@ export function createMinuteHistory(
   }
 
   return {
-    /** The numbers of this minute. */
+    /** Adds the values for the current minute. */
     add(rows: Iterable<readonly [subject: string, Numbers]>) {
       const slot = minutes % length
       times[slot] = clock.wall()

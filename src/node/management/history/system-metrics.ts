@@ -1,4 +1,7 @@
-/** What systems declare for the charts of their node: each metric with the sum of its series. */
+/**
+ * The metrics that systems declare for their node's charts. Each is charted as the sum of its
+ * series.
+ */
 import type { Clock } from '../../../base/index.ts'
 import type { SystemView } from '../../../http-api/index.ts'
 import { createCountRates, type MetricReading } from '../../../telemetry/index.ts'
@@ -23,9 +26,9 @@ export function createSystemNumbers(clock: Pick<Clock, 'monotonic'>, views: read
   }
 
   return {
-    /** As `SYSTEM.NAME`. */
+    /** Returns the chart names, in the form `SYSTEM.NAME`. */
     names: () => [...read()].map(([name]) => name),
-    /** To be called every few seconds: counters are charted by how fast they rise. */
+    /** Samples the metrics. Call it every few seconds, because counters are charted as rates. */
     look(): Numbers {
       const all = [...read()]
       counters.look(
@@ -45,7 +48,8 @@ export function createSystemNumbers(clock: Pick<Clock, 'monotonic'>, views: read
 }
 
 /**
- * The sum of its series. Undefined: it has labels and no series, so this node has no such thing.
+ * Returns the sum of a metric's series. A labelled metric without series does not apply to this
+ * node and yields undefined.
  */
 function sumOf({ metric, samples }: MetricReading): number | null | undefined {
   if (samples.length === 0) return metric.labels.length > 0 ? undefined : null
@@ -53,7 +57,7 @@ function sumOf({ metric, samples }: MetricReading): number | null | undefined {
   return values.reduce((sum, value) => sum + value, 0)
 }
 
-/** By which the timeline of a node knows a metric. */
+/** Returns the name of a metric in a node's timeline. */
 export function chartName(
   system: string,
   { name, type }: { readonly name: string; readonly type: string },

@@ -1,5 +1,5 @@
 /**
- * How much this node's functions are called, and how much is published to each pattern of topics.
+ * Measures the call rates of this node's functions and the publication rate of each topic pattern.
  */
 
 import { createCountRates, isFailing } from '../../../telemetry/index.ts'
@@ -10,11 +10,14 @@ import type { RunningFabric } from '../../wiring/running-fabric.ts'
 export type FunctionNumbers = Pick<FunctionRow, 'name' | 'refused'> & {
   readonly calls_per_second: number
   readonly failed_per_second: number
-  /** Absent: from a node of an older version. */
+  /** Older nodes do not report this. */
   readonly p95_ms?: number | null
-  /** Of calls that ran on this node. Absent: none failed, or the node is of an older version. */
+  /**
+   * The last error of a call that ran on this node. Absent if no call failed or the node is of an
+   * older version.
+   */
   readonly last_error?: NonNullable<FunctionRow['last_error']>
-  /** Most of its calls fail on this node. */
+  /** Whether most of the function's calls fail on this node. */
   readonly is_failing?: boolean
 }
 
@@ -30,8 +33,8 @@ export function createWorkRates({ host, nodeId }: RunningFabric, meters: Meters)
   const messages = createCountRates(clock)
 
   /**
-   * All subscribers to a pattern get the same messages: the one that has been there for longest has
-   * counted them all.
+   * Counts the messages per pattern. All subscribers to a pattern receive the same messages, so the
+   * oldest subscription has the full count.
    */
   function messagesByPattern(): Map<string, number> {
     const counts = new Map<string, number>()
@@ -46,7 +49,7 @@ export function createWorkRates({ host, nodeId }: RunningFabric, meters: Meters)
   }
 
   return {
-    /** Call it every few seconds. */
+    /** Samples the message counts. Call it every few seconds. */
     look() {
       messages.look(messagesByPattern())
     },
@@ -79,8 +82,8 @@ export function createWorkRates({ host, nodeId }: RunningFabric, meters: Meters)
       return [...found.values()]
     },
     /**
-     * By pattern, messages a second. A subscription to several patterns does not show which of them
-     * brought a message, and is left out.
+     * Returns the messages per second for each pattern. Subscriptions with several patterns are
+     * omitted, because it is unknown which pattern matched.
      */
     topics: () => [...messages.rates()].map(([pattern, rate = 0]) => [pattern, rate] as const),
   }

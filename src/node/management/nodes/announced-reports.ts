@@ -1,6 +1,6 @@
 /**
- * What nodes report of themselves in the tags of their report function: read once for each state of
- * the catalog.
+ * Reads what nodes announce about themselves in the tags of their report function. The result is
+ * cached per catalog generation.
  */
 import type { Catalog } from '../../../fabric/index.ts'
 import { REPORT_FUNCTION } from '../../../wire/index.ts'

@@ -1,12 +1,12 @@
-/** Finds the node that somebody names: people know it by its name, programs by its URL. */
+/** Resolves a reference to a node. People use its name, and applications use its URL. */
 import { isSameNodeUrl } from '../../../base/index.ts'
 import { RequestRefusal } from '../../../http-api/index.ts'
 import type { NodeTable } from './node-table.ts'
 
 /**
- * @param asked a name, or a URL however it is spelt
- * @returns its id; undefined for a node that is not known
- * @throws RequestRefusal 409 where several nodes have the name
+ * @param asked A name, or any spelling of the node's URL.
+ * @returns The node id, or undefined if the node is unknown.
+ * @throws {RequestRefusal} With status 409 if several nodes have the name.
  */
 export function resolveNode(
   table: Pick<NodeTable, 'row' | 'rows'>,

@@ -1,4 +1,4 @@
-/** Where the dashboard can be read once this node does not answer. */
+/** Lists the dashboards of other nodes, as fallbacks for when this node stops responding. */
 import { isOnLoopback } from '../../../telemetry/index.ts'
 import type { Whoami } from '../../../wire/index.ts'
 import type { Fabric } from '../../wiring/fabric.ts'
@@ -14,7 +14,8 @@ export interface NeighbourSources {
 const PAGES_MAX = 5
 
 /**
- * Of linked nodes. A service that listens for its own machine only is of use on that machine alone.
+ * Returns the dashboards of linked nodes. One that listens only on loopback is included only if it
+ * is on the same host.
  */
 export function pagesOfNeighbours({ nameOf, nodeId, peers }: NeighbourSources): Page[] {
   const here = URL.parse(nodeId)?.hostname
@@ -22,7 +23,7 @@ export function pagesOfNeighbours({ nameOf, nodeId, peers }: NeighbourSources): 
     .links()
     .flatMap(({ node_url: id }): Page[] => {
       const url = URL.parse(peers.statusOf(id)?.monitoring_url ?? '')
-      // Another node sent it, and it becomes a link.
+      // Accept only HTTP URLs, because the value comes from another node and is rendered as a link.
       if (url === null || !/^https?:$/.test(url.protocol)) return []
       const isReachable = !isOnLoopback(url.hostname) || URL.parse(id)?.hostname === here
       return isReachable ? [{ name: nameOf(id), url: url.origin }] : []

@@ -1,6 +1,6 @@
 /**
- * Sends changes among the nodes to those who follow: states at once, numbers once a second. Nothing
- * runs while nobody follows.
+ * Publishes node changes to the event stream: state changes as soon as they are detected, and
+ * metrics once per second. Nothing runs while there are no subscribers.
  */
 
 import type { Cancel, Timers } from '../../../base/index.ts'
@@ -10,14 +10,14 @@ import type { NodeTable } from './node-table.ts'
 import { VITALS } from './vitals.ts'
 
 const LOOK_MS = 1_000
-/** So that one event is no larger than a reader takes at once. */
+/** Limits the size of an event to what a reader can handle at once. */
 const ROWS_PER_EVENT_MAX = 100
-/** Of more, a reader better reads the list anew. */
+/** If more rows than this have changed, readers are told to reload the list instead. */
 const ROWS_SENT_MAX = 500
 
 /**
- * What is no number, and says something else when it changes. `last_seen` and `observed_at` change
- * all the time, and say nothing by themselves.
+ * The non-numeric fields whose changes are state changes. `last_seen` and `observed_at` are
+ * excluded, because they change constantly and mean nothing by themselves.
  */
 const STATES = [
   'name',
@@ -29,7 +29,7 @@ const STATES = [
   'version',
 ] as const
 
-/** Returns how to stop. */
+/** Starts publishing node changes and returns a function that stops it. */
 export function followNodes(timers: Timers, events: FollowedEvents, table: NodeTable): Cancel {
   let known: ReadonlyMap<string, NodeRow> = new Map()
   let cancel: Cancel | undefined
@@ -38,7 +38,7 @@ export function followNodes(timers: Timers, events: FollowedEvents, table: NodeT
     if (!events.isFollowed()) return stop()
     const before = known
     known = table.byId()
-    // The table keeps the row of a node in which nothing has changed.
+    // The table reuses the row object of an unchanged node.
     const changed = [...known.values()].filter((row) => before.get(row.node_id) !== row)
     const hasNewState = (row: NodeRow): boolean => {
       const old = before.get(row.node_id)
@@ -58,7 +58,10 @@ export function followNodes(timers: Timers, events: FollowedEvents, table: NodeT
     if (numbers.length > 0) events.publish('numbers', { columns: columnsOf(numbers, before) })
   }
 
-  /** Of one node or cluster, it can be asked for by that. */
+  /**
+   * Publishes state changes. An event about a single node or cluster is tagged with it, so that
+   * readers can filter.
+   */
   function reportStates(nodes: readonly NodeRow[]): void {
     const [{ cluster_id, node_id }] = nodes as readonly [NodeRow]
     const isOfOne = nodes.every((one) => one.cluster_id === cluster_id)
@@ -82,7 +85,7 @@ export function followNodes(timers: Timers, events: FollowedEvents, table: NodeT
   return stop
 }
 
-/** @param before columns in which nothing has changed since are left out */
+/** @param before The previous rows. Columns that have not changed since then are omitted. */
 function columnsOf(
   rows: readonly NodeRow[],
   before: ReadonlyMap<string, NodeRow>,

@@ -1,4 +1,4 @@
-/** Everything that one node knows of another, or of itself. */
+/** Collects everything that this node knows about another node or about itself. */
 
 import { threeDigits } from '../../../base/index.ts'
 import type { Catalog } from '../../../fabric/index.ts'
@@ -20,20 +20,20 @@ import { VITALS } from './vitals.ts'
 export interface DetailSources {
   readonly nodeId: string
   readonly clusterId: string
-  /** What people call this node. */
+  /** The display name of this node. */
   readonly name: string
   readonly fabric: Fabric
   readonly explain: Explainer
   isBuiltin(name: string): boolean
   nameOf(nodeId: string): string
   monitoringUrl(): string | null
-  /** Of this node. */
+  /** Returns the drain state of this node. */
   drain(): DrainState | null
-  /** Names of what its further systems count. */
+  /** Returns the names of the metrics that the node's systems provide. */
   metrics(): readonly string[]
-  /** Of a node that is gone. */
+  /** Returns what a lost node used to offer. */
   lastWorkOf(nodeId: string): readonly Work[] | undefined
-  /** The same. */
+  /** Returns the last values that a lost node reported. */
   readonly lastReportOf: Charts['lastReport']
   readonly reportedBy: Charts['reportedBy']
 }
@@ -82,7 +82,7 @@ function lastReport(
   }
 }
 
-/** What this node has seen of another, the oldest first. */
+/** Returns this node's observations of another node, oldest first. */
 export function sightingsOf(
   { explain, name }: Pick<DetailSources, 'explain' | 'name'>,
   nodeId: string,
@@ -108,7 +108,8 @@ function linksOf({ fabric: { catalog, dialing, peers }, nameOf }: DetailSources)
     }),
   )
   const linked = new Set(up.map(({ node_id }) => node_id))
-  // Only those that are wanted: a node of a large fabric has links to few others.
+  // List only the missing links that are being dialled, because a node in a large fabric links to
+  // few others.
   const down = dialing
     .explain()
     .filter(({ candidate, next_attempt_at }) => !linked.has(candidate) && next_attempt_at !== null)
@@ -134,7 +135,7 @@ function directionOf(isDialed: boolean, isAccepted: boolean): NodeLink['directio
 
 const SEEN_FROM_THERE = { dialed: 'accepted', accepted: 'dialed', both: 'both' } as const
 
-/** Of another node only its link to this one is known. */
+/** Returns the links of another node. Only its link to this node is known. */
 function linksFrom(id: string, sources: DetailSources): NodeLink[] {
   const { fabric, name, nodeId } = sources
   return linksOf(sources)
@@ -148,12 +149,12 @@ function linksFrom(id: string, sources: DetailSources): NodeLink[] {
     }))
 }
 
-/** Others that have the same are named up to this number. */
+/** Maximum number of other nodes listed as offering the same thing. */
 const OTHERS_MAX = 5
 
 type Work = Pick<NodeWork, 'kind' | 'name' | 'version'>
 
-/** What a node announces: the functions of programs, its queues, and what it subscribes to. */
+/** Returns what a node announces: its application functions, queues and subscriptions. */
 export function workOf(
   { fabric: { catalog }, isBuiltin }: Pick<DetailSources, 'fabric' | 'isBuiltin'>,
   nodeId: string,
@@ -177,7 +178,7 @@ function worksIn(
     const { name, version } = found.entry.identity
     return isBuiltin(name) ? [] : [{ kind: 'function', name, version }]
   }
-  // Systems announce what they have as services, in a namespace of their own.
+  // Systems announce their resources as services, each in its own namespace.
   if (found.kind === 'services')
     return [{ kind: found.entry.namespace, name: found.entry.name, version: null }]
   if (found.kind === 'queues')
@@ -187,7 +188,7 @@ function worksIn(
     : []
 }
 
-/** Who else does it now. */
+/** Adds to each item the other nodes that currently offer it. */
 function shared(
   { catalog }: DetailSources['fabric'],
   work: readonly Work[],

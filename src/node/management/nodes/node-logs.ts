@@ -1,9 +1,9 @@
 /**
- * The latest log lines of the nodes of this cluster, whichever of them is asked.
+ * Serves the latest log lines of any node in this cluster, whichever node receives the request.
  *
- * Lines can name people and hold what programs threw. So each node shows them to those alone who
- * may read them at its own monitoring service: whoever has a token of the cluster, and without one
- * whomever that service answers without one.
+ * Lines can name people and contain errors thrown by applications. Each node therefore shows them
+ * only to callers who could read them at its own monitoring service: holders of a cluster token,
+ * and anyone whom that service admits without a token.
  */
 import { isLoopbackHost } from '../../../base/index.ts'
 import {
@@ -20,11 +20,11 @@ import { resolveNode } from './find-node.ts'
 import type { NodeTable } from './node-table.ts'
 
 /**
- * Questions that nodes ask each other. A type, not an interface: its members are looked up by the
- * name of a question.
+ * The query between nodes for log lines. This is a type and not an interface, because its members
+ * are looked up by query name.
  */
 export type LogAnswers = {
-  /** Undefined: the asker is of another cluster. */
+  /** Returns this node's log, or undefined if the asking node belongs to another cluster. */
   log(question: NodeLogQuestion, askingCluster?: string): NodeLog | TokenNeeded | undefined
 }
 
@@ -72,7 +72,7 @@ export function createNodeLogs({ asking, log, nodeId, settings, table }: NodeLog
       const row = table.row(resolveNode(table, asked) ?? asked)
       if (row === undefined) return undefined
       const { cluster_id: cluster, name, node_id: id } = row
-      // The service of this node has let whoever asks in.
+      // This node's monitoring service has already authorised the caller.
       if (id === nodeId) return own(question)
       if (cluster !== clusterId)
         throw new RequestRefusal(
@@ -94,7 +94,7 @@ export function createNodeLogs({ asking, log, nodeId, settings, table }: NodeLog
   }
 }
 
-/** Whether somebody could read the log at the monitoring service with these settings. */
+/** Returns whether the caller could read the log at a monitoring service with these settings. */
 function isOpenTo(asker: LogAsker, settings: ServiceSettings): boolean {
   if (asker === 'holder') return true
   const { host, monitoringHost, monitoringLocalAccess, monitoringRequireToken } = settings

@@ -1,6 +1,4 @@
-/**
- * What people call a node: its `name` setting, or its host and port where nobody has given it one.
- */
+/** A node's display name is its `name` setting or, if that is unset, its host and port. */
 import { maskCredentials } from '../../../base/index.ts'
 
 const DEFAULTS: ReadonlySet<string> = new Set(['', 'NO NAME PROVIDED', 'MPREG Server'])
@@ -11,14 +9,14 @@ export function nodeName(name: string | undefined, nodeId: string): string {
     : name
 }
 
-/** Empty where nobody has named the node. */
+/** Returns the configured name, or an empty string if the node has none. */
 export function givenName(name: string): string {
   return DEFAULTS.has(name.trim()) ? '' : name.slice(0, NAME_MAX)
 }
 
 /**
- * Other nodes learn the name and the version from labels of the function by which they can ask for
- * more.
+ * Returns the labels of the node's report function, from which other nodes learn its name and
+ * version.
  */
 export function labelsOf(name: string, version: string): string[] {
   return [

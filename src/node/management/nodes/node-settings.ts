@@ -1,6 +1,6 @@
 /**
- * The settings of the nodes of this cluster, whichever of them is asked, and what differs between
- * them.
+ * Serves the settings of any node in this cluster, whichever node receives the request, and the
+ * differences between them.
  */
 import { RequestRefusal, type SettingsViews } from '../../../http-api/index.ts'
 import { differsByNature } from '../../../settings/index.ts'
@@ -14,11 +14,14 @@ import { resolveNode } from './find-node.ts'
 import type { NodeTable } from './node-table.ts'
 
 /**
- * Questions that nodes ask each other. A type, not an interface: its members are looked up by the
- * name of a question.
+ * The query between nodes for settings. This is a type and not an interface, because its members
+ * are looked up by query name.
  */
 export type SettingsAnswers = {
-  /** Undefined: the asker is of another cluster, and settings name people and machines. */
+  /**
+   * Returns this node's settings, or undefined if the asking node belongs to another cluster,
+   * because settings name people and hosts.
+   */
   settings(question: null, askingCluster?: string): NodeSettings | undefined
 }
 
@@ -92,7 +95,10 @@ export function createNodeSettings({ asking, log, running, settings, table }: No
 
 type Value = NodeSettings['settings'][number]['value']
 
-/** Those that each node should have alike come first. */
+/**
+ * Returns the settings that differ between nodes. Those that should be the same everywhere come
+ * first.
+ */
 function differencesOf(all: readonly NodeSettings[]): readonly SettingDifference[] {
   const valuesOf = all.map(({ settings }) => new Map(settings.map((one) => [one.name, one.value])))
   const names = new Set(valuesOf.flatMap((values) => [...values.keys()]))
@@ -100,8 +106,8 @@ function differencesOf(all: readonly NodeSettings[]): readonly SettingDifference
     const found = new Map<string, { value: Value; nodes: string[] }>()
     for (const [at, { node_id }] of all.entries()) {
       const value = valuesOf[at]?.get(name)
-      // A node without a table has none of its fields. Another release may not have the setting at
-      // all.
+      // A missing nested field counts as null, because the node may lack the whole table. A missing
+      // top-level setting is skipped, because another release may not have it.
       if (value === undefined && !name.includes('.')) continue
       const text = JSON.stringify(value ?? null)
       const same = found.get(text)

@@ -1,6 +1,6 @@
 /**
- * Every node that this one knows, with its state and its latest numbers: computed once a second at
- * most, however many ask.
+ * The table of all known nodes, with their states and latest metrics. It is computed at most once
+ * per second, however many readers there are.
  */
 
 import type { Clock } from '../../../base/index.ts'
@@ -10,12 +10,12 @@ import { nodeName } from './node-name.ts'
 import { troubleWords } from './problem-labels.ts'
 import { VITALS } from './vitals.ts'
 
-/** What a node reports of itself with its signs of life. */
+/** What a node reports about itself with its heartbeats. */
 export interface NodeReport {
   readonly name?: string | undefined
   readonly version?: string | undefined
   readonly vitals?: Vitals | undefined
-  /** Unix seconds; of the vitals. */
+  /** When the vitals were measured, in Unix seconds. */
   readonly observedAt?: number | undefined
   readonly isDrained?: boolean | undefined
 }
@@ -27,18 +27,20 @@ export interface NodeTableDeps {
   readonly fabric: Pick<Fabric, 'catalog' | 'membership' | 'peers'>
   own(): Required<NodeReport>
   reportOf(nodeId: string): NodeReport | undefined
-  /** Those that last, the worst first. */
+  /** Returns the ongoing problems, most severe first. */
   problems(): readonly Problem[]
 }
 
 const STANDS_MS = 1_000
-/** How long a node stays listed that is out of reach: as long as one that was found dead. */
+/**
+ * How long an unreachable node stays listed. This is the same as for a node that was declared dead.
+ */
 const KEPT_SECONDS = 3_600
 const UNKNOWN = Object.fromEntries(VITALS.map((name) => [name, null])) as unknown as Vitals
 
 type Reported = Vitals & Pick<NodeRow, 'name' | 'observed_at' | 'version'>
 
-/** The worst that is known of a node. */
+/** The most severe known problem of a node. */
 interface Trouble {
   readonly problem: Problem
   readonly reason: string
@@ -58,7 +60,7 @@ export class NodeTable {
   #standing: readonly NodeRow[] = []
   #order: readonly string[] = []
   #byId: ReadonlyMap<string, NodeRow> = new Map()
-  /** What {@link byId} was made from. */
+  /** The reports from which {@link byId} was computed. */
   readonly #reports = new Map<string, NodeReport | undefined>()
   #untilMs = Number.NEGATIVE_INFINITY
 
@@ -66,13 +68,13 @@ export class NodeTable {
     this.#deps = deps
   }
 
-  /** By their ids. */
+  /** Returns the rows, sorted by node id. */
   rows(): readonly NodeRow[] {
     this.#current()
     return this.#standing
   }
 
-  /** By their ids: another map whenever it was computed. */
+  /** Returns the rows by node id. Each recomputation creates a new map. */
   byId(): ReadonlyMap<string, NodeRow> {
     this.#current()
     return this.#byId
@@ -107,15 +109,16 @@ export class NodeTable {
     this.#addMissing(rows, members, add)
     this.#byId = rows
     for (const id of this.#reports.keys()) if (!rows.has(id)) this.#reports.delete(id)
-    // They hardly ever come or go, and to sort thousands takes as long as all else here.
+    // Sort only if the set of nodes has changed. That is rare, and sorting thousands of ids takes
+    // as long as everything else here.
     if (this.#order.length !== rows.size || this.#order.some((id) => !rows.has(id)))
       this.#order = [...rows.keys()].sort()
     this.#standing = this.#order.map((id) => rows.get(id) as NodeRow)
   }
 
   /**
-   * Nodes whose entries in the catalog have expired, which they do long before anybody stops asking
-   * where the node is.
+   * Adds the nodes whose catalog entries have expired, which happens long before operators stop
+   * looking for them.
    */
   #addMissing(
     rows: ReadonlyMap<string, NodeRow>,
@@ -132,8 +135,8 @@ export class NodeTable {
       const seen = Math.round(last_seen)
       add({ node_id, cluster_id, region: before?.region ?? null, last_seen: seen }, GONE)
     }
-    // Behind a cluster that is cut off nobody finds nodes dead, and their entries expire without a
-    // word.
+    // Nodes behind a cluster that is cut off are never declared dead, and their entries expire
+    // silently.
     for (const [id, before] of this.#byId) {
       const state = members.get(id)?.state
       const isMissing = !rows.has(id) && (state === 'alive' || state === 'suspect')
@@ -142,8 +145,8 @@ export class NodeTable {
   }
 
   /**
-   * By its heartbeat in the catalog, or else its status; later if failure detection has heard of it
-   * since.
+   * Returns when a node was last seen: the later of its catalog heartbeat and failure detection, or
+   * else the time of its last status message.
    */
   #lastSeen(id: string, member: Member | undefined, now: number): number {
     const { catalog, peers } = this.#deps.fabric
@@ -153,8 +156,8 @@ export class NodeTable {
   }
 
   /**
-   * The same object as before if nothing about the node has changed: whoever looks for changes sees
-   * that at once.
+   * Builds a node's row. If nothing has changed it returns the previous object, so that changes can
+   * be detected by identity.
    */
   #rowOf(place: Place, state: Judgement, trouble: Trouble | undefined): NodeRow {
     const { cluster_id, last_seen, node_id: id, region } = place
@@ -193,7 +196,9 @@ export class NodeTable {
   }
 }
 
-/** Vitals of the same moment are the same. */
+/**
+ * Returns whether two reports are equal. Vitals with the same timestamp are assumed to be equal.
+ */
 function saysTheSame(a: NodeReport = NOTHING, b: NodeReport = NOTHING): boolean {
   return (
     a.observedAt === b.observedAt &&
@@ -205,7 +210,10 @@ function saysTheSame(a: NodeReport = NOTHING, b: NodeReport = NOTHING): boolean 
 
 const NOTHING: NodeReport = {}
 
-/** What a node reports of itself; where it is silent now, what it reported before. */
+/**
+ * Returns the fields that a node reports about itself. If it is silent now, its earlier values are
+ * used.
+ */
 function reported(
   id: string,
   report: NodeReport | undefined,
@@ -213,14 +221,14 @@ function reported(
   isGone: boolean,
 ): Reported {
   const { name, observedAt, version, vitals } = report ?? {}
-  // Its last numbers stand while it is gone, not for a new process of it that reports none.
+  // Keep the last values while the node is down, but not for a new process that reports none.
   const last = isGone ? before : undefined
   const { memory_bytes, messages_waiting, started_at } = vitals ?? last ?? UNKNOWN
   return {
     name: name === undefined ? (before?.name ?? nodeName(undefined, id)) : nodeName(name, id),
     version: version ?? before?.version ?? null,
     observed_at: observedAt === undefined ? (last?.observed_at ?? null) : Math.round(observedAt),
-    // A node that is gone has no calls.
+    // A node that is down handles no calls.
     ...(isGone ? UNKNOWN : (vitals ?? UNKNOWN)),
     memory_bytes,
     messages_waiting,
@@ -234,7 +242,7 @@ const OUT_OF_REACH: Judgement = { status: 'unavailable', reason: 'out of reach' 
 const SUSPECT: Judgement = { status: 'degraded', reason: 'does not answer probes' }
 const DRAINED: Judgement = { status: 'drained', reason: 'takes no new work' }
 
-/** @param status as a linked node reports it */
+/** @param status The status that a linked node reports about itself. */
 function stateOf(state: string | undefined, status: string | undefined): Judgement {
   if (state === 'failed') return GONE
   if (state === 'suspect') return SUSPECT
@@ -242,8 +250,8 @@ function stateOf(state: string | undefined, status: string | undefined): Judgeme
 }
 
 /**
- * @param state by failure detection. What is wrong with the work of a node counts only while it is
- *   there and not drained.
+ * Returns a node's status. Problems with its work count only while it is up and not drained.
+ * @param state The state according to failure detection.
  */
 function judged(
   state: Judgement,
@@ -270,7 +278,7 @@ function worstOfEach(problems: readonly Problem[]): Map<string, Trouble> {
 
 const FAILING = 'function_failing'
 
-/** Nodes that run and fail at their work, whatever causes that. */
+/** Returns the nodes that are running but on which a function fails, whatever the cause. */
 function failingNodes(problem: Problem): readonly string[] {
   return [problem, ...problem.consequences]
     .filter(({ code }) => code === FAILING)

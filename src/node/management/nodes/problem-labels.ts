@@ -1,5 +1,5 @@
 /**
- * What is wrong with a node, in a few words for lists. Other kinds of problems are called by their
+ * Short descriptions of a node's problems, for lists. Other kinds of problem are shown by their
  * code.
  */
 const WORDS: Readonly<Record<string, string>> = {

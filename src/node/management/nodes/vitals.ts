@@ -1,4 +1,4 @@
-/** The numbers by which a node is judged at a glance. */
+/** The key metrics that summarise a node's condition. */
 
 import { threeDigits } from '../../../base/index.ts'
 import type { SystemMeter } from '../../../systems/contract/index.ts'
@@ -12,10 +12,10 @@ import { numbersOf } from '../work/work-numbers.ts'
 export const VITALS = Object.keys(vitals.properties) as readonly (keyof Vitals)[]
 
 /**
- * Returns how to read those of this node. The numbers of calls are those of the calls that ran on
- * it in the last interval, wherever they entered the fabric.
- * @param meters of the systems; some count messages that wait
- * @param startedAt Unix seconds
+ * Returns a function that reads this node's vitals. The call metrics cover the calls that ran on it
+ * in the last interval, wherever they entered the fabric.
+ * @param meters The meters of the systems. Some of them count waiting messages.
+ * @param startedAt When the node started, in Unix seconds.
  */
 export function ownVitals(
   { performance }: Pick<NodeTelemetry, 'performance'>,
@@ -39,7 +39,7 @@ export function ownVitals(
       loop_delay_ms: delayMs === null ? null : threeDigits(delayMs),
       cpu_percent: cpu === null ? null : threeDigits(cpu),
       memory_bytes: process && threeDigits(process.rss_bytes),
-      // Null: the node has no queues.
+      // The value is null if the node has no queues.
       messages_waiting:
         waiting.length === 0 ? null : waiting.reduce((sum, count) => sum + count, 0),
       started_at: Math.round(startedAt),
@@ -48,8 +48,8 @@ export function ownVitals(
 }
 
 /**
- * Of nodes together; what none of them reports is null. Shares and durations count by the calls
- * behind them.
+ * Combines the vitals of several nodes. A value that none of them reports is null. Percentages and
+ * durations are weighted by call rate.
  */
 export function together(
   all: readonly Vitals[],
@@ -63,7 +63,7 @@ export function together(
     if (calls_per_second !== null) calls = (calls ?? 0) + calls_per_second
     if (messages_waiting !== null) waiting = (waiting ?? 0) + messages_waiting
     if (failed_percent === null || p95_ms === null) continue
-    // A node whose last call was minutes ago counts too, but hardly.
+    // A node whose last call was minutes ago still gets a tiny weight.
     const weight = Math.max(calls_per_second ?? 0, 0.001)
     judged += weight
     failed += weight * failed_percent

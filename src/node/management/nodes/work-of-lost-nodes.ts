@@ -9,14 +9,14 @@ const NODES_MAX = 100
 const WORK_MAX = 200
 
 /**
- * What nodes did before they were gone: their entries expire while somebody still asks who does it
- * now.
+ * Remembers what lost nodes used to offer. Their catalog entries expire while operators still want
+ * to know which nodes took over.
  */
 export function rememberWork(
   membership: Pick<Membership, 'observe'>,
   workOf: (nodeId: string) => readonly Work[],
 ) {
-  /** The one gone for longest first. */
+  /** The lost nodes, in the order in which they failed. */
   const last = new Map<string, readonly Work[]>()
   const stop = membership.observe(({ event: { node_id: id }, state }) => {
     last.delete(id)

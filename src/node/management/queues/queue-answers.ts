@@ -1,6 +1,6 @@
 /**
- * Queues of all nodes: each is asked for its own, and what does not come in time is as this node
- * saw it last.
+ * Lists the queues of all nodes. Each node is asked for its own, and the last known state is shown
+ * for nodes that do not respond in time.
  */
 import type { ManagementViews } from '../../../http-api/index.ts'
 import type { Problem, QueueRow } from '../../../wire/index.ts'
@@ -16,7 +16,7 @@ export function queueAnswers(
   const { clusterId, fabric, nodeId } = details
   const { catalog } = fabric
 
-  /** With the problem that is about the queue, or brings about what is wrong with it. */
+  /** Adds the id of the problem that concerns the queue or causes its fault. */
   function withProblem<Row extends QueueRow>(row: Row): Row {
     const id = `${row.cluster_id}/${row.name}`
     const isAbout = (subjects: Problem['subjects']): boolean =>
@@ -30,7 +30,10 @@ export function queueAnswers(
     return problem === undefined ? row : { ...row, problem_id: problem.id }
   }
 
-  /** Of this node if it has the queue, else of the first other one that answers. */
+  /**
+   * Returns this node's answer if it has the queue, and otherwise that of the first other node that
+   * responds.
+   */
   async function firstAnswer<T>(
     cluster: string,
     queue: string,
@@ -93,8 +96,8 @@ const keyOf = ({ cluster_id, name, nodes }: QueueRow): string =>
   `${name}\n${cluster_id}\n${nodes[0]}`
 
 /**
- * A queue that several nodes serve is one: its messages are those of all, its consumers those of
- * each.
+ * Merges the rows of a queue that several nodes serve. They share the same messages, but their
+ * consumers are added up.
  */
 function mergedQueues(all: readonly OwnQueue[]): QueueRow[] {
   const alike = Map.groupBy(

@@ -1,4 +1,4 @@
-/** Messages of a queue of this node, one by one, for operators. */
+/** Lists the individual messages in this node's queues, for operators. */
 import type { DeadLetterPage } from '../../../http-api/index.ts'
 import { errorOf, type Queue, queueSystem } from '../../../systems/queue/index.ts'
 import { errorKind } from '../../../telemetry/index.ts'
@@ -10,12 +10,15 @@ import {
 } from '../../../wire/index.ts'
 import type { RunningFabric } from '../../wiring/running-fabric.ts'
 
-/** Questions of other nodes have it too, so it consists of JSON. */
+/** A query for messages. It is also sent between nodes, so it must be JSON-serialisable. */
 export interface MessagesQuestion {
   readonly queue: string
-  /** Dead letters with this error; null: with any. */
+  /** Selects the dead letters with this error. Null selects all. */
   readonly error: string | null
-  /** The {@link letterKey} of the last one shown; empty: from the first on. */
+  /**
+   * The {@link letterKey} of the last dead letter shown, or an empty string to start at the
+   * beginning.
+   */
   readonly after: string
   readonly limit: number
 }
@@ -26,8 +29,8 @@ export interface MessagePage {
 }
 
 /**
- * What is in a queue is shown where operators may change it, and to other clusters if they may call
- * the function that shows it.
+ * Returns the handlers that show a queue's messages. They require `mgmt_enabled`, and another
+ * cluster must also be allowed to call the corresponding function.
  */
 export function messageAnswers({ host, remote }: Pick<RunningFabric, 'host' | 'remote'>) {
   const { settings, systems } = host
@@ -82,7 +85,7 @@ async function deadLetterPage(
   }
 }
 
-/** The first ones, in the order of delivery. */
+/** Returns the first messages of a queue, in delivery order. */
 async function messagePage(
   queue: Queue,
   { limit }: Pick<MessagesQuestion, 'limit'>,

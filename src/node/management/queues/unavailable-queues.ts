@@ -1,6 +1,6 @@
 /**
- * Queues whose nodes do not answer. They stay listed as long as their node does, with the last
- * counts that this node has seen: a queue on disk is still there when its node is back.
+ * Tracks queues whose nodes do not respond. They stay listed as long as their node does, with the
+ * last counts seen, because a queue on disk is still there when its node returns.
  */
 import type { Clock } from '../../../base/index.ts'
 import type { Catalog } from '../../../fabric/index.ts'
@@ -15,20 +15,23 @@ export interface GoneQueuesDeps {
   readonly table: Pick<NodeTable, 'row'>
 }
 
-/** As the catalog names it. */
+/** Identifies a queue, with the field names of the catalog. */
 interface QueuePlace {
   readonly queue_name: string
   readonly cluster_id: string
   readonly node_id: string
 }
 
-/** Whose counts are remembered; the one noted first is forgotten first. */
+/**
+ * Maximum number of queues whose counts are remembered. The least recently updated is dropped
+ * first.
+ */
 const QUEUES_MAX = 10_000
 
 export class GoneQueues {
   readonly #deps: GoneQueuesDeps
   readonly #forgotten: LostQueues
-  /** As their nodes reported them last. */
+  /** The queues as their nodes last reported them. */
   readonly #seen = new Map<string, QueueRow>()
 
   constructor(deps: GoneQueuesDeps) {
@@ -40,7 +43,7 @@ export class GoneQueues {
     this.#forgotten.stop()
   }
 
-  /** Takes what nodes have answered of their queues. */
+  /** Records what nodes have reported about their queues. */
   note(rows: readonly OwnQueue[]): void {
     for (const { shared_id: shared, ...row } of rows) {
       const [node_id = ''] = row.nodes
@@ -52,10 +55,14 @@ export class GoneQueues {
     }
   }
 
-  /** @param answered nodes that did, and what they have */
+  /**
+   * Returns the queues of the nodes that did not respond.
+   * @param answered The nodes that responded.
+   * @param rows The queues that those nodes reported.
+   */
   rows(answered: ReadonlySet<string>, rows: readonly OwnQueue[]): QueueRow[] {
     const { catalog, clock, table } = this.#deps
-    // What nodes share is with those that are left.
+    // A shared queue is still served by the remaining nodes.
     const shared = new Set(
       rows.flatMap(({ cluster_id, name, shared_id }) =>
         shared_id === null ? [] : [`${name}\n${cluster_id}`],
@@ -73,7 +80,7 @@ export class GoneQueues {
     return all.map((place) => this.#row(place, byNode.get(place.node_id)?.length ?? 1))
   }
 
-  /** @param nodeId undefined: any node */
+  /** @param nodeId The node that has the queue, or undefined for any node. */
   detail(cluster: string, name: string, nodeId: string | undefined): QueueDetail | undefined {
     const found = this.rows(new Set(), []).find(
       (row) =>
@@ -92,13 +99,13 @@ export class GoneQueues {
     )
   }
 
-  /** @param queues how many its node has */
+  /** @param queues The number of queues on the queue's node. */
   #row(place: QueuePlace, queues: number): QueueRow {
     const { cluster_id, node_id: id, queue_name: name } = place
     const node = this.#deps.table.row(id)
     const isGone = node?.status === 'unavailable'
     const seen = this.#seen.get(keyOf(place))
-    // Nodes report with their beats how many messages wait in all their queues.
+    // Heartbeats carry only the total of waiting messages across all of a node's queues.
     const inAll = node?.messages_waiting ?? 0
     const others =
       seen === undefined && queues > 1 && inAll > 0

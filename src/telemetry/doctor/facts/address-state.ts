@@ -1,6 +1,6 @@
 /**
- * How the address of a node answers a dial, which tells apart a process that has ended, one that is
- * stopped, and a machine that cannot be reached.
+ * Classifies how a node's address responds to a dial. This distinguishes a process that has exited,
+ * a frozen process, and an unreachable host.
  */
 import type { AddressState, PeerFacts } from './node-facts.ts'
 
@@ -10,12 +10,14 @@ const SIGNS: readonly (readonly [AddressState, RegExp])[] = [
   ['unanswered', /nothing answers at that address|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|EHOSTDOWN/],
 ]
 
-/** Undefined: the error of the dial does not say. */
+/**
+ * Returns the address state that a dial error indicates, or undefined if the error is inconclusive.
+ */
 export function addressStateIn(error: string): AddressState | undefined {
   return SIGNS.find(([, sign]) => sign.test(error))?.[0]
 }
 
-/** As one node found it last. */
+/** Returns the state of a peer's address, as the reporting node last observed it. */
 export function addressStateOf({ address, dial, linked }: PeerFacts): AddressState | undefined {
   const dialed = linked || dial === null ? undefined : addressStateIn(dial.last_error)
   return dialed ?? address

@@ -1,30 +1,34 @@
 /**
- * Whose clock is off, by what several nodes say of their own clock and of those they are linked to.
+ * Finds skewed clocks from what nodes report about their own clocks and those of their linked
+ * peers.
  *
- * No clock is right by itself: what most agree on is the time (the median, as NTP's selection
- * does), and a clock far from it is off. Clocks read one after another differ by the time that
- * took, so this is accurate to seconds, not milliseconds.
+ * No single clock is authoritative. The median is taken as the true time, as in NTP's clock
+ * selection, and a clock far from it is skewed. The clocks are read one after another, so the
+ * result is accurate to seconds, not milliseconds.
  */
 import type { NodeFacts } from './node-facts.ts'
 
 export interface ClockOffset {
   readonly node_id: string
-  /** Its clock minus that of the others. */
+  /** The node's clock minus the median clock. */
   readonly seconds: number
-  /** Clocks it was compared with; with only one, either of the two may be wrong. */
+  /**
+   * The number of clocks that it was compared with. If there is only one, either of the two may be
+   * wrong.
+   */
   readonly compared: number
-  /** Who says so, in words. */
+  /** The measurements behind the offset, as text. */
   readonly evidence: readonly string[]
 }
 
 /**
- * Of every node whose clock is known.
- * @param observedAt Unix seconds by the clock of whoever asks
+ * Returns the offset of every node whose clock is known.
+ * @param observedAt The caller's time, in Unix seconds.
  */
 export function clockOffsets(nodes: readonly NodeFacts[], observedAt?: number): ClockOffset[] {
   const [reference] = nodes
   if (reference === undefined) return []
-  /** Clock minus the reference's, as each who knows says. */
+  /** For each node, every reported offset of its clock from the reference clock. */
   const claims = new Map<string, { seconds: number; line: string }[]>()
   const claim = (nodeId: string, seconds: number, line: string): void => {
     const known = claims.get(nodeId)
@@ -43,7 +47,8 @@ export function clockOffsets(nodes: readonly NodeFacts[], observedAt?: number): 
     for (const { clock_offset_seconds: offset, node_id } of peers) {
       if (offset === null) continue
       const line = `${by}: measures ${signed(offset)} s`
-      // Of a node that answered, its own word is the best there is; others' are shown with it.
+      // If the node responded, its own reading is used, and measurements by peers only serve as
+      // evidence.
       if (answered.has(node_id))
         claims.get(node_id)?.push({ seconds: wall_clock - reference.wall_clock + offset, line })
       else claim(node_id, wall_clock - reference.wall_clock + offset, line)
@@ -68,8 +73,8 @@ export function clockOffsets(nodes: readonly NodeFacts[], observedAt?: number): 
 }
 
 /**
- * The middle one; of an even number the lower of the two, so that it is some clock's and not
- * between two.
+ * Returns the median. For an even count it returns the lower middle value, so that the result is
+ * the reading of an actual clock.
  */
 function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b)

@@ -1,19 +1,20 @@
 /**
- * Checks that facts have the shape that the rules of the doctor rely on. A node with other facts,
- * of another version or faulty, then counts as one with a bad answer, and does not end the walk.
- * The types of the facts follow from the checks.
+ * Validates that facts have the shape that the doctor's rules rely on. A faulty node, or one of
+ * another version, whose facts do not match is reported as a bad answer and does not abort the
+ * survey of the fabric. The types of the facts are derived from the checks.
  *
- * Unknown fields are ignored. Where facts use a fixed set of words, any text is accepted: rules
- * ignore words that they do not know.
+ * Unknown fields are ignored. Enumerated fields accept any string, because rules ignore values that
+ * they do not know.
  */
 import { isObject, parseConstraint, parseVersion } from '../../../base/index.ts'
 
 /**
- * Returns the path of the wrong value: '' for the value itself; undefined if it is right.
- * @template T what a right value is
+ * Returns the path of the invalid value ('' for the value itself), or undefined if the value is
+ * valid.
+ * @template T The type of a valid value.
  */
 export type FactsCheck<T = unknown> = ((value: unknown) => string | undefined) & {
-  /** Never there: it carries the type. */
+  /** A phantom property that only carries the type. It is never set. */
   readonly checked?: readonly [T]
 }
 
@@ -52,7 +53,7 @@ function listOf<T>(check: FactsCheck<T>): FactsCheck<readonly T[]> {
   }
 }
 
-/** Of any names, each with the same kind of value. */
+/** Checks an object with arbitrary keys whose values all have the same type. */
 function mapOf<T>(check: FactsCheck<T>): FactsCheck<Readonly<Record<string, T>>> {
   return (value) => {
     if (!isObject(value)) return ''
@@ -65,8 +66,8 @@ function mapOf<T>(check: FactsCheck<T>): FactsCheck<Readonly<Record<string, T>>>
 }
 
 /**
- * With a type that stands elsewhere, every field of it has to have a check: one that is added there
- * and forgotten here does not compile.
+ * Checks an object field by field. If the type is declared elsewhere, every field must have a
+ * check, so a field that is added there without one causes a compile error.
  */
 function record<C extends Checks>(checks: C): FactsCheck<RecordOf<C>>
 function record<T>(checks: { readonly [K in keyof Required<T>]: FactsCheck }): FactsCheck<T>
@@ -82,12 +83,12 @@ function record(checks: Checks): FactsCheck {
   }
 }
 
-/** The last second a date can name. */
+/** The latest time that a `Date` can represent, in Unix seconds. */
 const TIME_MAX = 8_640_000_000_000
 
 const text = when<string>((value) => typeof value === 'string')
 
-/** One of these words, or one of another version. */
+/** Checks an enumerated value. Any string passes, because other versions may use other values. */
 function word<Word extends string>(): FactsCheck<Word> {
   return text as FactsCheck<Word>
 }
@@ -101,12 +102,12 @@ function isParsed(parse: () => unknown): boolean {
   }
 }
 
-/** Checks of which those of a node and of its systems are made. */
+/** The building blocks for validating the facts of a node and its systems. */
 export const factsOf = {
   constraint: when<string>(
     (value) => typeof value === 'string' && isParsed(() => parseConstraint(value)),
   ),
-  /** Numbers by what they count. Rules do not rely on them. */
+  /** Counters by name. The values are not validated, because rules do not rely on them. */
   counts: when<Readonly<Record<string, number>>>(isObject),
   flag: when<boolean>((value) => typeof value === 'boolean'),
   listOf,
@@ -116,7 +117,7 @@ export const factsOf = {
   orNull,
   record,
   text,
-  /** Unix seconds. */
+  /** A time in Unix seconds. */
   time: when<number>((value) => typeof value === 'number' && Math.abs(value) <= TIME_MAX),
   version: when<string>(
     (value) => typeof value === 'string' && isParsed(() => parseVersion(value)),

@@ -1,10 +1,10 @@
 /**
- * What a node reports to the doctor: everything a diagnosis needs and nothing else, measured by the
- * node itself. Its systems add facts of their own.
+ * The facts that a node measures and reports to the doctor: everything a diagnosis needs and
+ * nothing else. The node's systems add their own facts.
  *
- * A node sees its own part only. Several nodes' facts side by side show what none of them can know
- * alone: whose clock is wrong, which end of a link is at fault, whether a node is gone for all or
- * for one.
+ * Each node has only a partial view. Comparing the facts of several nodes shows what none can know
+ * alone: whose clock is wrong, which end of a link is at fault, and whether a node is unreachable
+ * for all peers or only for one.
  *
  *     const facts = shapedFacts(body.diagnosis)
  *     if ('missing' in facts) …   // 'peers[2].dial.failures'
@@ -28,7 +28,7 @@ const {
   word,
 } = factsOf
 
-/** Settings a finding may have to name. */
+/** The settings that findings may refer to. */
 const settings = record({
   federation_mode: text,
   fabric_routing_enabled: flag,
@@ -42,38 +42,43 @@ const settings = record({
 })
 
 const stall = record({
-  /** Unix seconds at which it ended. */
+  /** When the stall ended, in Unix seconds. */
   at: time,
   ms: number,
-  /** How much of it the process was ready to run and got no processor. Absent: not known. */
+  /** How much of the stall the process spent runnable but waiting for a CPU. Absent if unknown. */
   cpu_wait_ms: optional(number),
-  /** That ran meanwhile, the most likely cause first. Absent: not known. */
+  /** The functions that ran during the stall, the most likely cause first. Absent if unknown. */
   functions: optional(listOf(text)),
 })
 export type Stall = FactsOf<typeof stall>
 
 const processFacts = record({
-  /** Of one core, since the last question; null where it is not measured. */
+  /**
+   * CPU usage since the previous query, as a percentage of one core. Null if it is not measured.
+   */
   cpu_percent: orNull(number),
   rss_bytes: orNull(number),
-  /** What of the heap was in use after the last full garbage collection. Absent: not known. */
+  /** The heap in use after the last full garbage collection. Absent if unknown. */
   heap_kept_bytes: optional(number),
-  /** With more than this, the process ends. */
+  /** The heap size at which the process crashes. */
   heap_limit_bytes: optional(number),
-  /** Until then, at the rate at which what is in use grows; null: it does not. */
+  /**
+   * Time until the heap limit is reached at the current growth rate. Null if the heap is not
+   * growing.
+   */
   heap_left_seconds: optional(orNull(number)),
-  /** How late timers ran, over the last minute; null before the first measurement. */
+  /** How late timers ran during the last minute. Null before the first measurement. */
   loop_delay_p99_ms: orNull(number),
   loop_delay_max_ms: orNull(number),
-  /** The last times the event loop stood still, oldest first. */
+  /** The most recent event loop stalls, oldest first. */
   stalls: listOf(stall),
 })
 export type ProcessFacts = FactsOf<typeof processFacts>
 
 /**
- * `refused`: the machine is there, and nothing listens. `silent`: connections are accepted, and
- * nothing is said over them. `unanswered`: there is no connection, for want of a machine or of a
- * way to it.
+ * How an address responds. `refused` means that the host is up but nothing listens on the port.
+ * `silent` means that connections are accepted but no data arrives. `unanswered` means that the
+ * host is down or there is no route to it.
  */
 export type AddressState = 'refused' | 'silent' | 'unanswered'
 
@@ -83,26 +88,29 @@ const link = record({
   /** Null while there is no link. */
   direction: orNull(word<'dialed' | 'accepted' | 'both'>()),
   connected_since: orNull(time),
-  /** Set while the linked node announces no extension, as only the Python implementation does. */
+  /**
+   * Set while the linked node announces no protocol extensions, which identifies the Python
+   * implementation.
+   */
   is_python: optional(flag),
   /**
-   * Times in the last 10 minutes that the link to the same process broke without a word and was
-   * made again.
+   * How often in the last 10 minutes the link to the same process dropped unexpectedly and was
+   * re-established.
    */
   reconnects_10m: number,
   /**
-   * Unix seconds at which another process was linked after one that ended without a goodbye, the
-   * latest last; the last few since it said goodbye. Absent: not reported.
+   * When a new process linked after the previous one ended without a goodbye, in Unix seconds,
+   * oldest first. Holds the last few times since the peer's last goodbye. Absent if not reported.
    */
   crash_restarts_at: optional(listOf(time)),
   /**
-   * Unix seconds at which another process was linked after one that said goodbye, the latest last;
-   * the last few. Absent: not reported.
+   * The last few times that a new process linked after a graceful shutdown, in Unix seconds, oldest
+   * first. Absent if not reported.
    */
   goodbye_restarts_at: optional(listOf(time)),
   /**
-   * Unix seconds at which a process was linked again that another one had replaced, the latest
-   * last; the last few. Absent: not reported.
+   * The last few times that a process linked again after another process had replaced it, in Unix
+   * seconds, oldest first. Absent if not reported.
    */
   returned_at: optional(listOf(time)),
   last_disconnect_at: orNull(time),
@@ -115,33 +123,39 @@ export type PeerLinkFacts = FactsOf<typeof link>
 const dial = record({
   url: text,
   source: word<'seed' | 'directory' | 'lost' | 'found'>(),
-  /** Why it is dialed or not, as the dialing room names it. */
+  /** The dialling module's reason for dialling or not dialling the peer. */
   reason: text,
-  /** In a row. */
+  /** The number of consecutive failed dials. */
   failures: number,
   successes_total: number,
-  /** Null: no dial is planned. */
+  /** When the next dial is due, or null if none is scheduled. */
   next_at: orNull(time),
-  /** When the last dial began; null: never. Absent: not reported. */
+  /** When the last dial began, or null if there has been none. Absent if not reported. */
   last_at: optional(orNull(time)),
-  /** Empty: none. */
+  /** The last dial error, or an empty string if there is none. */
   last_error: text,
 })
 export type PeerDialFacts = FactsOf<typeof dial>
 
-/** `refused`: calls that the reporting node has refused since. */
+/**
+ * A function that was lost with a node. `refused` counts the calls that the reporting node has
+ * refused since then.
+ */
 const lostFunction = record({ name: text, refused: number })
 export type LostFunctionFacts = FactsOf<typeof lostFunction>
 
-/** What a node that is gone took along: what only it had, as far as the reporting node knows. */
+/**
+ * What became unavailable with a lost node: the resources that only it had, as far as the reporting
+ * node knows.
+ */
 const lost = record({
-  /** Those that were called most first; the first few. */
+  /** The first few lost functions, most frequently called first. */
   functions: listOf(lostFunction),
   functions_count: number,
   queues: listOf(record({ name: text, cluster_id: text })),
-  /** Of the node, where it is another than that of the reporting one. */
+  /** The lost node's region, if it differs from that of the reporting node. */
   region: optional(text),
-  /** As the DNS names them. */
+  /** The lost services, by their DNS names. */
   services: listOf(text),
 })
 export type LostNodeFacts = FactsOf<typeof lost>
@@ -154,30 +168,31 @@ const peer = record({
   listed: flag,
   hidden_reason: orNull(text),
   linked: flag,
-  /** Null: never linked, as far as this node remembers. */
+  /** Null if this node has no record of a link to the peer. */
   link: orNull(link),
   /** The peer's clock minus this node's; null until it has sent its time. */
   clock_offset_seconds: orNull(time),
-  /** It said goodbye. */
+  /** Whether the peer left gracefully. */
   departed: flag,
-  /** What failure detection holds of it; null: nothing. */
+  /** The peer's state according to failure detection, or null if it has none. */
   liveness: orNull(word<PeerLiveness>()),
-  /** Since when that holds; null: not known. */
+  /** When the peer entered that state, or null if unknown. */
   liveness_since: orNull(time),
   suspected_since: orNull(time),
-  /** When failure detection last had a sign of life of it; null or absent: not known. */
+  /** When failure detection last heard from the peer. Null or absent if unknown. */
   last_seen_at: optional(orNull(time)),
-  /** When it last announced itself to any node; null or absent: not known. */
+  /** When the peer last announced itself to any node. Null or absent if unknown. */
   announced_at: optional(orNull(time)),
-  /** Null: it is no candidate for a dial. */
+  /** Null if the peer is not a candidate for dialling. */
   dial: orNull(dial),
   /**
-   * How a further connection to it was answered, where its link is open and silent. Absent: it is
-   * not, or that is not known.
+   * The result of probing the peer with an extra connection because its link is open but silent.
+   * Absent if the link is not silent or the result is unknown.
    */
   address: optional(word<AddressState>()),
   /**
-   * Of a node that is gone, or suspected to be. Absent: it is there, or nothing is reported of it.
+   * The resources of a peer that is down or suspected. Absent if the peer is up or nothing is
+   * reported.
    */
   lost: optional(lost),
 })
@@ -185,21 +200,21 @@ export type PeerFacts = FactsOf<typeof peer>
 
 const destination = record({
   cluster_id: text,
-  /** Nodes of it in the catalog. */
+  /** The number of the cluster's nodes in the catalog. */
   nodes: number,
   routes: number,
-  /** `ok`, or why a message could not go on. */
+  /** Either `ok` or the reason why a message could not be forwarded. */
   plan_reason: text,
-  /** Of a plan that failed, the path that could not be used; may be empty. */
+  /** If route planning failed, the path that could not be used. It may be empty. */
   planned_path: listOf(text),
 })
 export type DestinationFacts = FactsOf<typeof destination>
 
 const routes = record({
   routes_active: number,
-  /** Route messages refused since the start, by reason. */
+  /** The number of route messages rejected since startup, by reason. */
   rejection_reasons: counts,
-  /** Every other cluster this node has heard of, and what would become of a message for it now. */
+  /** Every other cluster that this node knows, and how a message to it would be routed now. */
   destinations: listOf(destination),
 })
 export type RouteFacts = FactsOf<typeof routes>
@@ -209,13 +224,13 @@ const routeKey = record({
   source: text,
   primary: flag,
   active: flag,
-  /** Null: never. */
+  /** Null if the key never expires. */
   expires_at: orNull(time),
 })
 
 const clusterKeys = record({
   cluster_id: text,
-  /** `lapsed`: it had keys, and all have ended. */
+  /** `lapsed` means that the cluster had keys and all of them have expired. */
   standing: word<'active' | 'lapsed'>(),
   /** The operator gave keys for this cluster, in the settings or a key file. */
   pinned: flag,
@@ -247,13 +262,13 @@ const refusal = record<Refusal>({
   wanted_since: optional(time),
 })
 
-/** A connection that has had much waiting for a while and does not catch up. */
+/** A connection that has had a large send backlog for some time and is not catching up. */
 const slowConsumer = record({
   remote: text,
   /** The name that the client gave itself. */
   program: optional(text),
   kind: word<'client' | 'peer'>(),
-  /** What it subscribes to. Absent: from a node of an older version. */
+  /** The topics that the connection subscribes to. Older nodes do not report them. */
   topics: optional(listOf(text)),
   buffered_bytes: number,
   since: time,
@@ -263,75 +278,82 @@ export type SlowConsumerFacts = FactsOf<typeof slowConsumer>
 const functionFacts = record({ name: text, function_id: text, version, resources: listOf(text) })
 export type FunctionFacts = FactsOf<typeof functionFacts>
 
-/** A function that threw, in the latest time in which many of its calls failed. */
+/**
+ * A function that threw, described over the most recent period in which many of its calls failed.
+ */
 const failure = record({
   name: text,
   calls: number,
   failed: number,
-  /** Calls after the last failure. */
+  /** The number of calls since the last failure. */
   calls_since: number,
-  /** Who called it, as far as that is counted, and for how many of these it fails. */
+  /** The number of tracked callers and, below, how many of them see failures. */
   callers: number,
   callers_failed: number,
-  /** The last one, in one line. */
+  /** The last error, as one line. */
   error: text,
-  /** The function that it called, and whose failure it passes on. */
+  /** The function that it called and whose failure it propagates. */
   because: optional(text),
-  /** The lower share of failures that counts while the function is already reported. */
+  /** A lower failure ratio that applies while the function is already reported as failing. */
   share_min: optional(number),
   since: time,
   last_at: time,
 })
 export type FailureFacts = FactsOf<typeof failure>
 
-/** A function whose calls were quick, and now none ends. */
+/** A function whose calls used to be fast and now do not complete. */
 const hanging = record({
   name: text,
-  /** That are open. */
+  /** The number of calls in progress. */
   calls: number,
-  /** Since when the oldest of them has been. */
+  /** When the oldest of these calls started. */
   since: time,
-  /** How long nearly all calls took before, ms. */
+  /** The time within which nearly all calls used to complete. */
   usual_ms: number,
-  /** Calls end again; those from before that may time out until then. Absent: none ends. */
+  /**
+   * Set once calls complete again. Calls that started earlier may still time out until this time.
+   */
   over_until: optional(time),
 })
 export type HangingFacts = FactsOf<typeof hanging>
 
-/** `expires_at`: of the one in the chain that ends first. */
+/** A certificate file. `expires_at` is the earliest expiry in its chain. */
 const certificate = record({ file: text, expires_at: time })
 export type CertificateFacts = FactsOf<typeof certificate>
 
-/** What has the largest part in a figure. */
+/** The largest contributor to a metric. */
 const contributor = record({
-  /** Absent: it is what `system` says. */
+  /** The contributing function. If it is absent, `system` names the contributor. */
   function: optional(text),
-  /** `queue`: messages that became dead letters. */
+  /** The contributing system. `queue` stands for messages that were dead-lettered. */
   system: optional(text),
-  /** When it was seen last. */
+  /** When the contributor was last seen. */
   last_at: time,
-  /** The same of the last times. Absent: not known. */
+  /** The last few times that the contributor was seen. Absent if unknown. */
   seen_at: optional(listOf(time)),
-  /** Where no function has half of it: the parts of the largest ones, of 1. */
+  /**
+   * The shares of the largest contributors, from 0 to 1. Set if no single function accounts for
+   * half.
+   */
   shares: optional(listOf(record({ function: text, share: number }))),
 })
 export type ContributorFacts = FactsOf<typeof contributor>
 
-/** A figure of a cluster that is beyond one of its limits, as this node measures it. */
+/** A cluster metric that is beyond one of its limits, as measured by this node. */
 const alert = record({
   alert_id: text,
   severity: text,
   metric: text,
   cluster_id: text,
-  /** Where it is about a node. */
+  /** Set if the alert is about a node. */
   node_id: optional(orNull(text)),
-  /** Somebody has taken note of it. Only the node itself still counts it then. */
+  /** Set if the alert was acknowledged. Only the node itself still counts such an alert. */
   acknowledged: optional(record({ at: time, by: text, note: optional(text) })),
   current_value: number,
   threshold_value: number,
-  /** One sentence without its end. It names the contributor. */
+  /** One sentence without a final full stop. It names the contributor. */
   message: text,
-  /** Absent: not known. */
+  /** Absent if the contributor is unknown. */
   contributor: optional(contributor),
   since: time,
 })
@@ -341,60 +363,66 @@ const nodeFacts = record({
   node_id: text,
   cluster_id: text,
   instance_id: text,
-  /** Of the software. */
+  /** The software version. */
   version: text,
   uptime_seconds: number,
-  /** By the node's own clock at the moment of these facts. */
+  /** The node's own clock at the time it collected these facts. */
   wall_clock: time,
   monitoring_url: orNull(text),
   settings,
   process: processFacts,
   peers: listOf(peer),
   routes,
-  /** Null: the node keeps no registry of keys. */
+  /** Null if the node has no key registry. */
   keys: orNull(keys),
-  /** The latest first. */
+  /** The node's refusals, newest first. */
   refusals: listOf(refusal),
   slow_consumers: listOf(slowConsumer),
   functions: listOf(functionFacts),
-  /** Functions of it that threw lately. Absent: not reported. */
+  /** The node's functions that threw recently. Absent if not reported. */
   failures: optional(listOf(failure)),
-  /** Functions of it whose calls have stopped ending. Absent: not reported. */
+  /** The node's functions whose calls no longer complete. Absent if not reported. */
   hanging: optional(listOf(hanging)),
   /**
-   * Members of failure detection, this node included, and how many of them it found dead. Absent:
-   * not reported.
+   * The number of members known to failure detection, including this node, and how many are
+   * considered dead. Absent if not reported.
    */
   members: optional(record({ total: number, failed: number })),
   /**
-   * Certificates that the node shows to clients and other nodes. Absent: it has none, or reports
+   * The certificates that the node presents to clients and other nodes. Absent if it has or reports
    * none.
    */
   certificates: optional(listOf(certificate)),
-  /** Other nodes that have its name, and since when. Absent: there are none. */
+  /**
+   * Other nodes with the same name as this node, and when the conflict began. Absent if there are
+   * none.
+   */
   namesakes: optional(
     record({
       name: text,
       nodes: listOf(text),
       since: time,
       /**
-       * When one of them last gave a sign of life, while this node ran. Absent: none did, or it is
+       * When this node last heard from one of them. Absent if it has not since it started, or if
        * not reported.
        */
       answered_at: optional(time),
     }),
   ),
   /**
-   * Nodes by their release where there are several, and since when. Only one node of the fabric
-   * reports it. Absent: all have the same, or another node reports it.
+   * The nodes grouped by release, and since when the releases have been mixed. Only one node of the
+   * fabric reports this, and only if there are several releases.
    */
   releases: optional(record({ nodes: mapOf(listOf(text)), since: time })),
-  /** Unacknowledged alerts. Absent: not reported. */
+  /** Unacknowledged alerts. Absent if not reported. */
   alerts: optional(listOf(alert)),
 })
 export type NodeFacts = FactsOf<typeof nodeFacts>
 
-/** @param ofSystems what the facts of systems look like */
+/**
+ * Validates a node's facts, and returns either the facts or the path of the first invalid field.
+ * @param ofSystems The checks for the facts that systems add.
+ */
 export function shapedFacts(
   value: unknown,
   ofSystems: readonly FactsCheck[] = [],
@@ -405,14 +433,15 @@ export function shapedFacts(
   return wrong === undefined ? { facts: value as NodeFacts } : { missing: wrong.replace(/^\./, '') }
 }
 
-/** A node whose facts could not be had. */
+/** A node whose facts could not be fetched. */
 export interface UnreachableNode {
   /** Null when only its monitoring URL is known. */
   readonly node_id: string | null
   readonly monitoring_url: string
   /**
-   * `refused`: nothing listens there. `timeout`: no connection came about in time. `silent`: there
-   * was one, and no answer over it. `bad_answer`: one that is not a node's.
+   * `refused` means that nothing listens at the address, and `timeout` that no connection was
+   * established in time. `silent` means that the connection was accepted but no response arrived.
+   * `bad_answer` means that the response was not valid node facts.
    */
   readonly reason: 'refused' | 'timeout' | 'silent' | 'bad_answer'
   readonly error: string

@@ -1,6 +1,6 @@
 /**
- * Lists the threshold alerts of nodes as problems. A figure beyond its limit is never a cause, so
- * it stands below the problem that explains it, if there is one.
+ * Lists the threshold alerts of nodes as problems. A metric beyond its limit is never a cause, so
+ * it is grouped under the problem that explains it, if there is one.
  */
 import { figureText, isAlertMetric } from '../../alerts/thresholds.ts'
 import { commands } from '../commands.ts'
@@ -16,13 +16,16 @@ import { linkBetween, waitingAt } from './reachability.ts'
 interface LastingAlert {
   readonly by: NodeFacts
   readonly alert: AlertFacts
-  /** Nodes that its message names: the calls may have failed for want of one of them. */
+  /**
+   * The nodes named in the alert's message. The calls may have failed because one of them was
+   * unavailable.
+   */
   readonly named: readonly string[]
 }
 
 const URGENT: ReadonlySet<string> = new Set(['critical', 'emergency'])
 
-/** One finding for a figure of a cluster, whichever of its nodes measured it. */
+/** Reports one finding per metric and cluster, whichever of the cluster's nodes measured it. */
 export const lastingAlerts = rule({
   code: 'alert_active',
   find: (exam: Examination): readonly LastingAlert[] =>
@@ -32,14 +35,14 @@ export const lastingAlerts = rule({
           ({ contributor, metric, severity, since }) =>
             (URGENT.has(severity) || isAlertMetric(metric)) &&
             by.wall_clock - since >= ALERT_LASTING_SECONDS &&
-            // Figures are those of the last minutes: what it consists of may be over.
+            // Metrics cover the last few minutes, so the contributing fault may already be over.
             (contributor === undefined ||
               by.wall_clock - contributor.last_at < FIGURE_OVER_SECONDS),
         )
         .map((alert) => ({ by, alert, named: nodesNamedIn(exam, alert.message) })),
     ),
   severity: ({ alert }) => severityOf(alert),
-  // A latency that no detector or rule objects to is the usual one.
+  // Latency that no detector or rule flags is considered normal.
   minor: ({ alert }) => alert.metric === 'avg_latency_ms' || undefined,
   node: ({ by }) => by.node_id,
   subject: ({ alert }) => `${alert.metric} of cluster ${alert.cluster_id}`,
@@ -59,7 +62,8 @@ export const lastingAlerts = rule({
   command: ({ alert: { contributor: { function: fun } = {} }, by }) =>
     fun === undefined ? commands.alerts(by.monitoring_url) : commands.explainFunction(fun),
   effects: effectsOf,
-  // A node that is gone takes several functions along, none of which has half of the failures.
+  // A lost node takes several functions with it, and none of them may account for half of the
+  // failures.
   parts: ({ alert: { contributor } }) =>
     contributor?.shares?.map(({ function: fun, share }) => ({ effect: `calls:${fun}`, share })),
   seenAt: ({ alert: { contributor } }) =>
@@ -69,9 +73,9 @@ export const lastingAlerts = rule({
 })
 
 /**
- * No fixed limit can tell whether a function is slow by design, or whether applications call less
- * because there is less to do. The detectors judge both against the past. A node may also be busy
- * by design, so below the last limit only an error rate is a fault.
+ * A fixed limit cannot tell whether a function is slow by design, or whether applications call less
+ * because there is less to do. The detectors compare both with past values. A node may also be busy
+ * by design, so below the critical limit only the error rate counts as a fault.
  */
 function severityOf({ metric, severity }: AlertFacts): Severity {
   if (metric === 'throughput_rps' || metric === 'avg_latency_ms') return 'info'
@@ -79,17 +83,17 @@ function severityOf({ metric, severity }: AlertFacts): Severity {
   return metric === 'error_rate_percent' ? 'warning' : 'info'
 }
 
-/** The problem of what the figure consists of. */
+/** Returns the effect keys that link an alert to the problem behind its main contributor. */
 function effectsOf({ alert, by, named }: LastingAlert): string[] {
   const { contributor, message, metric } = alert
   const { node_id: node } = by
   if (metric === 'memory_usage_percent') return [`memory:${node}`]
   if (contributor?.system === 'queue') return [`deaths:${node}`]
   if (contributor?.function === undefined) return []
-  // The error itself names a disk that is full.
+  // A full disk is mentioned in the error message itself.
   const isOfStorage = /\b(disk|storage)\b/i.test(message)
-  // Calls over a link that is cut take until it is given up. `queue_send` and its like wait for
-  // another node.
+  // Calls over a broken link wait until the link is given up. Functions such as `queue_send` wait
+  // for another node.
   const hasWaited =
     metric === 'avg_latency_ms' ||
     by.refusals.some(

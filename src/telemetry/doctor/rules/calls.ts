@@ -1,4 +1,6 @@
-/** Calls nobody serves: what was asked for is not what is there. */
+/**
+ * Rules for calls that no node serves, because the request does not match any registered function.
+ */
 import { parseConstraint, parseVersion, satisfies } from '../../../base/index.ts'
 import type { WantedFunction } from '../../refusals.ts'
 import { commands } from '../commands.ts'
@@ -18,16 +20,18 @@ import { ASKED_TIMES, SETTLING_SECONDS } from '../thresholds.ts'
 interface CallFault {
   readonly severity: Severity
   readonly code: FindingCode
-  /** After "is asked". */
+  /** Returns the phrase that follows "is asked" in the summary. */
   readonly what: (name: string) => string
-  /** It may be that the caller mistyped: asked for a few times only, it is no fault. */
+  /**
+   * Whether the cause may be a typo by the caller. If so, a few such calls do not count as a fault.
+   */
   readonly maybeSlip: boolean
   readonly remedy: (name: string) => string
 }
 
 /**
- * By the reason of the refusal. Reasons that are about ways and nodes, not about functions, are the
- * business of other rules.
+ * The faults by refusal reason. Other rules handle the reasons that concern routes and nodes
+ * instead of functions.
  */
 const CALL_FAULTS: Readonly<Record<string, CallFault>> = {
   version: {
@@ -96,15 +100,15 @@ const CALL_FAULTS: Readonly<Record<string, CallFault>> = {
 const CALLERS_MAX = 3
 
 interface RefusedCall extends Refused {
-  /** Somebody may have mistyped it. */
+  /** Whether the call was rare enough to be treated as a typo. */
   readonly isSlip: boolean
-  /** `is asked`, `was asked once`. */
+  /** The verb phrase of the summary, such as `is asked` or `was asked once`. */
   readonly asked: string
-  /** Nodes that had the function. */
+  /** The nodes that used to offer the function. */
   readonly gone: readonly string[]
 }
 
-/** One for each reason. */
+/** One rule per refusal reason. */
 export const callRules: readonly Rule[] = Object.entries(CALL_FAULTS).map(([reason, fault]) =>
   rule({
     code: fault.code,
@@ -125,7 +129,10 @@ export const callRules: readonly Rule[] = Object.entries(CALL_FAULTS).map(([reas
   }),
 )
 
-/** What is still refused: the function may have come, or come back. */
+/**
+ * Returns the refused calls that would still be refused now. The function may have been registered
+ * in the meantime.
+ */
 function refusedFor(exam: Examination, reason: string, { maybeSlip }: CallFault): RefusedCall[] {
   const refused = exam.refusals('call').filter(({ refusal }) => refusal.reason === reason)
   const askedInAll = new Map<string, number>()
@@ -151,15 +158,15 @@ function refusedFor(exam: Examination, reason: string, { maybeSlip }: CallFault)
 }
 
 /**
- * Its link ended a moment ago: a node that is started again is back soon, and has its functions
- * with it.
+ * Returns whether the node's link closed only moments ago. A restarting node is soon back with its
+ * functions.
  */
 function isRestarting({ peers, wall_clock: now }: NodeFacts, nodeId: string): boolean {
   const lostAt = peers.find(({ node_id }) => node_id === nodeId)?.link?.last_disconnect_at
   return lostAt != null && now - lostAt < SETTLING_SECONDS
 }
 
-/** Programs that are wrong are found by where their calls come from. */
+/** Returns an evidence line that lists the callers, which helps to find the faulty application. */
 function callersLine({ by, refusal: { callers = [] } }: RefusedCall): string[] {
   const more = callers.length - CALLERS_MAX
   return callers.length === 0
@@ -169,7 +176,7 @@ function callersLine({ by, refusal: { callers = [] } }: RefusedCall): string[] {
       ]
 }
 
-/** Some node has by now what was asked for. */
+/** Returns whether any node now offers a function that satisfies the request. */
 function isOffered(exam: Examination, name: string, wanted: WantedFunction): boolean {
   const {
     function_id: id,
@@ -189,7 +196,7 @@ function isOffered(exam: Examination, name: string, wanted: WantedFunction): boo
     )
 }
 
-/** Nodes that a sentence names, such as the error of a call that needed one of them. */
+/** Returns the nodes named in a text, such as the error of a call that needed one of them. */
 export function nodesNamedIn(exam: Examination, text: string): string[] {
   const words = new Set(text.split(/[\s,;()']+/).map((word) => word.replace(/[.:]$/, '')))
   return [...exam.sightings.keys()].filter((nodeId) => words.has(nodeId))

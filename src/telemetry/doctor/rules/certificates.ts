@@ -1,5 +1,6 @@
 /**
- * Certificates that end: nobody can connect from then on, and the node itself would notice nothing.
+ * Rules for expiring certificates. After expiry no client or peer can connect, and the node itself
+ * would not notice.
  */
 import { commands } from '../commands.ts'
 import { duration, type Examination } from '../examination.ts'
@@ -11,11 +12,14 @@ interface Ending {
   readonly by: NodeFacts
   readonly file: string
   readonly expiresAt: number
-  /** Negative: it has ended. */
+  /** Seconds until expiry. Negative if the certificate has expired. */
   readonly left: number
 }
 
-/** A node whose clock is off judges by it; what it says of dates is left out. */
+/**
+ * Returns the certificates of all nodes. Nodes with a skewed clock are skipped, because the
+ * remaining time is computed from that clock.
+ */
 function ending({ nodes, trustsClock }: Examination): Ending[] {
   return nodes.flatMap((by) =>
     !trustsClock(by.node_id)
@@ -72,7 +76,7 @@ function inDays(seconds: number): string {
   return days < 2 ? duration(seconds) : `${days} days`
 }
 
-/** What a failed dial says of certificates; undefined: nothing. */
+/** Returns the certificate problem that a dial error indicates, or undefined if there is none. */
 export function certificateProblemIn(
   error: string,
 ): { readonly summary: string; readonly remedy: string } | undefined {

@@ -1,4 +1,4 @@
-/** Clocks that are off: keys, times to live and traces are judged by them. */
+/** Rule for skewed clocks, which affect key validity, TTLs and traces. */
 
 import { commands } from '../commands.ts'
 import { duration, type Examination } from '../examination.ts'
@@ -35,7 +35,7 @@ export const skewedClocks = rule({
   command: commands.clock,
   machine: ({ node_id }) => node_id,
   many: 'nodes have a clock that is off',
-  // Who has only one other clock to compare with may blame the wrong one of the two.
+  // With only one other clock to compare against, the wrong one of the two may be blamed.
   causes: ({ compared, node_id }) => (compared > 1 ? [`clock:${node_id}`] : []),
   effects: ({ compared, others }) => (compared > 1 ? [] : others.map((id) => `clock:${id}`)),
 })

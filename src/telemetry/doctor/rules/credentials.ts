@@ -1,4 +1,7 @@
-/** Nodes that others do not let in. Both are there, and starting either again mends nothing. */
+/**
+ * Rules for nodes that a peer refuses to admit. Both nodes are up, and restarting either does not
+ * help.
+ */
 
 import { printable } from '../../../base/index.ts'
 import { isCredentialRefusal } from '../../../wire/index.ts'
@@ -10,7 +13,7 @@ import { refusalColumns, rule } from '../rule.ts'
 import { subjects } from '../subjects.ts'
 import { ASKED_TIMES } from '../thresholds.ts'
 
-/** As the node sees it whose credential is refused. */
+/** Reports a rejected credential from the viewpoint of the rejected node. */
 export const credentialRefused = rule({
   code: 'peer_refused',
   find: ({ nodes }: Examination) =>
@@ -39,16 +42,16 @@ function remedyFor(node: string, peer: string): string {
 }
 
 /**
- * As nodes of every release and implementation say it: the HTTP status at the door, or the answer
- * to a STATUS.
+ * Returns whether the last dial failed on credentials. It recognises the errors of all releases and
+ * implementations: the HTTP status of the handshake, or the reply to a STATUS message.
  */
 export function isCredentialRefused({ last_error }: PeerDialFacts): boolean {
   return isCredentialRefusal(last_error)
 }
 
 /**
- * As the fabric sees it that does not let the node in. Programs that show a wrong token are none of
- * this: only nodes say who they are.
+ * Reports a rejected credential from the viewpoint of the rejecting node. Clients with a wrong
+ * token do not match, because only nodes identify themselves.
  */
 export const nodeRefused = rule({
   code: 'peer_refused',
@@ -69,13 +72,13 @@ export const nodeRefused = rule({
     `${remedyFor(node, by.node_id)} If that node is none of yours, find out who runs it.`,
   command: ({ node }) => commands.explainPeer(node),
   since: ({ refusal }) => refusal.first_at,
-  // It runs, and nobody gets what it has.
+  // The node is running, but nothing that it offers is reachable.
   causes: ({ node }) => [`peer:${node}`],
 })
 
 /**
- * A Python node can be dialled, but it sends its calls over a link of its own, for which it has no
- * credential. It does not name itself either, so the rule goes by the address.
+ * A Python node can be dialled, but it sends its calls over its own link, for which it has no
+ * credential. It does not identify itself either, so the rule matches by address.
  */
 export const pythonNodeRefused = rule({
   code: 'peer_refused',
@@ -100,14 +103,14 @@ export const pythonNodeRefused = rule({
   since: ({ refusal }) => refusal.first_at,
 })
 
-/** A host name may stand for any address. */
+/** Returns whether a node may be at this address. A host name could resolve to any address. */
 function mayBeAt(nodeId: string, address: string): boolean {
   const host = URL.parse(nodeId)?.hostname.replace(/^\[|\]$/g, '') ?? ''
   const isAddress = /^[\d.]+$|:/.test(host)
   return !isAddress || address === host || address === `::ffff:${host}`
 }
 
-/** The detail of a refusal at the door, where a node was refused. */
+/** Formats the detail text for a refused connection that identified itself as a node. */
 export function nodeRefusal(
   { name, url }: { readonly name: string; readonly url: string },
   why: string,
@@ -120,8 +123,8 @@ const NAME_SHOWN_MAX = 100
 const NODE_REFUSAL = /^node (\S+)(?: \('(.*?)'\))?, by its own word: /
 
 /**
- * What each refusal of a peer means; those of a node that is leaving, or that met itself, mean
- * nothing.
+ * The remedy for each reason to refuse a peer. Refusals because a node is leaving or has dialled
+ * itself are harmless and are not listed.
  */
 const REFUSAL_REMEDIES: Readonly<Record<string, string>> = {
   own_id_in_use: 'Give one of the two nodes another address: both go by the same node id.',

@@ -1,4 +1,4 @@
-/** Nodes that cannot get a link to each other although they should. */
+/** Rules for nodes that should be linked but cannot establish a link. */
 
 import { commands } from '../commands.ts'
 import type { Examination, Sighting } from '../examination.ts'
@@ -18,7 +18,7 @@ import { isCredentialRefused } from './credentials.ts'
 import { livedOn } from './lost-nodes.ts'
 import { causesOfLinks, effectsOfWay, linkBetween, waitingAt } from './reachability.ts'
 
-/** Of a candidate that is dialed whenever its time comes. */
+/** The dial reasons of a candidate that is actively being retried. */
 const DIALED: ReadonlySet<string> = new Set(['backing_off', 'dialing', 'awaiting_turn'])
 
 interface FailedDials extends Sighting {
@@ -26,7 +26,10 @@ interface FailedDials extends Sighting {
   readonly dial: PeerDialFacts
 }
 
-/** Peers that a node dials in vain. Refused credentials are the business of another rule. */
+/**
+ * Returns the peers that a node repeatedly fails to dial. Another rule handles rejected
+ * credentials.
+ */
 function failedDials(exam: Examination): FailedDials[] {
   return exam.nodes.flatMap((by) =>
     by.uptime_seconds < SETTLING_SECONDS
@@ -53,7 +56,10 @@ function lastError({ last_error }: PeerDialFacts): string {
   return last_error || 'no reason given'
 }
 
-/** Whether the dial failed before it left the machine, so that the network is not to blame. */
+/**
+ * Returns whether the dial failed locally for lack of file descriptors, so that the network is not
+ * to blame.
+ */
 function lacksDescriptors({ last_error: error }: PeerDialFacts): boolean {
   return /\bE[MN]FILE\b/.test(error ?? '')
 }
@@ -64,7 +70,7 @@ function descriptorsRemedy(by: NodeFacts, dial: PeerDialFacts): string | undefin
     : undefined
 }
 
-/** A configured peer that was never reached. */
+/** Reports a configured peer that has never been reached. */
 export const seedUnreachable = rule({
   code: 'seed_unreachable',
   find: (exam: Examination) =>
@@ -95,7 +101,7 @@ export const seedUnreachable = rule({
   ],
 })
 
-/** Two nodes that are both there and cannot get a link to each other. */
+/** Reports two nodes that are both up but cannot establish a link. */
 export const linkMissing = rule({
   code: 'link_missing',
   find: (exam: Examination) =>
@@ -130,8 +136,8 @@ export const linkMissing = rule({
 
 function isThere(failed: FailedDials): boolean {
   const { exam, peer } = failed
-  // No process listens there: whoever takes the node for alive may not have noticed yet that it has
-  // ended.
+  // No process listens at the address. A node that still considers the peer alive may not have
+  // noticed its exit yet.
   if (addressStateOf(peer) === 'refused' && !hasLivedOn(failed)) return false
   return (
     exam.node(peer.node_id) !== undefined ||
@@ -140,7 +146,10 @@ function isThere(failed: FailedDials): boolean {
   )
 }
 
-/** There was a sign of life after its link to this node broke, by others or by its own report. */
+/**
+ * Returns whether the peer showed a sign of life after its link to this node broke, either to other
+ * nodes or through its own report.
+ */
 function hasLivedOn({ by, exam, peer }: FailedDials): boolean {
   const brokeAt = peer.link?.last_disconnect_at
   if (brokeAt == null) return true
@@ -150,8 +159,8 @@ function hasLivedOn({ by, exam, peer }: FailedDials): boolean {
 }
 
 /**
- * A node that was away, and is back, may not have been dialed yet: then the failures are from
- * before.
+ * Returns whether the peer was dialled after it came back up. If not, the failures date from its
+ * downtime.
  */
 function wasDialedSince({ by, dial, exam, peer }: FailedDials): boolean {
   const { last_at: dialedAt, reason } = dial
@@ -161,14 +170,14 @@ function wasDialedSince({ by, dial, exam, peer }: FailedDials): boolean {
     known === undefined ? 0 : by.wall_clock - known.uptime_seconds,
     peer.liveness === 'alive' ? (peer.liveness_since ?? 0) : 0,
   )
-  // The one under way has not failed yet, but there were others before it.
+  // A dial in progress has not failed yet, so wait long enough that earlier dials must have failed.
   const pause = reason === 'dialing' ? DIALED_AGAIN_SECONDS : UNDER_WAY_SECONDS
   return dialedAt !== null && dialedAt > upSince + pause
 }
 
 /**
- * Nothing comes over a link, and others reach the node: a way that is cut in one direction looks
- * like this, too.
+ * Reports a link that is silent although other nodes reach the peer. A network path that is cut in
+ * only one direction looks the same.
  */
 export const linkSilent = rule({
   code: 'link_missing',
@@ -206,7 +215,7 @@ export const linkSilent = rule({
   ],
 })
 
-/** Further dials have not failed yet. */
+/** Returns whether the link closed so recently that new dials have not had time to fail. */
 function hasJustEnded({ wall_clock: now }: NodeFacts, { link }: PeerFacts): boolean {
   return (
     link?.last_disconnect_why === 'closed' &&

@@ -1,6 +1,6 @@
 /**
- * Functions that do not work where they run: they throw, or do not end in time. Who calls them, and
- * who waits for them, is not at fault.
+ * Rules for functions that throw or do not finish in time on the node that runs them. Their callers
+ * and anything waiting for them are not at fault.
  */
 import type { Refusal } from '../../refusals.ts'
 import { commands } from '../commands.ts'
@@ -20,9 +20,9 @@ import {
 } from '../thresholds.ts'
 
 /**
- * Not for a slip or two, not where it works for most callers or for most calls, and not any more
- * once it works again.
- * @param now by the clock of its node, Unix seconds
+ * Returns whether a function counts as failing. It does not if it failed only once or twice, works
+ * for most callers or most calls, or has recovered.
+ * @param now The time on the function's node, in Unix seconds.
  */
 export function isFailing(
   {
@@ -85,17 +85,17 @@ function failureLine(
 interface Hanging {
   readonly by: NodeFacts
   readonly name: string
-  /** Calls that are open now, and none ends. */
+  /** The calls that are in progress while none completes. */
   readonly open: HangingFacts | undefined
-  /** Calls that still ran at the deadline of their request. */
+  /** The calls that were still running at their request's deadline. */
   readonly expired: Refusal | undefined
-  /** That happened on all nodes, lately; up to {@link ASKED_TIMES} on each. */
+  /** The number of recent timeouts on all nodes, counting at most {@link ASKED_TIMES} per node. */
   readonly times: number
 }
 
 /**
- * A function that hung and works again. Calls from before still time out: that is no problem by
- * itself, and the reason of figures that are made of them.
+ * Reports a function that hung and has recovered. Earlier calls still time out. That is not a
+ * problem by itself, but it explains the metric alerts that these calls cause.
  */
 export const functionsThatHung = rule({
   code: 'function_timed_out',
@@ -127,8 +127,8 @@ function remedyOf(name: string): string {
 }
 
 /**
- * Functions that do not end, as reported by the nodes that run them: first by the calls that are
- * open, later by those that timed out.
+ * Reports functions that do not finish, as seen by the nodes that run them: first from the calls in
+ * progress, and later from those that timed out.
  */
 export const hangingFunctions = rule({
   code: 'function_timed_out',
@@ -195,7 +195,10 @@ function functionsThatHang(exam: Examination): Hanging[] {
   })
 }
 
-/** While the event loop stood still, no call could end. */
+/**
+ * Returns whether the function is still hanging. Event loop stalls are subtracted, because no call
+ * could complete during them.
+ */
 function isOpen({ process, wall_clock: now }: NodeFacts, { over_until, since }: HangingFacts) {
   const stalledMs = process.stalls
     .filter(({ at }) => at >= since)
@@ -203,7 +206,9 @@ function isOpen({ process, wall_clock: now }: NodeFacts, { over_until, since }: 
   return over_until === undefined && now - since - stalledMs / 1000 >= HANGING_SECONDS
 }
 
-/** It works again, and this call began before. */
+/**
+ * Returns whether the function has recovered and the timed-out call started before the recovery.
+ */
 function isOver({ hanging = [] }: NodeFacts, { last_at, subject }: Refusal): boolean {
   return hanging.some(
     ({ name, over_until: until }) => name === subject && until !== undefined && last_at <= until,

@@ -1,4 +1,4 @@
-/** Links that come and go. */
+/** Rules for links that keep breaking and reconnecting. */
 import { plainError } from '../../reason-words.ts'
 import { commands } from '../commands.ts'
 import type { Examination } from '../examination.ts'
@@ -12,13 +12,13 @@ interface Flapping {
   readonly ends: readonly [string, string]
   readonly reconnects: number
   readonly lines: readonly string[]
-  /** The last time, Unix seconds. */
+  /** When each end last saw the link break, in Unix seconds. */
   readonly brokeAt: readonly number[]
 }
 
 /**
- * Both ends count the same breaks. A node whose links to several others flap is the one to look at,
- * so that is one finding.
+ * Reports flapping links. Both ends count the same breaks. If a node's links to several peers flap,
+ * that node is the suspect, and they become one finding.
  */
 export function linkFaults(exam: Examination): Suspicion[] {
   const flapping = flappingLinks(exam)
@@ -48,7 +48,7 @@ export function linkFaults(exam: Examination): Suspicion[] {
       causes: [
         ...causesOfLinks(exam, [node, ...others]),
         ...others.flatMap((other) => [`peer:${other}`]),
-        // Their other ends each see one of them.
+        // Each peer sees only its own link flapping, and this finding explains those reports.
         ...(others.length > 1 ? others.map((other) => linkBetween(node, other)) : []),
       ],
       seenAt: links.flatMap(({ brokeAt }) => brokeAt),
@@ -65,8 +65,8 @@ export function linkFaults(exam: Examination): Suspicion[] {
 }
 
 /**
- * One that has held for a while now is mended, and one to a node that has left is nobody's any
- * more.
+ * Returns the flapping links, ignoring those that have been stable for a while and those to nodes
+ * that have left.
  */
 function flappingLinks(exam: Examination): Flapping[] {
   const links = new Map<string, Flapping>()

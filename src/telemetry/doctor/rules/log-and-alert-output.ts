@@ -1,7 +1,4 @@
-/**
- * What a node has to say and cannot: lines of its log that nobody takes, and alerts that reach
- * nobody.
- */
+/** Rules for output that a node cannot deliver: lost log lines and undelivered alerts. */
 import { commands } from '../commands.ts'
 import { duration, type Examination, type Refused, timesOf } from '../examination.ts'
 import { rule } from '../rule.ts'

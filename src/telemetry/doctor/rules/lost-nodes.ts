@@ -1,6 +1,6 @@
 /**
- * Nodes that are gone without a goodbye, as those that miss them report it: the evidence of several
- * rules.
+ * Collects the reports about nodes that disappeared without a goodbye. Several rules use them as
+ * evidence.
  */
 
 import { plainError } from '../../reason-words.ts'
@@ -18,20 +18,23 @@ import { LINK_LOST_SECONDS, UNDER_WAY_SECONDS, VERDICT_SECONDS } from '../thresh
 export interface Loss {
   readonly node: string
   readonly cluster: string | undefined
-  /** The nodes that miss it, each with what it knows of it. */
+  /** The nodes that lost it, each with what it knows about the lost node. */
   readonly sightings: readonly Sighting[]
-  /** How long it has been gone, s, and since when, Unix seconds. */
+  /** How long the node has been down and, below, since when (in Unix seconds). */
   readonly seconds: number
   readonly since: number
-  /** How its address answers those who miss it; undefined: not known yet. */
+  /** How the node's address responds to the nodes that lost it, or undefined if not known yet. */
   readonly address: AddressState | undefined
   readonly evidence: readonly string[]
-  /** What only it had; undefined: those that miss it are of a release that does not report it. */
+  /**
+   * The resources that only this node had. Undefined if the observers run a release that does not
+   * report them.
+   */
   readonly taken: Taken | undefined
 }
 
 export interface Taken {
-  /** With the calls that all who report it have refused. */
+  /** The lost functions, each with the total of refused calls across all reporting nodes. */
   readonly functions: readonly LostFunctionFacts[]
   readonly queues: readonly { readonly name: string; readonly cluster_id: string }[]
   readonly services: readonly string[]
@@ -39,7 +42,7 @@ export interface Taken {
 
 const found = new WeakMap<Examination, readonly Loss[]>()
 
-/** A node that answered is alive, whatever others report. */
+/** Returns the lost nodes. A node that responded is alive, whatever others report. */
 export function lossesIn(exam: Examination): readonly Loss[] {
   const known = found.get(exam)
   if (known !== undefined) return known
@@ -76,8 +79,8 @@ function lossOfNode(
 }
 
 /**
- * A refusal and a silence are each the word of its machine; that nothing answers may be the fault
- * of the way there.
+ * Combines the observers' address states. A refused or accepted connection proves that the host is
+ * up, so it takes precedence over no response, which may be a network fault.
  */
 function addressOf(gone: readonly Sighting[]): AddressState | undefined {
   const states = new Set(gone.map(({ peer }) => addressStateOf(peer)))
@@ -108,8 +111,8 @@ function takenBy(exam: Examination, gone: readonly Sighting[]): Taken | undefine
 
 function isGone({ by, peer }: Sighting, unanswered: UnreachableNode | undefined): boolean {
   if (peer.liveness === 'failed') return !wasJustSeen(by.wall_clock, peer)
-  // A verdict takes longer where many are silent at once. That nothing answers at its address is a
-  // second sign.
+  // Failure detection takes longer when many nodes go silent at once. An unresponsive address is a
+  // second sign of failure.
   if (peer.liveness === 'suspect' && peer.linked && addressStateOf(peer) === 'unanswered')
     return by.wall_clock - (peer.suspected_since ?? by.wall_clock) >= LINK_LOST_SECONDS
   if (
@@ -119,27 +122,27 @@ function isGone({ by, peer }: Sighting, unanswered: UnreachableNode | undefined)
     livedOn(peer)
   )
     return false
-  // Nothing listens where it was: there is nothing to wait for.
+  // The node's monitoring service does not respond either, so there is no need to wait longer.
   if (unanswered !== undefined && unanswered.reason !== 'bad_answer') return true
   return by.wall_clock - (peer.link.last_disconnect_at ?? by.wall_clock) >= LINK_LOST_SECONDS
 }
 
 /**
- * Nodes that were cut off spread what they missed meanwhile: that holds until the node that is said
- * to be dead contradicts it.
+ * Returns whether the peer was heard from moments ago. Nodes that were cut off spread outdated
+ * failure reports, which stand until the supposedly dead node refutes them.
  */
 function wasJustSeen(now: number, { announced_at, last_seen_at }: PeerFacts): boolean {
   return now - Math.max(announced_at ?? 0, last_seen_at ?? 0) < UNDER_WAY_SECONDS
 }
 
-/** Others had a sign of life of it after its link to this node broke. */
+/** Returns whether the peer announced itself to other nodes after its link to this node broke. */
 export function livedOn({ announced_at: at, link }: PeerFacts): boolean {
   return typeof at === 'number' && at - (link?.last_disconnect_at ?? at) > UNDER_WAY_SECONDS
 }
 
 /**
- * Since its link broke, or since it was found dead: where the network is silent, the link stays
- * open for longer.
+ * Returns the time since the link broke or failure detection missed the peer, whichever came first.
+ * On a silent network the link stays open longer.
  */
 function goneSeconds({ by, peer }: Sighting): number {
   const missedAt = peer.liveness === 'failed' ? peer.liveness_since : peer.suspected_since
@@ -147,8 +150,8 @@ function goneSeconds({ by, peer }: Sighting): number {
 }
 
 /**
- * When the link went with the node: not while one is open, not with a goodbye, and not long before
- * failure detection found it dead.
+ * Returns when the link broke because of the node's loss. Returns null if a link is open, if it
+ * closed with a goodbye, or if it broke long before failure detection declared the node dead.
  */
 function linkBrokeAt({
   link,
@@ -164,15 +167,15 @@ function linkBrokeAt({
 }
 
 /**
- * How one node came to miss another, a few words for each thing it noticed.
- * @param now of that node's clock, Unix seconds
+ * Describes how one node lost a peer, with a short phrase for each observation.
+ * @param now The time on the observing node, in Unix seconds.
  */
 export function lossOf(peer: PeerFacts, now: number): string[] {
   const { dial, link, liveness, liveness_since, linked, suspected_since: suspectedAt } = peer
   const brokeAt = linkBrokeAt(peer)
   const address = linked ? ADDRESSES[addressStateOf(peer) ?? ''] : undefined
   const began = Math.min(brokeAt ?? now, suspectedAt ?? now, liveness_since ?? now)
-  // Of an earlier loss of the node, if it has dialled this one since.
+  // The dial failures may date from an earlier loss, if the peer has dialled this node since then.
   const isOfNow = dial !== null && (dial.last_at ?? now) >= began
   const parts: string[] = []
   if (liveness === 'failed')

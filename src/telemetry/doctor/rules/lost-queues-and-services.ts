@@ -1,4 +1,7 @@
-/** What a node that is gone took along: functions, queues and services that no other node has. */
+/**
+ * Rules for what becomes unavailable with a lost node: the functions, queues and services that no
+ * other node has.
+ */
 import { memberAt } from '../../../base/index.ts'
 import { commands } from '../commands.ts'
 import type { Examination } from '../examination.ts'
@@ -8,14 +11,14 @@ import { subjects } from '../subjects.ts'
 import { type Loss, lossesIn, type Taken } from './lost-nodes.ts'
 
 /**
- * Reported in all, of each kind: a cluster that is cut off may have had hundreds, and they must not
- * hide other problems.
+ * Maximum number of findings of each kind. A cluster that is cut off may have had hundreds, which
+ * must not hide other problems.
  */
 const REPORTED_MAX = 25
 
 interface Missing<Thing> {
   readonly thing: Thing
-  /** The nodes that had it. */
+  /** The lost nodes that had the resource. */
   readonly losses: readonly [Loss, ...Loss[]]
 }
 
@@ -73,7 +76,10 @@ export const functionTaken = rule({
   causes: ({ thing: { name } }) => [`calls:${name}`],
 })
 
-/** The queue system has its own rule for stored queues, which also says what they held. */
+/**
+ * Returns whether the queue system already reports this queue. Its own rule for stored queues also
+ * says what they held.
+ */
 function isDescribed({ nodes }: Examination, cluster: string, name: string): boolean {
   return nodes.some((node) => {
     const absent = memberAt(node, 'absent_queues')

@@ -1,4 +1,4 @@
-/** A node that is there for the others, and whose monitoring is not. */
+/** Reports a node that its peers can reach but whose monitoring service is unreachable. */
 import { commands } from '../commands.ts'
 import type { Examination } from '../examination.ts'
 import { isOnLoopback } from '../loopback.ts'

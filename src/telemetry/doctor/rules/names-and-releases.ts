@@ -1,4 +1,4 @@
-/** What nodes have in common that they should not, and differ in that they should not. */
+/** Rules for nodes that share a name or run different releases. */
 import { commands } from '../commands.ts'
 import { duration, type Examination } from '../examination.ts'
 import type { NodeFacts } from '../facts/node-facts.ts'
@@ -20,7 +20,7 @@ interface SharedName {
 
 const NAMED_MAX = 4
 
-/** `a, b and 3 more` */
+/** Formats a list of nodes as in `a, b and 3 more`. */
 function listed(nodes: readonly string[]): string {
   if (nodes.length === 1) return nodes[0] ?? ''
   const named = nodes.slice(0, nodes.length > NAMED_MAX ? NAMED_MAX - 1 : nodes.length - 1)
@@ -32,7 +32,10 @@ function shown(nodes: readonly string[]): readonly string[] {
   return nodes.length > NAMED_MAX ? nodes.slice(0, NAMED_MAX - 1) : nodes
 }
 
-/** Nodes are called by their names on pages and in commands, which then mean either. */
+/**
+ * Reports nodes that share a name. Pages and commands refer to nodes by name, so the name becomes
+ * ambiguous.
+ */
 export const nameShared = rule({
   code: 'name_shared',
   find: ({ nodes }: Examination) =>

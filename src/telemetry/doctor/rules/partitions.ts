@@ -1,7 +1,7 @@
 /**
- * Several nodes that are lost at once. Nodes of one place hardly ever all end in the same minute:
- * the way to them does, or what they all depend on. Each side of a cut sees the other one vanish,
- * so each says how much of the fabric it still sees.
+ * Rules for several nodes that are lost at once. The nodes of one site rarely all crash within a
+ * minute; more likely the network or a shared dependency failed. Each side of a partition sees the
+ * other vanish, so each reports how much of the fabric it still sees.
  */
 import { commands } from '../commands.ts'
 import { duration, type Examination } from '../examination.ts'
@@ -16,14 +16,14 @@ import { severityOf } from './vanished-nodes.ts'
 interface LostTogether {
   readonly exam: Examination
   readonly losses: readonly Loss[]
-  /** Time between the first loss and the last, s. */
+  /** The seconds between the first loss and the last. */
   readonly within: number
 }
 
 const common = {
   node: ({ losses }: LostTogether) => losses[0]?.node ?? '',
   evidence: ({ losses }: LostTogether) => losses.flatMap(({ evidence }) => evidence.slice(0, 1)),
-  // The way a dial fails distinguishes a silent network from a machine that is there.
+  // The way in which a dial fails distinguishes a silent network from a host that is up.
   command: ({ losses }: LostTogether) => commands.explainPeer(losses[0]?.node ?? ''),
   nodes: ({ losses }: LostTogether) => losses.map(({ node }) => node),
   since: ({ losses }: LostTogether) => Math.min(...losses.map(({ since }) => since)),
@@ -34,19 +34,22 @@ function causesOf({ exam, losses }: LostTogether): string[] {
   return losses.flatMap(({ node }) => [`peer:${node}`, ...causesOfLoss(exam, node)])
 }
 
-/** Undefined: it took longer, so that they may have nothing in common. */
+/**
+ * Groups losses that happened together. Returns undefined if there are fewer than two, or if they
+ * are so far apart that they may be unrelated.
+ */
 function lostTogether(exam: Examination, losses: readonly Loss[]): LostTogether | undefined {
   const times = losses.map(({ since }) => since)
   const within = Math.max(...times) - Math.min(...times)
   return losses.length < 2 || within > LOST_TOGETHER_SECONDS ? undefined : { exam, losses, within }
 }
 
-/** How much of the fabric the nodes on this side still see; undefined: they do not report it. */
+/** Returns how much of the fabric this side still sees, or undefined if no node reports it. */
 function viewOf(exam: Examination): { readonly seen: number; readonly total: number } | undefined {
   const by = exam.nodes.find(({ members }) => members !== undefined)
   if (by?.members === undefined) return undefined
   const { failed, total } = by.members
-  // Without those on which there is no verdict yet.
+  // Also subtract lost nodes that failure detection has not declared dead yet.
   const lost = lossesIn(exam).filter(({ sightings }) => sightings.some((one) => one.by === by))
   return { seen: total - Math.max(failed, lost.length), total }
 }
@@ -92,8 +95,9 @@ export const clusterLost = rule({
 })
 
 /**
- * For nodes of other clusters: no node of it is left that they know. Where they know none, as
- * behind a hub, no route leads there.
+ * Returns whether a cluster is unreachable for the nodes of other clusters: all of its nodes that
+ * they know are lost. If they know none, as behind a hub, it is unreachable when no route leads
+ * there.
  */
 function isOutOfReach({ nodes }: Examination, cluster: string, lost: number): boolean {
   return nodes.every(({ cluster_id: own, routes }) => {
@@ -104,7 +108,10 @@ function isOutOfReach({ nodes }: Examination, cluster: string, lost: number): bo
   })
 }
 
-/** Nodes whose addresses say nothing, lost at once, and not just those of one other cluster. */
+/**
+ * Reports nodes that were lost at once and whose addresses do not respond, unless they are exactly
+ * the nodes of one other cluster.
+ */
 export const nodesCutOff = rule({
   code: 'nodes_cut_off',
   find: (exam: Examination) => {
@@ -132,8 +139,8 @@ export const nodesCutOff = rule({
 })
 
 /**
- * No process of a machine that is up ends like this: its kernel would close the link, or refuse the
- * next one.
+ * Returns whether the loss looks like a network cut. If only the process had exited, the host's
+ * kernel would have closed the link or refused the next connection.
  */
 function isCutOff({ address, sightings }: Loss): boolean {
   return (
@@ -141,7 +148,7 @@ function isCutOff({ address, sightings }: Loss): boolean {
   )
 }
 
-/** What the addresses of nodes, or what they say of themselves, have in common. */
+/** Returns the host or region that all lost nodes share, if there is one. */
 function placeOf(losses: readonly Loss[]): string | undefined {
   const hosts = new Set(losses.map(({ node }) => hostOf(node)))
   if (hosts.size === 1) return `host ${[...hosts][0]}`

@@ -1,6 +1,4 @@
-/**
- * The rules about nodes and what keeps them apart, in the order in which they explain each other.
- */
+/** The rules about nodes and their connectivity, ordered so that causes precede their effects. */
 
 import type { Rule } from '../rule.ts'
 import { certificateExpired, certificateExpiring } from './certificates.ts'

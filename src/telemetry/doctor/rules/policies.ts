@@ -1,4 +1,4 @@
-/** Rules of the operator that keep something out which somebody asks for. */
+/** Rules for operator policies that block something that is being requested. */
 import { reasonWords } from '../../reason-words.ts'
 import { commands } from '../commands.ts'
 import type { Examination } from '../examination.ts'
@@ -25,8 +25,8 @@ const ADMISSION_REMEDIES: Readonly<Record<string, string>> = {
 }
 
 /**
- * A node of a cluster that is not let in keeps knocking. One finding for each two clusters, not for
- * each two nodes.
+ * Reports nodes of a rejected cluster that keep trying to connect. There is one finding per pair of
+ * clusters, not per pair of nodes.
  */
 const refusedClusters = rule({
   ...refusalColumns,
@@ -46,10 +46,7 @@ const refusedClusters = rule({
   command: ({ refusal }) => commands.explainRoute(refusal.subject),
 })
 
-/**
- * A configured peer that the node's own rules, or those of the other side, keep it from being
- * linked to.
- */
+/** Reports a configured peer that cannot be linked because a policy on either side forbids it. */
 const unwantedSeeds = rule({
   code: 'policy_blocks_peer',
   find: (exam: Examination) =>
@@ -90,8 +87,8 @@ const refusedRequests = rule({
 })
 
 /**
- * A route policy is meant to keep routes out. It is a fault when it leaves no way to a cluster
- * whose nodes this one knows.
+ * A route policy is meant to reject routes. It is a fault only if it leaves no route to a cluster
+ * whose nodes this node knows.
  */
 const refusedRoutes = rule({
   ...refusalColumns,

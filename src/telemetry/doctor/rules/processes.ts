@@ -1,4 +1,6 @@
-/** Processes that do not keep up: their event loop stands still, or their memory runs out. */
+/**
+ * Rules for processes that cannot keep up because their event loop stalls or their memory runs out.
+ */
 import { commands } from '../commands.ts'
 import { duration, type Examination } from '../examination.ts'
 import type { NodeFacts, ProcessFacts, Stall } from '../facts/node-facts.ts'
@@ -33,8 +35,8 @@ export const memoryShort = rule({
     'Start it again before that happens, with more memory if it needs it: NODE_OPTIONS=--max-old-space-size=MB. If it grows again, mpreg debug bundle --heap shows by what.',
   command: ({ node_id }) => commands.explainPeer(node_id),
   many: 'nodes have nearly used up their memory',
-  // With little left, garbage collection takes most of the time. Who needs the node notices its end
-  // before it is known to be gone.
+  // When little memory is left, garbage collection takes most of the time. Callers notice the
+  // node's failure before it is declared dead.
   causes: ({ node_id }) => [`memory:${node_id}`, `peer:${node_id}`],
 })
 
@@ -60,17 +62,17 @@ interface StalledNode {
   readonly recentSeconds: number
 }
 
-/** A function of the process kept all others waiting. */
+/** Reports an event loop that was blocked by code in the process. */
 export const blockedLoops = rule({
   code: 'event_loop_stalled',
   find: (exam: Examination) =>
     stalledNodes(exam, (stall, startedAt) => {
-      // On a busy machine a process takes longer to load its code.
+      // On a busy host, a process takes longer to load its code.
       const isStarting = stall.at - cpuWaitMs(stall) / 1000 - startedAt <= STALL_STARTUP_SECONDS
       return !isStarved(stall) && !isStarting
     }),
   severity: 'warning',
-  // A single short one that nobody can be blamed for may be a garbage collection.
+  // A single short stall with no suspect function may be a garbage collection.
   minor: (one) =>
     isOver(one) ||
     (one.stalls.length === 1 &&
@@ -115,8 +117,8 @@ export const blockedLoops = rule({
 })
 
 /**
- * The node was ready to run, and its machine ran something else. A busy machine on which everything
- * gets done is no fault.
+ * Reports a node that was runnable while its host ran other processes. A busy host on which all
+ * work still gets done is not a fault.
  */
 export const starvedNodes = rule({
   code: 'cpu_starved',
@@ -141,7 +143,7 @@ export const starvedNodes = rule({
   acted: ({ stalls }) => stalls.map(periodOf),
 })
 
-/** Nodes with stalls of this kind that count as present. */
+/** Returns the nodes with recent stalls of the given kind. */
 function stalledNodes(
   exam: Examination,
   isMeant: (stall: Stall, startedAt: number) => boolean,
@@ -160,7 +162,7 @@ function stalledNodes(
   })
 }
 
-/** Without its wait for a processor the stall would have been no fault. */
+/** Returns whether the stall would have been harmless without the time spent waiting for a CPU. */
 function isStarved(stall: Stall): boolean {
   return stall.ms - cpuWaitMs(stall) < STALL_MS
 }
@@ -185,12 +187,15 @@ function cpuWaitMs({ cpu_wait_ms: waited = 0 }: Stall): number {
   return waited
 }
 
-/** That ran during the stalls, those of the latest one first. */
+/** Returns the functions that ran during the stalls, starting with the latest stall. */
 function functionsIn(stalls: readonly Stall[]): readonly string[] {
   return [...new Set(stalls.toReversed().flatMap(({ functions = [] }) => functions))]
 }
 
-/** The links of a node, as a cause, if others had to take them for dead. */
+/**
+ * Returns the cause key for the node's links if a stall was long enough for peers to consider them
+ * dead.
+ */
 function linksEndedBy(by: NodeFacts, stalls: readonly Stall[]): readonly string[] {
   return longest(stalls, ({ ms }) => ms) < LINK_ENDS_MS ? [] : [`links:${by.node_id}`]
 }

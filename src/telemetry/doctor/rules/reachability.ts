@@ -1,45 +1,50 @@
 /**
- * Which faults can be why a cluster is out of reach: those at a node or link that the way to it
- * leads over.
+ * Decides which faults can explain an unreachable cluster: those at a node or link on the path to
+ * it.
  *
- * A way begins in a node's own cluster, so its links inside that cluster would be on every way.
- * They lead out of it for nobody, and explain nothing. A node of the own cluster that is gone is
- * another matter: it may have been the bridge, and if the former route is unknown, that is the
- * likely explanation.
+ * Every path starts in the node's own cluster, so links inside that cluster would lie on every
+ * path. They do not lead out of the cluster and therefore explain nothing. A lost node of the same
+ * cluster is different: it may have been the bridge, which is the likely explanation if the former
+ * route is unknown.
  */
 import type { Examination } from '../examination.ts'
 import type { DestinationFacts, NodeFacts } from '../facts/node-facts.ts'
 import { pair } from '../pair.ts'
 
-/** What a broken or missing link keeps out of reach, as causes. */
+/** Returns the cause keys for whatever a broken or missing link makes unreachable. */
 export function causesOfLinks(exam: Examination, ends: readonly string[]): string[] {
   return [...clustersOf(exam, ends).map(through), ...ends.map(waitingAt)]
 }
 
-/** What is wrong between two clusters, as a cause or an effect. */
+/** Returns the cause or effect key for a fault on the path between two clusters. */
 export function wayBetweenClusters(one: string, other: string): string {
   return `way:${pair(one, other)}`
 }
 
-/** The clusters between which a link leads, as an effect; none within a cluster. */
+/**
+ * Returns the effect key for the two clusters that a link connects, or no key for a link within one
+ * cluster.
+ */
 export function effectsOfWay(exam: Examination, a: string, b: string): string[] {
   const [one, other] = clustersOf(exam, [a, b])
   return one === undefined || other === undefined ? [] : [wayBetweenClusters(one, other)]
 }
 
-/** What two nodes do with each other, as a cause and as an effect. */
+/** Returns the cause or effect key for the traffic between two nodes. */
 export function linkBetween(a: string, b: string): string {
   return `link:${pair(a, b)}`
 }
 
-/** Functions of the node itself that waited for other nodes in vain, as a cause or an effect. */
+/**
+ * Returns the cause or effect key for a node's own functions that waited for other nodes in vain.
+ */
 export function waitingAt(nodeId: string): string {
   return `waiting:${nodeId}`
 }
 
 /**
- * What a node keeps out of reach that is gone, or does not answer: what lies behind its own
- * cluster, and behind those it had links to.
+ * Returns the cause keys for whatever a lost or unresponsive node makes unreachable: everything
+ * behind its own cluster and behind the clusters it was linked to.
  */
 export function causesOfLoss(exam: Examination, nodeId: string): string[] {
   const linked = (exam.sightings.get(nodeId) ?? [])
@@ -52,7 +57,9 @@ export function causesOfLoss(exam: Examination, nodeId: string): string[] {
   ]
 }
 
-/** What may have brought it about that a node reaches no node of a cluster, as effects. */
+/**
+ * Returns the effect keys of the faults that could explain why a node reaches no node of a cluster.
+ */
 export function effectsOfNoWay(
   exam: Examination,
   { cluster_id: own }: NodeFacts,
@@ -81,8 +88,8 @@ function clustersOf(exam: Examination, nodeIds: readonly string[]): string[] {
 }
 
 /**
- * All clusters on the shortest ways over links that are, were or should be; none where no such way
- * is known.
+ * Returns all clusters on the shortest paths over current, past or configured links. The list is
+ * empty if no path is known.
  */
 function wayBetween({ neighbours }: Examination, from: string, to: string): string[] {
   const there = distances(neighbours, from)
@@ -99,8 +106,8 @@ function distances(
   from: string,
 ): ReadonlyMap<string, number> {
   const hops = new Map([[from, 0]])
-  // A map is walked in the order of insertion, and goes on over what is added meanwhile: breadth
-  // first.
+  // This is a breadth-first search: a Map iterates in insertion order and also visits entries that
+  // are added during iteration.
   for (const [cluster, count] of hops) {
     for (const next of neighbours.get(cluster) ?? []) if (!hops.has(next)) hops.set(next, count + 1)
   }

@@ -1,6 +1,6 @@
 /**
- * Nodes that end and come back as another process, again and again: without a goodbye they crash,
- * with one somebody stops them.
+ * Rules for nodes that restart repeatedly. A node that exits without a goodbye is crashing; one
+ * that says goodbye is being stopped from outside.
  */
 import { commands } from '../commands.ts'
 import { duration, type Examination, type Sighting } from '../examination.ts'
@@ -15,11 +15,11 @@ import {
 } from '../thresholds.ts'
 import { causesOfLoss } from './reachability.ts'
 
-/** What one node saw of another that keeps ending. */
+/** What one node observed of a peer that keeps restarting. */
 interface RestartLoop {
   readonly by: string
   readonly restarts: number
-  /** How long ago the first and the last of them were, s. */
+  /** The seconds since the first and, below, the last restart. */
   readonly firstAgo: number
   readonly lastAgo: number
 }
@@ -28,7 +28,7 @@ interface Restarting {
   readonly exam: Examination
   readonly node: string
   readonly loops: readonly RestartLoop[]
-  /** Of who saw most of them. */
+  /** The report of the node that saw the most restarts. */
   readonly worst: RestartLoop
 }
 
@@ -45,7 +45,7 @@ const common = {
   command: ({ node }: Restarting) => commands.explainPeer(node),
 } as const
 
-/** Two processes that go by one URL: each of them takes the links of the other. */
+/** Reports two processes that use the same URL and keep taking over each other's links. */
 const urlShared = rule({
   ...common,
   code: 'url_shared',
@@ -92,7 +92,10 @@ const crashing = rule({
   effects: ({ node }) => [`process:${node}`],
 })
 
-/** It may be down at the moment: a node that is stopped this often is not one that has left. */
+/**
+ * Reports a node that is stopped and started repeatedly. It may be down right now, but a node that
+ * restarts this often has not left for good.
+ */
 const stopped = rule({
   ...common,
   code: 'node_restarting',
@@ -114,7 +117,9 @@ function linesOf(loops: readonly RestartLoop[], how: string): string[] {
   )
 }
 
-/** Nodes of which somebody has counted enough restarts, and one of them lately. */
+/**
+ * Returns the nodes for which some peer has counted enough restarts, at least one of them recent.
+ */
 function restartingIn(
   exam: Examination,
   counted: 'crash_restarts_at' | 'goodbye_restarts_at' | 'returned_at',

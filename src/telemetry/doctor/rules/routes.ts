@@ -1,4 +1,4 @@
-/** Clusters that cannot be reached, and keys that keep routes from being believed. */
+/** Rules for unreachable clusters, and for key problems that cause routes to be rejected. */
 import { ROUTE_SENDER_TEXT } from '../../../wire/index.ts'
 import { reasonWords } from '../../reason-words.ts'
 import type { Refusal } from '../../refusals.ts'
@@ -11,7 +11,7 @@ import { subjects } from '../subjects.ts'
 import { ASKED_TIMES, KEY_EXPIRY_NOTICE_SECONDS, SETTLING_SECONDS } from '../thresholds.ts'
 import { effectsOfNoWay } from './reachability.ts'
 
-/** Plans with these reasons go somewhere. */
+/** The route plan reasons with which a message is forwarded or delivered. */
 const FORWARDED: ReadonlySet<string> = new Set(['ok', 'fallback_neighbor', 'already_local'])
 
 export function routeFaults(exam: Examination): Suspicion[] {
@@ -24,9 +24,10 @@ export function routeFaults(exam: Examination): Suspicion[] {
 }
 
 /**
- * One finding for the setting, however many clusters it keeps out of reach. A message may also run
- * out of hops because it strayed, while ways were being found, and its sender tries another way:
- * that is a fault only where it goes on, and then of whoever sends with too small a budget.
+ * Reports a hop budget that is too small, as one finding for the setting however many clusters are
+ * affected. A message may also run out of hops because it took a detour while routes were
+ * converging, and its sender then tries another route. That is a fault only if it persists, and the
+ * fault then lies with the sender's budget.
  */
 function shortBudgets(exam: Examination): Suspicion[] {
   const tooFar = exam.nodes.flatMap((node) =>
@@ -85,7 +86,10 @@ function shortBudgets(exam: Examination): Suspicion[] {
   ]
 }
 
-/** For a cluster that is there, several times, and for longer than ways take to be found. */
+/**
+ * Returns whether messages for a known cluster ran out of hops several times, and for longer than
+ * routes take to converge.
+ */
 function keepsStraying(exam: Examination, { by, refusal }: Refused): boolean {
   const times = (refusal.latest_at ?? []).filter((at) => exam.isRecent(by, at))
   const isKnown = exam.nodes.some(({ cluster_id, routes }) =>
@@ -100,7 +104,7 @@ function keepsStraying(exam: Examination, { by, refusal }: Refused): boolean {
   )
 }
 
-/** A message for the cluster would go somewhere. */
+/** Returns whether a message for the cluster would be forwarded or delivered. */
 export function isForwarded({
   plan_reason: reason,
 }: Pick<DestinationFacts, 'plan_reason'>): boolean {
@@ -108,8 +112,8 @@ export function isForwarded({
 }
 
 /**
- * The path shows clusters. Where it fits the budget and is refused all the same, the way to its
- * border takes a hop inside the node's own cluster.
+ * Returns the hops needed to reach a cluster. The path lists only clusters. If it fits the budget
+ * and is still refused, reaching the border takes an extra hop inside the node's own cluster.
  */
 function hopsTo({ settings }: NodeFacts, { planned_path }: DestinationFacts): number {
   return Math.max(planned_path.length - 1, settings.fabric_routing_max_hops + 1)
@@ -157,14 +161,18 @@ const clusterUnreachable = rule({
   command: ({ cluster }) => commands.explainRoute(cluster),
   effects: ({ by, cluster, destination, exam }) => [
     `route:${cluster}`,
-    // What it announces is refused, and what it hears looks too old or too new.
+    // With a skewed clock, the node's announcements are rejected, and those it receives look too
+    // old or too new.
     `clock:${by.node_id}`,
     ...effectsOfClocks(exam.refusals('announcement'), by, cluster),
     ...effectsOfNoWay(exam, by, destination),
   ],
 })
 
-/** After a cut, nodes are known again with the first link, and routes a moment later. */
+/**
+ * Returns whether a link was just restored. After a partition, nodes are known again with the first
+ * link, but routes follow a moment later.
+ */
 function isRelinked({ peers, wall_clock: now }: NodeFacts): boolean {
   return peers.some(
     ({ link, linked }) =>
@@ -175,8 +183,8 @@ function isRelinked({ peers, wall_clock: now }: NodeFacts): boolean {
 }
 
 /**
- * Routes to the cluster were refused for the time in them: the clock of who announced them is
- * ahead.
+ * Returns effect keys for routes to the cluster that were rejected for a future timestamp, which
+ * means that the announcer's clock is ahead.
  */
 function effectsOfClocks(
   announcements: readonly Refused[],
@@ -199,7 +207,10 @@ interface HeldKeys extends ClusterKeyFacts {
   readonly by: NodeFacts
 }
 
-/** A node whose clock is off judges keys by it; what it says of them is left out. */
+/**
+ * Returns the keys that each node holds. Nodes with a skewed clock are skipped, because they judge
+ * key validity by that clock.
+ */
 function heldKeys(exam: Examination): HeldKeys[] {
   return exam.nodes
     .filter((by) => exam.trustsClock(by.node_id))
@@ -217,8 +228,8 @@ const keyColumns = {
 } as const
 
 /**
- * A cluster that used to sign and has no valid key left. Of one that nobody knows any more, keys
- * may end.
+ * Reports a cluster that used to sign its routes and has no valid key left. The keys of a cluster
+ * that is no longer known may expire without a finding.
  */
 const keyExpired = rule({
   ...keyColumns,
@@ -254,7 +265,7 @@ function isKnownTo({ cluster_id, peers, routes }: NodeFacts, cluster: string): b
   )
 }
 
-/** Its routes that were refused for their signature. */
+/** Returns the cluster's routes that were rejected because of their signature. */
 function refusedFor({ by, cluster_id, exam }: HeldKeys): readonly Refused[] {
   return exam
     .refusals('announcement')
@@ -286,7 +297,10 @@ const keyExpiring = rule({
     `Give ${by.node_id} the next key of ${cluster} before that (fabric_route_key_registry or fabric_route_key_file, then SIGHUP).`,
 })
 
-/** What was refused for want of a key is over when there is one again. */
+/**
+ * Returns whether a refusal caused by expired keys is obsolete because the cluster has a valid key
+ * again.
+ */
 function isAnswered({ keys }: NodeFacts, { detail, subject: cluster }: Refusal): boolean {
   return (
     detail.startsWith('keys_lapsed') &&

@@ -1,4 +1,4 @@
-/** Clients and nodes that do not read what is sent to them. */
+/** Rules for clients and nodes that do not keep up with the data sent to them. */
 import type { Refusal } from '../../refusals.ts'
 import { commands } from '../commands.ts'
 import { duration, type Examination, refusalLine, timesOf } from '../examination.ts'
@@ -77,9 +77,9 @@ export const droppedReaders = rule({
     `Node ${by.node_id} disconnected ${reader}, which read too slowly: the messages waiting for it are lost.`,
   subjects: (one) => nodesOf(one),
   evidence: ({ by, refusal }) => [refusalLine({ by, refusal })],
-  // By now it may be back, from another port.
+  // The reader may have reconnected from another port by now.
   command: (one) => programsOf(one),
-  // A node that is gone reads nothing either.
+  // A node that is down does not read either, so its loss explains this finding.
   effects: ({ isNode, reader }) => (isNode ? [`peer:${reader}`] : []),
 })
 

@@ -1,6 +1,6 @@
 /**
- * A node that is gone without a goodbye: ended, stopped, or out of reach, by how its address
- * answers.
+ * Reports a node that disappeared without a goodbye. The way its address responds shows whether it
+ * exited, is frozen or is unreachable.
  */
 import { commands } from '../commands.ts'
 import { duration, type Examination } from '../examination.ts'
@@ -38,7 +38,10 @@ export const peerVanished = rule({
 
 const QUEUES_NAMED = 3
 
-/** The name of a queue stays reserved for its node, so senders fail until an operator decides. */
+/**
+ * Returns the advice for a node that will not come back. A queue's name stays reserved for its
+ * node, so senders fail until an operator intervenes.
+ */
 function lastingAdvice({ sightings: [witness], taken }: Loss): string {
   const queues = taken?.queues ?? []
   if (queues.length === 0 || witness === undefined)
@@ -62,8 +65,8 @@ const UNANSWERED =
 const NOT_KNOWN = 'Check its process and machine, and start it again.'
 
 /**
- * A node whose work others do is no emergency, and one that is missed does not become less of one
- * with time.
+ * Returns the severity of a lost node, which does not decrease over time. The loss is critical
+ * unless other nodes are known to cover all its work.
  */
 export function severityOf({ taken }: Loss): 'critical' | 'warning' {
   return taken === undefined ||
@@ -86,7 +89,9 @@ interface FrozenNode {
   readonly exam: Examination
 }
 
-/** A node that takes connections and answers none: its event loop does not turn. */
+/**
+ * Reports a node that accepts connections but never answers, because its event loop is not running.
+ */
 export const nodeFrozen = rule({
   code: 'event_loop_stalled',
   find: frozenNodes,

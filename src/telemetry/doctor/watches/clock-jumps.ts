@@ -1,15 +1,15 @@
 /**
- * Logs when the wall clock of the machine jumps: time stamps and calendars follow it, and whoever
- * compares two logs has to know.
+ * Logs jumps of the host's wall clock. Timestamps and calendar schedules follow that clock, so
+ * anyone comparing two logs needs to know.
  */
 import type { Cancel, Env } from '../../../base/index.ts'
 import { duration } from '../examination.ts'
 
 const TICK_MS = 5_000
-/** Time services correct smaller differences all the time. */
+/** Smaller jumps are ignored, because time synchronisation makes such corrections all the time. */
 const JUMP_SECONDS_MIN = 1
 
-/** Returns how to stop. */
+/** Starts watching the clock and returns a function that stops it. */
 export function watchClock({ clock, log, timers }: Pick<Env, 'clock' | 'log' | 'timers'>): Cancel {
   const offset = (): number => clock.wall() - clock.monotonic() / 1000
   let before = offset()

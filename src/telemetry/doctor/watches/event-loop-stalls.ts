@@ -1,16 +1,16 @@
 /**
- * Detects a blocked event loop with a timer: if it fires late, nothing else could run meanwhile
- * either.
+ * Detects a blocked event loop with a timer: if the timer fires late, nothing else could run in the
+ * meantime either.
  *
- * The same watch works in virtual time, where a stalled node's timers wait. A stall is seen whole
- * only if it outlasts the rest of a tick, so one is reported up to a tick shorter than it was.
- * Where it is known how long the loop was idle, there is no need to look so often: what was busy
- * before the timer was due, more than usual, belongs to the stall.
+ * This also works in virtual time, where a stalled node's timers are delayed. The timer sees only
+ * the part of a stall after its due time, so a stall may be reported up to one tick too short. If
+ * the loop's idle time is available, longer ticks suffice: unusual busy time before the timer was
+ * due is added to the stall.
  *
- * A process that got no processor stands still as well, and then the machine is at fault. The wait
- * for one is counted since the last reading, so it may be too long by what the process waited
- * within two seconds of ticks in time. A function that waits for a disk or a lock uses no processor
- * either, but it does not wait for one.
+ * A process that is starved of CPU stalls too, and then the host is at fault. The CPU wait is
+ * counted since the last reading, so it may include waits from up to two seconds of punctual ticks.
+ * A function that waits for a disk or a lock uses no CPU either, but that does not count as CPU
+ * wait.
  */
 import type { Env } from '../../../base/index.ts'
 import type { Stall } from '../facts/node-facts.ts'
@@ -18,38 +18,37 @@ import type { Stall } from '../facts/node-facts.ts'
 export type StallWatch = ReturnType<typeof createStallWatch>
 
 /**
- * Time between ticks, ms: half of the shortest stall that is a fault, which is then noted wherever
- * it falls.
+ * The tick interval. It is half of the shortest stall that counts as a fault, so such a stall is
+ * recorded wherever it falls between ticks.
  */
 const TICK_MS = 500
-/** The same where the idle time is known. */
+/** The tick interval when the loop's idle time is available. */
 const LONG_TICK_MS = 1_000
 const DELAYS_KEPT_MS = 60_000
-/** Later than this, ms, is a stall worth remembering: a probe's timeout. */
+/** Delays of at least this length are recorded as stalls. It equals the probe timeout. */
 const STALL_NOTED_MS = 500
 const STALLS_KEPT = 32
 /**
- * To read the wait for a processor costs more than the rest of a tick, so it is read at one of
- * these many, and at each that comes late.
+ * Reading the CPU wait costs more than the rest of a tick, so it is read only once per this many
+ * ticks, and on every late tick.
  */
 const TICKS_PER_READING = 4
-/** The DEBUG log shows every late tick, and one in so many of the others. */
+/** The DEBUG log shows every late tick, and one in this many of the others. */
 const TICKS_PER_LINE = 10
-/** Ticks later than this, ms, show that the machine is busy. */
+/** A tick that is later than this indicates a busy host. */
 const LATE_MS = 5
 /**
- * With a timer this late, ms, the loop stood still. Earlier ones may have waited for many short
- * turns.
+ * A timer that is this late indicates a stalled loop. Shorter delays may result from many short
+ * callbacks.
  */
 const STOOD_STILL_MS = 50
-/** Weight of a tick in what the loop is usually busy. */
+/** The weight of one tick in the moving average of the loop's busy time. */
 const USUAL_GAIN = 0.1
 
 /**
- * @param cpuWaitMs how long this thread has waited for a processor since it began; undefined where
- *   that is not known
- * @param loopIdleMs how long its event loop has had nothing to do; undefined where that is not
- *   known
+ * @param cpuWaitMs Returns the total time that this thread has waited for a CPU, or undefined if
+ *   unknown.
+ * @param loopIdleMs Returns the total idle time of the event loop, or undefined if unknown.
  */
 export function createStallWatch(
   { clock, log: root, timers }: Pick<Env, 'clock' | 'log' | 'timers'>,
@@ -68,7 +67,7 @@ export function createStallWatch(
   let dueMs = clock.monotonic() + tickMs
   let waitedMs = cpuWaitMs()
 
-  /** How long the loop was busier than usual before a timer that came late. */
+  /** Returns how much longer than usual the loop was busy before a late timer was due. */
   function busyBefore(now: number, lateMs: number): number {
     const idleBeforeMs = idleMs
     idleMs = loopIdleMs()
@@ -83,10 +82,11 @@ export function createStallWatch(
 
   const stop = timers.every(tickMs, () => {
     const now = clock.monotonic()
-    // Shared wake-ups come when they suit all callbacks: that is not late.
+    // Coalesced timers fire at a time that suits all their callbacks, which does not count as
+    // lateness.
     const lateMs = timers.wakeUpLateMs ?? Math.max(0, now - dueMs)
     const ms = lateMs + busyBefore(now, lateMs)
-    // What was missed is not made up for: the next tick is due one tick from now.
+    // Missed ticks are not made up: the next tick is due one interval from now.
     dueMs = now + tickMs
     const waitedBeforeMs = waitedMs
     if (ms > LATE_MS || ticks % TICKS_PER_READING === 0) waitedMs = cpuWaitMs()
@@ -108,7 +108,7 @@ export function createStallWatch(
   })
 
   return {
-    /** Of the last minute; null before the first tick. */
+    /** Returns the timer delays of the last minute. The values are null before the first tick. */
     delays(): { readonly p99_ms: number | null; readonly max_ms: number | null } {
       const known = delays.slice(0, Math.min(ticks, delaysKept)).sort()
       if (known.length === 0) return { p99_ms: null, max_ms: null }
@@ -117,7 +117,7 @@ export function createStallWatch(
         max_ms: known[known.length - 1] as number,
       }
     },
-    /** The last ones, oldest first. */
+    /** Returns the most recent stalls, oldest first. */
     stalls: (): readonly Stall[] => [...stalls],
     stop,
   }

@@ -1,7 +1,7 @@
 /**
- * Functions of a node that throw: how many of their calls, for how many callers, and what they say.
- * Calls are counted from the first failure on, and only while a function fails: those that work
- * cost nothing.
+ * Tracks the functions of a node that throw: how many calls fail, for how many callers, and with
+ * which error. Calls are counted only from the first failure and while failures continue, so
+ * healthy functions cost nothing.
  */
 import { type Clock, copiedText } from '../../../base/index.ts'
 import type { FailureFacts } from '../facts/node-facts.ts'
@@ -10,14 +10,14 @@ import { ASKED_TIMES, FAILING_SHARE, RECENT_SECONDS } from '../thresholds.ts'
 
 export interface LastError {
   readonly text: string
-  /** Unix seconds. */
+  /** The time of the error, in Unix seconds. */
   readonly at: number
 }
 
 export interface Failure {
   readonly caller: string
   readonly error: string
-  /** The function that this one called, and whose failure it passes on. */
+  /** The function that this one called and whose failure it propagates. */
   readonly because?: string | undefined
 }
 
@@ -32,20 +32,23 @@ interface Slot extends Count {
 }
 
 interface Failing {
-  /** Of the last {@link RECENT_SECONDS}, the latest last. */
+  /** The counts for the last {@link RECENT_SECONDS}, oldest first. */
   slots: Slot[]
   failure: Failure
   lastAt: number
   lastMs: number
-  /** Calls since the last failure. */
+  /** The number of calls since the last failure. */
   callsSince: number
   /** Whether the function was last reported as failing, with enough failures to be certain. */
   isLasting: boolean
 }
 
-/** A function that is reported stays so down to this share, so that its problem does not flap. */
+/**
+ * A function that is reported as failing stays reported down to this failure ratio, so that its
+ * problem does not flap.
+ */
 const STILL_FAILING_SHARE = 0.35
-/** If this share of the earlier calls failed too, a few failures in a row are no news. */
+/** If this fraction of earlier calls failed too, a few consecutive failures are not significant. */
 const UNLUCKY_SHARE = 0.1
 const CERTAIN_FAILURES = 15
 const SLOT_MS = 5_000
@@ -55,7 +58,7 @@ const CALLERS_MAX = 20
 const TEXT_MAX = 300
 
 export function createFailureWatch(clock: Pick<Clock, 'monotonic' | 'wall'>) {
-  /** The one that failed last is the last. */
+  /** The failing functions, ordered by their last failure, oldest first. */
   const functions = new Map<string, Failing>()
 
   function slotOf(failing: Failing, nowMs: number): Slot {
@@ -68,8 +71,8 @@ export function createFailureWatch(clock: Pick<Clock, 'monotonic' | 'wall'>) {
 
   return {
     /**
-     * A call began. False: the function has not failed for a while, and its calls need not be
-     * counted.
+     * Records the start of a call. Returns false if the function has not failed recently, so that
+     * its calls need not be counted.
      */
     called(fun: string, caller: string): boolean {
       const nowMs = clock.monotonic()
@@ -95,7 +98,7 @@ export function createFailureWatch(clock: Pick<Clock, 'monotonic' | 'wall'>) {
         isLasting: false,
       }
       const slot = slotOf(failing, nowMs)
-      // This call began before anybody counted.
+      // The first failing call started before counting began, so it must be counted here.
       const isFirst = nowMs - failing.lastMs > RECENT_SECONDS * 1000
       const count = countOf(slot, caller)
       if (isFirst) slot.calls++
@@ -107,7 +110,7 @@ export function createFailureWatch(clock: Pick<Clock, 'monotonic' | 'wall'>) {
       functions.set(name, failing)
       if (functions.size > FUNCTIONS_MAX) functions.delete(functions.keys().next().value as string)
     },
-    /** Those that failed lately. */
+    /** Returns the functions that failed recently. */
     list(): FailureFacts[] {
       const nowMs = clock.monotonic()
       const now = clock.wall()
@@ -119,7 +122,7 @@ export function createFailureWatch(clock: Pick<Clock, 'monotonic' | 'wall'>) {
         return reported === undefined ? found.slice(0, 1) : [reported]
       })
     },
-    /** By function, of the last hour. */
+    /** Returns the last error of each function that failed within the last hour. */
     lastErrors(): readonly (readonly [fun: string, error: LastError])[] {
       const nowMs = clock.monotonic()
       return [...functions]
@@ -169,8 +172,9 @@ function recent({ slots }: Failing, nowMs: number): Slot[] {
 }
 
 /**
- * The longest time until now in which that share of the calls failed: what was well before says
- * nothing about now. None: it is well.
+ * Returns the longest run of slots up to now in which at least `share` of the calls failed, so that
+ * earlier successes do not hide a current fault. An empty result means that the function is
+ * healthy.
  */
 function failingSince(slots: readonly Slot[], share: number): readonly Slot[] {
   let calls = 0

@@ -1,7 +1,7 @@
 /**
- * Functions of a node whose calls have stopped ending. Their callers give up after half a minute;
- * that calls are open for much longer than any before, and none ends, shows earlier. Calls that are
- * quick cost nothing here: open ones are looked at every few seconds.
+ * Detects functions whose calls no longer complete. Callers time out after half a minute, but a
+ * hang is visible earlier: calls run much longer than ever before and none completes. Fast calls
+ * add no overhead, because running calls are only inspected every few seconds.
  */
 import { type Clock, copiedText } from '../../../base/index.ts'
 import type { HangingFacts } from '../facts/node-facts.ts'
@@ -15,7 +15,7 @@ import {
   WORKING_SECONDS,
 } from '../thresholds.ts'
 
-/** A function, with the number of its calls that have ended. */
+/** A function with the number of its completed calls. */
 export interface CountedFunction {
   readonly name: string
   readonly ended: number
@@ -23,46 +23,48 @@ export interface CountedFunction {
 
 export interface OpenCallOf<Fn extends CountedFunction> {
   readonly fn: Fn
-  /** Monotonic ms. */
+  /** The start time, on the monotonic clock. */
   readonly startedMs: number
 }
 
-/** When the number of ended calls last changed, as far as it was looked at. */
+/** The number of completed calls, and when a check last saw it change. */
 interface Count {
   ended: number
   changedMs: number
 }
 
 interface Hang {
-  /** False: some calls end again, and it is not clear yet whether all do. */
+  /**
+   * Whether the function is hanging now. It is false once some calls complete again, even if full
+   * recovery is not yet certain.
+   */
   isNow: boolean
   readonly usualMs: number
   readonly startedMs: number
   readonly calls: number
-  /** Calls that had ended when it was last seen to hang. */
+  /** The number of completed calls when the function was last seen hanging. */
   readonly ended: number
-  /** When all calls were seen to end again. */
+  /** When the function was seen to have fully recovered. */
   overMs: number | undefined
-  /** Until when calls from before that may time out. */
+  /** Calls that started before the recovery may time out until this time. */
   leftMs: number
 }
 
-/** No quick call takes longer: slower ones are reported here. */
+/** The longest duration of a fast call. Only slower calls are reported to `took`. */
 const QUICK_MS = 1_000
 /**
- * Of two looks, the first sees that a call has ended since the last, and the second that none has.
+ * How long no call may complete before a function counts as hanging. This takes two checks: one
+ * that sees the last completion, and one that sees none.
  */
 const QUIET_MS = 4_000
-/** Other nodes hear of changed times after so long at the latest. */
+/** Maximum time until other nodes learn of changed timestamps. */
 const HEARD_MS = 30_000
 const FUNCTIONS_MAX = 1_000
 const TEXT_MAX = 300
 
 export class HangWatch {
   readonly #clock: Pick<Clock, 'monotonic' | 'wall'>
-  /**
-   * How long the longest call took that went well, by function; only of those that were ever slow.
-   */
+  /** The duration of the slowest successful call, for each function that has had a slow call. */
   readonly #longestMs = new Map<string, number>()
   readonly #counts = new WeakMap<CountedFunction, Count>()
   readonly #hangs = new Map<CountedFunction, Hang>()
@@ -71,9 +73,9 @@ export class HangWatch {
     this.#clock = clock
   }
 
-  /** A call went well, and took a second or longer. */
+  /** Records a successful call that took a second or longer. */
   took(fun: string, ms: number): void {
-    // What hung, and ended after all, says nothing about how long a call usually takes.
+    // A call that hung and eventually completed says nothing about the usual duration.
     const startedMs = this.#clock.monotonic() - ms
     for (const [{ name }, { overMs = Number.POSITIVE_INFINITY }] of this.#hangs)
       if (name === fun && startedMs < overMs) return
@@ -85,9 +87,10 @@ export class HangWatch {
   }
 
   /**
-   * Those that hang, and those that did lately.
-   * @param functions all of the node
-   * @param usualMsOf how long nearly all calls of a function take; null: not known
+   * Returns the functions that are hanging or hung recently.
+   * @param functions All functions of the node.
+   * @param usualMsOf Returns the time within which nearly all calls of a function complete, or null
+   *   if unknown.
    */
   look<Fn extends CountedFunction>(
     functions: readonly Fn[],
@@ -117,7 +120,7 @@ export class HangWatch {
       }))
   }
 
-  /** For how long none of its calls has ended. */
+  /** Returns the time since a call of the function last completed. */
   #quietMs(fn: CountedFunction, nowMs: number): number {
     const { ended } = fn
     const count = this.#counts.get(fn)
@@ -126,7 +129,10 @@ export class HangWatch {
     return 0
   }
 
-  /** Not one that is new, and not one that always takes its time. */
+  /**
+   * Returns whether a function is hanging. New functions and functions that are always slow do not
+   * qualify.
+   */
   #isHanging(
     { ended, name }: CountedFunction,
     startsMs: readonly number[],
@@ -144,7 +150,7 @@ export class HangWatch {
     )
   }
 
-  /** No call that went well is known to have taken longer. */
+  /** Returns an upper bound for the duration of the function's successful calls so far. */
   #slowestKnownMs(name: string): number {
     return Math.max(QUICK_MS, this.#longestMs.get(name) ?? 0)
   }
@@ -156,7 +162,7 @@ export class HangWatch {
   ): void {
     const { ended, name } = fn
     const known = this.#hangs.get(fn)
-    // Once calls time out, they count among those that usual figures are made of.
+    // Keep the first value, because timed-out calls soon distort the usual duration.
     const usualMs = known?.usualMs ?? usualMsOf(name) ?? this.#longestMs.get(name) ?? QUICK_MS
     this.#hangs.set(fn, {
       isNow: true,
@@ -169,7 +175,10 @@ export class HangWatch {
     })
   }
 
-  /** A function that hung works again once calls end, and none of the last few seconds is stuck. */
+  /**
+   * Checks a hung function for recovery: calls complete again, and no call from the last few
+   * seconds is stuck.
+   */
   #noteEnds(fn: CountedFunction, startsMs: readonly number[], nowMs: number): void {
     const hang = this.#hangs.get(fn)
     if (hang === undefined) return
@@ -179,7 +188,7 @@ export class HangWatch {
         .map((startMs) => nowMs - startMs)
         .some((ms) => ms > this.#slowestKnownMs(fn.name) && ms < WORKING_SECONDS * 1000)
       if (fn.ended - hang.ended >= WORKING_CALLS && !isAnyStuck) hang.overMs = nowMs
-      // Nobody calls it any more: what timed out says the rest.
+      // No calls are left. From here on, the recorded timeouts describe the fault.
       else if (startsMs.length === 0) this.#hangs.delete(fn)
     }
     const { overMs } = hang

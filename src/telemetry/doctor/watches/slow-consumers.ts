@@ -1,14 +1,14 @@
 /**
- * Connections that do not read what is sent to them: much has been waiting for them for a while.
+ * Detects slow consumers: connections that have had a large send backlog for some time.
  *
- * A large message is much too, for a moment; so it takes several looks in a row. The transport cuts
- * such a connection off when its limit is reached, which may never happen to one that is merely
- * slow.
+ * A large message also causes a brief backlog, so several consecutive checks are required. The
+ * transport closes a connection that reaches its buffer limit, but one that is merely slow may
+ * never reach it.
  */
 import type { Env } from '../../../base/index.ts'
 import type { SlowConsumerFacts } from '../facts/node-facts.ts'
 
-/** What is looked at of a connection. */
+/** The properties of a connection that the watch inspects. */
 export interface Outlet {
   readonly remote: string
   readonly bufferedBytes: number
@@ -19,28 +19,31 @@ export interface WatchedOutlet<O> {
   readonly kind: 'client' | 'peer'
   /** Returns the name that the client gave itself. */
   program?(): string | undefined
-  /** What is sent to it. */
+  /** Returns the topics that are sent to the connection. */
   topics(): readonly string[]
 }
 
 export interface SlowConsumerWatch {
-  /** Those that are slow now; the most waiting first. */
+  /** Returns the current slow consumers, largest backlog first. */
   list(): SlowConsumerFacts[]
   stop(): void
 }
 
 export interface SlowConsumerWatchOptions {
-  /** Bytes at which the transport cuts a connection off. */
+  /** The buffer size at which the transport closes a connection. */
   readonly bufferBytesMax: number
 }
 
 const LOOK_MS = 1_000
-/** So many bytes wait for no healthy reader longer than a moment. */
+/** A healthy reader never has a backlog of this size for more than a moment. */
 const WAITING_BYTES = 1024 * 1024
-/** Looks in a row that find as much: at 1 MiB in 3 s a reader takes less than 3 Mbit/s. */
+/**
+ * Number of consecutive checks that must find such a backlog. A reader that needs 3 s for 1 MiB
+ * reads less than 3 Mbit/s.
+ */
 const LOOKS = 3
 const LISTED_MAX = 100
-/** They show whose connection it is. */
+/** Maximum number of topics listed. They only serve to identify the connection. */
 const TOPICS_MAX = 3
 
 export function createSlowConsumerWatch<O extends Outlet>(
