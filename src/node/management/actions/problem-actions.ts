@@ -90,7 +90,7 @@ const NOBODY = 'Nobody has acknowledged it'
 /** @throws {Error} If the problem is unknown or has ended. */
 function presentProblem(problem: Problem | undefined, id: string): Problem {
   if (problem === undefined)
-    throw new Error(`there is no problem ${JSON.stringify(id)}, and was none in the last 24 hours`)
+    throw new Error(`there is no problem ${JSON.stringify(id)}, and was none in the last 30 days`)
   if (problem.until !== null) throw new Error(`problem ${JSON.stringify(id)} is over`)
   return problem
 }

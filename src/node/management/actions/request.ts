@@ -90,7 +90,7 @@ function resolveAction(
 }
 
 /** @throws {RequestRefusal} With status 400 if the value is not a recognised boolean. */
-function isDryRun(asked: unknown = 'false'): boolean {
+export function isDryRun(asked: unknown = 'false'): boolean {
   const known = SWITCH[String(asked) as keyof typeof SWITCH]
   if (known === undefined)
     throw new RequestRefusal(400, `dry_run is true or false, not ${JSON.stringify(asked)}`)

@@ -20,7 +20,7 @@ import { changedSince } from '../../audit/taken-back.ts'
 import type { ActionOrders } from './action-orders.ts'
 import type { ActionTable } from './action-table.ts'
 import type { ActionTargets } from './action-targets.ts'
-import { actionRequest } from './request.ts'
+import { actionRequest, isDryRun } from './request.ts'
 
 export interface RevertsDeps {
   readonly table: ActionTable
@@ -58,7 +58,7 @@ export function revertCommand(deps: RevertsDeps): ManagementCommand {
         )
       const found = wayBack(record, records.slice(0, at))
       if ('why' in found) {
-        if (asked.query.dry_run !== 'true') await refuse(asked, found.why)
+        if (!isDryRun(asked.query.dry_run)) await refuse(asked, found.why)
         throw new RequestRefusal(409, found.why)
       }
       return takeBack(deps, asked, id, found.call)
