@@ -2,6 +2,7 @@
  * Decorators for the methods of providers and controllers. They only mark a method. handlers.ts
  * connects it to the node when the application starts.
  */
+import { setTimeout } from 'node:timers/promises'
 import { SetMetadata } from '@nestjs/common'
 import type { Node } from '../node/index.ts'
 import type { FunctionOptions } from '../rpc/index.ts'
@@ -28,6 +29,8 @@ interface Handler {
  * decorators.
  */
 const KEY_PREFIX = 'mpreg:'
+/** How long a closing application waits for the running handlers of a subscription. */
+const SUBSCRIBERS_END_MS = 30_000
 
 /**
  * Registers the method as `node.register` does. The guards of the method and its class run first.
@@ -50,9 +53,19 @@ export function MpregFunction(name?: string, options: FunctionOptions = {}): Met
 
 /** Calls the method with each message on these topics, as `node.subscribe` does. */
 export function MpregSubscribe(patterns: string | readonly string[]): MethodDecorator {
-  return mark(`subscribe ${patterns}`, (node, { instance, method }) =>
-    node.subscribe(patterns, async (message) => void (await method.call(instance, message))),
-  )
+  return mark(`subscribe ${patterns}`, (node, { instance, method }) => {
+    const running = new Set<Promise<unknown>>()
+    const unsubscribe = node.subscribe(patterns, async (message) => {
+      const handling = Promise.resolve(method.call(instance, message))
+      running.add(handling)
+      await handling.finally(() => running.delete(handling))
+    })
+    return () => {
+      unsubscribe()
+      const limit = setTimeout(SUBSCRIBERS_END_MS, undefined, { ref: false })
+      return Promise.race([Promise.allSettled(running), limit])
+    }
+  })
 }
 
 /** Calls the method with each message of a queue, as `node.consume` does. */

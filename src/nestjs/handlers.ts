@@ -34,8 +34,7 @@ export class Handlers {
   }
 
   /**
-   * Stops the subscriptions and consumers. Resolves when the consumers' running handlers have
-   * finished.
+   * Stops the subscriptions and consumers. Resolves when their running handlers have finished.
    */
   async stop(): Promise<void> {
     await Promise.all(this.#stops.splice(0).map((stop) => stop()))

@@ -1,8 +1,8 @@
 /**
- * The module has two parts because of the order of Nest's hooks: global modules start first and
- * stop last. The global part provides the node and starts it, so that other modules can use it in
- * `onModuleInit`. The other part stops it, before global modules close what its functions need,
- * such as a database.
+ * The module has three parts because of the order of Nest's hooks. The core is global, so it starts
+ * first, and other modules can use the node in `onModuleInit`. `MpregModule` connects the decorated
+ * methods and finally stops the node. The gate starts last and is destroyed first, so it makes the
+ * node ready, and finishes the running work while every provider is still usable.
  */
 import {
   type DynamicModule,
@@ -14,11 +14,18 @@ import {
   type OnModuleDestroy,
   type OnModuleInit,
 } from '@nestjs/common'
-import { ApplicationConfig, DiscoveryModule, DiscoveryService, HttpAdapterHost } from '@nestjs/core'
+import {
+  ApplicationConfig,
+  DiscoveryModule,
+  DiscoveryService,
+  HttpAdapterHost,
+  ModulesContainer,
+} from '@nestjs/core'
 import {
   attachOptionsOf,
   type HostedNodeOptions,
   hostedNode,
+  lifecycleOf,
   type Node,
   serveInFastify,
   startUnlessRunning,
@@ -91,7 +98,7 @@ export class MpregModule implements OnApplicationBootstrap, OnModuleDestroy, OnA
       ],
       exports: [MPREG_NODE, OPTIONS],
     }
-    return { module: MpregModule, imports: [core, DiscoveryModule] }
+    return { module: MpregModule, imports: [core, DiscoveryModule, MpregGateModule] }
   }
 
   /** Every `onModuleInit` has run by now, so no call reaches a provider that is not ready. */
@@ -99,6 +106,7 @@ export class MpregModule implements OnApplicationBootstrap, OnModuleDestroy, OnA
     this.#handlers.connectAll()
   }
 
+  /** The gate calls this before any other provider is destroyed. A second call does nothing. */
   onModuleDestroy(): Promise<void> {
     return this.#handlers.stop()
   }
@@ -118,6 +126,7 @@ class MpregCoreModule implements OnModuleInit {
     this.#node = node
     this.#options = options
     this.#http = http
+    lifecycleOf(node).isApplicationReady = false
   }
 
   async onModuleInit(): Promise<void> {
@@ -132,6 +141,36 @@ class MpregCoreModule implements OnModuleInit {
   }
 }
 
+/** Less than the distance of the root module, which is otherwise the first to be destroyed. */
+const GATE_DISTANCE = -1
+
+class MpregGateModule implements OnApplicationBootstrap, OnModuleDestroy {
+  readonly #node: Node
+  readonly #modules: ModulesContainer
+
+  constructor(node: Node, modules: ModulesContainer) {
+    this.#node = node
+    this.#modules = modules
+    // Nest orders its hooks by each module's distance from the root. It computes the distances
+    // before it creates any provider, and reads them afterwards.
+    for (const module of modules.values())
+      if (module.metatype === MpregGateModule) module.distance = GATE_DISTANCE
+  }
+
+  onApplicationBootstrap(): void {
+    lifecycleOf(this.#node).isApplicationReady = true
+  }
+
+  async onModuleDestroy(): Promise<void> {
+    const lifecycle = lifecycleOf(this.#node)
+    lifecycle.isApplicationReady = false
+    for (const { instance } of this.#modules.values())
+      if (instance instanceof MpregModule) await instance.onModuleDestroy()
+    await lifecycle.finishWork()
+  }
+}
+
+injectInto(MpregGateModule, [MPREG_NODE, ModulesContainer])
 injectInto(MpregModule, [MPREG_NODE, DiscoveryService, ApplicationConfig, OPTIONS])
 injectInto(MpregCoreModule, [MPREG_NODE, OPTIONS, HttpAdapterHost])
 

@@ -24,8 +24,8 @@ export class Drain {
   /** True if the process will exit and be restarted once no work is left. */
   isRestarting = false
   /**
-   * True once a restart has waited for the remaining work. The node then stops without waiting
-   * again.
+   * True once a restart or a framework has waited for the remaining work. The node then stops
+   * without waiting again.
    */
   hasLeftService = false
   readonly #deps: DrainDeps

@@ -98,7 +98,7 @@ import { type HostDeps, NodeHost } from '../wiring/node-host.ts'
 import type { RouteTrace } from '../wiring/routing.ts'
 import { reloadRouting } from '../wiring/routing-reload.ts'
 import { RunningFabric } from '../wiring/running-fabric.ts'
-import { drained, leaveService } from './graceful-stop.ts'
+import { drained, finishCalls, leaveService } from './graceful-stop.ts'
 import type { Node } from './node-api.ts'
 import { type NodeSnapshot, partsSnapshot } from './node-snapshot.ts'
 import { endForRestart, Restart } from './restart.ts'
@@ -122,6 +122,8 @@ export interface NodeInit extends Omit<HostDeps, 'isFromWeb' | 'isGiven' | 'node
 export class RunningNode implements Omit<Node, keyof NamedSystems> {
   readonly settings: Settings
   readonly instanceId: string
+  /** A framework clears this while its application starts or closes. `/readyz` reads it. */
+  isApplicationReady = true
   readonly #init: NodeInit
   readonly #env: Env
   readonly #network: Network
@@ -594,7 +596,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
         end: () => endForRestart(() => this.#programStop?.ended ?? this.stop()),
         isStopping: () => (this.#stopping ?? this.#programStop?.ended) !== undefined,
       }),
-      isRunning: () => this.#state === 'running',
+      isRunning: () => this.#state === 'running' && this.isApplicationReady,
       monitoringUrl: () => this.#monitoringUrl,
       snapshot: () => this.snapshot(),
       diagnosis: () => this.diagnosis(),
@@ -632,6 +634,35 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.#programStop.add(options)
   }
 
+  /** See `HostedLifecycle` in web/hosted-node.ts. */
+  async finishWork(): Promise<void> {
+    if (this.#state !== 'running') return
+    const { declarations, drain, executor } = this.#host
+    const { drainSeconds } = this.settings
+    await Promise.all([finishHandlers(this.#env, this.#client, drainSeconds), this.#leaveService()])
+    // Other nodes must stop choosing this one even without `drain_seconds`, since it now refuses.
+    if (this.#hasSiblings()) drain.set(true)
+    drain.hasLeftService = true
+    const isBuiltin = (name: string) => declarations.builtins.isBuiltin(name)
+    await finishCalls(this.#env, executor, { drainSeconds, isBuiltin })
+  }
+
+  /**
+   * Returns undefined if there is nothing to wait for. A restarting node has already left service.
+   * The last node of a cluster keeps serving, because no other node could take over.
+   */
+  #leaveService(): Promise<void> | undefined {
+    const { drain } = this.#host
+    const { drainSeconds } = this.settings
+    if (drain.hasLeftService || drainSeconds <= 0 || !this.#hasSiblings()) return undefined
+    this.#env.log.scope('server').info(`out of service, stops within ${drainSeconds} s`)
+    return leaveService(this.#env, drain, drainSeconds * 1000)
+  }
+
+  #hasSiblings(): boolean {
+    return (this.#fabric?.remote.hops.siblings().length ?? 0) > 0
+  }
+
   async #shutDown(): Promise<void> {
     // Wait for a start that is in progress. A start that failed has already cleaned up.
     await this.#starting?.catch(() => {})
@@ -643,18 +674,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     const hasConsumers = this.#client.consumers.length > 0
     const handlers = hasConsumers && finishHandlers(this.#env, this.#client, drainSeconds)
     if (this.#programStop?.ended !== undefined) await this.#programStop.finishWork(handlers)
-    // A restarting node has already left service. The last node of a cluster keeps serving, because
-    // no other node could take over.
-    const isLeft = this.#host.drain.hasLeftService
-    if (
-      wasRunning &&
-      !isLeft &&
-      drainSeconds > 0 &&
-      (this.#fabric?.remote.hops.siblings().length ?? 0) > 0
-    ) {
-      this.#env.log.scope('server').info(`out of service, stops within ${drainSeconds} s`)
-      await leaveService(this.#env, this.#host.drain, drainSeconds * 1000)
-    }
+    const leaving = wasRunning && this.#leaveService()
+    if (leaving) await leaving
     // Handlers may keep calling, publishing and sending until they finish.
     if (handlers) await handlers
     const handedOver = this.#monitoring?.degradations.leave()

@@ -37,6 +37,21 @@ export async function hostedNode({ node, settings }: HostedNodeOptions): Promise
   return (node as Node | undefined) ?? (await createNode(settings))
 }
 
+/** The members that every node has for frameworks whose applications start and close in phases. */
+export interface HostedLifecycle {
+  /** The node reports that it is not ready while this is false. */
+  isApplicationReady: boolean
+  /**
+   * Leaves service, and waits for the running consumers and calls. Afterwards only the application
+   * itself can call its functions, and it can still publish and send until the node stops.
+   */
+  finishWork(): Promise<void>
+}
+
+export function lifecycleOf(node: Node): HostedLifecycle {
+  return node as Node & HostedLifecycle
+}
+
 export function attachOptionsOf(options: HostedNodeOptions): AttachOptions {
   const { node: _node, settings: _settings, ...attachOptions } = options
   return attachOptions

@@ -65,12 +65,19 @@ export interface ExecutorSnapshot {
   readonly commands_total: number
 }
 
+/** Only calls that the node's own process makes have no connection. */
+function isOwnCaller({ connectionId }: RequestSource['caller']): boolean {
+  return connectionId === ''
+}
+
 export class Executor {
   readonly #deps: ExecutorDeps
   readonly #options: ExecutorOptions
   /** The state that all running requests share. */
   readonly #host: RunHost
   #isStopping = false
+  /** Set by {@link refuseOutside}. Returns true for the functions that outside callers lost. */
+  #isClosedToOutside: ((fun: string) => boolean) | undefined
 
   constructor(deps: ExecutorDeps, options: ExecutorOptions) {
     const { clock, log, timers } = deps.env
@@ -154,7 +161,7 @@ export class Executor {
     reporter?: Reporter,
   ): (reason: string) => void {
     this.#host.counters.requests++
-    const refused = this.#refusal(source)
+    const refused = this.#refusal(source, [cmd])
     if (refused !== undefined) {
       const error = new RpcError(refused)
       const { meters } = this.#deps
@@ -215,6 +222,19 @@ export class Executor {
     this.#isStopping = true
   }
 
+  /**
+   * Like {@link refuseMore}, but only for some functions, and not for the node's own application.
+   * @returns The requests for those functions that are running now.
+   */
+  refuseOutside(
+    isClosed: (fun: string) => boolean,
+  ): readonly Pick<Run, 'answered' | 'isStreaming' | 'stop'>[] {
+    this.#isClosedToOutside = isClosed
+    return [...this.#host.running.values()].filter(({ request }) =>
+      request.cmds.some(({ fun }) => isClosed(fun)),
+    )
+  }
+
   get isStopping(): boolean {
     return this.#isStopping
   }
@@ -236,7 +256,7 @@ export class Executor {
   /** Admits a request. If it is refused, this answers it with the reason and returns false. */
   #accepts(request: RpcRequest, source: RequestSource, respond: (text: string) => void): boolean {
     this.#host.counters.requests++
-    const refused = this.#refusal(source)
+    const refused = this.#refusal(source, request.cmds)
     if (refused === undefined) return true
     const { env, meters, observer } = this.#deps
     respond(encodeRpcError(request.u, refused))
@@ -247,8 +267,16 @@ export class Executor {
   }
 
   /** Returns the error with which a new request is refused, or undefined if it is accepted. */
-  #refusal({ inFlight }: RequestSource): RpcErrorObject | undefined {
-    if (this.#isStopping) return overloaded('the node is stopping', 1)
+  #refusal(
+    { caller, inFlight }: RequestSource,
+    cmds: readonly Command[],
+  ): RpcErrorObject | undefined {
+    const isClosed = this.#isClosedToOutside
+    if (
+      this.#isStopping ||
+      (isClosed && !isOwnCaller(caller) && cmds.some(({ fun }) => isClosed(fun)))
+    )
+      return overloaded('the node is stopping', 1)
     const { requestsInFlightMax: max } = this.#options
     if (inFlight.size < max) return undefined
     this.#host.counters.overloaded++
