@@ -10,7 +10,7 @@
  * await app.listen({ port: 3000 })
  */
 import './platform/node-version.ts'
-import type { FastifyInstance, FastifyPluginAsync } from 'fastify'
+import type { FastifyInstance, FastifyPluginAsync, RegisterOptions } from 'fastify'
 import {
   attachOptionsOf,
   type HostedNodeOptions,
@@ -41,7 +41,44 @@ declare module 'fastify' {
   }
 }
 
-async function plugin(app: FastifyInstance, options: FastifyMpregOptions): Promise<void> {
+/** The node's log level for each of Fastify's. */
+const LOG_LEVELS = {
+  trace: 'DEBUG',
+  debug: 'DEBUG',
+  info: 'INFO',
+  warn: 'WARNING',
+  error: 'ERROR',
+  fatal: 'CRITICAL',
+  silent: 'CRITICAL',
+} as const
+
+/**
+ * Applies the options that every Fastify plugin takes. Fastify cannot do that itself, because the
+ * node's paths are not among its routes.
+ */
+function withRegisterOptions(given: FastifyMpregOptions & RegisterOptions): FastifyMpregOptions {
+  const { logLevel, logSerializers: _, prefix = '', ...options } = given
+  const { dashboard, gateway, node, path = '/mpreg', settings } = options
+  const root = prefix.replace(/^\/?/, '/').replace(/\/$/, '')
+  // An invalid path stays as it is, so that `attach` refuses it.
+  const below = <T>(own: T) => (typeof own === 'string' && own.startsWith('/') ? root + own : own)
+  const level = LOG_LEVELS[logLevel as keyof typeof LOG_LEVELS]
+  return {
+    ...options,
+    ...(root !== '' && {
+      path: below(path),
+      dashboard: below(dashboard),
+      gateway: gateway && { ...gateway, path: below(gateway.path ?? '/api') },
+    }),
+    ...(level !== undefined &&
+      node === undefined && {
+        settings: { ...settings, logLevel: settings?.logLevel ?? level },
+      }),
+  }
+}
+
+async function plugin(app: FastifyInstance, given: FastifyMpregOptions): Promise<void> {
+  const options = withRegisterOptions(given)
   const node = await hostedNode(options)
   const attachOptions = { ...attachOptionsOf(options), closeServer: () => app.close() }
   serveInFastify(app, node.attach(app.server, attachOptions))

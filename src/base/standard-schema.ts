@@ -25,7 +25,9 @@ export interface ReportedIssue {
 type JsonObject = Readonly<Record<string, unknown>>
 
 interface JsonSchemaSource {
-  readonly jsonSchema?: { input(options: { readonly target: string }): JsonObject }
+  readonly jsonSchema?: {
+    input(options: { readonly target: string; readonly libraryOptions?: object }): JsonObject
+  }
 }
 
 /** The check does not require an object, because arktype schemas are functions. */
@@ -37,13 +39,26 @@ export function isStandardSchema(value: unknown): value is StandardSchema {
 
 /**
  * Returns the input that a schema accepts, as JSON Schema 2020-12. Returns undefined if the
- * schema's library does not support JSON Schema or cannot express this schema in it.
+ * schema's library does not support JSON Schema or cannot express any of this schema in it.
  */
 export function jsonSchemaOf(schema: StandardSchema): JsonObject | undefined {
+  const exact = convert(schema)
+  if (exact !== undefined) return exact
+  const partial = convert(schema, LENIENT)
+  return Object.keys(partial ?? {}).length > 0 ? partial : undefined
+}
+
+/** These options make zod and arktype leave open a part that JSON Schema lacks, such as a date. */
+const LENIENT = { unrepresentable: 'any', fallback: ({ base }: { base: unknown }) => base }
+
+function convert(schema: StandardSchema, libraryOptions?: object): JsonObject | undefined {
   const { jsonSchema } = schema['~standard'] as JsonSchemaSource
   try {
     if (jsonSchema === undefined) return undefined
-    const { $schema, ...described } = jsonSchema.input({ target: 'draft-2020-12' })
+    const { $schema, ...described } = jsonSchema.input({
+      target: 'draft-2020-12',
+      ...(libraryOptions && { libraryOptions }),
+    })
     return JSON.parse(JSON.stringify(described)) as JsonObject
   } catch {
     return undefined

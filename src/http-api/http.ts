@@ -7,7 +7,7 @@
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { type Clock, Histogram, type LogScope, maskCredentials } from '../base/index.ts'
 import { logOncePer, nearestName } from '../telemetry/index.ts'
-import type { TrustedProxies } from '../transport/index.ts'
+import { proxyPrefix, type TrustedProxies } from '../transport/index.ts'
 import type { MonitoringError } from '../wire/index.ts'
 import type { Access } from './access.ts'
 import { RequestRefusal } from './errors.ts'
@@ -312,6 +312,7 @@ export function asMonitorRequest(
     query: request.query as Record<string, unknown>,
     body: request.body,
     accept: request.headers.accept ?? '',
+    proxyPrefix: proxyPrefix(request.headers),
     get gone() {
       return disconnectSignal(raw)
     },

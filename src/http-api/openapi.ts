@@ -25,8 +25,26 @@ export const schemaController: NonNullable<FastifyServerOptions['schemaControlle
 
 type Documented = Pick<MonitorRoute, 'answer' | 'body' | 'description' | 'path' | 'query'> & {
   readonly method: string
+  /** The part of the path from which the operation's id is made. Default: all of it. */
+  readonly name?: string
   /** The permission that the caller must have, or null if none is required. */
   readonly permission?: string | null
+}
+
+const SECURITY_SCHEMES = {
+  token: { type: 'http', scheme: 'bearer' },
+  apiKey: { type: 'apiKey', in: 'header', name: 'X-API-Key' },
+} as const
+/** The headers of actions, which are the routes that offer a dry run. */
+const ACTION_HEADERS = {
+  type: 'object',
+  properties: {
+    'Idempotency-Key': {
+      type: 'string',
+      maxLength: 128,
+      description: 'A request that is repeated with the same key gets the first response',
+    },
+  },
 }
 
 /**
@@ -48,6 +66,7 @@ export async function openapiText(
     openapi: {
       openapi: '3.1.0',
       info: { title, description: 'Health, metrics and decisions of a node.', version },
+      components: { securitySchemes: SECURITY_SCHEMES },
     },
   })
   for (const route of routes) {
@@ -62,6 +81,22 @@ export async function openapiText(
   return JSON.stringify(app.swagger())
 }
 
+/** Adds the path that a reverse proxy has removed to a document from {@link openapiText}. */
+export function behindPrefix(document: string, prefix = ''): string {
+  return prefix === ''
+    ? document
+    : `{"servers":${JSON.stringify([{ url: prefix }])},${document.slice(1)}`
+}
+
+/** For example, `GET /nodes/{id}` is `getNodesById`. */
+function operationId(method: string, path: string): string {
+  const words = path.replaceAll('{', 'by/').match(/[a-z\d]+/gi) ?? ['index']
+  return (
+    method.toLowerCase() +
+    words.map((word) => word.charAt(0).toUpperCase() + word.slice(1)).join('')
+  )
+}
+
 /**
  * Converts `{name}` path parameters to Fastify's notation, as in `/health/clusters/:cluster_id`.
  */
@@ -73,7 +108,9 @@ function documentation({
   answer,
   body,
   description,
+  method,
   path,
+  name: ownPath = path,
   permission = 'read',
   query,
 }: Documented): object {
@@ -83,7 +120,10 @@ function documentation({
     { type: 'string', description: meaning },
   ])
   return {
+    operationId: operationId(method, ownPath),
     summary: description,
+    security: permission === null ? [] : [{ token: [] }, { apiKey: [] }],
+    ...(query?.dry_run !== undefined && { headers: ACTION_HEADERS }),
     'x-permission': permission,
     ...(params.length > 0 && {
       params: { type: 'object', properties: Object.fromEntries(params) },

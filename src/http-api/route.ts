@@ -49,6 +49,8 @@ export interface MonitorRequest {
   /** The parsed JSON body of a POST. */
   readonly body: unknown
   readonly accept: string
+  /** The path that a reverse proxy has removed from the URL, if any. */
+  readonly proxyPrefix?: string
   /** Aborted if the client disconnects before the response is complete. */
   readonly gone: AbortSignal
 }

@@ -59,6 +59,7 @@ export {
 export { type HttpsTls, loadHttpsTls } from './security/https-tls.ts'
 export * from './security/own-certificate.ts'
 export { addressRange, TrustedProxies, type Visitor } from './security/proxies.ts'
+export { proxyPrefix } from './security/proxy-prefix.ts'
 export { clientCertificateName, proveTlsFiles } from './security/tls.ts'
 export { AccessSettingsError } from './security/token-file.ts'
 export * from './toolkit/adapter.ts'

@@ -25,6 +25,8 @@ export interface Actor {
 /** The parts of a request that identify the caller. */
 export interface Credentials extends Visitor {
   readonly host: string | undefined
+  /** The path that precedes `/mgmt` and `/ui` in the caller's URLs. */
+  readonly prefix: string
   readonly origin: string | undefined
   readonly authorization: string | undefined
   readonly cookie: string | undefined

@@ -10,6 +10,7 @@ import { createAccess } from '../access.ts'
 import { RequestHolders } from '../holders.ts'
 import { refuseEarly } from '../http.ts'
 import { createWebApp } from '../web-app.ts'
+import { browserPrefix } from './page-files.ts'
 import { type ManagementOptions, serveManagement } from './service.ts'
 
 export interface MountPlace {
@@ -47,7 +48,7 @@ export async function mountDashboard(
     holders: new RequestHolders(options),
     requests: new Map(),
   })
-  app.get('/', (_request, reply) => reply.redirect(`${prefix}/ui/`))
+  app.get('/', (request, reply) => reply.redirect(`${browserPrefix(request, prefix)}/ui/`))
   await app.ready()
   return {
     handle(request, response) {

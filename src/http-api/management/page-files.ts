@@ -8,6 +8,7 @@ import path from 'node:path'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { proxyPrefix } from '../../transport/index.ts'
 import { RequestRefusal } from '../errors.ts'
 import { takes } from './answers.ts'
 
@@ -64,16 +65,22 @@ const HASHED = 'assets/'
 const INDEX = 'index.html'
 const compress = promisify(gzip)
 
+/** Returns the path that precedes `/ui` and `/mgmt` in the URLs of the browser that is asking. */
+export function browserPrefix({ headers }: FastifyRequest, mountPath = ''): string {
+  return proxyPrefix(headers, mountPath) + mountPath
+}
+
 /**
  * Registers the routes that serve the dashboard.
- * @param prefix The path that precedes `/ui` and `/mgmt` in browser URLs.
+ * @param mountPath The path that precedes `/ui` and `/mgmt` on the web server.
  */
-export function servePage(app: FastifyInstance, folder: PageFolder, prefix = ''): void {
+export function servePage(app: FastifyInstance, folder: PageFolder, mountPath = ''): void {
   /** Only hashed files are cached. All others are read on every request. */
   const known = new Map<string, Promise<PageFile | undefined>>()
 
   async function find(
     name: string,
+    prefix: string,
   ): Promise<{ readonly name: string; readonly file: PageFile } | undefined> {
     const place = await folder()
     if (place === undefined)
@@ -95,7 +102,7 @@ export function servePage(app: FastifyInstance, folder: PageFolder, prefix = '')
 
   async function serve(request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
     const asked = (request.params as Record<string, string>)['*'] ?? ''
-    const found = await find(FILE_NAME.test(asked) ? asked : '')
+    const found = await find(FILE_NAME.test(asked) ? asked : '', browserPrefix(request, mountPath))
     if (found === undefined)
       throw new RequestRefusal(
         404,
@@ -105,7 +112,7 @@ export function servePage(app: FastifyInstance, folder: PageFolder, prefix = '')
     reply.headers({
       ...HEADERS,
       ETag: file.tag,
-      Vary: 'Accept-Encoding',
+      Vary: name === INDEX ? 'Accept-Encoding, X-Forwarded-Prefix' : 'Accept-Encoding',
       'Cache-Control': name.startsWith(HASHED) ? 'public, max-age=31536000, immutable' : 'no-cache',
     })
     if (request.headers['if-none-match'] === file.tag) return reply.code(304).send()
@@ -115,7 +122,7 @@ export function servePage(app: FastifyInstance, folder: PageFolder, prefix = '')
       : reply.send(file.plain)
   }
 
-  app.get('/ui', (_request, reply) => reply.redirect(`${prefix}/ui/`))
+  app.get('/ui', (request, reply) => reply.redirect(`${browserPrefix(request, mountPath)}/ui/`))
   app.get('/ui/*', serve)
 }
 

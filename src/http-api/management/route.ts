@@ -14,8 +14,6 @@ export interface ManagementContext {
   readonly actors: Actors
   /** The value of the `mgmt_enabled` setting. */
   readonly changesEnabled: boolean
-  /** The path that precedes `/mgmt` and `/ui` in browser URLs. */
-  readonly prefix: string
   identity(): NodeIdentity
   /** Returns the OpenAPI document as JSON text. */
   openapi(): Promise<string>
@@ -36,7 +34,8 @@ export interface ManagementRoute
   reply(request: ManagementRequest): object | Promise<object>
 }
 
-export interface ManagementRequest extends Omit<MonitorRequest, 'accept' | 'by' | 'gone'> {
+export interface ManagementRequest
+  extends Omit<MonitorRequest, 'accept' | 'by' | 'gone' | 'proxyPrefix'> {
   /** The authenticated caller, or undefined on a public route. */
   readonly actor: Actor | undefined
   readonly credentials: Credentials

@@ -27,7 +27,7 @@ import {
   refuseUnknownParameters,
   takeJson,
 } from '../http.ts'
-import { fastifyPath, openapiText } from '../openapi.ts'
+import { behindPrefix, fastifyPath, openapiText } from '../openapi.ts'
 import { JSON_TYPE, TextAnswer } from '../route.ts'
 import type { NodeIdentity } from '../views.ts'
 import type { Actor, Credentials } from './actor.ts'
@@ -35,7 +35,7 @@ import { type ActorOptions, Actors } from './actors.ts'
 import { sendAnswer, sendRefusal, sendText } from './answers.ts'
 import { ACKNOWLEDGE, commandRoute } from './command-route.ts'
 import { createEventStream, type EventStream } from './event-stream.ts'
-import { type PageFolder, servePage } from './page-files.ts'
+import { browserPrefix, type PageFolder, servePage } from './page-files.ts'
 import { createRates, type Rates } from './rates.ts'
 import { type ManagementContext, type ManagementRoute, queryTexts } from './route.ts'
 import { actionRoutes } from './routes/actions.ts'
@@ -60,6 +60,8 @@ export interface ManagementOptions extends Omit<ActorOptions, 'clock' | 'operato
   readonly env: Env
   readonly views: ManagementViews
   readonly pageFolder: PageFolder
+  /** The path that precedes `/mgmt` and `/ui` on the web server. Default: none. */
+  readonly prefix?: string
   readonly holders: RequestHolders
   readonly proxies: TrustedProxies
   /** The value of the `mgmt_enabled` setting. */
@@ -128,7 +130,6 @@ class ManagementService {
       views,
       actors: this.#actors,
       changesEnabled,
-      prefix: options.prefix ?? '',
       identity: options.identity,
       openapi: () => this.#document(),
     }
@@ -155,7 +156,10 @@ class ManagementService {
         path: '/openapi.json',
         description: 'This API as an OpenAPI document',
         permission: null,
-        reply: async () => new TextAnswer(200, JSON_TYPE, await context.openapi()),
+        reply: async ({ credentials: { prefix } }) => {
+          const ofProxy = prefix.slice(0, prefix.length - (options.prefix ?? '').length)
+          return new TextAnswer(200, JSON_TYPE, behindPrefix(await context.openapi(), ofProxy))
+        },
       },
     ]
     this.#otherMethods = new OtherMethods(
@@ -235,7 +239,11 @@ class ManagementService {
   #document(): Promise<string> {
     const root = (this.#options.prefix ?? '') + MANAGEMENT_ROOT
     this.#openapi ??= openapiText(
-      [...this.#routes, EVENTS].map((route) => ({ ...route, path: root + route.path })),
+      [...this.#routes, EVENTS].map((route) => ({
+        ...route,
+        name: route.path,
+        path: root + route.path,
+      })),
       this.#options.identity().version,
       'MPREG management',
     )
@@ -245,7 +253,8 @@ class ManagementService {
   #credentialsOf(request: FastifyRequest): Credentials {
     const { holders, proxies } = this.#options
     const visitor = proxies.visitorOf(request.socket, request.headers)
-    return { ...credentialsOf(request), ...visitor, holder: holders.of(request) }
+    const prefix = browserPrefix(request, this.#options.prefix)
+    return { ...credentialsOf(request), ...visitor, prefix, holder: holders.of(request) }
   }
 
   /**
@@ -347,7 +356,7 @@ function credentialsOf({
   headers,
   method,
   query,
-}: FastifyRequest): Omit<Credentials, 'holder' | keyof Visitor> {
+}: FastifyRequest): Omit<Credentials, 'holder' | 'prefix' | keyof Visitor> {
   const { authorization, cookie, host, origin, 'x-csrf-token': csrfToken } = headers
   return {
     apiKey: headers['x-api-key']?.toString(),

@@ -17,8 +17,6 @@ export interface SessionDeps {
    * send cookies to all ports of a host and each node needs its own cookie.
    */
   port(): number
-  /** The path that precedes `/mgmt` and `/ui` in browser URLs. Default: none. */
-  readonly prefix?: string
   /**
    * The `mgmt_allow_insecure` setting, which lets remote browsers get a session cookie over plain
    * HTTP.
@@ -61,11 +59,11 @@ const SESSIONS_MAX = 1_000
 const SECRET_BYTES = 24
 
 export function createSessions(deps: SessionDeps) {
-  const { allowInsecure, clock, port, prefix = '', sharedSessions } = deps
+  const { allowInsecure, clock, port, sharedSessions } = deps
   /** The sessions by cookie secret, oldest first. */
   const sessions = new Map<string, Session>()
   const cookieName = () => `mpreg_session_${port()}`
-  const cookieOf = (secret: string, seconds: number) =>
+  const cookieOf = (secret: string, seconds: number, prefix: string) =>
     `${cookieName()}=${secret}; Path=${prefix}/mgmt; HttpOnly; SameSite=Strict; Max-Age=${seconds}`
 
   function shown({ cookie = '' }: Pick<Credentials, 'cookie'>): string | undefined {
@@ -128,7 +126,7 @@ export function createSessions(deps: SessionDeps) {
      */
     open(
       holder: Actor,
-      { host, origin }: Pick<Credentials, 'host' | 'origin'>,
+      { host, origin, prefix }: Pick<Credentials, 'host' | 'origin' | 'prefix'>,
       token?: string,
     ): { readonly actor: Actor; readonly cookie: string } {
       const isLocal = isLoopbackName(host)
@@ -145,20 +143,20 @@ export function createSessions(deps: SessionDeps) {
       if (token !== undefined) sharedSessions?.put(secret, { token, csrfToken, endsAt })
       return {
         actor: add(secret, holder, csrfToken, LIFE_SECONDS, token !== undefined),
-        cookie: `${cookieOf(secret, LIFE_SECONDS)}${isLocal || isPlain ? '' : '; Secure'}`,
+        cookie: `${cookieOf(secret, LIFE_SECONDS, prefix)}${isLocal || isPlain ? '' : '; Secure'}`,
       }
     },
     /**
      * Ends the request's session.
      * @returns The `Set-Cookie` value that removes the cookie.
      */
-    end(credentials: Pick<Credentials, 'cookie'>): string {
+    end(credentials: Pick<Credentials, 'cookie' | 'prefix'>): string {
       const secret = shown(credentials)
       if (secret !== undefined) {
         sessions.delete(secret)
         sharedSessions?.remove(secret)
       }
-      return cookieOf('', 0)
+      return cookieOf('', 0, credentials.prefix)
     },
   }
 }

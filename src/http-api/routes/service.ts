@@ -1,4 +1,5 @@
 import type { MonitorContext } from '../context.ts'
+import { behindPrefix } from '../openapi.ts'
 import { JSON_TYPE, type MonitorRoute, TextAnswer } from '../route.ts'
 import { answer, get } from './answer.ts'
 
@@ -54,7 +55,8 @@ export function contractRoutes(context: MonitorContext): MonitorRoute[] {
       method: 'GET',
       path: '/openapi.json',
       description: 'This service as an OpenAPI document',
-      reply: async () => new TextAnswer(200, JSON_TYPE, await context.openapi()),
+      reply: async ({ proxyPrefix }) =>
+        new TextAnswer(200, JSON_TYPE, behindPrefix(await context.openapi(), proxyPrefix)),
     },
   ]
 }

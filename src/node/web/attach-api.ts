@@ -40,6 +40,13 @@ export interface GatewayOptions {
    * The maximum number of concurrent calls. Further calls are answered with 503. Default: 1,000.
    */
   readonly callsMax?: number | undefined
+  /**
+   * Request headers that pages of other allowed origins may send, in addition to those for tokens
+   * and the usual ones for tracing.
+   */
+  readonly allowedHeaders?: readonly string[] | undefined
+  /** Response headers that pages of other allowed origins may read, in addition to `Retry-After`. */
+  readonly exposedHeaders?: readonly string[] | undefined
   /** The title of the OpenAPI document. Default: the cluster id. */
   readonly title?: string | undefined
 }

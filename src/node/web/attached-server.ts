@@ -17,7 +17,7 @@ import type { Attachment, AttachOptions } from './attach-api.ts'
 import type { Gateway } from './gateway.ts'
 import { GatewayError, internalFailure, sendError } from './gateway-answers.ts'
 import { GatewayPaths } from './gateway-paths.ts'
-import { type Interceptor, intercept, pathOf } from './intercept.ts'
+import { fillInHost, type Interceptor, intercept, isHttp2Only, pathOf } from './intercept.ts'
 import { LiveClients } from './live-clients.ts'
 import { WebAccess } from './web-access.ts'
 
@@ -73,6 +73,11 @@ export class AttachedServer implements Attachment, Interceptor {
     if (this.#isEnded) return
     this.#serving = serving
     if (this.#livePath === false) return
+    if (isHttp2Only(this.server)) {
+      this.#log.warn(
+        `clients cannot connect at ${this.#livePath}, because the web server speaks only HTTP/2 and WebSockets need HTTP/1.1: serve TLS with allowHTTP1, or set the option path to false`,
+      )
+    }
     const protocol = this.server instanceof TlsServer ? 'wss' : 'ws'
     const { web, users } = this.#accessOf(serving)
     const access = users ?? web
@@ -88,6 +93,7 @@ export class AttachedServer implements Attachment, Interceptor {
     const gatewayPaths = this.#gatewayPaths
     const isOfGateway = gatewayPaths?.has(path) === true
     if (!isOfGateway && !this.#isOfDashboard(path)) return false
+    fillInHost(request)
     const serving = this.#closing === undefined ? this.#serving : undefined
     if (serving === undefined)
       sendError(response, new GatewayError(503, 'unavailable', NOT_SERVING))

@@ -8,11 +8,19 @@ import type { AttachOptions, GatewayOptions } from './attach-api.ts'
 
 /** Allows only characters that need no escaping in a URL, a cookie or an HTML attribute. */
 const PATH = /^(?:\/[\w~-][\w.~-]*)+$/
+/** A token of RFC 9110, section 5.6.2. */
+const HEADER_NAME = /^[\w!#$%&'*+.^`|~-]+$/
 
 const { callback, count, object, text, texts } = optionRules
 const path: OptionRule = {
   holds: (value) => typeof value === 'string' && PATH.test(value),
   wanted: 'a path such as /mpreg, without a slash at its end',
+}
+const headerNames: OptionRule = {
+  holds: (value) =>
+    Array.isArray(value) &&
+    value.every((name) => typeof name === 'string' && HEADER_NAME.test(name)),
+  wanted: "a list of header names, such as ['X-Tenant']",
 }
 const OPTIONS: OptionRules<AttachOptions> = {
   path: {
@@ -29,6 +37,8 @@ const GATEWAY_OPTIONS: OptionRules<GatewayOptions> = {
   path,
   bodyBytesMax: count,
   callsMax: count,
+  allowedHeaders: headerNames,
+  exposedHeaders: headerNames,
   title: text,
 }
 

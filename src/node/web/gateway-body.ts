@@ -28,6 +28,9 @@ export async function readArguments(request: IncomingMessage, bytesMax: number):
     )
   const text = body.toString().trim()
   const problem = isUtf8(body) ? problemOf(text) : 'is not JSON: it is not valid UTF-8'
+  const { 'content-encoding': encoding = 'identity' } = request.headers
+  if (problem !== undefined && encoding !== 'identity')
+    throw new GatewayError(415, 'unsupported_encoding', 'send the body without a Content-Encoding')
   if (problem !== undefined) throw new GatewayError(400, 'invalid_body', `the body ${problem}`)
   if (text.startsWith('[') || text.startsWith('{')) return text
   throw new GatewayError(

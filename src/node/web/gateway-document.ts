@@ -38,14 +38,17 @@ export class GatewayDocument {
     )
   }
 
-  /** Returns the document, which lists only the functions that the caller's token may call. */
-  async textFor(caller: Caller): Promise<string> {
+  /**
+   * Returns the document, which lists only the functions that the caller's token may call.
+   * @param prefix The path that a reverse proxy has removed, or an empty string.
+   */
+  async textFor(caller: Caller, prefix: string): Promise<string> {
     const specs = await this.#currentSpecs()
     const operations = [...this.#functions]
       .filter(([, fun]) => this.#mayCall(caller, fun))
       .map(([path, fun]) => ({ path, fun, spec: specs.get(fun) }))
     const needsToken = this.#needsToken
-    return encodeJson(openApiDocument({ title: this.#title, needsToken, operations }))
+    return encodeJson(openApiDocument({ title: this.#title, needsToken, operations, prefix }))
   }
 
   #currentSpecs(): Promise<ReadonlyMap<string, RpcSpec | undefined>> {

@@ -4,8 +4,13 @@
  */
 import type { GatewayOptions } from './attach-api.ts'
 
+/** Clients and proxies may leave these characters unescaped in a path (RFC 3986, section 3.3). */
+const MAY_BE_BARE = /[$&+,:;=@]/g
+
 export class GatewayPaths {
   readonly options: GatewayOptions
+  /** The path that precedes the name of each function. */
+  readonly root: string
   readonly #document: string
   /** Function names, keyed by path. */
   readonly functions: ReadonlyMap<string, string>
@@ -13,11 +18,20 @@ export class GatewayPaths {
   constructor(options: GatewayOptions) {
     const { functions, path = '/api' } = options
     this.options = options
+    this.root = path
     this.#document = `${path}/openapi.json`
     this.functions = new Map(functions.map((fun) => [`${path}/${encodeURIComponent(fun)}`, fun]))
   }
 
   has(path: string): boolean {
-    return path === this.#document || this.functions.has(path)
+    return path === this.#document || this.functionAt(path) !== undefined
+  }
+
+  functionAt(path: string): string | undefined {
+    if (!path.startsWith(this.root)) return undefined
+    return (
+      this.functions.get(path) ??
+      this.functions.get(path.replace(MAY_BE_BARE, (bare) => encodeURIComponent(bare)))
+    )
   }
 }

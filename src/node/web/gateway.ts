@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { hostForUrl, LinkedList, type LogScope } from '../../base/index.ts'
 import { type Caller, resultIn } from '../../rpc/index.ts'
 import { logOncePer, type OncePer } from '../../telemetry/index.ts'
-import type { AccessRefused, AccessRequest } from '../../transport/index.ts'
+import { type AccessRefused, type AccessRequest, proxyPrefix } from '../../transport/index.ts'
 import {
   decodeRpcRequest,
   encodeJson,
@@ -24,20 +24,16 @@ import {
   sendJson,
 } from './gateway-answers.ts'
 import { readArguments } from './gateway-body.ts'
+import { type CorsHeaders, corsHeaders } from './gateway-cors.ts'
 import { GatewayDocument } from './gateway-document.ts'
 import type { GatewayPaths } from './gateway-paths.ts'
-import { pathOf } from './intercept.ts'
+import { pathOf, plainHeaders } from './intercept.ts'
 import type { WebAccess } from './web-access.ts'
 
 const LOG_INTERVAL_MS = 60_000
 const BODY_BYTES_MAX = 1024 * 1024
 const CALLS_MAX = 1_000
 const COMMAND = 'call'
-const PREFLIGHT_HEADERS = {
-  'Access-Control-Allow-Headers':
-    'Authorization, Content-Type, X-API-Key, traceparent, tracestate, baggage',
-  'Access-Control-Max-Age': 600,
-}
 
 export class Gateway {
   readonly #host: NodeHost
@@ -45,6 +41,7 @@ export class Gateway {
   readonly #users: UserAccess | undefined
   readonly #paths: GatewayPaths
   readonly #document: GatewayDocument
+  readonly #cors: CorsHeaders
   readonly #bodyBytesMax: number
   readonly #callsMax: number
   readonly #log: LogScope
@@ -67,6 +64,7 @@ export class Gateway {
       options.title,
       access.credentialsRequired,
     )
+    this.#cors = corsHeaders(options)
     this.#bodyBytesMax = options.bodyBytesMax ?? BODY_BYTES_MAX
     this.#callsMax = options.callsMax ?? CALLS_MAX
   }
@@ -75,7 +73,7 @@ export class Gateway {
   async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const path = pathOf(request)
     try {
-      await this.#answer(this.#paths.functions.get(path), request, response)
+      await this.#answer(this.#paths.functionAt(path), request, response)
     } catch (error) {
       sendError(response, this.#failureOf(error, path))
     }
@@ -90,23 +88,26 @@ export class Gateway {
     const peer = request.socket.remoteAddress ?? ''
     const asked: AccessRequest = {
       remoteAddress: this.#access.proxies?.addressOf(peer, request.headers) ?? peer,
-      headers: request.headers as AccessRequest['headers'],
+      headers: plainHeaders(request) as AccessRequest['headers'],
       // The query string is ignored, because a token there would end up in proxy logs.
       path: '/',
     }
     const { origin } = request.headers
-    if (origin !== undefined && this.#access.allowsOrigin(asked))
+    if (origin !== undefined && this.#access.allowsOrigin(asked)) {
       response.setHeader('Access-Control-Allow-Origin', origin)
+      response.setHeader('Access-Control-Expose-Headers', this.#cors.exposed)
+    }
     const method = fun === undefined ? 'GET' : 'POST'
-    if (request.method !== method) {
-      response.setHeader('Allow', `${method}, OPTIONS`)
+    if (request.method !== method && !(method === 'GET' && request.method === 'HEAD')) {
+      response.setHeader('Allow', method === 'GET' ? 'GET, HEAD, OPTIONS' : 'POST, OPTIONS')
       if (request.method !== 'OPTIONS') throw new GatewayError(405, 'wrong_method', `use ${method}`)
-      response.writeHead(204, PREFLIGHT_HEADERS).end()
+      response.writeHead(204, this.#cors.preflight).end()
       return
     }
     const caller = await this.#identify(asked, request.socket.remotePort)
-    if (fun === undefined) sendJson(response, 200, await this.#document.textFor(caller))
-    else await this.#call(fun, caller, request, response)
+    if (fun !== undefined) return this.#call(fun, caller, request, response)
+    const prefix = proxyPrefix(request.headers, this.#paths.root)
+    sendJson(response, 200, await this.#document.textFor(caller, prefix))
   }
 
   /**

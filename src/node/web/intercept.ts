@@ -55,6 +55,30 @@ export function pathOf({ url = '' }: IncomingMessage): string {
 }
 
 /**
+ * HTTP/2 has `:authority` in place of `Host` (RFC 9113, section 8.3.1). This copies it, so that every
+ * check of a request's origin finds the server's name in one place.
+ */
+export function fillInHost({ headers }: IncomingMessage): void {
+  const authority = headers[':authority']
+  if (typeof authority === 'string') headers.host = authority
+}
+
+/** Returns the headers without the pseudo-headers of HTTP/2, which `new Headers()` would reject. */
+export function plainHeaders({
+  headers,
+  httpVersionMajor,
+}: IncomingMessage): IncomingMessage['headers'] {
+  if (httpVersionMajor < 2) return headers
+  return Object.fromEntries(Object.entries(headers).filter(([name]) => !name.startsWith(':')))
+}
+
+/** Returns whether a server speaks only HTTP/2, which has no `Upgrade` for WebSockets. */
+export function isHttp2Only(server: Server): boolean {
+  const { ALPNProtocols: offered } = server as { ALPNProtocols?: Buffer }
+  return 'updateSettings' in server && offered?.includes('http/1.1') !== true
+}
+
+/**
  * A server without an upgrade listener serves upgrade requests as plain requests (RFC 9110 §7.8),
  * and clients that offer `h2c` with every request rely on that. The server has already released the
  * connection at this point, so this hands it back with the same request minus its `Upgrade` header.

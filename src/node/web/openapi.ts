@@ -1,4 +1,5 @@
 /** Describes functions as an OpenAPI 3.1 document, whose schemas are JSON Schema 2020-12. */
+import { unescape as unescapeUrl } from 'node:querystring'
 import { type RpcSpec, schemaOfType } from '../../rpc/index.ts'
 
 export interface Operation {
@@ -14,6 +15,8 @@ type SchemaOf = (parameter: Parameter) => Schema
 
 /** The JSON text with which a reference inside a schema begins. */
 const REFERENCE = '"$ref":"#'
+/** Matches the start of each reference, and captures the name of a definition that it points into. */
+const REFERENCES = /"\$ref":"#(?:\/\$defs\/([^/"]+))?/g
 const ERROR_SCHEMA = {
   type: 'object',
   required: ['error'],
@@ -44,12 +47,15 @@ export function openApiDocument(api: {
   readonly title: string
   readonly needsToken: boolean
   readonly operations: readonly Operation[]
+  /** The path that a reverse proxy has removed, or an empty string. */
+  readonly prefix: string
 }): object {
-  const { needsToken, operations, title } = api
+  const { needsToken, operations, prefix, title } = api
   const schemas = new Schemas()
   return {
     openapi: '3.1.0',
     info: { title, version: '1' },
+    servers: prefix === '' ? undefined : [{ url: prefix }],
     paths: Object.fromEntries(
       operations.map((one) => [one.path, { post: operationOf(one, schemas) }]),
     ),
@@ -124,19 +130,43 @@ class Schemas {
   /**
    * A schema's references are relative to its own root, but tools resolve them against the
    * document's root. A schema that contains references is therefore moved to `components`, and its
-   * references are rewritten.
+   * references are rewritten. Each of its `$defs` becomes a component too, because many tools ignore
+   * whatever stands beside a `$ref`.
    */
   of({ json_schema, type_spec }: RpcSpec['return_spec'], title: string): Schema {
     if (json_schema === undefined) return schemaOfType(type_spec)
     const text = JSON.stringify(json_schema)
     if (!text.includes(REFERENCE)) return json_schema
+    const root = this.#reserve(title)
+    const names = new Map(
+      Object.keys(json_schema.$defs ?? {}).map((key) => [key, this.#reserve(`${title}.${key}`)]),
+    )
+    const rewritten = text.replace(REFERENCES, (_, segment?: string) => {
+      const name = segment === undefined ? root : (names.get(segment) ?? names.get(keyIn(segment)))
+      return `${REFERENCE}/components/schemas/${name ?? root}`
+    })
+    const {
+      $id: _,
+      $defs,
+      ...moved
+    } = JSON.parse(rewritten) as Schema & { $defs: Record<string, Schema> }
+    this.components[root] = moved
+    for (const [key, name] of names) this.components[name] = $defs[key] as Schema
+    return { $ref: `#/components/schemas/${root}` }
+  }
+
+  /** Returns an unused component name that resembles the title. */
+  #reserve(title: string): string {
     let name = title.replace(/[^\w.-]/g, '_')
     while (Object.hasOwn(this.components, name)) name += '_'
-    const place = `/components/schemas/${name}`
-    const { $id: _, ...moved } = JSON.parse(text.replaceAll(REFERENCE, REFERENCE + place)) as Schema
-    this.components[name] = moved
-    return { $ref: `#${place}` }
+    this.components[name] = {}
+    return name
   }
+}
+
+/** Decodes one segment of a JSON Pointer in a URL (RFC 6901, section 6). */
+function keyIn(segment: string): string {
+  return unescapeUrl(segment).replaceAll('~1', '/').replaceAll('~0', '~')
 }
 
 function json(schema: Schema): object {

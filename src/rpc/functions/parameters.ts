@@ -51,9 +51,10 @@ export interface Parameter {
   readonly schema?: StandardSchema
   /**
    * Whether a null argument is treated as missing. This is set for a schema that accepts
-   * `undefined` but not null, because JSON turns a caller's `undefined` into null.
+   * `undefined` but not null, because JSON turns a caller's `undefined` into null. An
+   * asynchronous schema cannot be asked at registration, so each call tries null first.
    */
-  readonly nullMeansMissing?: boolean
+  readonly nullMeansMissing?: boolean | 'if_refused'
 }
 
 /** Thrown if the arguments do not match the parameters or have the wrong type. */
@@ -98,34 +99,45 @@ export function declaredParameters(
 }
 
 function schemaParameter(name: string, schema: StandardSchema): Parameter {
-  const isOptional = acceptsSynchronously(schema, undefined)
+  const takesUndefined = acceptsSynchronously(schema, undefined)
+  const takesNull = takesUndefined === false || acceptsSynchronously(schema, null)
+  const isKnown = takesUndefined !== undefined && takesNull !== undefined
   const description = jsonSchemaOf(schema)?.description
   return {
     name,
     kind: 'positional_or_keyword',
     type: typeSpecOf(schema),
-    required: !isOptional,
+    required: !(takesUndefined ?? isMarkedOptional(schema)),
     hasDefault: false,
     default: undefined,
     doc: typeof description === 'string' ? description : '',
     schema,
-    nullMeansMissing: isOptional && !acceptsSynchronously(schema, null),
+    nullMeansMissing: takesNull !== true && (isKnown || 'if_refused'),
   }
 }
 
 /**
- * Returns whether a schema accepts a value synchronously. Returns false if the schema throws or is
- * asynchronous.
+ * Returns whether a schema accepts a value synchronously. Returns false if the schema throws, and
+ * undefined if it is asynchronous.
  */
-function acceptsSynchronously(schema: StandardSchema, value: unknown): boolean {
+function acceptsSynchronously(schema: StandardSchema, value: unknown): boolean | undefined {
   try {
     const verdict = schema['~standard'].validate(value)
     if (!isThenable(verdict)) return verdict.issues === undefined
     verdict.then(undefined, () => {})
-    return false
+    return undefined
   } catch {
     return false
   }
+}
+
+/**
+ * Standard Schema cannot say whether a value is optional without validating one. For asynchronous
+ * schemas, this reads the marks of zod and valibot instead. It affects only the description.
+ */
+function isMarkedOptional(schema: StandardSchema): boolean {
+  const { _zod, type } = schema as { _zod?: { optin?: string }; type?: unknown }
+  return _zod?.optin !== undefined || type === 'optional' || type === 'nullish'
 }
 
 /**

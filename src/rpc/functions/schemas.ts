@@ -83,7 +83,11 @@ function checkArgument(
   value: unknown,
   what: string,
 ): Conforming | Promise<Conforming> | undefined {
-  return (
-    schema && conform(schema, value === null && nullMeansMissing ? undefined : value, name, what)
+  if (schema === undefined) return undefined
+  if (value !== null || !nullMeansMissing) return conform(schema, value, name, what)
+  if (nullMeansMissing === true) return conform(schema, undefined, name, what)
+  const check = async (tried: unknown) => conform(schema, tried, name, what)
+  return check(null).catch((refusal: unknown) =>
+    check(undefined).catch(() => Promise.reject(refusal)),
   )
 }

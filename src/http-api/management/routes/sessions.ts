@@ -15,11 +15,8 @@ export function sessionRoutes({
   actors,
   changesEnabled,
   identity,
-  prefix,
   views,
 }: ManagementContext): ManagementRoute[] {
-  const page = `${prefix}/ui/`
-
   function whoami({ csrfToken, name, permissions, role }: Actor): Whoami {
     const { cluster_id, name: nodeName, node_id, version } = identity()
     return {
@@ -79,6 +76,7 @@ export function sessionRoutes({
       query: { code: 'Of POST /session/code' },
       permission: null,
       reply(request) {
+        const page = `${request.credentials.prefix}/ui/`
         const entered = actors.enter(queryText(request, 'code') ?? '', request.credentials)
         if (entered === undefined) return new TextAnswer(401, HTML_TYPE, usedHtml(page))
         request.setCookie(entered.cookie)
