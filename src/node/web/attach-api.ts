@@ -45,7 +45,9 @@ export interface GatewayOptions {
    * and the usual ones for tracing.
    */
   readonly allowedHeaders?: readonly string[] | undefined
-  /** Response headers that pages of other allowed origins may read, in addition to `Retry-After`. */
+  /**
+   * Response headers that pages of other allowed origins may read, in addition to `Retry-After`.
+   */
   readonly exposedHeaders?: readonly string[] | undefined
   /** The title of the OpenAPI document. Default: the cluster id. */
   readonly title?: string | undefined

@@ -1,7 +1,9 @@
 /** The CORS headers with which the gateway answers pages of other allowed origins. */
 import type { GatewayOptions } from './attach-api.ts'
 
-/** Tracing libraries add their headers to every request, and a browser blocks it if one is missing. */
+/**
+ * Tracing libraries add their headers to every request, and a browser blocks it if one is missing.
+ */
 const ALLOWED_HEADERS = [
   'Authorization, Content-Type, X-API-Key',
   'traceparent, tracestate, baggage, sentry-trace, newrelic, uber-trace-id, X-Amzn-Trace-Id',

@@ -55,8 +55,8 @@ export function pathOf({ url = '' }: IncomingMessage): string {
 }
 
 /**
- * HTTP/2 has `:authority` in place of `Host` (RFC 9113, section 8.3.1). This copies it, so that every
- * check of a request's origin finds the server's name in one place.
+ * HTTP/2 has `:authority` in place of `Host` (RFC 9113, section 8.3.1). This copies it, so that
+ * every check of a request's origin finds the server's name in one place.
  */
 export function fillInHost({ headers }: IncomingMessage): void {
   const authority = headers[':authority']

@@ -15,7 +15,9 @@ type SchemaOf = (parameter: Parameter) => Schema
 
 /** The JSON text with which a reference inside a schema begins. */
 const REFERENCE = '"$ref":"#'
-/** Matches the start of each reference, and captures the name of a definition that it points into. */
+/**
+ * Matches the start of each reference, and captures the name of a definition that it points into.
+ */
 const REFERENCES = /"\$ref":"#(?:\/\$defs\/([^/"]+))?/g
 const ERROR_SCHEMA = {
   type: 'object',
@@ -130,8 +132,8 @@ class Schemas {
   /**
    * A schema's references are relative to its own root, but tools resolve them against the
    * document's root. A schema that contains references is therefore moved to `components`, and its
-   * references are rewritten. Each of its `$defs` becomes a component too, because many tools ignore
-   * whatever stands beside a `$ref`.
+   * references are rewritten. Each of its `$defs` becomes a component too, because many tools
+   * ignore whatever stands beside a `$ref`.
    */
   of({ json_schema, type_spec }: RpcSpec['return_spec'], title: string): Schema {
     if (json_schema === undefined) return schemaOfType(type_spec)

@@ -10,8 +10,8 @@ const PREFIX = /^(?:\/[\w~-][\w.~-]*)+$/
 const PREFIX_CHARACTERS_MAX = 256
 
 /**
- * Returns the prefix in `X-Forwarded-Prefix`, or an empty string if it is absent or invalid. Chained
- * proxies list their prefixes with the outermost first.
+ * Returns the prefix in `X-Forwarded-Prefix`, or an empty string if it is absent or invalid.
+ * Chained proxies list their prefixes with the outermost first.
  * @param ownPath The path under which the node serves. If it already begins with the prefix, the
  *   proxy has announced the prefix without removing it.
  */
