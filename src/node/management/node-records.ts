@@ -64,8 +64,8 @@ export class NodeRecords {
     this.table = this.#createTable(name, node.version, announced)
     const nameOf = (id: string): string =>
       this.table.row(id)?.name ?? nodeName(announced.lastOf(id)?.name, id)
-    const { api } = systems.of(queueSystem)
-    this.queues = new QueueNumbers({ clock, nodeId, clusterId, queues: api, nameOf })
+    const queues = () => systems.of(queueSystem).api
+    this.queues = new QueueNumbers({ clock, nodeId, clusterId, queues, nameOf })
     this.work = createWorkRates(running, meters)
     this.#systemNumbers = createSystemNumbers(clock, systems.views)
     this.charts = createCharts(

@@ -34,8 +34,8 @@ export interface QueueNumbersDeps {
   readonly clock: Clock
   readonly nodeId: string
   readonly clusterId: string
-  /** Undefined: this node has no queues. */
-  readonly queues: Pick<NodeQueues, 'asked' | 'faultsOf' | 'get' | 'list'> | undefined
+  /** Returns undefined while the node's queues are off. A declaration can turn them on later. */
+  queues(): Pick<NodeQueues, 'asked' | 'faultsOf' | 'get' | 'list'> | undefined
   nameOf(nodeId: string): string
 }
 
@@ -60,7 +60,7 @@ export class QueueNumbers {
    * @param scopeOf of a queue by its name
    */
   *collect(scopeOf: (name: string) => string): Iterable<readonly [string, Numbers]> {
-    const all = (this.#deps.queues?.list() ?? []).map((queue) => ({
+    const all = (this.#deps.queues()?.list() ?? []).map((queue) => ({
       queue,
       waiting: queue.statistics().current_queue_size,
     }))
@@ -87,11 +87,11 @@ export class QueueNumbers {
   }
 
   rows(): Promise<readonly OwnQueue[]> {
-    return Promise.all((this.#deps.queues?.list() ?? []).map((queue) => this.#rowOf(queue)))
+    return Promise.all((this.#deps.queues()?.list() ?? []).map((queue) => this.#rowOf(queue)))
   }
 
   async detail(name: string): Promise<QueueDetail | undefined> {
-    const queue = this.#deps.queues?.get(name)
+    const queue = this.#deps.queues()?.get(name)
     return queue && this.#detailOf(queue)
   }
 
@@ -128,7 +128,7 @@ export class QueueNumbers {
     )
     const rates = this.#ratesOf(name)
     const now = this.#deps.clock.wall()
-    const faults = this.#deps.queues?.faultsOf(queue) ?? []
+    const faults = this.#deps.queues()?.faultsOf(queue) ?? []
     const state = stateOf({
       faults,
       rates,
@@ -183,7 +183,7 @@ export class QueueNumbers {
     const now = clock.wall()
     const atMs = (ms: number): number => now - (clock.monotonic() - ms) / 1000
     const held = new Map(queue.heldMessages())
-    const asking = (queues?.asked(queue.name) ?? []).map((consumer) => {
+    const asking = (queues()?.asked(queue.name) ?? []).map((consumer) => {
       const { acknowledgedMs, address, askedAt, id, node } = consumer
       const holding = held.get(id)
       held.delete(id)
