@@ -141,6 +141,16 @@ describe.skipIf(skipBrowser)('the dashboard after a bad deploy', () => {
     expect(complaints).toEqual([])
   })
 
+  it('shows the whole call map on a phone', async () => {
+    const viewport = { width: 390, height: 800 }
+    const { page } = await visit(browser, `${web.url}/ui/call-map`, { viewport })
+    const map = page.locator('.call-map')
+    await map.getByRole('link', { name: 'price.quote' }).waitFor()
+    const hidden =
+      "((map) => map.scrollWidth - map.clientWidth)(document.querySelector('.call-map'))"
+    expect(await page.evaluate(hidden)).toBe(0)
+  })
+
   it('charts a topic that nobody hears and the program that publishes it, also on a phone', async () => {
     const viewport = { width: 390, height: 800 }
     const { complaints, page } = await visit(browser, `${web.url}/ui/topics`, { viewport })

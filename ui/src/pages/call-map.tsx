@@ -3,10 +3,11 @@ import type { WorkEdge } from '../../../src/wire/monitoring/management-work.ts'
 import { useAnswer } from '../data/answer.ts'
 import { faults } from '../data/fabric.ts'
 import { WORK_EVERY_MS } from '../data/work-changes.ts'
-import { type Arrow, type Box, layered } from '../map/call-layers.ts'
+import { layered } from '../map/call-layers.ts'
+import { BOX, inColumns, stacked } from '../map/call-places.ts'
 import { Asked } from '../parts/asked.tsx'
 import { Filter, isFound } from '../parts/filter.tsx'
-import { useWidth } from '../parts/width.ts'
+import { isNarrow, useWidth } from '../parts/width.ts'
 import { endOf, NumbersTable, WorkName } from '../parts/work-table.tsx'
 import { rangeTitle, wholeRangeQuery } from '../range.ts'
 import { amount, named, whole } from '../words.ts'
@@ -14,8 +15,6 @@ import { amount, named, whole } from '../words.ts'
 /** A map with more arrows cannot be read. The filter reaches the others. */
 const ARROWS_MAX = 60
 const ROWS_MAX = 200
-/** In pixels. */
-const BOX = { width: 176, height: 48, rowGap: 16, columnGapMin: 48, columnGapMax: 160 }
 const NOUNS: Readonly<Record<string, string>> = {
   call: 'function',
   message: 'queue',
@@ -67,27 +66,10 @@ function rowOf(edge: WorkEdge) {
 function Drawing({ edges }: { readonly edges: readonly WorkEdge[] }) {
   const [frame, room] = useWidth<HTMLDivElement>()
   const { arrows, boxes } = layered(edges)
-  const gaps = Math.max(1, ...boxes.map(({ column }) => column))
-  const free = (room - (gaps + 1) * BOX.width) / gaps
-  const gap = Math.min(BOX.columnGapMax, Math.max(BOX.columnGapMin, free))
-  const x = ({ column }: Box): number => column * (BOX.width + gap)
-  const y = ({ row }: Box): number => row * (BOX.height + BOX.rowGap)
-  const width = Math.floor(Math.max(...boxes.map(x)) + BOX.width)
+  const { boxWidth, pathOf, x, y } = isNarrow.value ? stacked(boxes, room) : inColumns(boxes, room)
+  const width = Math.floor(Math.max(...boxes.map(x)) + boxWidth)
   const height = Math.max(...boxes.map(y)) + BOX.height + BOX.rowGap
   const busiest = Math.max(1, ...edges.map(({ count }) => count))
-  const pathOf = ({ from, to }: Arrow): string => {
-    const [x1, y1] = [x(from) + BOX.width, y(from) + BOX.height / 2]
-    const [x2, y2] = [x(to) - 2, y(to) + BOX.height / 2]
-    const bend = (fromX: number, fromY: number, toX: number, toY: number): string =>
-      `C${fromX + gap / 2} ${fromY} ${toX - gap / 2} ${toY} ${toX} ${toY}`
-    // An arrow that skips columns runs between two rows, where it crosses no box.
-    const lane = y2 + ((to.row > from.row ? -1 : 1) * (BOX.height + BOX.rowGap)) / 2
-    const way =
-      to.column === from.column + 1
-        ? bend(x1, y1, x2, y2)
-        : `${bend(x1, y1, x1 + gap, lane)}H${x2 - gap}${bend(x2 - gap, lane, x2, y2)}`
-    return `M${x1} ${y1}${way}m-6 -4l6 4l-6 4`
-  }
   return (
     <div ref={frame} class="call-map">
       <svg width={width} height={height} aria-hidden="true">
@@ -119,7 +101,7 @@ function Drawing({ edges }: { readonly edges: readonly WorkEdge[] }) {
             style={{
               left: `${x(box)}px`,
               top: `${y(box)}px`,
-              width: `${BOX.width}px`,
+              width: `${boxWidth}px`,
               height: `${BOX.height}px`,
             }}
           >
