@@ -14,18 +14,21 @@ import {
   monitoringOptions,
 } from './options/monitoring-options.ts'
 import { collect } from './options/option-values.ts'
+import { printBody, printJson } from './output/body-output.ts'
 import { listAt, objectAt, textAt } from './output/json-value.ts'
 import { CommandFailure, UsageError } from './output/outcome.ts'
 import { printResult, remark } from './output/remark.ts'
 import { printTable, wrappedLines } from './output/table.ts'
 import { confirmed } from './terminal/confirm.ts'
 
-interface ActFlags extends MonitoringFlags {
+export interface ActFlags {
   readonly input?: readonly string[]
-  readonly dryRun?: boolean
-  readonly reason?: string
+  readonly dryRun?: boolean | undefined
+  readonly reason?: string | undefined
   readonly force?: boolean
-  readonly yes?: boolean
+  readonly yes?: boolean | undefined
+  /** Whether to print the node's answer as JSON. */
+  readonly json?: boolean | undefined
   readonly key?: string
 }
 
@@ -54,14 +57,12 @@ export function declareActCommand(act: Command): void {
         subject: string | undefined,
         action: string | undefined,
         name: string | undefined,
-        flags: ActFlags,
+        flags: ActFlags & MonitoringFlags,
       ) => {
         const client = monitorClient(flags)
-        const all = await offeredBy(client)
-        if (action === undefined) return list(all, subject)
-        if (!all.some((one) => isAction(one, subject, action)))
-          await refusedByNode(client, { subject: subject ?? '', name: name ?? 'NAME', action })
-        const offered = find(all, subject, action)
+        if (action === undefined) return list(await offeredBy(client), subject)
+        const wanted = { subject: subject ?? '', name: name ?? 'NAME', action }
+        const offered = await findOffered(client, wanted)
         if (name === undefined)
           throw new UsageError(`Name the ${subject}: mpreg act ${subject} ${action} NAME`)
         return perform(client, offered, name, flags)
@@ -83,6 +84,17 @@ interface Unoffered {
   readonly subject: string
   readonly name: string
   readonly action: string
+}
+
+/**
+ * Returns an action that the node offers to the caller.
+ * @throws {CommandFailure} If the caller may not run it, or the node does not know it.
+ */
+export async function findOffered(client: MonitorClient, wanted: Unoffered): Promise<Offered> {
+  const { action, subject } = wanted
+  const all = await offeredBy(client)
+  if (!all.some((one) => isAction(one, subject, action))) await refusedByNode(client, wanted)
+  return find(all, subject, action)
 }
 
 /**
@@ -147,15 +159,17 @@ function unknown(what: string, name: string, all: readonly Offered[], member: st
   return new UsageError(`There is no ${what} '${name}' that you can act on. Known: ${known}.`)
 }
 
-async function perform(
+/** Previews an action, asks for confirmation, runs it and prints the outcome. */
+export async function perform(
   client: MonitorClient,
   offered: Offered,
   name: string,
   flags: ActFlags,
 ): Promise<void> {
-  const { dryRun = false, input = [], yes = false, ...order } = flags
+  const { dryRun = false, input = [], json = false, yes = false, ...order } = flags
   const planned = await plannedOrder(client, offered, name, { ...order, input })
   const plan = planned.summary
+  if (dryRun && json) return printJson({ status: 'dry_run', summary: plan })
   if (dryRun) return printResult('📝', `${asSentence(plan)} Nothing was changed.`)
   if (!yes) {
     if (!process.stdin.isTTY)
@@ -164,6 +178,7 @@ async function perform(
       throw new CommandFailure('Nothing was changed.')
   }
   const done = await carryOut(client, planned, flags.key)
+  if (json) return printBody(done.text, 'json')
   const sign = textAt(done.body, 'status') === 'accepted' ? '⏳' : '✅'
   printResult(sign, asSentence(textAt(done.body, 'summary') ?? ''))
   const undo = textAt(done.body, 'undo', 'command')

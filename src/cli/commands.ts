@@ -138,6 +138,17 @@ export const topCommands: readonly TopCommand[] = [
     },
   },
   {
+    name: 'job',
+    summary: 'Find the jobs of a queue, see why they failed, and retry or cancel them.',
+    declare: async (command) => (await import('./job.ts')).declareJobCommands(command),
+    examples: {
+      list: 'mpreg job list reports --state failed --error timeout --since 2h',
+      show: 'mpreg job show reports report-7',
+      retry: 'mpreg job retry reports --error timeout --dry-run',
+      cancel: "mpreg job cancel reports report-7 --reason 'not needed'",
+    },
+  },
+  {
     name: 'cache',
     summary: 'Read, store and remove cached values, and see what is read most.',
     declare: async (command) => (await import('./cache.ts')).declareCacheCommands(command),

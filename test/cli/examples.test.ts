@@ -20,6 +20,8 @@ const ELSEWHERE =
  */
 const MAY_FAIL = new Map([
   ['act', /Nothing can be changed through/],
+  ['job retry', /Nothing can be changed through/],
+  ['job cancel', /Nothing can be changed through/],
   ['monitor acknowledge', /alert not found/],
   ['client dns-resolve', /does not answer/],
   // The first interval of measurements may not have ended yet.
@@ -58,6 +60,8 @@ beforeAll(async () => {
     fabricLinkStateMode: 'prefer',
   })
   await node.start()
+  await node.declareQueue('reports')
+  await node.submit('reports', {}, { messageId: 'report-7' })
 })
 
 afterAll(async () => {

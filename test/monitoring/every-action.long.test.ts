@@ -178,6 +178,13 @@ async function queue(): Promise<string> {
   return `${cluster}/${name}`
 }
 
+async function queueWithJob(state: 'cancelled' | 'waiting'): Promise<string> {
+  const id = await queue()
+  const job = await ash.node.submit(id.slice(cluster.length + 1), {}, { messageId: 'report' })
+  if (state === 'cancelled') await job.cancel()
+  return id
+}
+
 async function client(): Promise<string> {
   const program = `mailer-${crypto.randomUUID()}`
   clients.push(
@@ -227,6 +234,8 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   'queue.delete': { subject: queue },
   'queue.delete-dead-letters': { subject: queue },
   'queue.delete-messages': { subject: queue, input: { message_ids: ['none'] } },
+  'queue.job-cancel': { subject: () => queueWithJob('waiting'), input: { job_ids: ['report'] } },
+  'queue.job-retry': { subject: () => queueWithJob('cancelled'), input: { state: 'cancelled' } },
   'queue.move': { subject: queueBesideAnother, input: { to: 'letters' } },
   'queue.pause': { subject: queue },
   'queue.purge': { subject: queue },
@@ -319,9 +328,15 @@ const OFFERED_AFTER: Readonly<Record<string, string>> = {
 }
 /**
  * Actions that are not tested on the dashboard: other nodes cannot see a detached node, and
- * messages must be selected before they can be deleted.
+ * messages must be selected before they can be deleted. Jobs have their own pages and tests.
  */
-const NOT_ON_PAGE = ['node.attach', 'queue.delete-messages', 'queue.update']
+const NOT_ON_PAGE = [
+  'node.attach',
+  'queue.delete-messages',
+  'queue.job-cancel',
+  'queue.job-retry',
+  'queue.update',
+]
 
 /** The title of the section of a node's page that offers the action. */
 const PART_OF: Readonly<Record<string, RegExp>> = {

@@ -2,6 +2,7 @@
 
 import { createRealEnv, silentLog } from '../../src/base/index.ts'
 import type { ManagementServing, ManagementViews } from '../../src/http-api/index.ts'
+import { RequestRefusal } from '../../src/http-api/index.ts'
 import { FabricWork } from '../../src/node/management/work/fabric-work.ts'
 import { OwnWork } from '../../src/node/management/work/own-work.ts'
 import { createEventRing, type EventRing, WorkTable } from '../../src/telemetry/index.ts'
@@ -33,7 +34,9 @@ export function modelViews(size: number, changes: Partial<ManagementViews> = {})
     .sort((a, b) => (a.node_id < b.node_id ? -1 : 1))
   const clusters = fabric.clusters.toSorted((a, b) => (a.cluster_id < b.cluster_id ? -1 : 1))
   const none = async () => undefined
+  const noQueue = () => Promise.reject(new RequestRefusal(404, 'the model has no jobs'))
   const views: ManagementViews = {
+    jobs: { list: noQueue, detail: noQueue },
     problems: {
       refresh: () => {},
       health: () => fabric.health,

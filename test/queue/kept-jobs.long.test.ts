@@ -2,7 +2,8 @@
  * Measures queues that keep many jobs, on SQLite and PostgreSQL, and prints the figures.
  *
  * `KEPT_JOBS` real jobs run through one queue in ten rounds, with 64 in flight. One in ten fails.
- * Each round prints its rate, processor time and heap. Then every kind of listing is timed.
+ * Each round prints its rate, processor time and heap. Then every kind of listing is timed
+ * through the management API, as the dashboard and `mpreg job` use it.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,7 +11,7 @@ import { join } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, it, onTestFinished } from 'vitest'
-import { type Client, connect, type JobQuery, type SettingsInput } from '../../src/index.ts'
+import { type Client, connect, type SettingsInput } from '../../src/index.ts'
 import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
 import { start } from './job-nodes.ts'
 
@@ -54,7 +55,7 @@ async function sendRate(client: Client): Promise<string> {
 }
 
 async function measure(settings: SettingsInput): Promise<void> {
-  const node = await start('Ada', settings)
+  const node = await start('Ada', { ...settings, clusterId: 'shop' })
   await using _stopping = { [Symbol.asyncDispose]: () => node.stop() }
   await using client = await connect(node.url)
   const lines = [`send: ${await sendRate(client)}`]
@@ -66,21 +67,29 @@ async function measure(settings: SettingsInput): Promise<void> {
   const run = async (number: number) => (await client.submit('jobs', number)).result().catch(String)
   for (let round = 1; round <= ROUNDS; round++)
     lines.push(`submit, up to ${(round * JOBS) / ROUNDS} jobs: ${await timed(run)}`)
+  const last = await client.submit('jobs', 9)
+  await last.result().catch(String)
   await consumer.stop()
-  const queries: JobQuery[] = [
-    { limit: 500 },
-    { state: 'failed' },
-    { state: 'running' },
-    { id: first.id },
-    { key: 'first' },
-    { error: 'matches nothing' },
-    { until: Date.now() / 1000 - 1 },
+  const queries = [
+    '?limit=500',
+    '?state=failed',
+    '?state=running',
+    `?id=${first.id}`,
+    '?key=first',
+    '?error=matches+nothing',
+    `?to=${Date.now() / 1000 - 1}`,
+    `/${last.id}`,
   ]
+  const url = `${node.monitoringUrl}/mgmt/v1/queues/shop/jobs/jobs`
+  // The first request opens the connection and loads code.
+  await (await fetch(`${node.monitoringUrl}/mgmt/v1/whoami`)).text()
   for (const query of queries) {
     const startedMs = performance.now()
-    const { jobs } = await client.jobs.list('jobs', query)
+    const response = await fetch(url + query)
+    const { jobs } = (await response.json()) as { jobs?: unknown[] }
     const ms = (performance.now() - startedMs).toFixed(1)
-    lines.push(`list ${JSON.stringify(query)}: ${jobs.length} jobs in ${ms} ms`)
+    expect(response.status).toBe(200)
+    lines.push(`GET jobs${query}: ${jobs?.length ?? 1} jobs in ${ms} ms`)
   }
   console.log(lines.join('\n'))
   const { jobs } = await client.jobs.list('jobs', { error: 'NO PAPER', limit: 20 })

@@ -16,6 +16,7 @@ import './style/charts.css'
 import './style/fields.css'
 import './style/actions.css'
 import './style/map.css'
+import './style/jobs.css'
 import './style/touch.css'
 
 applyPreferences()

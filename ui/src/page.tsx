@@ -12,10 +12,12 @@ import { Clients } from './pages/clients.tsx'
 import { Clusters } from './pages/clusters.tsx'
 import { ComparedSettings } from './pages/compared-settings.tsx'
 import { Functions } from './pages/functions.tsx'
+import { Jobs } from './pages/jobs.tsx'
 import { Missing } from './pages/missing.tsx'
 import { Nodes } from './pages/nodes.tsx'
 import { OneCall } from './pages/one-call.tsx'
 import { OneFunction } from './pages/one-function.tsx'
+import { OneJob } from './pages/one-job.tsx'
 import { OneNode } from './pages/one-node.tsx'
 import { OneProblem } from './pages/one-problem.tsx'
 import { OneQueue } from './pages/one-queue.tsx'
@@ -70,8 +72,8 @@ function contentOf(path: readonly string[]): ComponentChildren {
     const shown = systems.value.filter((system) => system.path === kind)
     if (shown.length > 0) return <SystemPages systems={shown} />
   }
-  if (kind === 'queues' && first !== undefined && rest.length === 1)
-    return <OneQueue cluster={first} name={rest[0] ?? ''} />
+  const queuePage = kind === 'queues' ? queuePageOf(path.slice(1)) : undefined
+  if (queuePage !== undefined) return queuePage
   if (kind === 'work' && first !== undefined && rest.length === 1)
     return <OneWork kind={first} name={rest[0] ?? ''} />
   if (path.join('/') === 'settings/nodes') return <ComparedSettings />
@@ -98,6 +100,14 @@ function contentOf(path: readonly string[]): ComponentChildren {
       known={ENTRIES.map(({ path: known, title }) => ({ name: title, href: known }))}
     />
   )
+}
+
+function queuePageOf([cluster, name, part, id, ...rest]: readonly string[]): ComponentChildren {
+  if (cluster === undefined || name === undefined || rest.length > 0) return undefined
+  const queue = { cluster, name }
+  if (part === undefined) return <OneQueue {...queue} />
+  if (part !== 'jobs') return undefined
+  return id === undefined ? <Jobs {...queue} /> : <OneJob {...queue} id={id} />
 }
 
 interface GuardState {

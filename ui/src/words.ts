@@ -103,6 +103,12 @@ export function duration(seconds: Known): string {
   return `${days} d${hours % 24 > 0 ? ` ${hours % 24} h` : ''}`
 }
 
+/** Like {@link duration}, but precise enough for work that takes less than a second. */
+export function elapsed(seconds: number): string {
+  if (seconds < 1) return `${Math.max(0, Math.round(seconds * 1000))} ms`
+  return seconds < 10 ? `${TENTHS.format(seconds)} s` : duration(seconds)
+}
+
 /**
  * Matches adjacent characters that make a name part of a longer word. For example, `us` is a whole
  * word in `of us.`, but not in `cluster`, `us-pay-1` or `us/payments`.

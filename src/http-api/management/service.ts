@@ -45,6 +45,7 @@ import { clientRoutes } from './routes/clients.ts'
 import { clusterRoutes } from './routes/clusters.ts'
 import { healthRoute } from './routes/health.ts'
 import { historyRoutes } from './routes/history.ts'
+import { jobRoutes } from './routes/jobs.ts'
 import { messageRoutes } from './routes/messages.ts'
 import { nodeLogRoute } from './routes/node-log.ts'
 import { nodeRoutes } from './routes/nodes.ts'
@@ -150,6 +151,7 @@ class ManagementService {
       ...tokenRoutes(context),
       ...clientRoutes(context),
       ...messageRoutes(context),
+      ...jobRoutes(context, clock.wall),
       ...commands.map((command) => commandRoute(command, allowInsecure)),
       {
         method: 'GET',

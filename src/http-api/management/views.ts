@@ -43,11 +43,13 @@ import type {
   TopicRow,
   Whoami,
 } from '../../wire/index.ts'
+import type { JobViews } from './job-views.ts'
 import type { WorkViews } from './work-views.ts'
 
 export interface ManagementViews {
   readonly problems: ProblemViews
   readonly work: WorkViews
+  readonly jobs: JobViews
   /**
    * Returns the silences, which suppress notifications during planned work. The one that ends
    * soonest comes first.

@@ -29,6 +29,8 @@ import { clusterEdges, clusterRows } from './fabric/clusters.ts'
 import { FabricChanges } from './fabric/fabric-changes.ts'
 import { FabricClients } from './fabric/fabric-clients.ts'
 import { historyAnswers, nodeAnswers, routeAnswers } from './fabric-answers.ts'
+import { jobViews } from './jobs/fabric-jobs.ts'
+import { ownJobAnswers } from './jobs/own-jobs.ts'
 import { createAsking, type OwnAsking } from './node-queries.ts'
 import { NodeRecords, type NodeRecordsDeps } from './node-records.ts'
 import { resolveNode } from './nodes/find-node.ts'
@@ -121,6 +123,7 @@ export class NodeManagement {
       ...cluster.answers,
       ...clients.answers,
       ...history.answers,
+      ...ownJobAnswers(running),
     }
     this.answers = selfAnswers(running, meters, this.#records, orders)
 
@@ -132,6 +135,7 @@ export class NodeManagement {
     this.#work = new FabricWork({ clock, details, history, asking, problems, others })
     this.views = {
       work: this.#work,
+      jobs: jobViews(sources),
       ...nodeAnswers(sources),
       ...routeAnswers(sources),
       ...historyAnswers(sources, shown, this.#work, clock),

@@ -14,6 +14,7 @@ import type { AuditAnswers } from './fabric/fabric-audit.ts'
 import type { ClientAnswers } from './fabric/fabric-clients.ts'
 import type { TokenAnswers } from './fabric/fabric-tokens.ts'
 import type { ChartQuestion } from './history/charts.ts'
+import type { JobAnswers } from './jobs/own-jobs.ts'
 import type { NodeRecords } from './node-records.ts'
 import { nodeDetail, sightingsOf } from './nodes/node-detail.ts'
 import type { LogAnswers } from './nodes/node-logs.ts'
@@ -39,6 +40,7 @@ export function selfAnswers(
     AcknowledgementAnswers &
     AuditAnswers &
     ClientAnswers &
+    JobAnswers &
     LogAnswers &
     SettingsAnswers &
     TokenAnswers &

@@ -5,9 +5,10 @@
  * clients. Start at core/queue-front.ts, then local/queues.ts and remote/federation.ts.
  */
 
-export { deliveriesMax } from './core/config.ts'
+export { deliveriesMax, isMessageId } from './core/config.ts'
 export { errorOf } from './core/dead-letters.ts'
 export type { Queue } from './core/queue.ts'
+export { describeJob, isJobCursor, listJobs, mergedPages } from './jobs/job-inspection.ts'
 export type { NodeQueues } from './local/node-queues.ts'
 export type { QueuesSnapshot } from './local/queues.ts'
 export type { ScheduleInit } from './local/schedules.ts'

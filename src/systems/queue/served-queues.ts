@@ -69,9 +69,10 @@ export class ServedQueues {
         waiting: () => this.queues.depth(),
       })
     const joined = () => this.#joined
-    const seen: Pick<NodeQueues, 'asked' | 'faultsOf'> = {
+    const seen: Pick<NodeQueues, 'asked' | 'faultsOf' | 'retryJob'> = {
       asked: (name) => this.#watch?.consumers(name) ?? [],
       faultsOf: (queue) => faultsOf(factsOfQueue(queue, this.#watch)),
+      retryJob: async (queue, id) => (await this.#jobs.retry(queue, id)).retried,
     }
     const queues = createNodeQueues(host, this.meter, joined, seen, claims, this.#warnings)
     const meters = this.meter?.meters

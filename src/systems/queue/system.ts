@@ -5,6 +5,7 @@ import { QUEUE_FUNCTIONS } from './functions/function-parts.ts'
 import type { NodeQueues } from './local/node-queues.ts'
 import { queueDoctor } from './observability/doctor.ts'
 import { type QueueSystemSnapshot, queueMetrics } from './observability/metrics.ts'
+import { jobActions } from './operations/job-actions.ts'
 import { queueActions, queueSubject } from './operations/queue-actions.ts'
 
 export const queueSystem: SystemDefinition<NodeQueues, QueueSystemSnapshot> = {
@@ -32,7 +33,7 @@ export const queueSystem: SystemDefinition<NodeQueues, QueueSystemSnapshot> = {
   metrics: queueMetrics,
   functions: QUEUE_FUNCTIONS,
   changes: queueChanges,
-  actions: queueActions,
+  actions: [...queueActions, ...jobActions],
   subjects: { queue: queueSubject },
   includedRights: {
     queue_declare: ['queue_update'],

@@ -40,6 +40,10 @@ export const commands = {
   queueForce: askedOf('mpreg queue create --force'),
   queueRedrive: about('mpreg queue redrive'),
   queueDeadLetters: askedOf('mpreg queue dead-letters'),
+  jobList: (queue: string, state: string): string =>
+    shellCommand('mpreg job list', queue, ['--state', state]),
+  jobShow: (queue: string, id: string): string =>
+    shellCommand('mpreg job show', queue, id.startsWith('-') ? ['--', id] : [id]),
   queueList: about('mpreg queue list --url'),
   describeFunction: (name: string): string =>
     shellCommand('mpreg client call rpc_describe --kwarg', `function_name=${name}`),

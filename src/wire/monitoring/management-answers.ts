@@ -27,6 +27,7 @@ import {
 import { actionResult, offeredAction, REFUSAL_REASONS } from './management-actions.ts'
 import { clientRow } from './management-clients.ts'
 import { healthOf } from './management-health.ts'
+import { jobDetail, jobRow } from './management-jobs.ts'
 import { deadLetterGroup, deadLetterRow, messageRow } from './management-messages.ts'
 import { nodeSettings, settingDifference } from './management-settings.ts'
 import { silence } from './management-silences.ts'
@@ -44,6 +45,7 @@ import {
 import {
   anything,
   count,
+  flag,
   list,
   mapOf,
   nullable,
@@ -168,6 +170,18 @@ export const managementAnswers = {
     errors: list(deadLetterGroup),
     page,
   }),
+  /**
+   * Lists jobs, newest first. `is_partial` is true if the search stopped at its limit of examined
+   * jobs before the page was full, in which case `next_cursor` continues it. If several nodes have
+   * separate queues of the name, `missing` names those that did not answer.
+   */
+  '/queues/{cluster}/{name}/jobs': answer({
+    jobs: list(jobRow),
+    is_partial: flag,
+    missing: nullable(text),
+    page: record({ limit: count, next_cursor: nullable(text) }),
+  }),
+  '/queues/{cluster}/{name}/jobs/{id}': answer({ job: jobDetail }),
   '/calls': answer({ calls: list(callRow), known_since: time, page }),
   '/timelines/{id}': answer({
     id: text,

@@ -12,6 +12,7 @@ import { Charts } from '../parts/charts.tsx'
 import { Commands } from '../parts/command.tsx'
 import { DeadLetters } from '../parts/dead-letters.tsx'
 import { Glyph, MARK_OF } from '../parts/glyph.tsx'
+import { JobLinks } from '../parts/job-parts.tsx'
 import { Name, queuePath } from '../parts/links.tsx'
 import { Facts, Listing } from '../parts/listing.tsx'
 import { ProblemList } from '../parts/problem.tsx'
@@ -48,6 +49,7 @@ export function OneQueue({ cluster, name }: { readonly cluster: string; readonly
               preset={onWholeQueue}
             />
           )}
+          {queue.status !== 'unavailable' && <JobLinks cluster={cluster} name={name} />}
           <ProblemList problems={problemsOfQueue(queue)} detail="full" />
           {/* A node that is gone took along what it knew of them. */}
           {queue.status !== 'unavailable' && (

@@ -4,6 +4,7 @@
  */
 import type { QueueDetail } from '../../../src/wire/monitoring/management.ts'
 import { counted, named, whole } from '../words.ts'
+import { JobName } from './job-parts.tsx'
 import { Name } from './links.tsx'
 import { Listing } from './listing.tsx'
 
@@ -37,7 +38,7 @@ export function QueueHolds({ queue }: { readonly queue: QueueDetail }) {
           {blocked.oldest.map((job) => (
             <tr key={job.job_id}>
               <td class="wrap">
-                <bdi>{named(job.job_id)}</bdi>
+                <JobName cluster={cluster} job={{ queue_name: queue.name, job_id: job.job_id }} />
               </td>
               <td class="wrap">
                 <Awaited cluster={cluster} job={job} />
@@ -55,7 +56,7 @@ function Awaited({ cluster, job }: { readonly cluster: string; readonly job: Blo
   if (first === null) return <>room in this queue</>
   return (
     <>
-      <bdi>{named(first.job_id)}</bdi>
+      <JobName cluster={cluster} job={first} />
       {' of '}
       <Name kind="queue" id={`${cluster}/${first.queue_name}`}>
         {first.queue_name}

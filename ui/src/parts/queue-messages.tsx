@@ -36,6 +36,7 @@ const CHOICE = {
 export function onWholeQueue(action: OfferedAction): Preset | undefined {
   const { properties, required } = schemaOf(action)
   const isOnDeadLetters = 'error' in properties && !('dead_letters' in properties)
+  if ('job_ids' in properties) return undefined
   return isOnDeadLetters || required.includes('message_ids') ? undefined : CHOICE
 }
 
@@ -51,7 +52,7 @@ export function onDeadLetters(chosen: {
 }): (action: OfferedAction) => Preset | undefined {
   return (action) => {
     const { properties } = schemaOf(action)
-    if (!('error' in properties)) return undefined
+    if (!('error' in properties) || 'job_ids' in properties) return undefined
     return { ...CHOICE, ...chosen, ...('dead_letters' in properties && { dead_letters: true }) }
   }
 }

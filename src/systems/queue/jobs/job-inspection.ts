@@ -18,6 +18,7 @@ import { describeSteps } from './step-history.ts'
 
 /** The number of jobs that one request examines. It bounds the time of a search for a text. */
 const EXAMINED_MAX = 5_000
+const PAGE_SIZE = 50
 const PARENTS_LISTED = 1_000
 const FAILED_STATES = ['failed', 'cancelled', 'expired', 'removed']
 const STORED_STATES = ['blocked', 'queued', 'suspended', 'completed', ...FAILED_STATES]
@@ -26,7 +27,7 @@ const LATEST = { submittedMs: 253_402_300_800_000, id: '\x7f' }
 
 /** The query must be valid. */
 export async function listJobs(store: JobStore, query: JobQuery): Promise<JobPage> {
-  const { cursor, id, key, limit = 50, since = 0, state, until } = query
+  const { cursor, id, key, limit = PAGE_SIZE, since = 0, state, until } = query
   const running = state === 'running' && id === undefined ? await store.runningIds() : undefined
   const ids = id === undefined ? running : [id]
   const filter = { ids, key, states: statesOf(query), sinceMs: millisecondsOf(since) }
@@ -45,6 +46,26 @@ export async function listJobs(store: JobStore, query: JobQuery): Promise<JobPag
     before = jobs.at(-1) as ScannedJob
   }
   return { jobs: found.map(listed), cursor: cursorOf(before), is_partial: found.length < limit }
+}
+
+/** Combines the pages that separate queues of one name have returned for the same query. */
+export function mergedPages(pages: readonly JobPage[], { limit = PAGE_SIZE }: JobQuery): JobPage {
+  if (pages.length === 1) return pages[0] as JobPage
+  const at = (job: ListedJob) => ({ id: job.job_id, submittedMs: millisecondsOf(job.submitted_at) })
+  // Beyond the newest cursor, one of the queues may have jobs that it has not reported yet.
+  const [end] = pages.flatMap(({ cursor }) => (cursor ? positionIn(cursor) : [])).sort(newestFirst)
+  const certain = pages
+    .flatMap(({ jobs }) => jobs)
+    .filter((job) => end === undefined || newestFirst(at(job), end) <= 0)
+    .sort((a, b) => newestFirst(at(a), at(b)))
+  const jobs = certain.slice(0, limit)
+  const next = certain.length > limit ? at(jobs.at(-1) as ListedJob) : end
+  const isPartial = next !== undefined && jobs.length < limit
+  return { jobs, cursor: next === undefined ? null : cursorOf(next), is_partial: isPartial }
+}
+
+function newestFirst(a: JobScan['before'], b: JobScan['before']): number {
+  return b.submittedMs - a.submittedMs || Number(a.id < b.id) - Number(a.id > b.id)
 }
 
 export function isJobCursor(given: unknown): boolean {

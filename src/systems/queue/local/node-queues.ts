@@ -76,6 +76,11 @@ export interface NodeQueues extends Queues {
   asked(queue: string): readonly KnownConsumer[]
   /** What is wrong with a queue of this node: the cause first. */
   faultsOf(queue: Queue): readonly QueueFault[]
+  /**
+   * Retries a job of a queue of this node. Resolves with false unless the job had failed, expired
+   * or been cancelled.
+   */
+  retryJob(queue: Queue, id: string): Promise<boolean>
 }
 
 export interface QueueConsumer {
@@ -99,7 +104,7 @@ export function createNodeQueues(
   { claimOnMachine, coordination, env, exchange, nodeId, settings, storage }: SystemHost,
   observer: QueueObserver | undefined,
   way: () => QueueWay | undefined,
-  seen: Pick<NodeQueues, 'asked' | 'faultsOf'>,
+  seen: Pick<NodeQueues, 'asked' | 'faultsOf' | 'retryJob'>,
   claims: Claims | undefined,
   warnings: CreationWarnings,
 ): NodeQueues {

@@ -30,6 +30,8 @@ const absentQueue = record({
   ),
   /** Jobs of the reporting node that wait for a job of this queue, as `QUEUE/ID`. */
   waiting_jobs: listOf(text),
+  /** The queue of the first of those jobs. */
+  blocked_queue: optional(text),
 })
 
 export const absenceFacts = { absent_queues: optional(listOf(absentQueue)) }
@@ -69,6 +71,7 @@ function absences(exam: Examination<AbsenceFacts>, ...states: readonly string[])
       seconds: Math.max(0, by.wall_clock - queue.since),
       witnesses: same.map((one) => one.by.node_id),
       waiting_jobs: same.flatMap((one) => one.queue.waiting_jobs),
+      blocked_queue: same.find((one) => one.queue.blocked_queue)?.queue.blocked_queue,
     }
   })
 }
@@ -116,8 +119,8 @@ export const absenceRules = [
     severity: 'critical',
     summary: (one) =>
       `Queue '${one.name}' cannot be reached: no other node has it. ${contentsText(one)}${blockedText(one)}`,
-    remedy: ({ owner }) =>
-      `Start ${owner} again, or another node with its storage: the messages are there. If that storage is gone for good, continue with an empty queue by running the command below. Jobs that wait for the lost jobs then fail, and the lost work has to be sent again.`,
+    remedy: ({ blocked_queue: blocked, cluster, owner }) =>
+      `Start ${owner} again, or another node with its storage: the messages are there. If that storage is gone for good, continue with an empty queue by running the command below. Jobs that wait for the lost jobs then fail, and the lost work has to be sent again.${blocked === undefined ? '' : ` To see the jobs that wait, run ${commands.jobList(`${cluster}/${blocked}`, 'blocked')}`}`,
     command: ({ name, witnesses }) => commands.queueForce(name, witnesses[0] ?? ''),
     effects: ({ owner }) => [`peer:${owner}`],
     refutedBy: ({ owner }) => [owner],

@@ -222,8 +222,8 @@ export const queueRules = [
         ({ count, error }) => `${nodes[0]}: ${messagesText(count)} failed with: ${error}`,
       ),
     ],
-    remedy: ({ queue: { dead_letters: dead, name } }) =>
-      `Mend what the error names, or the consumer.${dead > 0 ? ` Then put the dead letters back: ${commands.queueRedrive(name)}` : ''}`,
+    remedy: ({ cluster, queue }) =>
+      `Mend what the error names, or the consumer.${failedJobsText(cluster, queue)}${queue.dead_letters > 0 ? ` Then put the dead letters back: ${commands.queueRedrive(queue.name)}` : ''}`,
     command: whyMessagesDied,
   }),
   rule({
@@ -264,12 +264,17 @@ export const queueRules = [
       countsLine(nodes, queue),
       ...deathsByError(queue).map(([error, count]) => `${nodes[0]}: ${count} by: ${error}`),
     ],
-    remedy: ({ queue }) =>
+    remedy: ({ cluster, queue }) =>
       DEATH_REMEDIES[deathsByError(queue)[0]?.[0] ?? ''] ??
-      `Mend what the error names, or the consumer. Then put the messages back: ${commands.queueRedrive(queue.name)}`,
+      `Mend what the error names, or the consumer.${failedJobsText(cluster, queue)} Then put the messages back: ${commands.queueRedrive(queue.name)}`,
     command: ({ node, queue }) => commands.queueDeadLetters(queue.name, node),
   }),
 ]
+
+function failedJobsText(cluster: string, { has_jobs: hasJobs, name }: QueueFacts): string {
+  const command = commands.jobList(`${cluster}/${name}`, 'failed')
+  return hasJobs === true ? ` Run ${command} to see which jobs have failed.` : ''
+}
 
 /** Where there are dead letters, they say what went wrong. */
 function whyMessagesDied({ node, queue }: Case): string {

@@ -98,6 +98,8 @@ export const queueFactsCheck = record({
    * one, may have delivered messages.
    */
   delivered: optional(number),
+  /** The queue keeps ended jobs, so its dead letters may be failed jobs. */
+  has_jobs: optional(flag),
   /** It delivers nothing until it is resumed. */
   paused: optional(flag),
   /** Of a queue that several nodes serve: the same at each. */

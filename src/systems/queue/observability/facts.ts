@@ -48,6 +48,7 @@ export function factsOfQueue(
     held: queue.heldByKey()?.messages,
     delivered: queue.hasPast ? undefined : counts.messages_received,
     paused: queue.isPaused,
+    ...(queue.jobs.summary().outcomes_kept > 0 && { has_jobs: true }),
     ...watch?.of(queue),
     shared_id: queue.shared?.id,
   }
@@ -70,16 +71,24 @@ export function returnedQueues(
 export function absentQueues(missed: readonly MissedQueue[], own: readonly Queue[]): AbsentQueue[] {
   if (missed.length === 0) return []
   const waits = own.flatMap(({ jobs, name }) =>
-    jobs.summary().waits.map(({ job_id, waits_for }) => ({ job: `${name}/${job_id}`, waits_for })),
+    jobs.summary().waits.map((job) => ({ ...job, queue: name })),
   )
   return missed
     .map(({ entry, since, state }): AbsentQueue => {
       const { node_id: owner, queue_name: name } = entry
       const counts = announcedCounts(entry)
-      const waiting_jobs = waits
-        .filter(({ waits_for }) => waits_for.some(({ queue_name }) => queue_name === name))
-        .map(({ job }) => job)
-      return { name, owner, state, since, waiting_jobs, ...(counts && { counts }) }
+      const blocked = waits.filter(({ waits_for }) =>
+        waits_for.some(({ queue_name }) => queue_name === name),
+      )
+      return {
+        name,
+        owner,
+        state,
+        since,
+        waiting_jobs: blocked.map(({ job_id, queue }) => `${queue}/${job_id}`),
+        ...(blocked[0] && { blocked_queue: blocked[0].queue }),
+        ...(counts && { counts }),
+      }
     })
     .filter(({ counts, state }) => state === 'unreachable' || (counts && totalOf(counts) > 0))
     .slice(0, QUEUES_REPORTED_MAX)

@@ -22,7 +22,7 @@ import type { NodeQueues } from '../local/node-queues.ts'
 import { markOf, moveDeadLetters, moveWaiting } from './move-messages.ts'
 
 /** The queue, or what was to be changed in it, is not there. */
-class NothingToChangeError extends MpregError {
+export class NothingToChangeError extends MpregError {
   override readonly name = 'NothingToChangeError'
   readonly code = 'nothing_to_change'
 }
@@ -325,7 +325,7 @@ function optionIn({ option, value }: { option: string; value: string }): Partial
 }
 
 /** @throws NothingToChangeError */
-function queueOf(queues: NodeQueues, name: string): Queue {
+export function queueOf(queues: NodeQueues, name: string): Queue {
   const queue = queues.get(name)
   if (queue === undefined) throw new NothingToChangeError(`there is no queue ${name} here any more`)
   return queue

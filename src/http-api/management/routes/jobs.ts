@@ -1,0 +1,92 @@
+/**
+ * `/queues/…/jobs` finds and describes the jobs of a queue. Every reader may use these routes, but
+ * only operators get payloads and results.
+ */
+import { JOB_STATES, type JobQuery, managementAnswers } from '../../../wire/index.ts'
+import { RequestRefusal } from '../../errors.ts'
+import { pathParameter, queryText } from '../../route.ts'
+import { askedPage, PAGE_QUERY, pageAfter } from '../pages.ts'
+import {
+  type ManagementContext,
+  type ManagementRequest,
+  type ManagementRoute,
+  queryNumber,
+  queryWords,
+} from '../route.ts'
+
+const LIMIT_MAX = 500
+
+export function jobRoutes(
+  { changesEnabled, views }: ManagementContext,
+  now: () => number,
+): ManagementRoute[] {
+  const queueOf = (request: ManagementRequest) => ({
+    cluster: pathParameter(request, 'cluster'),
+    name: pathParameter(request, 'name'),
+  })
+
+  function withheldFrom({ actor }: ManagementRequest): string | null {
+    if (actor?.permissions.includes('operate') === true) return null
+    return changesEnabled
+      ? 'Payloads and results are shown only to operators. Use a token with the role operator or admin.'
+      : 'Payloads and results are shown only to operators, and only by a node that has the setting mgmt_enabled.'
+  }
+
+  return [
+    {
+      method: 'GET',
+      path: '/queues/{cluster}/{name}/jobs',
+      description: 'The jobs of a queue without their payloads and results, the newest first',
+      permission: 'read',
+      query: {
+        state: `Only jobs in this state: ${JOB_STATES.join(', ')}`,
+        id: 'Only the job with this id',
+        key: 'Only jobs with this order key, fair key or replace key',
+        error: 'Only jobs that ended with an error that contains this text, in any case',
+        last: 'Only jobs that were submitted within this many seconds',
+        from: 'Or only jobs that were submitted at this time or later, Unix seconds',
+        to: 'Only jobs that were submitted at this time or earlier, Unix seconds',
+        ...PAGE_QUERY,
+      },
+      answer: managementAnswers['/queues/{cluster}/{name}/jobs'],
+      async reply(request) {
+        const { after, limit } = askedPage(request, LIMIT_MAX)
+        const query = { ...filtersOf(request, now()), limit, cursor: after || undefined }
+        const { cursor, ...found } = await views.jobs.list(queueOf(request), query)
+        return { ...found, page: { limit, next_cursor: pageAfter(limit, 0, cursor).next_cursor } }
+      },
+    },
+    {
+      method: 'GET',
+      path: '/queues/{cluster}/{name}/jobs/{id}',
+      description:
+        'A job with its attempts, progress, parents and children. Operators also get its payload and result',
+      permission: 'read',
+      answer: managementAnswers['/queues/{cluster}/{name}/jobs/{id}'],
+      async reply(request) {
+        const id = pathParameter(request, 'id')
+        return { job: await views.jobs.detail(queueOf(request), id, withheldFrom(request)) }
+      },
+    },
+  ]
+}
+
+/** @throws {RequestRefusal} With status 400 if a filter is invalid. */
+function filtersOf(request: ManagementRequest, now: number): JobQuery {
+  const [state, ...others] = queryWords(request, 'state', JOB_STATES)
+  if (others.length > 0) throw new RequestRefusal(400, 'state can be given only once')
+  const last = queryNumber(request, 'last')
+  const since = queryNumber(request, 'from') ?? (last === undefined ? 0 : Math.max(0, now - last))
+  const until = queryNumber(request, 'to')
+  if (until !== undefined && since > until)
+    throw new RequestRefusal(
+      400,
+      `the range begins at ${since}, which is after its end at ${until}`,
+    )
+  const [id, key, error] = ['id', 'key', 'error'].map((name) => {
+    const text = queryText(request, name)
+    if (text?.includes('\0')) throw new RequestRefusal(400, `${name} cannot contain U+0000`)
+    return text
+  })
+  return { state, id, key, error, since, until }
+}

@@ -1,0 +1,89 @@
+/** The jobs of a queue, as the management API shows them. */
+import {
+  count,
+  flag,
+  list,
+  nullable,
+  oneOf,
+  type ReadOnly,
+  record,
+  text,
+  time,
+} from './monitoring-fields.ts'
+
+const jobLink = record({ queue_name: text, job_id: text })
+export type JobLink = ReadOnly<typeof jobLink>
+
+/** A payload or a result as JSON text. If `is_cut` is true, the text is only its beginning. */
+const jobValue = record({ json: text, is_cut: flag })
+export type JobValue = ReadOnly<typeof jobValue>
+
+export const jobRow = record({
+  job_id: text,
+  /** The state as the job functions report it, such as `waiting`, `running` or `failed`. */
+  state: text,
+  /** The job's order key, or else its fair key, or else its replace key. */
+  key: nullable(text),
+  trace_id: nullable(text),
+  submitted_at: time,
+  ended_at: nullable(time),
+  /** The number of deliveries since the job was submitted or last retried. */
+  attempts: count,
+  error: nullable(text),
+})
+export type JobRow = ReadOnly<typeof jobRow>
+
+/** A step of a workflow's run. */
+const runStep = record({
+  name: text,
+  /** `step` runs code, `call` a function and `job` another job. `wait` waits for a signal. */
+  kind: oneOf(['step', 'call', 'job', 'sleep', 'wait'] as const),
+  state: oneOf(['waiting', 'completed', 'failed', 'timed_out'] as const),
+  started_at: time,
+  ended_at: nullable(time),
+  /** For a waiting step, when its sleep ends, its wait times out, or its next attempt begins. */
+  wake_at: nullable(time),
+  error: nullable(text),
+  /** The attempts that have ended, oldest first. */
+  attempts: list(record({ started_at: time, ended_at: time, error: nullable(text) })),
+  job: nullable(jobLink),
+  /** It is null if it is withheld, and if it is large. */
+  result: nullable(jobValue),
+})
+export type RunStep = ReadOnly<typeof runStep>
+
+export const jobDetail = record({
+  ...jobRow.properties,
+  /** The latest attempts, oldest first. */
+  attempt_log: list(
+    record({
+      attempt: count,
+      /** The consumer's application, process id and host if it reported them, or else its id. */
+      worker: text,
+      started_at: time,
+      /** It is null while the attempt runs, and if the queue's node crashed during the attempt. */
+      ended_at: nullable(time),
+      error: nullable(text),
+    }),
+  ),
+  /** The latest progress reports, oldest first. A report that is not a string is JSON text. */
+  progress: list(text),
+  /** The jobs that wait or waited for this one. */
+  parents: list(jobLink),
+  /** The jobs that this one depends on. `is_awaited` marks those that still block it. */
+  children: list(record({ ...jobLink.properties, is_awaited: flag })),
+  /** For a run of a workflow, the latest of its `step_count` steps, and its latest signals. */
+  steps: list(runStep),
+  step_count: count,
+  signals: list(record({ name: text, at: time })),
+  can_retry: flag,
+  can_cancel: flag,
+  /** It is null if it is withheld, and once the job has completed or was removed. */
+  payload: nullable(jobValue),
+  /** It is null if it is withheld, and unless the job has completed. */
+  result: nullable(jobValue),
+  /** A sentence that says why payloads and results are withheld, or null if they are shown. */
+  withheld: nullable(text),
+  commands: list(text),
+})
+export type JobDetail = ReadOnly<typeof jobDetail>

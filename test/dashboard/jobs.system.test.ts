@@ -1,0 +1,74 @@
+/** An operator finds, understands and repairs a failed job in the dashboard of a real node. */
+import type { Browser } from 'playwright-core'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { type Client, connect } from '../../src/index.ts'
+import { pageFolder } from '../../src/node/management/page-folder.ts'
+import { failJobs, OPERATOR, SECRET, startManaged, WAIT } from '../monitoring/job-browser.ts'
+import { skipBrowser, startChromium } from '../support/chromium.ts'
+import type { MonitoredNode } from '../support/monitored-node.ts'
+import { signIn, unnamed, visit } from './visitor.ts'
+
+const PHONE = { viewport: { width: 390, height: 800 } }
+
+describe.skipIf(skipBrowser)('the job browser in the dashboard', { shuffle: false }, () => {
+  let browser: Browser
+  let ada: MonitoredNode
+  let client: Client
+
+  beforeAll(async () => {
+    ;[browser] = await Promise.all([startChromium(), pageFolder()])
+    ada = await startManaged('ada')
+    client = await connect({ url: ada.node.url, program: { program: 'ocr', pid: 7, host: 'h1' } })
+    await failJobs(client, 'pages')
+  }, 180_000)
+
+  afterAll(async () => {
+    await browser?.close()
+    await client?.close()
+    await ada?.stop()
+  })
+
+  it('shows a visitor why a job failed, as text and without its payload, on a phone', async () => {
+    const { complaints, page } = await visit(browser, `${ada.url}/ui/queues/shop/pages`, PHONE)
+    await page.getByRole('link', { name: 'Failed jobs' }).click()
+    await page.getByRole('link', { name: 'odd/#?' }).waitFor()
+    expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390)
+    expect(await unnamed(page)).toEqual([])
+    await page.getByRole('link', { name: 'odd/#?' }).click()
+    await page.getByRole('row', { name: /^2 ocr 7 on h1.*<img src=x/ }).waitFor()
+    await page.getByText('shown only to operators').waitFor()
+    expect(await page.content()).not.toContain(SECRET)
+    expect(await page.getByRole('button', { name: 'Retry…' }).count()).toBe(0)
+    expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390)
+    expect(complaints).toEqual([])
+  })
+
+  it('lets an operator search, follow links, retry what matches and cancel a job', async () => {
+    const visitor = await visit(browser, `${ada.url}/ui/settings`)
+    const { complaints, page } = visitor
+    const act = async (title: string, preview: RegExp) => {
+      await page.getByRole('button', { name: `${title}…` }).click()
+      await page.getByRole('dialog').getByText(preview).waitFor()
+      await page.locator('.do-it:enabled').click()
+      await page.getByRole('dialog').waitFor({ state: 'detached' })
+    }
+    await signIn(visitor, OPERATOR)
+    await page.goto(`${ada.url}/ui/queues/shop/pages`)
+    await page.getByRole('button', { name: 'Send back…' }).waitFor()
+    expect(await page.getByRole('button', { name: /^(Retry|Cancel job)…/ }).count()).toBe(0)
+    await page.getByRole('link', { name: 'Failed jobs' }).click()
+    await page.getByRole('link', { name: 'book' }).click()
+    await page.getByRole('link', { name: 'slow-1' }).click()
+    await page.getByText(SECRET).waitFor()
+    await page.getByRole('main').getByRole('link', { name: 'pages', exact: true }).click()
+    await page.getByRole('link', { name: 'Failed', exact: true }).click()
+    await page.getByLabel('Error contains').fill('timeout 2')
+    await expect.poll(() => page.locator('.jobs tbody tr').count(), WAIT).toBe(1)
+    await act('Retry', /job slow-2 of pages runs again/)
+    await page.getByRole('link', { name: 'Show all jobs' }).click()
+    await page.getByRole('link', { name: 'slow-2' }).click()
+    await act('Cancel job', /job slow-2 of pages is cancelled/)
+    await page.getByText(/^Cancelled at .*an operator cancelled it/).waitFor()
+    expect(complaints).toEqual([])
+  })
+})

@@ -1,0 +1,203 @@
+/** What happened to one job: who worked on it, why did it fail, and what depends on it? */
+import type { JobDetail, JobLink, JobValue } from '../../../src/wire/monitoring/management-jobs.ts'
+import { useAnswer } from '../data/answer.ts'
+import { now } from '../data/fabric.ts'
+import { asSentence } from '../parts/actions.tsx'
+import { Asked } from '../parts/asked.tsx'
+import { Commands, Copy } from '../parts/command.tsx'
+import { JobActions, JobName, jobsPage, type QueueProps, StateGlyph } from '../parts/job-parts.tsx'
+import { Name } from '../parts/links.tsx'
+import { Facts, Listing } from '../parts/listing.tsx'
+import { RunTimeline } from '../parts/run-timeline.tsx'
+import { capitalized, clock, counted, elapsed, named, visible } from '../words.ts'
+
+interface JobProps {
+  readonly job: JobDetail
+}
+
+export function OneJob({ id, ...queue }: QueueProps & { readonly id: string }) {
+  const { cluster, name } = queue
+  const state = useAnswer('/queues/{cluster}/{name}/jobs/{id}', { parts: { cluster, name, id } })
+  const missing = (
+    <>
+      <h1>
+        {'No job '}
+        <bdi>{named(id)}</bdi>
+      </h1>
+      <p class="lead">
+        {`${capitalized(asSentence(state.value.problem?.message ?? ''))} `}
+        <a href={jobsPage(queue)}>All jobs of the queue</a>
+      </p>
+    </>
+  )
+  const chosen = { job_ids: [id] }
+  return (
+    <Asked state={state.value} missing={missing}>
+      {({ job }) => (
+        <>
+          <h1 class="title">
+            <StateGlyph state={job.state} />
+            <bdi>{named(id)}</bdi>
+          </h1>
+          <p class="lead">{sentenceOf(job)}</p>
+          <JobActions
+            {...queue}
+            inputs={{
+              'job-retry': job.can_retry && chosen,
+              'job-cancel': job.can_cancel && chosen,
+            }}
+          />
+          <JobFacts job={job} queue={queue} />
+          <RunTimeline cluster={cluster} job={job} />
+          <Attempts job={job} />
+          <Progress job={job} />
+          <Relatives title="Depends on" cluster={cluster} jobs={job.children} />
+          <Relatives title="Needed by" cluster={cluster} jobs={job.parents} />
+          <Data job={job} />
+          <section>
+            <Commands>{job.commands}</Commands>
+          </section>
+        </>
+      )}
+    </Asked>
+  )
+}
+
+function sentenceOf({ attempts, children, ended_at: ended, error, state }: JobDetail): string {
+  const awaited = children.filter(({ is_awaited }) => is_awaited).length
+  if (awaited > 0) return `This job is blocked: it waits for ${counted(awaited, 'other job')}.`
+  if (state === 'suspended') return 'This run sleeps or waits, and holds no worker meanwhile.'
+  if (ended === null) return `This job is ${named(state)}.`
+  const tried = attempts === 0 ? '' : ` after ${counted(attempts, 'attempt')}`
+  const what = `${capitalized(named(state))} at ${clock(ended, now.value, true)}${tried}`
+  return asSentence(error === null ? what : `${what}: ${error}`)
+}
+
+function JobFacts({ job, queue }: JobProps & { readonly queue: QueueProps }) {
+  const { ended_at: ended, key, submitted_at: submitted, trace_id: trace } = job
+  return (
+    <Facts>
+      {[
+        [
+          'Queue',
+          <a key="" href={jobsPage(queue)}>
+            <bdi>{named(queue.name)}</bdi>
+          </a>,
+        ],
+        ['Submitted', clock(submitted, now.value, true)],
+        ended !== null && ['Ended after', elapsed(ended - submitted)],
+        key !== null && [
+          'Key',
+          <a key="" href={jobsPage(queue, { key })}>
+            <bdi>{named(key)}</bdi>
+          </a>,
+        ],
+        trace !== null && ['Trace', <Name key="" kind="call" id={trace} />],
+      ]}
+    </Facts>
+  )
+}
+
+function Attempts({ job: { attempt_log: attempts, state } }: JobProps) {
+  const took = (
+    { ended_at: ended, started_at: started }: (typeof attempts)[number],
+    at: number,
+  ) => {
+    if (ended !== null) return elapsed(ended - started)
+    return state === 'running' && at === attempts.length - 1 ? 'running' : 'unknown'
+  }
+  return (
+    <Listing
+      title="Attempts"
+      none="No attempt is recorded."
+      heads={[
+        ['No.', 'w-count'],
+        ['Worker and error'],
+        ['Started', 'num w-short p2'],
+        ['Took', 'num w-number'],
+      ]}
+    >
+      {attempts.map((one, at) => (
+        <tr key={`${one.attempt} ${one.started_at}`} class="attempt">
+          <td>{one.attempt}</td>
+          <td>
+            <bdi>{named(one.worker)}</bdi>
+            <span class="below">{clock(one.started_at, now.value, true)}</span>
+            {one.error !== null && <div class="crit">{visible(one.error)}</div>}
+          </td>
+          <td class="num p2">{clock(one.started_at, now.value, true)}</td>
+          <td class="num">{took(one, at)}</td>
+        </tr>
+      ))}
+    </Listing>
+  )
+}
+
+function Progress({ job: { progress } }: JobProps) {
+  if (progress.length === 0) return null
+  return (
+    <section>
+      <h2>Progress</h2>
+      <pre class="value">{progress.map(visible).join('\n')}</pre>
+    </section>
+  )
+}
+
+interface RelativesProps {
+  readonly title: string
+  readonly cluster: string
+  readonly jobs: readonly (JobLink & { readonly is_awaited?: boolean })[]
+}
+
+function Relatives({ cluster, jobs, title }: RelativesProps) {
+  if (jobs.length === 0) return null
+  return (
+    <section>
+      <h2>{`${title} ${counted(jobs.length, 'job')}`}</h2>
+      <ul class="relatives">
+        {jobs.map((job, at) => (
+          <li key={at}>
+            <JobName cluster={cluster} job={job} />
+            <span class="faint">
+              {' of '}
+              <bdi>{named(job.queue_name)}</bdi>
+            </span>
+            {job.is_awaited === true && <span class="warn">, still awaited</span>}
+          </li>
+        ))}
+      </ul>
+    </section>
+  )
+}
+
+function Data({ job: { payload, result, withheld } }: JobProps) {
+  if (withheld !== null)
+    return (
+      <section>
+        <h2>Payload and result</h2>
+        <p class="quiet">{visible(withheld)}</p>
+      </section>
+    )
+  return (
+    <>
+      <Value title="Payload" value={payload} />
+      <Value title="Result" value={result} />
+    </>
+  )
+}
+
+/** The JSON is shown as it was stored, because parsing it would round large numbers. */
+function Value({ title, value }: { readonly title: string; readonly value: JobValue | null }) {
+  if (value === null) return null
+  return (
+    <section>
+      <div class="head">
+        <h2>{title}</h2>
+        <span class="faint">
+          {value.is_cut ? 'This is only its beginning.' : <Copy label={title}>{value.json}</Copy>}
+        </span>
+      </div>
+      <pre class="value">{value.json.split('\n').map(visible).join('\n')}</pre>
+    </section>
+  )
+}

@@ -1,0 +1,76 @@
+/** What the pages about jobs share: links, the icon of a state, and the buttons of actions. */
+import type { ComponentChildren } from 'preact'
+import type { JobLink } from '../../../src/wire/monitoring/management-jobs.ts'
+import { link } from '../address.ts'
+import { named } from '../words.ts'
+import { schemaOf } from './action-fields.tsx'
+import { Actions, type Preset } from './actions.tsx'
+import { Glyph, type Mark } from './glyph.tsx'
+import { queuePath } from './links.tsx'
+
+export interface QueueProps {
+  readonly cluster: string
+  readonly name: string
+}
+
+const MARKS: Readonly<Record<string, Mark>> = {
+  completed: 'ok',
+  failed: 'critical',
+  expired: 'warning',
+}
+
+/** Returns the URL of a queue's jobs, without the time range that the current page may have. */
+export function jobsPage({ cluster, name }: QueueProps, filters: Record<string, string> = {}) {
+  const anyTime = { range: null, since: null, until: null }
+  return link(`${queuePath(`${cluster}/${name}`)}/jobs`, { ...anyTime, ...filters })
+}
+
+export function JobName({ cluster, job }: { readonly cluster: string; readonly job: JobLink }) {
+  const path = `${queuePath(`${cluster}/${job.queue_name}`)}/jobs/${encodeURIComponent(job.job_id)}`
+  return (
+    <a href={link(path)}>
+      <bdi>{named(job.job_id)}</bdi>
+    </a>
+  )
+}
+
+/** The state must also be written beside the icon. */
+export function StateGlyph({ state }: { readonly state: string }) {
+  return <Glyph mark={MARKS[state] ?? 'info'} isQuiet />
+}
+
+interface JobActionsProps extends QueueProps {
+  /** The complete input of each action that is offered, by the action's name. */
+  readonly inputs: Readonly<Record<string, Preset | false>>
+  readonly children?: ComponentChildren
+}
+
+export function JobActions({ children, cluster, inputs, name }: JobActionsProps) {
+  return (
+    <Actions
+      subject="queue"
+      id={`${cluster}/${name}`}
+      name={name}
+      thing={{}}
+      preset={(action) => {
+        const input = inputs[action.name]
+        const members = Object.keys(schemaOf(action).properties)
+        return input ? Object.fromEntries(members.map((one) => [one, input[one]])) : undefined
+      }}
+    >
+      {children}
+    </Actions>
+  )
+}
+
+/** Leads from the page of a queue to its jobs. */
+export function JobLinks(queue: QueueProps) {
+  return (
+    <nav class="filters" aria-label="Jobs">
+      <a href={jobsPage(queue)}>All jobs</a>
+      <a href={jobsPage(queue, { state: 'failed' })}>Failed jobs</a>
+      <a href={jobsPage(queue, { state: 'running' })}>Running jobs</a>
+      <a href={jobsPage(queue, { state: 'blocked' })}>Blocked jobs</a>
+    </nav>
+  )
+}

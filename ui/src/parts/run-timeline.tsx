@@ -1,0 +1,153 @@
+/** Shows the run of a workflow as a timeline, with a lane for each step, wait and signal. */
+import type { JobDetail, RunStep } from '../../../src/wire/monitoring/management-jobs.ts'
+import { now } from '../data/fabric.ts'
+import { clock, counted, elapsed, named, visible, whole } from '../words.ts'
+import { JobName } from './job-parts.tsx'
+
+interface Axis {
+  /** Unix seconds. */
+  readonly start: number
+  readonly end: number
+}
+
+const KINDS: Readonly<Record<string, string>> = {
+  call: 'call',
+  job: 'job',
+  sleep: 'sleep',
+  wait: 'wait for a signal',
+}
+
+export function RunTimeline({
+  cluster,
+  job,
+}: {
+  readonly cluster: string
+  readonly job: JobDetail
+}) {
+  const { signals, step_count: count, steps } = job
+  if (steps.length + signals.length === 0) return null
+  const starts = [...steps.map((step) => step.started_at), ...signals.map(({ at }) => at)]
+  const start = Math.min(
+    ...starts,
+    count > steps.length ? Number.POSITIVE_INFINITY : job.submitted_at,
+  )
+  const ends = steps.map((step) => step.ended_at ?? start)
+  const axis = { start, end: Math.max(...starts, ...ends, job.ended_at ?? now.value) }
+  const isOpen = job.ended_at === null
+  const lanes = [
+    ...steps.map((step) => ({
+      at: step.started_at,
+      lane: <Step key={`step ${step.name}`} {...{ axis, cluster, isOpen, step }} />,
+    })),
+    ...signals.map(({ at, name }, place) => ({
+      at,
+      lane: (
+        <li key={`signal ${place}`} class="lane timed">
+          <span>
+            <bdi>{named(name)}</bdi>
+            <span class="faint"> signal received</span>
+          </span>
+          <div class="bar">
+            <Bar axis={axis} from={at} to={at} tone="signal" />
+          </div>
+          <span class="num faint">{clock(at, now.peek(), true)}</span>
+        </li>
+      ),
+    })),
+  ]
+  return (
+    <section class="run">
+      <h2>
+        {count > steps.length
+          ? `The latest ${whole(steps.length)} of ${counted(count, 'step')}`
+          : 'Timeline'}
+      </h2>
+      <ul aria-label="Steps">{lanes.sort((a, b) => a.at - b.at).map(({ lane }) => lane)}</ul>
+      <div class="axis lanes-axis timed-axis" aria-hidden="true">
+        <span>{clock(axis.start, now.peek(), true)}</span>
+        <span>{isOpen ? 'now' : clock(axis.end, now.peek(), true)}</span>
+      </div>
+    </section>
+  )
+}
+
+interface StepProps {
+  readonly axis: Axis
+  readonly cluster: string
+  /** Whether the run has not ended yet. */
+  readonly isOpen: boolean
+  readonly step: RunStep
+}
+
+function Step({ axis, cluster, isOpen, step }: StepProps) {
+  const { attempts, error, job, kind, name, result, started_at: from, state } = step
+  const to = step.ended_at ?? axis.end
+  const notes = [KINDS[kind], attempts.length > 1 && counted(attempts.length, 'attempt')]
+  const lastError = error ?? attempts.findLast((one) => one.error !== null)?.error ?? null
+  return (
+    <li class="lane timed">
+      <span>
+        <bdi>{named(name)}</bdi>
+        <span class="faint">{` ${notes.filter(Boolean).join(', ')} `}</span>
+        {job !== null && <JobName cluster={cluster} job={job} />}
+        {state === 'waiting' && <div class="warn">{isOpen ? waitText(step) : 'Did not end'}</div>}
+        {state === 'timed_out' && <div class="warn">Timed out</div>}
+        {lastError !== null && (
+          <div class={error === null ? 'faint' : 'crit'}>
+            {`${state === 'failed' ? 'Failed' : 'An attempt failed'}: ${visible(lastError)}`}
+          </div>
+        )}
+        {result !== null && (
+          <div class="quiet">
+            <code>{`${visible(result.json)}${result.is_cut ? '…' : ''}`}</code>
+          </div>
+        )}
+      </span>
+      <div class="bar">
+        <Bar
+          axis={axis}
+          from={from}
+          to={to}
+          tone={state === 'failed' && attempts.length === 0 ? 'critical' : 'waited'}
+        />
+        {attempts.map((one, at) => (
+          <Bar
+            key={at}
+            axis={axis}
+            from={one.started_at}
+            to={one.ended_at}
+            tone={one.error === null ? '' : 'critical'}
+            title={`${clock(one.started_at, now.peek(), true)}, ${elapsed(one.ended_at - one.started_at)} ${visible(one.error ?? '')}`}
+          />
+        ))}
+      </div>
+      <span class="num">{elapsed(to - from)}</span>
+    </li>
+  )
+}
+
+function waitText({ attempts, kind, wake_at: wake }: RunStep): string {
+  if (wake === null) return 'Waiting'
+  const when = clock(wake, now.peek(), true)
+  if (attempts.length > 0) return `Next attempt at ${when}`
+  return kind === 'sleep' ? `Sleeping until ${when}` : `Waiting until ${when} at the latest`
+}
+
+interface BarProps {
+  readonly axis: Axis
+  readonly from: number
+  readonly to: number
+  readonly tone: string
+  readonly title?: string
+}
+
+function Bar({ axis: { end, start }, from, title, to, tone }: BarProps) {
+  const percent = (seconds: number): string => `${(100 * seconds) / Math.max(end - start, 0.001)}%`
+  return (
+    <i
+      class={tone}
+      title={title}
+      style={{ left: percent(from - start), width: percent(to - from) }}
+    />
+  )
+}
