@@ -142,10 +142,10 @@ export const topCommands: readonly TopCommand[] = [
     summary: 'Find the jobs of a queue, see why they failed, and retry or cancel them.',
     declare: async (command) => (await import('./job.ts')).declareJobCommands(command),
     examples: {
-      list: 'mpreg job list reports --state failed --error timeout --since 2h',
-      show: 'mpreg job show reports report-7',
-      retry: 'mpreg job retry reports --error timeout --dry-run',
-      cancel: "mpreg job cancel reports report-7 --reason 'not needed'",
+      list: 'mpreg job list exports --state failed --error timeout --since 2h',
+      show: 'mpreg job show exports report-7',
+      retry: 'mpreg job retry exports --error timeout --dry-run',
+      cancel: "mpreg job cancel exports report-7 --reason 'not needed'",
     },
   },
   {

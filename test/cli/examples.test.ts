@@ -60,8 +60,8 @@ beforeAll(async () => {
     fabricLinkStateMode: 'prefer',
   })
   await node.start()
-  await node.declareQueue('reports')
-  await node.submit('reports', {}, { messageId: 'report-7' })
+  await node.declareQueue('exports')
+  await node.submit('exports', {}, { messageId: 'report-7' })
 })
 
 afterAll(async () => {

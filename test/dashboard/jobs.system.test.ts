@@ -3,7 +3,7 @@ import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Client, connect } from '../../src/index.ts'
 import { pageFolder } from '../../src/node/management/page-folder.ts'
-import { failJobs, OPERATOR, SECRET, startManaged, WAIT } from '../monitoring/job-browser.ts'
+import { failJobs, OPERATOR, SECRET, startManaged, startOrder, WAIT } from '../monitoring/job-browser.ts'
 import { skipBrowser, startChromium } from '../support/chromium.ts'
 import type { MonitoredNode } from '../support/monitored-node.ts'
 import { signIn, unnamed, visit } from './visitor.ts'
@@ -39,6 +39,20 @@ describe.skipIf(skipBrowser)('the job browser in the dashboard', { shuffle: fals
     await page.getByText('shown only to operators').waitFor()
     expect(await page.content()).not.toContain(SECRET)
     expect(await page.getByRole('button', { name: 'Retry…' }).count()).toBe(0)
+    expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390)
+    expect(complaints).toEqual([])
+  })
+
+  it('shows the run of a workflow as a timeline of steps, waits and signals', async () => {
+    await startOrder(client)
+    const list = `${ada.url}/ui/queues/shop/workflow.order/jobs`
+    const { complaints, page } = await visit(browser, list, PHONE)
+    await page.getByRole('link', { name: 'Suspended' }).click()
+    await page.getByRole('link', { name: 'order-7' }).click()
+    const steps = page.getByRole('list', { name: 'Steps' })
+    await steps.getByText(/^Waiting until/).waitFor()
+    expect(await steps.innerText()).toMatch(/charge 2 attempts.*the bank is down.*cool off sleep/s)
+    expect(await steps.locator('.critical, .signal').count()).toBe(2)
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390)
     expect(complaints).toEqual([])
   })

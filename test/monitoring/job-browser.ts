@@ -45,6 +45,29 @@ export async function failJobs(client: Client, queue: string): Promise<void> {
   await (await client.submit(queue, {}, { messageId: 'book', after })).result().catch(String)
 }
 
+/**
+ * Starts the run `order-7` of the workflow `order`. It resolves when the run has retried a step,
+ * slept and received a signal, and waits for another signal.
+ */
+export async function startOrder(client: Client): Promise<void> {
+  await using worker = client.workflow('order', async (run) => {
+    const charge = ({ attempt }: { attempt: number }) =>
+      attempt === 1 ? Promise.reject(new Error('the bank is down')) : SECRET
+    await run.step('charge', charge, { retryDelayMs: 200 })
+    await run.sleep('cool off', 300)
+    await run.waitFor('approved')
+    await run.waitFor('shipped', { timeoutMs: 86_400_000 })
+  })
+  await worker.ready
+  const run = await client.workflows.start('order', {}, { id: 'order-7' })
+  await run.signal('approved', SECRET)
+  const details = () => client.jobs.details('workflow.order', 'order-7')
+  await vi.waitFor(
+    async () => expect(await details()).toMatchObject({ state: 'suspended', step_count: 4 }),
+    WAIT,
+  )
+}
+
 let ada: MonitoredNode
 let bob: MonitoredNode
 let client: Client
@@ -139,6 +162,17 @@ function detailTests(): void {
     const { stdout } = await run(['show', 'pages', 'odd/#?'])
     expect(stdout).toMatch(/│ 2 +│ ocr 7 on h1 +│.*<img src=x/)
     expect(stdout).not.toContain('\u001b')
+  })
+
+  it('shows the run of a workflow as a timeline, with results for operators only', async () => {
+    await startOrder(client)
+    const show = ['show', 'workflow.order', 'order-7']
+    await expect.poll(async () => (await run(show)).stdout, WAIT).toContain(`result: "${SECRET}"`)
+    const { stdout } = await run(show, READER)
+    expect(stdout).toMatch(/charge +│ step +│ completed .*#.*attempt failed .*the bank is down/)
+    expect(stdout).toMatch(/approved +│ signal +│ received/)
+    expect(stdout).toMatch(/cool off +│ sleep +│ completed .*shipped +│ wait +│ waiting .*until/s)
+    expect(stdout + (await run([...show, '--json'], READER)).stdout).not.toContain(SECRET)
   })
 
   it.each(['slow-1', 'done'])('shows the data of %s to operators only', async (id) => {

@@ -258,6 +258,16 @@ describe('the doctor on queues', () => {
     })
   })
 
+  it('names the command that lists failed jobs, if the queue has jobs', () => {
+    const remedyOf = (more: object) => {
+      const queues = [{ ...orders, ...failing, ...more }]
+      const exam = examination([{ node_id: 'a', cluster_id: 'oak', wall_clock: 2, queues }])
+      return queueDoctor.examine(exam)[0]?.remedy
+    }
+    expect(remedyOf({ has_jobs: true })).toContain('mpreg job list oak/orders --state failed')
+    expect(remedyOf({})).not.toContain('mpreg job')
+  })
+
   it('reads the facts of nodes that have none, and refuses strange ones', () => {
     expect(queueDoctor.facts({})).toBeUndefined()
     expect(queueDoctor.facts({ queues: [orders] })).toBeUndefined()
