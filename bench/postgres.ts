@@ -8,19 +8,18 @@ import { createPostgresServer, type PostgresServer } from '../test/storage/postg
 import type { BenchOptions } from './options.ts'
 import { processorUs } from './processor-time.ts'
 import { IN_FLIGHT } from './queue-load.ts'
-import { type QueueSystem, startPostgresPeer, startQueueNode } from './queue-systems.ts'
+import { type QueueSystem, startEmbeddedNodes, startPostgresPeer, startQueueNode } from './queue-systems.ts'
 import { Report } from './report.ts'
 import { summarize } from './statistics.ts'
 
 const PEERS = ['graphile_worker', 'pg_boss', 'bullmq'] as const
-const SYSTEMS = ['send', 'submit', ...PEERS] as const
+const SYSTEMS = ['send', 'submit', 'remote', ...PEERS] as const
 type System = (typeof SYSTEMS)[number]
 
 const BYTES = 100
 const WARM_UP_MS = 3_000
 const WARM_UP_BURST_SECONDS = 0.3
-const ROUNDS_MAX = 2
-const RUNS_PER_ROUND = 3
+const RUNS_MAX = 5
 const PERIOD_SECONDS = 30
 const BURST_SECONDS = 2
 /** Linux counts the times in `/proc/PID/stat` in hundredths of a second. */
@@ -46,32 +45,28 @@ export async function benchPostgres(options: BenchOptions): Promise<void> {
 /** Only one system is up at a time, so that no other one polls the server. */
 async function compare(server: PostgresServer, { only = '', runs, seconds }: BenchOptions) {
   const report = new Report('postgres')
-  const rounds = Math.min(runs, ROUNDS_MAX)
   for (const inFlight of IN_FLIGHT) {
     const systems = SYSTEMS.filter(
       (system) =>
         (system !== 'submit' || inFlight > 1) &&
         only.split(',').some((part) => `${system}_${inFlight}`.includes(part)),
     )
-    const results = new Map<System, { rates: number[]; costs: number[] }>(
-      systems.map((one) => [one, { rates: [], costs: [] }]),
-    )
-    for (let round = 0; round < rounds; round++) {
-      for (const system of round % 2 === 0 ? systems : systems.toReversed()) {
-        const contender = await start(server, system, inFlight)
-        try {
-          await warmUp(contender)
-          for (let run = 0; run < RUNS_PER_ROUND; run++) {
-            const { costUs, rate } = await contender.measure(seconds)
-            results.get(system)?.rates.push(rate)
-            results.get(system)?.costs.push(costUs)
-          }
-        } finally {
-          await contender.stop()
+    const results = new Map<System, { rates: number[] }>()
+    for (const system of systems) {
+      console.error(`measuring ${system}_${inFlight}`)
+      const [rates, costs]: [number[], number[]] = [[], []]
+      const contender = await start(server, system, inFlight)
+      try {
+        await warmUp(contender)
+        while (rates.length < Math.min(runs, RUNS_MAX)) {
+          const { costUs, rate } = await contender.measure(seconds)
+          rates.push(rate)
+          costs.push(costUs)
         }
+      } finally {
+        await contender.stop()
       }
-    }
-    for (const [system, { costs, rates }] of results) {
+      results.set(system, { rates })
       report.result(`${system}_${inFlight}`, 'messages/s', summarize(rates))
       report.result(`${system}_${inFlight}_processor`, 'us/message', summarize(costs))
     }
@@ -84,6 +79,7 @@ async function compare(server: PostgresServer, { only = '', runs, seconds }: Ben
         report.ratio(`${name}_${inFlight}`, summarize(ratios), target)
     }
     ratio('send_vs_fastest', 'send', PEERS, inFlight === 1 ? '>= 1' : '>= 1.5')
+    ratio('remote_vs_fastest', 'remote', PEERS, 'none')
     ratio('submit_vs_send', 'submit', ['send'], '>= 0.5')
   }
   report.print()
@@ -141,10 +137,7 @@ async function start(server: PostgresServer, name: System, inFlight: number): Pr
   const admin = new Pool({ connectionString: server.url })
   await admin.query('CREATE DATABASE bench')
   const url = server.url.replace(/postgres$/, 'bench')
-  const system: QueueSystem & { readonly node?: { readonly pid: number } } =
-    name === 'send' || name === 'submit'
-      ? await startQueueNode({ mode: 'postgres', postgresUrl: url })
-      : await startPostgresPeer(name, url, inFlight)
+  const system = await startSystem(name, url, inFlight)
   const pids = [...system.clients, system.node].flatMap((role) => role?.pid ?? [])
   const usedUs = (): number => pids.reduce((sum, pid) => sum + processorUs(pid), serverUs(server))
   return {
@@ -162,6 +155,16 @@ async function start(server: PostgresServer, name: System, inFlight: number): Pr
       await admin.end()
     },
   }
+}
+
+function startSystem(
+  name: System,
+  url: string,
+  inFlight: number,
+): Promise<QueueSystem & { readonly node?: { readonly pid: number } }> {
+  if (name === 'send' || name === 'submit') return startEmbeddedNodes({ databaseUrl: url }, inFlight)
+  if (name === 'remote') return startQueueNode({ mode: 'postgres', postgresUrl: url })
+  return startPostgresPeer(name, url, inFlight)
 }
 
 /**
