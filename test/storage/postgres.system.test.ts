@@ -7,6 +7,7 @@ import { Pool } from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { matchesTopicGlob } from '../../src/base/index.ts'
 import { openPostgresStorage, type SharedStorage } from '../../src/storage/index.ts'
+import { failDelivery, releaseMessage } from '../../src/storage/postgres/statements/deliveries.ts'
 import { SharedOperations } from '../../src/systems/queue/operations/shared-operations.ts'
 import { storageCases } from './cases.ts'
 import { createPostgresServer, isPostgresNeeded, type PostgresServer } from './postgres-server.ts'
@@ -138,6 +139,34 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       )
       expect(takes.flat()).toHaveLength(100)
       expect(new Set(takes.flat()).size).toBe(100)
+    })
+
+    it.each([
+      ['failed', failDelivery],
+      ['released', releaseMessage],
+    ])('never redelivers a replaced message that was %s by a node that then died', async (_, end) => {
+      const bob = open('Bob')
+      const queue = await define(bob)
+      const add = (id: string) => bob.shared.add(queue, { ...sent, id, body: id, replaceKey: 'k' })
+      await add('old')
+      expect(await bodies(bob, queue)).toEqual(['old'])
+      await add('new')
+      // The other node runs only the statement that ends the delivery.
+      const ada = new Pool({ connectionString: server.url })
+      const claim = { queue, id: 'old', consumer: 'w', attempt: 1, owner: 'Ada' }
+      const failure = { reason: 'why', detail: null, requeue: true, delaySeconds: 0 }
+      const ended = await end(
+        async <Row>(sql: string, values: readonly unknown[] = []) =>
+          (await ada.query<Row>(sql, [...values])).rows,
+        { ...claim, ...failure, consumers: undefined },
+      )
+      await ada.end()
+      expect(ended).toHaveLength(1)
+      expect(await bodies(bob, queue)).toEqual(['new'])
+      const replaced: string[] = []
+      bob.shared.onReplaced((all) => replaced.push(...all.map(({ id }) => id)))
+      await expect.poll(() => bob.shared.tend().then(() => replaced)).toEqual(['old'])
+      expect(await bodies(bob, queue)).toEqual([])
     })
 
     it('rejects only the invalid message, not those that are sent at the same time', async () => {

@@ -1,7 +1,7 @@
 /**
  * Statements about the `replace_key` and `fair_key` of messages, besides adding and taking them.
  */
-import { IN_LANE, TAKEN_FROM_LANE } from './key-schema.ts'
+import { IN_LANE, REPLACED_GRACE, TAKEN_FROM_LANE } from './key-schema.ts'
 import type { Query } from './query.ts'
 import type { SharedHeldKey, SharedKeyLimits, SharedReplaced } from './shared-queue-store.ts'
 import { statement } from './statement.ts'
@@ -11,10 +11,10 @@ const AT_ONCE = 1_000
 /** Selects the messages that have a successor, or had one while they were in flight. */
 const supersededAmong = (messages: string): string => `
   SELECT id FROM (
-    SELECT m.id, m.is_replaced, row_number() OVER (
+    SELECT m.id, m.is_replaced, m.due, m.consumers, row_number() OVER (
       PARTITION BY m.queue + 0, m.replace_key ORDER BY coalesce(m.first_id, m.id) DESC) AS place
     FROM ${messages}) versions
-  WHERE place > 1 OR is_replaced`
+  WHERE (place > 1 OR is_replaced)`
 
 /**
  * Deletes the selected messages. One that is in flight is marked, and deleted after its attempt.
@@ -29,9 +29,13 @@ const superseding = (ids: string): string => `
   DELETE FROM mpreg.message WHERE id = ANY (ARRAY(SELECT id FROM old WHERE NOT is_in_flight))
   RETURNING queue, name AS id, died IS NOT NULL AS "wasDead"`
 
+/** Skips the marked messages that a consumer still has, or that another node is about to delete. */
 const supersedeAll = statement<object, SharedReplaced>(
   superseding(`
     ${supersededAmong('mpreg.message m WHERE m.replace_key IS NOT NULL')}
+      AND (
+        is_replaced AND due > now() AND (consumers IS NOT NULL OR due <= now() + ${REPLACED_GRACE})
+      ) IS NOT TRUE
     LIMIT ${AT_ONCE}`),
 )
 

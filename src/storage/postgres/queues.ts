@@ -227,7 +227,7 @@ export class PostgresQueueTables {
 
   /** Makes fetched messages ready again, without counting an attempt. */
   async giveBack(queue: number, ids: readonly string[]): Promise<void> {
-    await deliveries.returnUndelivered(this.#query, { queue, ids })
+    await this.#removeReplaced(await deliveries.returnUndelivered(this.#query, { queue, ids }))
   }
 
   /** As {@link giveBack}, for a consumer. Returns false if it no longer has the message. */

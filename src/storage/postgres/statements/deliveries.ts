@@ -1,4 +1,5 @@
 /** Statements about messages that are in flight, and about deadlines that have passed. */
+import { REPLACED_GRACE } from '../key-schema.ts'
 import type {
   Claim,
   SharedFailure,
@@ -48,6 +49,12 @@ const BACKOFF_SECONDS = `CASE
       ELSE 0
     END`
 
+/**
+ * A message that was replaced in flight must not become ready when its delivery ends. It is delayed
+ * instead, and the node that ended the delivery deletes it next.
+ */
+const DUE_IF_REPLACED = `CASE WHEN m.is_replaced THEN now() + ${REPLACED_GRACE} END`
+
 /** The arrays have one entry for each acknowledgement, and `place` counts them from 1. */
 export const acknowledgeMessages = statement<
   {
@@ -73,15 +80,16 @@ export const acknowledgeMessages = statement<
     m.key IS NOT NULL AS "hasKey",
     1000 * (date_part('epoch', now() - m.due) + ${TIMEOUT_SECONDS}) AS ms`)
 
-export const returnUndelivered = statement<{ queue: number; ids: readonly string[] }>(`
-  UPDATE mpreg.message
-  SET attempt = attempt - 1, owner = NULL, consumers = NULL, due = NULL
+export const returnUndelivered = statement<{ queue: number; ids: readonly string[] }, LeftFlight>(`
+  UPDATE mpreg.message m
+  SET attempt = attempt - 1, owner = NULL, consumers = NULL, due = ${DUE_IF_REPLACED}
   WHERE queue = @queue AND name = ANY (@ids::text[])
-    AND consumers IS NOT NULL AND died IS NULL AND deliveries_max > 0`)
+    AND consumers IS NOT NULL AND died IS NULL AND deliveries_max > 0
+  RETURNING queue, replace_key AS "replaceKey"`)
 
 export const releaseMessage = statement<Claimed, LeftFlight>(`
   UPDATE mpreg.message m
-  SET attempt = attempt - 1, owner = NULL, consumers = NULL, due = NULL
+  SET attempt = attempt - 1, owner = NULL, consumers = NULL, due = ${DUE_IF_REPLACED}
   WHERE ${CLAIMED}
     AND m.deliveries_max > 0
   RETURNING m.queue, m.replace_key AS "replaceKey"`)
@@ -132,7 +140,10 @@ const APPLY_FAILURES = `
         reason = CASE WHEN f.dies THEN f.reason END,
         detail = coalesce(f.detail, CASE WHEN NOT f.dies THEN f.reason END),
         consumers = CASE WHEN f.dies THEN f.consumers END,
-        due = CASE WHEN NOT f.dies AND f.wait > 0 THEN now() + f.wait * interval '1 s' END
+        due = CASE WHEN NOT f.dies THEN coalesce(
+          ${DUE_IF_REPLACED},
+          CASE WHEN f.wait > 0 THEN now() + f.wait * interval '1 s' END)
+        END
     FROM failure f
     WHERE m.id = f.id AND f.deliveries_max > 0
     RETURNING m.queue, m.name, f.dies, m.replace_key)
@@ -184,7 +195,7 @@ export const promoteDelayed = statement<object, { queue: number }>(`
     FROM mpreg.queue q
     CROSS JOIN LATERAL (
       SELECT id FROM mpreg.message
-      WHERE queue = q.number AND due <= now() AND consumers IS NULL
+      WHERE queue = q.number AND due <= now() AND consumers IS NULL AND NOT is_replaced
       LIMIT ${OVERDUE_AT_ONCE}
       FOR UPDATE SKIP LOCKED) m)
   RETURNING queue`)
