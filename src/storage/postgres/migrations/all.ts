@@ -10,6 +10,7 @@ import { coordination } from './011-coordination.ts'
 import { jobHistory } from './020-job-history.ts'
 import { queueChanges } from './030-queue-changes.ts'
 import { jobSteps } from './040-job-steps.ts'
+import { cheaperTriggerCondition } from './050-cheaper-trigger-condition.ts'
 import type { Migration } from './migration.ts'
 
 /** Every migration, in the order of their numbers. The numbers may have gaps. */
@@ -26,4 +27,5 @@ export const MIGRATIONS: readonly Migration[] = [
   jobHistory,
   queueChanges,
   jobSteps,
+  cheaperTriggerCondition,
 ]
