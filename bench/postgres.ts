@@ -8,7 +8,12 @@ import { createPostgresServer, type PostgresServer } from '../test/storage/postg
 import type { BenchOptions } from './options.ts'
 import { processorUs } from './processor-time.ts'
 import { IN_FLIGHT } from './queue-load.ts'
-import { type QueueSystem, startEmbeddedNodes, startPostgresPeer, startQueueNode } from './queue-systems.ts'
+import {
+  type QueueSystem,
+  startEmbeddedNodes,
+  startPostgresPeer,
+  startQueueNode,
+} from './queue-systems.ts'
 import { Report } from './report.ts'
 import { summarize } from './statistics.ts'
 
@@ -162,7 +167,8 @@ function startSystem(
   url: string,
   inFlight: number,
 ): Promise<QueueSystem & { readonly node?: { readonly pid: number } }> {
-  if (name === 'send' || name === 'submit') return startEmbeddedNodes({ databaseUrl: url }, inFlight)
+  if (name === 'send' || name === 'submit')
+    return startEmbeddedNodes({ databaseUrl: url }, inFlight)
   if (name === 'remote') return startQueueNode({ mode: 'postgres', postgresUrl: url })
   return startPostgresPeer(name, url, inFlight)
 }

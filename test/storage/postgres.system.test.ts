@@ -77,7 +77,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       await storage.shared.remove(number, { id: 'taken', consumer: 'w', attempt: 1 }),
     ).toBeDefined()
     const request = { max: 9, consumer: 'w', topics: null, lifetimeSeconds: null, perSecond: null }
-    expect((await storage.shared.take(number, request)).messages).toMatchObject([
+    expect((await storage.shared.fetch(number, request)).messages).toMatchObject([
       { attempt: 1, body: 'm' },
     ])
     expect(await storage.shared.letters(number, null)).toMatchObject([{ body: 'd', reason: 'why' }])
@@ -122,7 +122,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       more = {},
     ): Promise<string[]> {
       return (
-        await shared.take(queue, { ...any, consumer: consumer ?? undefined, ...more })
+        await shared.fetch(queue, { ...any, consumer: consumer ?? undefined, ...more })
       ).messages.map(({ body }) => body)
     }
 
@@ -144,30 +144,34 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
     it.each([
       ['failed', failDelivery],
       ['released', releaseMessage],
-    ])('never redelivers a replaced message that was %s by a node that then died', async (_, end) => {
-      const bob = open('Bob')
-      const queue = await define(bob)
-      const add = (id: string) => bob.shared.add(queue, { ...sent, id, body: id, replaceKey: 'k' })
-      await add('old')
-      expect(await bodies(bob, queue)).toEqual(['old'])
-      await add('new')
-      // The other node runs only the statement that ends the delivery.
-      const ada = new Pool({ connectionString: server.url })
-      const claim = { queue, id: 'old', consumer: 'w', attempt: 1, owner: 'Ada' }
-      const failure = { reason: 'why', detail: null, requeue: true, delaySeconds: 0 }
-      const ended = await end(
-        async <Row>(sql: string, values: readonly unknown[] = []) =>
-          (await ada.query<Row>(sql, [...values])).rows,
-        { ...claim, ...failure, consumers: undefined },
-      )
-      await ada.end()
-      expect(ended).toHaveLength(1)
-      expect(await bodies(bob, queue)).toEqual(['new'])
-      const replaced: string[] = []
-      bob.shared.onReplaced((all) => replaced.push(...all.map(({ id }) => id)))
-      await expect.poll(() => bob.shared.tend().then(() => replaced)).toEqual(['old'])
-      expect(await bodies(bob, queue)).toEqual([])
-    })
+    ])(
+      'never redelivers a replaced message that was %s by a node that then died',
+      async (_, end) => {
+        const bob = open('Bob')
+        const queue = await define(bob)
+        const add = (id: string) =>
+          bob.shared.add(queue, { ...sent, id, body: id, replaceKey: 'k' })
+        await add('old')
+        expect(await bodies(bob, queue)).toEqual(['old'])
+        await add('new')
+        // The other node runs only the statement that ends the delivery.
+        const ada = new Pool({ connectionString: server.url })
+        const claim = { queue, id: 'old', consumer: 'w', attempt: 1, owner: 'Ada' }
+        const failure = { reason: 'why', detail: null, requeue: true, delaySeconds: 0 }
+        const ended = await end(
+          async <Row>(sql: string, values: readonly unknown[] = []) =>
+            (await ada.query<Row>(sql, [...values])).rows,
+          { ...claim, ...failure, consumers: undefined },
+        )
+        await ada.end()
+        expect(ended).toHaveLength(1)
+        expect(await bodies(bob, queue)).toEqual(['new'])
+        const replaced: string[] = []
+        bob.shared.onReplaced((all) => replaced.push(...all.map(({ id }) => id)))
+        await expect.poll(() => bob.shared.sweep().then(() => replaced)).toEqual(['old'])
+        expect(await bodies(bob, queue)).toEqual([])
+      },
+    )
 
     it('rejects only the invalid message, not those that are sent at the same time', async () => {
       const ada = open('Ada')
@@ -214,7 +218,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       await client.query("UPDATE mpreg.message SET owner = 'dead' WHERE queue = $1", [queue])
       // The message has had its last allowed delivery, so it becomes a dead letter.
       await expect
-        .poll(async () => [await eve.shared.tend(), await eve.shared.list()][1])
+        .poll(async () => [await eve.shared.sweep(), await eve.shared.list()][1])
         .toMatchObject([{ dead: 1, inFlight: 1 }])
       const { rows } = await client.query("SELECT id FROM mpreg.owner WHERE id = 'long ago'")
       await client.end()
@@ -267,7 +271,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       expect(await bodies(ada, queue, 'w', { lifetimeSeconds: 0 })).toEqual([])
       expect(await bodies(ada, queue, 'w')).toEqual(['1', '3', '2', '0'])
       await expect
-        .poll(async () => [await ada.shared.tend(), await bodies(ada, queue)][1])
+        .poll(async () => [await ada.shared.sweep(), await bodies(ada, queue)][1])
         .toEqual(['late'])
     })
 
@@ -315,11 +319,13 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       for (let n = 0; n < 9; n++) await ada.shared.add(queue, { ...sent, id: `${n}`, body: `${n}` })
       const asked = { ...any, consumer: 'w', perSecond: 0.01 }
       const takes = await Promise.all(
-        [ada, bob, ada, bob].map(({ shared }) => shared.take(queue, asked)),
+        [ada, bob, ada, bob].map(({ shared }) => shared.fetch(queue, asked)),
       )
       expect(takes.flatMap(({ messages }) => messages)).toMatchObject([{ body: '0' }])
       for (const { waitSeconds } of takes) expect(waitSeconds).toBeGreaterThan(90)
-      expect((await bob.shared.take(queue, { ...asked, perSecond: null })).messages).toHaveLength(8)
+      expect((await bob.shared.fetch(queue, { ...asked, perSecond: null })).messages).toHaveLength(
+        8,
+      )
     })
 
     it('reports which messages a consumer holds, and which of them are on their last delivery', async () => {
@@ -368,7 +374,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       expect(await bob.shared.reserveLetters(queue, '0', first, 60)).toHaveLength(first.length)
       await ada.shared.settleLetters(queue, '0', first, true)
       await ada.shared.settleLetters(queue, '1', ids, false)
-      expect(await ada.shared.letterNotes(queue)).toHaveLength(50 - first.length)
+      expect(await ada.shared.letterErrors(queue)).toHaveLength(50 - first.length)
       expect(await bob.shared.redrive(queue, 99, undefined)).toBe(50 - first.length)
     })
 
@@ -417,9 +423,9 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       const queue = await define(ada)
       await ada.shared.add(queue, { ...sent, id: '1', body: '1' })
       await bodies(bob, queue, 'w')
-      await ada.shared.served([{ queue, consumer: 'v', taken: 2 }])
-      await ada.shared.served([{ queue, consumer: 'v', taken: 3 }])
-      expect(await bob.shared.served([{ queue, consumer: 'w', taken: 1 }])).toEqual([
+      await ada.shared.recordDeliveries([{ queue, consumer: 'v', taken: 2 }])
+      await ada.shared.recordDeliveries([{ queue, consumer: 'v', taken: 3 }])
+      expect(await bob.shared.recordDeliveries([{ queue, consumer: 'w', taken: 1 }])).toEqual([
         { queue, node: 'Ada', consumer: 'v', taken: 5, inFlight: 0 },
         { queue, node: 'Bob', consumer: 'w', taken: 1, inFlight: 1 },
       ])
@@ -435,7 +441,7 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
           body: 'm',
           fingerprint: { text: `${seconds}`, seconds },
         })
-      await ada.shared.served([{ queue, consumer: 'v', taken: 2 }])
+      await ada.shared.recordDeliveries([{ queue, consumer: 'v', taken: 2 }])
       const client = new Pool({ connectionString: server.url })
       await client.query("UPDATE mpreg.served SET since = since - interval '2 hours'")
       await ada.shared.prune()

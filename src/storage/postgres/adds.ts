@@ -39,14 +39,14 @@ export function createAdds(
   query: Query,
   onReplaced: (replaced: readonly SharedReplaced[]) => void,
 ): (queue: number, message: SharedMessage) => Promise<SharedAdded> {
-  async function known([queue, { fingerprint, id, repeatKey }]: Sent): Promise<SharedAdded> {
+  async function originalOf([queue, { fingerprint, id, repeatKey }]: Sent): Promise<SharedAdded> {
     const texts = { fingerprint: fingerprint?.text, repeatKey: repeatKey?.text }
     const [found] = await findOriginal(query, { queue, ...texts })
     return found ?? { id, isNew: false, isTaken: true }
   }
 
-  /** The messages are stored: what fails here is done when the nodes tend their queues. */
-  function superseded(sent: readonly Sent[]): Promise<readonly SharedReplaced[]> {
+  /** The messages are stored: what fails here is done by the next sweep of any node. */
+  function supersede(sent: readonly Sent[]): Promise<readonly SharedReplaced[]> {
     const queues = sent.map(([queue]) => queue)
     const keys = sent.map(([, { replaceKey = '' }]) => replaceKey)
     return removeSuperseded(query, { queues, keys }).catch(() => [])
@@ -61,13 +61,13 @@ export function createAdds(
           .filter(({ isReplaced }) => isReplaced)
           .map(({ name: id, queue }) => ({ queue, id }))
         for (const { id, queue } of replaced) added.delete(`${queue} ${id}`)
-        onReplaced([...replaced, ...(await superseded(sent))])
+        onReplaced([...replaced, ...(await supersede(sent))])
       }
       return await Promise.all(
         sent.map((one) => {
           const [queue, { id }] = one
           // Of two with one id the first was added.
-          return added.delete(`${queue} ${id}`) ? { id, isNew: true } : known(one)
+          return added.delete(`${queue} ${id}`) ? { id, isNew: true } : originalOf(one)
         }),
       )
     } catch (error) {

@@ -82,7 +82,7 @@ export class Heartbeats {
     void this.#wakes.check()
     const { node, owner } = this.#init
     const [owners] = await writeHeartbeat(this.#query, { owner, node: node() })
-    this.#wakes.counted(1 + (owners?.count ?? 0))
+    this.#wakes.setNodeCount(1 + (owners?.count ?? 0))
     const isSteady = performance.now() - this.#succeededMs < GAP_MS_MAX
     this.#succeededMs = performance.now()
     this.#succeededInARow = isSteady ? succeededBefore + 1 : 1

@@ -6,6 +6,7 @@
 
 import { createAdds } from './adds.ts'
 import { createChoices } from './choices.ts'
+import { createFetches, type Fetches } from './fetches.ts'
 import { gathered } from './gather.ts'
 import { PostgresJobTables } from './jobs.ts'
 import { adoptKeyless, heldKeys, removeSuperseded, waitingByKey } from './keys.ts'
@@ -37,7 +38,6 @@ import * as deliveries from './statements/deliveries.ts'
 import { findFingerprints } from './statements/insert.ts'
 import * as queues from './statements/queues.ts'
 import { storableText } from './storable-text.ts'
-import { createTakes, type Takes } from './takes.ts'
 import type { Wakes } from './wakes.ts'
 
 const ACKNOWLEDGED_AT_ONCE = 1_000
@@ -66,7 +66,7 @@ export class PostgresQueueTables {
    * a minute the others get the same answer. The decisions of one group depend on one another.
    */
   readonly choose: ReturnType<typeof createChoices>
-  readonly take: Takes['take']
+  readonly fetch: Fetches['fetch']
   readonly jobs: PostgresJobTables
   /** Tells the other nodes that a queue may have something for their consumers. */
   readonly wake: Wakes['wake']
@@ -74,7 +74,7 @@ export class PostgresQueueTables {
   readonly onWake: Wakes['onWake']
   readonly #deps: QueueTablesDeps
   readonly #query: Query
-  readonly #keep: Takes['keep']
+  readonly #retain: Fetches['retain']
   #onReplaced: (replaced: readonly SharedReplaced[]) => void = () => {}
   readonly #remove = gathered<Acknowledgement, SharedRemoved | undefined>({
     weightMax: ACKNOWLEDGED_AT_ONCE,
@@ -88,9 +88,9 @@ export class PostgresQueueTables {
     this.#query = query
     this.wake = wakes.wake
     this.onWake = wakes.onWake
-    const { keep, take } = createTakes(query, owner)
-    this.#keep = keep
-    this.take = take
+    const { retain, fetch } = createFetches(query, owner)
+    this.#retain = retain
+    this.fetch = fetch
     this.add = createAdds(query, (replaced) => this.#onReplaced(replaced))
     this.jobs = new PostgresJobTables(query, cluster)
     this.choose = createChoices(query, `${encodeURIComponent(cluster)} `)
@@ -101,7 +101,7 @@ export class PostgresQueueTables {
   /** Lists the queues of the cluster in the order of their creation, or only the given one. */
   async list(queue?: number): Promise<readonly SharedQueueState[]> {
     const found = await queues.listQueues(this.#query, { cluster: this.#deps.cluster, queue })
-    if (queue === undefined) this.#keep(new Set(found.map(({ number }) => number)))
+    if (queue === undefined) this.#retain(new Set(found.map(({ number }) => number)))
     return found
   }
 
@@ -171,7 +171,9 @@ export class PostgresQueueTables {
    * Adds what this node has delivered since its last call.
    * @returns The consumers that any node served in the last hour, or that have messages now.
    */
-  async served(delivered: readonly SharedDeliveries[]): Promise<readonly SharedService[]> {
+  async recordDeliveries(
+    delivered: readonly SharedDeliveries[],
+  ): Promise<readonly SharedService[]> {
     if (delivered.length > 0) {
       await queues.countDeliveries(this.#query, {
         node: this.#deps.node(),
@@ -259,7 +261,12 @@ export class PostgresQueueTables {
   }
 
   /** Records the progress of a delivery. Resolves with false if that delivery has ended. */
-  note(queue: number, claim: Claim, consumer: string, progress: string): Promise<boolean> {
+  recordProgress(
+    queue: number,
+    claim: Claim,
+    consumer: string,
+    progress: string,
+  ): Promise<boolean> {
     const report = { reporter: consumer, progress: storableText(progress) }
     return isOne(
       deliveries.recordProgress(this.#query, { ...this.#claimed(queue, claim), ...report }),
@@ -267,7 +274,7 @@ export class PostgresQueueTables {
   }
 
   /** Returns the latest reports of progress, with the newest last. */
-  async notes(queue: number, max: number): Promise<readonly SharedNote[]> {
+  async listProgress(queue: number, max: number): Promise<readonly SharedNote[]> {
     return (await deliveries.listProgress(this.#query, { queue, max })).reverse()
   }
 
@@ -287,7 +294,7 @@ export class PostgresQueueTables {
   }
 
   /** Promotes the messages whose delay is over, and reclaims the deliveries that timed out. */
-  async tend(): Promise<SharedChanges> {
+  async sweep(): Promise<SharedChanges> {
     // Superseded messages go first, so that none of them becomes ready.
     this.#onReplaced(await removeSuperseded(this.#query))
     const [failed, ready, resumed] = await Promise.all([
@@ -402,7 +409,7 @@ export class PostgresQueueTables {
   }
 
   /** Lists all dead letters without their bodies. */
-  letterNotes(queue: number): Promise<readonly SharedLetterNote[]> {
+  letterErrors(queue: number): Promise<readonly SharedLetterNote[]> {
     return deadLetters.listLetterErrors(this.#query, { queue })
   }
 

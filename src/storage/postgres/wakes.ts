@@ -54,7 +54,7 @@ export function createWakes({ checkMs = CHECK_MS, connect, notify, owner }: Wake
     notify(CHANNEL, texts).catch(() => {})
   }
 
-  function heard(text: string): void {
+  function onNotification(text: string): void {
     const [from, ...queues] = text.split(' ')
     if (from === owner) return
     for (const queue of queues) for (const listener of listeners) listener(Number(queue))
@@ -85,7 +85,7 @@ export function createWakes({ checkMs = CHECK_MS, connect, notify, owner }: Wake
     client = made
     made.on('error', () => drop(made))
     made.on('end', () => drop(made))
-    made.on('notification', ({ payload = '' }) => heard(payload))
+    made.on('notification', ({ payload = '' }) => onNotification(payload))
     try {
       await made.query(`LISTEN ${CHANNEL}`)
     } catch (error) {
@@ -127,7 +127,7 @@ export function createWakes({ checkMs = CHECK_MS, connect, notify, owner }: Wake
     },
     onWake: (listener: (queue: number) => void): void => void listeners.add(listener),
     /** How many nodes use the database, this one included. */
-    counted(nodes: number): void {
+    setNodeCount(nodes: number): void {
       isAlone = nodes <= 1
     },
     close(): void {

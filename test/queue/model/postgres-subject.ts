@@ -52,7 +52,7 @@ async function openQueue(
   })
 
   async function poll(): Promise<void> {
-    const { failed } = await store.tend()
+    const { failed } = await store.sweep()
     await Promise.all(failed.map((outcome) => queue.engine.settlements.timedOut(outcome)))
     await queue.engine.polled(await stored())
   }

@@ -282,7 +282,7 @@ export class PostgresEngine implements QueueEngine {
     const { counts, number, store } = this.#rows
     const [states, notes] = await Promise.all([
       store.list(number),
-      store.notes(number, NOTES_LISTED),
+      store.listProgress(number, NOTES_LISTED),
       this.jobs.refresh(),
     ])
     for (const found of states) await this.polled(found)

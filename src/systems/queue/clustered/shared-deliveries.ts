@@ -170,7 +170,7 @@ export class SharedDeliveries {
     const wanted = Math.min(max, this.#flightRoom)
     this.#asked += wanted
     const answer = store
-      .take(number, {
+      .fetch(number, {
         max: wanted,
         consumer,
         topics: patterns.includes('#') ? null : patterns,

@@ -270,7 +270,7 @@ class SharedQueues {
     const { clock, timers } = this.#deps.env
     const startedMs = clock.monotonic()
     try {
-      const { failed, ready } = await this.#store.tend()
+      const { failed, ready } = await this.#store.sweep()
       for (const outcome of failed)
         void this.#numbered(outcome.queue)?.engine.settlements.timedOut(outcome)
       for (const queue of ready) this.#numbered(queue)?.engine.wakeUps.wakeAllNodes()
@@ -456,7 +456,10 @@ class SharedQueues {
       [...counts].map(([consumer, taken]) => ({ queue, consumer, taken })),
     )
     try {
-      const services = Map.groupBy(await this.#store.served(deliveries), ({ queue }) => queue)
+      const services = Map.groupBy(
+        await this.#store.recordDeliveries(deliveries),
+        ({ queue }) => queue,
+      )
       for (const queue of this.#queues.values())
         queue.engine.noteServices(services.get(queue.number) ?? [])
     } catch {

@@ -87,7 +87,12 @@ export class SharedSettlements implements Settlements {
     ...[id, consumer, text, attempt]: Parameters<Queue['noteProgress']>
   ): Promise<boolean> {
     const { number, store } = this.#rows
-    const isNoted = await store.note(number, this.#claimOf(id, consumer, attempt), consumer, text)
+    const isNoted = await store.recordProgress(
+      number,
+      this.#claimOf(id, consumer, attempt),
+      consumer,
+      text,
+    )
     if (isNoted) await this.jobs.progressed(id, text)
     return isNoted
   }

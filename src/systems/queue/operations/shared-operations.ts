@@ -55,7 +55,7 @@ export class SharedOperations implements MessageOperations {
 
   async letters(): Promise<readonly LetterNote[]> {
     const { number, store } = this.#deps
-    return (await store.letterNotes(number)).map(({ detail, diedAt, id, reason }) => ({
+    return (await store.letterErrors(number)).map(({ detail, diedAt, id, reason }) => ({
       id,
       error: errorOf({ detail, reason: reason as DeadLetterReason }),
       diedAt,

@@ -20,14 +20,14 @@ import {
 } from './statements/fetch.ts'
 
 /** The most messages that one statement fetches. */
-const TAKEN_MAX = 1_000
+const FETCHED_MAX = 1_000
 /** Other nodes may begin the same keys again and again. */
 const TRIES = 5
 
-export type Takes = ReturnType<typeof createTakes>
+export type Fetches = ReturnType<typeof createFetches>
 
 /** @param owner this run of this node */
-export function createTakes(query: Query, owner: string) {
+export function createFetches(query: Query, owner: string) {
   /** The function that batches the requests of each queue. */
   const lines = new Map<number, (request: SharedRequest) => Promise<SharedTakes>>()
   /** Queues in which messages had a key. */
@@ -67,7 +67,7 @@ export function createTakes(query: Query, owner: string) {
     const known = lines.get(queue)
     if (known !== undefined) return known
     const line = gathered<SharedRequest, SharedTakes>({
-      weightMax: TAKEN_MAX,
+      weightMax: FETCHED_MAX,
       weightOf: ({ max }) => max,
       async run(requests) {
         const [first] = requests as [SharedRequest]
@@ -80,7 +80,7 @@ export function createTakes(query: Query, owner: string) {
         return requests.map(({ max }) => {
           const start = end
           end += max
-          return takes(found, start, end)
+          return partOf(found, start, end)
         })
       },
     })
@@ -89,13 +89,13 @@ export function createTakes(query: Query, owner: string) {
   }
 
   return {
-    async take(queue: number, request: SharedRequest): Promise<SharedTakes> {
+    async fetch(queue: number, request: SharedRequest): Promise<SharedTakes> {
       return request.consumer === undefined
-        ? takes(await rows(queue, request, request.max), 0, request.max)
+        ? partOf(await rows(queue, request, request.max), 0, request.max)
         : lineOf(queue)(request)
     },
     /** Forgets all queues but these. */
-    keep(queues: ReadonlySet<number>): void {
+    retain(queues: ReadonlySet<number>): void {
       for (const queue of lines.keys()) if (!queues.has(queue)) lines.delete(queue)
       for (const queue of keyed) if (!queues.has(queue)) keyed.delete(queue)
     },
@@ -112,7 +112,7 @@ function statementFor(
 }
 
 /** Returns the part of a batch that belongs to one request. */
-function takes(found: readonly Fetched[], start: number, end: number): SharedTakes {
+function partOf(found: readonly Fetched[], start: number, end: number): SharedTakes {
   const messages = found.slice(start, end).filter(({ place }) => place !== null)
   return { messages, waitSeconds: found[0]?.wait ?? 0 }
 }
