@@ -17,10 +17,10 @@ interface NodeProcess {
 }
 
 const { process } = globalThis as { process?: NodeProcess }
-const hooks = process?.getBuiltinModule?.('async_hooks')
-const storage = hooks && new hooks.AsyncLocalStorage()
 /** Before Node.js 24, the storage slows every promise of the process once it has been used. */
 const isStorageCheap = Number.parseInt(process?.versions?.node ?? '', 10) >= 24
+const hooks = isStorageCheap ? process?.getBuiltinModule?.('async_hooks') : undefined
+const storage = hooks && new hooks.AsyncLocalStorage()
 
 export class OwnHandler {
   #isOnStack = false
@@ -30,19 +30,15 @@ export class OwnHandler {
     return this.#isOnStack || (run?.owner === this && !run.isOver)
   }
 
-  /**
-   * Wraps a handler. Where the storage is costly, it follows only handlers whose source has the
-   * word `stop`. Any other handler is recognised until its first `await`.
-   */
+  /** Wraps a handler. Without the storage, it is recognised only until its first `await`. */
   track<Args extends unknown[]>(handle: (...args: Args) => unknown): typeof handle {
-    const followed = isStorageCheap || /\bstop\b/.test(String(handle)) ? storage : undefined
     return (...args) => {
       const run = { owner: this, isOver: true }
       this.#isOnStack = true
       try {
         const result =
-          followed === undefined ? handle(...args) : followed.run(run, () => handle(...args))
-        if (followed === undefined || !isThenable(result)) return result
+          storage === undefined ? handle(...args) : storage.run(run, () => handle(...args))
+        if (storage === undefined || !isThenable(result)) return result
         run.isOver = false
         return Promise.resolve(result).finally(() => Object.assign(run, { isOver: true }))
       } finally {
