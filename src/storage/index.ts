@@ -50,6 +50,7 @@ export type {
   SharedMessage,
   SharedOutcome,
   SharedQueueState,
+  SharedRemoved,
   SharedReplaced,
   SharedSchedule,
   SharedService,

@@ -71,7 +71,12 @@ const INGRESS_LIMIT = 2
  */
 const NOT_FOUND_ANSWERS_MAX = 3
 /** Functions that hand over a message. `close()` lets their calls finish. */
-const SENDING: ReadonlySet<string> = new Set(['queue_send', 'queue_send_many', 'queue_job_submit'])
+const SENDING: ReadonlySet<string> = new Set([
+  'queue_send',
+  'queue_send_many',
+  'queue_job_submit',
+  'queue_job_submit_many',
+])
 
 /** A request that can be sent to one endpoint after another. */
 interface ClusterRequest {

@@ -86,7 +86,10 @@ export interface Consumer extends AsyncDisposable {
   readonly running: number
   /**
    * Stops receiving messages. Resolves when the messages in progress have been handled and
-   * acknowledged. Inside the consumer's own handler, it does not wait for them. Never rejects.
+   * acknowledged. Never rejects.
+   *
+   * Inside the consumer's own handler, it does not wait for them. In browsers and on Node.js 22,
+   * that holds only before the handler's first `await`, so call it there without awaiting it.
    */
   stop(): Promise<void>
 }
@@ -120,6 +123,16 @@ interface TakenMessage {
   readonly created_at: number
 }
 
+/** A job whose handler has returned, and whose result has not been sent. */
+interface Completion {
+  readonly work: Work
+  readonly result: RawJson
+}
+
+/** Limits the results of jobs that are completed in one request. */
+const COMPLETION_CHARACTERS_MAX = 16_000
+/** What a completion counts for besides its id and its result. */
+const COMPLETION_CHARACTERS = 16
 /** How long the node holds a receive request open while the queue is empty (long poll). */
 const WAIT_SECONDS = 20
 /**
@@ -176,6 +189,10 @@ export class QueueConsumer<T> implements Consumer {
   #open = 0
   /** The messages handled in this turn of the event loop, which are acknowledged together. */
   #handled: Work[] = []
+  /** The jobs that were completed in this turn, and the size of their results. */
+  #completed: Completion[] = []
+  #completedCharacters = 0
+  #canCompleteMany = true
   /** Nodes of older releases cannot extend the visibility timeout of a message. */
   #canExtend = true
   /** Nodes of older releases accept acknowledgements only one at a time. */
@@ -251,6 +268,7 @@ export class QueueConsumer<T> implements Consumer {
       }
       // Acknowledge first, because the queue may hold back other messages until these are settled.
       this.#acknowledge()
+      this.#sendCompletions()
       try {
         this.#receiving = this.#receive()
         await this.#receiving
@@ -348,7 +366,7 @@ export class QueueConsumer<T> implements Consumer {
         const reports = job.end()
         // The result must leave before the next long poll, which would delay it at a Python node.
         if (reports !== undefined) await reports
-        void this.#complete(job, encoded, work, hasKey)
+        this.#complete(job, { work, result: encoded }, hasKey)
       } else if (this.#handled.push(work) === 1) queueMicrotask(this.#acknowledge)
       this.#running--
     } catch (error) {
@@ -471,12 +489,54 @@ export class QueueConsumer<T> implements Consumer {
     )
   }
 
-  /** Acknowledges a job with its result. Never rejects. */
-  async #complete(job: JobMessage<T>, result: RawJson, work: Work, hasKey: boolean): Promise<void> {
-    const { attempt, messageId } = job
-    if (job.isWithdrawn || job.isSettled) await this.#letGo(work, hasKey && !job.isSettled)
-    else await this.#settle('queue_job_complete', { job_id: messageId, attempt, result })
-    this.#end(work)
+  /** Acknowledges a job with its result, together with the others of this turn. */
+  #complete(job: JobMessage<T>, completion: Completion, hasKey: boolean): void {
+    const { result, work } = completion
+    if (job.isWithdrawn || job.isSettled)
+      return void this.#letGo(work, hasKey && !job.isSettled).then(() => this.#end(work))
+    const characters = COMPLETION_CHARACTERS + work.messageId.length + result.text.length
+    if (this.#completedCharacters + characters > COMPLETION_CHARACTERS_MAX) this.#sendCompletions()
+    this.#completedCharacters += characters
+    if (this.#completed.push(completion) === 1) queueMicrotask(this.#sendCompletions)
+  }
+
+  readonly #sendCompletions = (): void => {
+    const done = this.#completed
+    if (done.length === 0) return
+    this.#completed = []
+    this.#completedCharacters = 0
+    void this.#completeAll(done)
+  }
+
+  /** Completes jobs in one request if possible, or else individually. Never rejects. */
+  async #completeAll(done: readonly Completion[]): Promise<void> {
+    const isBatch = done.length > 1 && this.#canCompleteMany
+    if (!isBatch || !(await this.#completeTogether(done))) {
+      const isRepeated = isBatch && this.#canCompleteMany
+      const completeOne = ({ result, work: { attempt, messageId } }: Completion) =>
+        this.#settle('queue_job_complete', { job_id: messageId, attempt, result }, isRepeated)
+      await Promise.all(done.map(completeOne))
+    }
+    for (const { work } of done) this.#end(work)
+  }
+
+  /** Resolves with false if the jobs must be completed individually instead. */
+  async #completeTogether(done: readonly Completion[]): Promise<boolean> {
+    try {
+      const messages = done.map(({ result, work }) => [work.messageId, work.attempt, result.text])
+      const answer = await this.#ask('queue_job_complete_many', { messages })
+      for (const id of (answer as { readonly not_acknowledged: string[] }).not_acknowledged)
+        this.#logDroppedResult(id)
+      return true
+    } catch (error) {
+      if (isConnectionError(error) || error instanceof SendBufferFullError) return false
+      if (hasQueueFailed(error) && !lacksJobs(error)) {
+        void this.#report(error)
+        return true
+      }
+      this.#canCompleteMany = false
+      return false
+    }
   }
 
   /**
@@ -568,7 +628,7 @@ export class QueueConsumer<T> implements Consumer {
       if (isConnectionError(error)) return false
       // The queue tried and failed, for example because its disk is full. If asked again, it would
       // only answer that it is no longer waiting for these messages.
-      if (error instanceof RpcError && error.rpcCode === RPC_CODES.executionFailed) {
+      if (hasQueueFailed(error)) {
         void this.#report(error)
         return true
       }
@@ -668,4 +728,8 @@ export class QueueConsumer<T> implements Consumer {
  */
 function isConnectionError(error: unknown): boolean {
   return isPassing(error) || error instanceof ResultUnknownError
+}
+
+function hasQueueFailed(error: unknown): boolean {
+  return error instanceof RpcError && error.rpcCode === RPC_CODES.executionFailed
 }

@@ -162,8 +162,9 @@ function isRetryable(error: unknown, wasSeen: boolean): boolean {
  */
 export function lacksJobs(error: unknown): boolean {
   if (error instanceof CommandNotFoundError) return true
-  return (
-    error instanceof RpcError &&
-    MISSING_FUNCTION_TEXT.read(error.message)?.startsWith('queue_job_') === true
-  )
+  if (!(error instanceof RpcError)) return false
+  const named = (error.explanation as { readonly missing_function?: unknown } | null)
+    ?.missing_function
+  // A node of release 0.3.0 names the function only in its message.
+  return String(named ?? MISSING_FUNCTION_TEXT.read(error.message)).startsWith('queue_job_')
 }

@@ -7,6 +7,7 @@ import { RequestTimeoutError } from '../errors.ts'
 import type { Job, JobId, JobStatus, JobWaitOptions, SubmitOptions } from './job-api.ts'
 import { jobErrorOf } from './job-errors.ts'
 import { type CallForJobs, JobFollowers } from './job-followers.ts'
+import { JobSubmitter } from './job-submitter.ts'
 import { progressIn } from './progress-text.ts'
 import { messageOptionsOf, type SendToQueue } from './queue-sender.ts'
 import { refusedSend } from './refused-send.ts'
@@ -27,8 +28,16 @@ export class Jobs {
   readonly followers: JobFollowers
   readonly checks: ContractChecks | undefined
   readonly #send: SendToQueue
+  readonly #submitter: JobSubmitter
 
-  constructor(env: Env, call: CallForJobs, send: SendToQueue, checks?: ContractChecks) {
+  constructor(
+    env: Env,
+    call: CallForJobs,
+    send: SendToQueue,
+    checks?: ContractChecks,
+    submitter = new JobSubmitter({ call, flushMessages() {} }),
+  ) {
+    this.#submitter = submitter
     this.checks = checks
     this.#send = send
     this.timers = env.timers
@@ -59,21 +68,13 @@ export class Jobs {
       ...(policy !== undefined && { on_dependency_failure: policy }),
       ...(MUST_EXIST in options && { must_exist: true }),
     }
-    const answer = await this.call({ kwargs, idempotent: messageId !== null }, 'queue_job_submit')
-    const {
-      error_code: code,
-      error_message: problem,
-      is_new: isNew,
-      job_id: id,
-    } = answer as {
-      readonly error_code?: string
-      readonly is_new?: boolean
-      readonly job_id: string
-      readonly error_message: string | null
-    }
-    if (problem !== null) throw refusedSend(problem, code)
-    onAnswer?.(isNew)
-    return id
+    const isPlain =
+      (messageId ?? topic ?? policy) === undefined &&
+      after.length + Object.keys(kwargs.options).length === 0
+    const answer = await this.#submitter.submit(kwargs, isPlain)
+    if (answer.error_message !== null) throw refusedSend(answer.error_message, answer.error_code)
+    onAnswer?.(answer.is_new)
+    return answer.job_id
   }
 
   submitted<R>(queue: string, id: string, isNew?: boolean): Job<R> {

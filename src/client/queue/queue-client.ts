@@ -27,10 +27,11 @@ import type { Job, JobListing, SubmitOptions } from './job-api.ts'
 import { Jobs } from './job-handle.ts'
 import { createJobListing } from './job-listing.ts'
 import { withOwner } from './job-owner.ts'
+import { JobSubmitter } from './job-submitter.ts'
 import { createQueueManagement, declareQueue } from './management.ts'
 import type { DeclaredQueue, QueueManagement, QueueOptions } from './management-api.ts'
 import { OwnHandler } from './own-handler.ts'
-import { QueueSender, type SendOptions } from './queue-sender.ts'
+import { QueueSender, type SendOptions, type SendToQueue } from './queue-sender.ts'
 import type { QueuedMessage } from './queued-message.ts'
 
 type Handler<T> = (message: QueuedMessage<T>) => unknown
@@ -57,7 +58,15 @@ export abstract class QueueClient {
   readonly #sender = new QueueSender((options, fun, ...args) =>
     this.callWith(options, fun, ...args),
   )
-  readonly #sendToQueue = this.#sender.send
+  /** At any time, only this or the sender has collected something, which keeps the order. */
+  readonly #submitter = new JobSubmitter({
+    call: (options, fun, ...args) => this.callWith(options, fun, ...args),
+    flushMessages: () => this.#sender.flush(),
+  })
+  readonly #sendToQueue: SendToQueue = (queue, payload, options) => {
+    this.#submitter.flush()
+    return this.#sender.send(queue, payload, options)
+  }
   /** The consumers that have not ended. */
   readonly #running = new Set<Pick<QueueConsumer<unknown>, 'leave'>>()
   readonly #scopeDeps: HandlerScopesDeps
@@ -216,6 +225,7 @@ export abstract class QueueClient {
       (options, fun) => this.callWith(options, fun),
       this.#sendToQueue,
       this.checks,
+      this.#submitter,
     )
     return this.#cachedJobs
   }
@@ -223,6 +233,7 @@ export abstract class QueueClient {
   /** Clients call this before each request, so that it cannot overtake earlier messages. */
   protected flushSends(): void {
     this.#sender.flush()
+    this.#submitter.flush()
   }
 
   /**

@@ -2,6 +2,7 @@
 import {
   encodeJson,
   errorLine,
+  MpregError,
   NODE_STOPPING,
   RawJson,
   RPC_CODES,
@@ -12,7 +13,7 @@ import {
 /**
  * Converts a thrown value into an error object. An {@link RpcError}, or any value with a numeric
  * `code` and a `message`, is passed on unchanged. Everything else becomes "execution failed", with
- * one line of details.
+ * one line of details. An {@link MpregError} can add an `explanation` for programs to read.
  */
 export function failureObject(error: unknown, withStack: boolean): RpcErrorObject {
   const line = errorLine(error)
@@ -41,6 +42,9 @@ export function failureObject(error: unknown, withStack: boolean): RpcErrorObjec
     code: RPC_CODES.executionFailed,
     message: 'RPC execution failed',
     details: typeof stack === 'string' ? `${stack}\n${line}` : line,
+    ...(error instanceof MpregError &&
+      'explanation' in error &&
+      error.explanation !== undefined && { explanation: error.explanation }),
   }
 }
 

@@ -219,10 +219,12 @@ export const completeJobs = statement<
           ELSE mpreg.with_attempt(j.attempt_log, excluded.attempts,
             ARRAY[excluded.attempt_log->0->>1],
             coalesce(j.started, to_timestamp((excluded.attempt_log->0->2)::float8)), NULL) END
-    WHERE j.state = 'queued')
+    WHERE j.state = 'queued'
+    RETURNING queue, name, progress, progress_count)
   SELECT place, key IS NOT NULL AS "hasKey",
-         1000 * date_part('epoch', now() - due + pulled_for * interval '1 s') AS ms
-  FROM m`)
+         1000 * date_part('epoch', now() - due + pulled_for * interval '1 s') AS ms,
+         attempt AS attempts, to_json(progress)::text AS progress, progress_count AS "progressCount"
+  FROM m LEFT JOIN completed USING (queue, name)`)
 
 /** The result becomes the outcome if a subscriber of a node acknowledges the same attempt. */
 export const offerResult = statement<OneJob & { attempt: number | undefined; result: string }>(`

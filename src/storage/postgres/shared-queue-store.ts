@@ -148,6 +148,11 @@ export interface SharedRemoved {
   readonly ms: number
   /** Others of its key may have waited for it. */
   readonly hasKey: boolean
+  /** If a job was completed with a result, its progress as a JSON list of strings. */
+  readonly progress?: string | null
+  /** These two count only if `progress` is a string. */
+  readonly progressCount?: number
+  readonly attempts?: number
 }
 
 export interface SharedFailure {

@@ -45,6 +45,7 @@ export const queueSystem: SystemDefinition<NodeQueues, QueueSystemSnapshot> = {
       'queue_cancel_receive',
       'queue_extend',
       'queue_job_complete',
+      'queue_job_complete_many',
       'queue_job_dependencies',
       'queue_job_details',
       'queue_job_history',
@@ -58,7 +59,7 @@ export const queueSystem: SystemDefinition<NodeQueues, QueueSystemSnapshot> = {
       'queue_note_work',
       'queue_progress',
     ],
-    queue_job_submit: ['queue_job_status'],
+    queue_job_submit: ['queue_job_status', 'queue_job_submit_many'],
   },
   whereNone:
     'declare a queue first (in a program: declareQueue), or start a node with --enable-queue',

@@ -79,7 +79,7 @@ export class PostgresEngine implements QueueEngine {
     this.#letters = new SharedLetters(rows)
     this.settlements = new SharedSettlements(rows, this.#letters)
     this.jobs = this.settlements.jobs
-    this.wakeUps.listen(() => this.jobs.look())
+    this.wakeUps.listen((cause) => cause === 'added' || this.jobs.look())
     this.#deliveries = new SharedDeliveries(rows, this.settlements, onDelivered)
     this.operations = new SharedOperations({
       number,

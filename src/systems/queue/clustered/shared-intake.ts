@@ -121,7 +121,8 @@ export class SharedIntake implements Intake {
     if (added.isNew) {
       counts.add('waiting', 1)
       const result = state.accepted(message)
-      if (message.options.delay_seconds === 0) wakeUps.wakeAllNodes()
+      const { delay_seconds: delay, replace_key: replaceKey } = message.options
+      if (delay === 0) wakeUps.wakeAllNodes(replaceKey === undefined ? 'added' : 'any')
       return result
     }
     if (added.isRepeated !== true) return state.refused(id, queueRefusal('duplicate_message'))

@@ -91,6 +91,10 @@ class SharedQueues {
   #delivered = new Map<number, Map<string, number>>()
   readonly #cancels = new Set<Cancel>()
   #looking = Promise.resolve()
+  /** The look that has not begun yet. It serves every caller that asks until then. */
+  #nextLook: Promise<void> | undefined
+  /** The latest wait for each queue that a caller has asked for, and that was unknown here. */
+  readonly #sought = new Map<string, Promise<void>>()
   #isClosed = false
   /** Counting a million jobs takes a while, so a review does not start before this time. */
   #nextReviewMs = 0
@@ -222,6 +226,11 @@ class SharedQueues {
 
   /** Sends to a queue, which is made first if it is missing and the configuration says so. */
   submit(...args: Parameters<Queues['submit']>): ReturnType<Queues['submit']> {
+    const wait = this.lookFor(args[0])
+    return wait === undefined ? this.#submit(...args) : wait.then(() => this.#submit(...args))
+  }
+
+  #submit(...args: Parameters<Queues['submit']>): ReturnType<Queues['submit']> {
     const [name] = args
     if (!this.#config.autoCreate || this.#isClosed || this.#queues.has(name))
       return this.local.submit(...args)
@@ -315,9 +324,23 @@ class SharedQueues {
 
   /** One look after another: an older one must not undo what a newer one found. */
   #look(): Promise<void> {
-    const next = this.#looking.then(async () => this.#apply(await this.#store.list()))
-    this.#looking = next.catch(() => {})
-    return next
+    if (this.#nextLook !== undefined) return this.#nextLook
+    this.#nextLook = this.#looking.then(async () => {
+      this.#nextLook = undefined
+      this.#apply(await this.#store.list())
+    })
+    this.#looking = this.#nextLook.catch(() => {})
+    return this.#nextLook
+  }
+
+  /** See {@link Queues.lookFor}. */
+  lookFor(name: string, isElsewhere?: () => boolean): Promise<void> | undefined {
+    const before = this.#sought.get(name)
+    if (this.#queues.has(name) || this.#isClosed || isElsewhere?.() === true) return before
+    const forget = () => void (this.#sought.get(name) === wait && this.#sought.delete(name))
+    const wait: Promise<void> = this.#look().then(forget, forget)
+    this.#sought.set(name, wait)
+    return wait
   }
 
   #apply(found: readonly SharedQueueState[]): void {
@@ -496,6 +519,7 @@ export function createSharedQueues(deps: SharedQueuesDeps, config: QueuesConfig)
     ...local,
     moving: undefined,
     autoCreates: config.autoCreate,
+    lookFor: (...args) => queues.lookFor(...args),
     create: () => onlyDurably('create', 'node.declareQueue()'),
     remove: () => onlyDurably('remove'),
     send: () => onlyDurably('send', 'node.send()'),

@@ -53,11 +53,14 @@ export class RowCounts implements MessageCounts {
   }
 }
 
+/** `added` means that this node has added a message, and has changed no other. */
+type WakeCause = 'added' | 'any'
+
 /** Tells consumers that the queue may have something for them. */
 export class WakeUps {
   readonly #store: SharedQueueStore
   readonly #number: number
-  readonly #listeners: (() => void)[] = []
+  readonly #listeners: ((cause: WakeCause) => void)[] = []
   #count = 0
 
   constructor(store: SharedQueueStore, number: number) {
@@ -70,18 +73,18 @@ export class WakeUps {
     return this.#count
   }
 
-  listen(listener: () => void): void {
+  listen(listener: (cause: WakeCause) => void): void {
     this.#listeners.push(listener)
   }
 
-  wakeThisNode(): void {
+  wakeThisNode(cause: WakeCause = 'any'): void {
     this.#count++
-    for (const listener of this.#listeners) listener()
+    for (const listener of this.#listeners) listener(cause)
   }
 
-  wakeAllNodes(): void {
+  wakeAllNodes(cause: WakeCause = 'any'): void {
     this.#store.wake(this.#number)
-    this.wakeThisNode()
+    this.wakeThisNode(cause)
   }
 }
 

@@ -44,6 +44,7 @@ export class SharedSettlements implements Settlements {
       complete: (claim) => this.#complete(claim),
       suspended: (claim, ms) => this.#acknowledged(claim, { hasKey: true, ms }),
       changed: () => wakeUps.wakeAllNodes(),
+      wakeOtherNodes: () => store.wake(number),
     })
   }
 
@@ -115,8 +116,10 @@ export class SharedSettlements implements Settlements {
     const { number, state, store } = this.#rows
     return retried(state, async () => {
       const removed = await store.remove(number, claim)
-      if (removed !== undefined) this.#acknowledged(claim, removed)
-      return removed !== undefined
+      if (removed === undefined) return false
+      this.#acknowledged(claim, removed)
+      this.jobs.completed(claim, removed)
+      return true
     })
   }
 

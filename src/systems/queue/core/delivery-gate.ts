@@ -7,6 +7,8 @@ export type StopReason =
   | 'held'
   /** The messages are moving to the queue of another node. */
   | 'transferring'
+  /** Another queue of the name may know outcomes of the jobs that wait here. */
+  | 'merging'
   /** The delivery of a possible poison message is being written to the store. */
   | 'recording'
   | 'closed'

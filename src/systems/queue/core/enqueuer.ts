@@ -126,7 +126,9 @@ export class Enqueuer implements Intake {
   async takeOver(all: readonly QueueMessage[]): Promise<void> {
     // A sender that got no answer from the other queue has repeated its message here.
     const messages = all
-      .filter(({ message_id }) => !this.#state.sends.isAcceptedHere(message_id))
+      .filter(
+        (one) => !this.#state.sends.isAcceptedHere(one.message_id) || this.#state.jobs.expects(one),
+      )
       .map((message) => ({
         repeatKey: message.message_id,
         message: { ...message, message_id: this.freeId(message.message_id) },

@@ -3,8 +3,12 @@
  * stays in its queue until the other node has it; it is not delivered meanwhile. What consumers
  * have already they acknowledge here. The node that asks for this is in merging/queue-transfer.ts.
  */
+import { hasEnded } from '../../../storage/index.ts'
 import type { DeadLetter, QueueMessage } from '../../../wire/index.ts'
 import type { JobEntry } from '../jobs/job-entries.ts'
+import { JobMovingError } from '../jobs/job-errors.ts'
+import { isJob } from '../jobs/job-store.ts'
+import { LeavingJobs } from '../jobs/job-transfer.ts'
 import type { MessageStore } from '../storage/message-store.ts'
 import { type Contents, inOrder } from './contents.ts'
 import type { Enqueuer } from './enqueuer.ts'
@@ -25,6 +29,8 @@ export interface LeavingMessage {
   readonly stored: StoredMessage | undefined
 }
 
+const ENDED = ['cancelled', 'completed', 'failed', 'expired', 'removed']
+
 export class MessageTransfer {
   readonly #state: LocalQueueState
   readonly #contents: Contents
@@ -36,8 +42,8 @@ export class MessageTransfer {
   #found: StoredMessage[] = []
   /** Dead letters of other queues, in a queue that is in memory only. */
   #deadLettersTaken = 0
-  /** When {@link finalJobs} was last called. */
-  #finalJobsMs = 0
+  /** When {@link endedJobs} was last called for all jobs. */
+  #endedJobsMs = 0
 
   constructor(
     state: LocalQueueState,
@@ -137,27 +143,65 @@ export class MessageTransfer {
     return this.#state.sends.keys()
   }
 
+  runningJobs(): string[] {
+    return this.#state.jobs.attempts.ids()
+  }
+
   /**
-   * Yields the cancelled and completed jobs. They leave first, so that the other queue does not run
-   * a job of the same id in the meantime.
+   * Yields the ended jobs. They leave first, so that the other queue does not run a job of the same
+   * id in the meantime.
+   * @param ids If given, only these jobs count.
    */
-  finalJobs(): AsyncIterable<readonly JobEntry[]> {
-    this.#finalJobsMs = this.#state.jobs.nowMs()
-    return this.#state.jobs.leaving(['cancelled', 'completed'])
+  endedJobs(bytesMax: number, ids?: readonly string[]): AsyncIterable<JobEntry> {
+    if (ids !== undefined) return this.#leavingJobs(bytesMax).withIds(ids, hasEnded)
+    this.#endedJobsMs = this.#state.jobs.nowMs()
+    return this.#leavingJobs(bytesMax).inStates(ENDED)
+  }
+
+  /** Yields the parts of the jobs in a batch. They must arrive before the messages do. */
+  queuedJobs(bytesMax: number, batch: readonly LeavingMessage[]): AsyncIterable<JobEntry> {
+    const ids = batch.flatMap(({ message }) => (isJob(message) ? message.message_id : []))
+    return this.#leavingJobs(bytesMax).withIds(ids, ({ state }) => state === 'queued')
   }
 
   /** Yields the other jobs without a message. They leave last, because until then jobs end here. */
-  async *remainingJobs(): AsyncIterable<readonly JobEntry[]> {
-    yield* this.#state.jobs.leaving(['cancelled', 'completed'], this.#finalJobsMs)
-    yield* this.#state.jobs.leaving(['blocked', 'failed', 'expired', 'removed'])
+  async *remainingJobs(bytesMax: number): AsyncIterable<JobEntry> {
+    const jobs = this.#leavingJobs(bytesMax)
+    yield* jobs.inStates(ENDED, this.#endedJobsMs)
+    yield* jobs.inStates(['blocked', 'suspended'])
+  }
+
+  #leavingJobs(bytesMax: number): LeavingJobs {
+    const { jobs, journal, name } = this.#state
+    return new LeavingJobs(name, jobs.archive, journal, bytesMax)
   }
 
   // --- messages that arrive ---
 
-  /** @throws StorageError (by way of the promise) */
+  /** Returns whether one of these jobs, or else any job, is open in this queue. */
+  hasOpenJob(ids?: readonly string[]): boolean {
+    const { jobs } = this.#state
+    if (ids === undefined) return jobs.queued.size + jobs.blocked.size + jobs.suspended > 0
+    return ids.map((id) => jobs.getNow(id)).some((job) => job !== undefined && !hasEnded(job))
+  }
+
+  /** Stops or resumes deliveries. See merging/merge-holds.ts. */
+  hold(isHeld: boolean): void {
+    const { gate, isClosed, rounds } = this.#state
+    if (isHeld) gate.stop('merging')
+    else gate.lift('merging')
+    if (!isHeld && !isClosed) rounds.schedule()
+  }
+
+  /** Rejects with StorageError or JobMovingError. The other node then sends the entries again. */
   async takeOverJobs(entries: readonly JobEntry[]): Promise<void> {
-    this.#state.jobs.takeOver(entries)
-    await this.#state.journal?.written()
+    const { jobs, journal, messages, name, reserved } = this.#state
+    await journal?.flushed()
+    while (entries.some(([id]) => messages.get(id)?.place === 'recording')) await journal?.written()
+    const [movingId] = entries.find(([id]) => reserved.has(id)) ?? []
+    if (movingId !== undefined) throw new JobMovingError(name, movingId)
+    jobs.takeOver(entries)
+    await journal?.written()
   }
 
   /**

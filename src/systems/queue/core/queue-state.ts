@@ -24,7 +24,7 @@ import { IdempotentSends } from './idempotent-sends.ts'
 import { exceeds, type Sized } from './message-size.ts'
 import { type QueueObserver, QueueTally } from './queue-tally.ts'
 import { Receivers } from './receivers.ts'
-import { sendResult } from './send-result.ts'
+import { asRepeat, sendResult } from './send-result.ts'
 import { QueueSubscriptions } from './subscriptions.ts'
 
 export type { QueueObserver }
@@ -182,7 +182,7 @@ export class QueueState {
   /** Counts a repeated send, and returns the answer that the first one got. */
   repeated(messageId: string): QueueSendResult {
     this.tally.repeated()
-    return sendResult(this.env.clock, messageId, null, this.clusterIds)
+    return asRepeat(sendResult(this.env.clock, messageId, null, this.clusterIds))
   }
 
   /** Counts a refusal, and returns it as the answer to the sender. */

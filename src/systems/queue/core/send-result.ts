@@ -25,4 +25,15 @@ export function sendResult(
   return { ...result, error_message: text, error_code: code }
 }
 
+/** Notes that the queue had accepted the message before. Senders see an ordinary success. */
+export function asRepeat(result: QueueSendResult): QueueSendResult {
+  repeats.add(result)
+  return result
+}
+
+export function isRepeat(result: QueueSendResult): boolean {
+  return repeats.has(result)
+}
+
+const repeats = new WeakSet<QueueSendResult>()
 const NOBODY: readonly string[] = []

@@ -34,6 +34,7 @@ import {
   optional,
   parsed,
 } from './function-parts.ts'
+import { completeManyFunction, submitManyFunction } from './job-batch-functions.ts'
 import { jobRepairFunctions } from './job-repair-functions.ts'
 import { type QueueAccess, type QueueFunctionsDeps, QueueNotFoundError } from './queue-access.ts'
 import { queueFunction } from './queue-function.ts'
@@ -56,8 +57,14 @@ export function jobFunctions(
   jobs: NodeJobs,
   deps: QueueFunctionsDeps,
 ): SystemFunction[] {
+  const submit = submitFunction(access, jobs, deps)
+  const run = submit.run as (call: Call, ...values: unknown[]) => Promise<unknown>
+  const params = Object.values(submit.options.params ?? {}) as { readonly default?: unknown }[]
+  const defaults = params.slice(2).map((param) => param.default)
   return [
-    submitFunction(access, jobs, deps),
+    submit,
+    submitManyFunction(deps, (call, queue, payload) => run(call, queue, payload, ...defaults)),
+    completeManyFunction(access),
     statusFunction(access, jobs, deps),
     ...jobRepairFunctions(access, jobs),
     ...stepFunctions(access, jobs, deps.meters),
@@ -106,6 +113,9 @@ function submitFunction(
   deps: QueueFunctionsDeps,
 ): SystemFunction {
   const { host, meters, queues } = deps
+  /** It tells a client of this node that it may use `queue_job_submit_many`. */
+  const invitation = { frame_bytes_max: host.settings.clientMessageBytesMax }
+
   return declare(
     'queue_job_submit',
     'Sends a message to a queue as a job, whose outcome the queue keeps.',
@@ -159,7 +169,7 @@ function submitFunction(
           host.env.clock,
           { queue: queueName, origin: originOf(call), bytes: job.payload.text.length },
           () => jobs.submit(queue, call, job),
-        ),
+        ).then((answer) => (isLocal || id !== null ? answer : { ...answer, ...invitation })),
       )
     },
     { raw: true },

@@ -8,6 +8,7 @@ export const SETTLING: ReadonlySet<string> = new Set([
   'queue_ack_many',
   'queue_extend',
   'queue_job_complete',
+  'queue_job_complete_many',
   'queue_nack',
   'queue_progress',
 ] satisfies (keyof typeof QUEUE_FUNCTIONS)[])

@@ -37,7 +37,17 @@ export class QueueUnreachableError extends MpregError {
 }
 
 /** The node with the queue is of a release or an implementation that lacks the function. */
-export class QueueFunctionMissingError extends QueueUnreachableError {}
+export class QueueFunctionMissingError extends QueueUnreachableError {
+  /** It is sent to the caller with the error. */
+  readonly explanation: { readonly missing_function: string }
+
+  constructor(queue: string, node: string, fun: string) {
+    const remedy =
+      'A Python node only takes sends; start any other with --enable-queue, in this release'
+    super(queue, node, `${MISSING_FUNCTION_TEXT.write(fun)}. ${remedy}`)
+    this.explanation = { missing_function: fun }
+  }
+}
 
 export interface QueueFunctionsDeps {
   readonly host: SystemHost
@@ -204,13 +214,7 @@ export class QueueAccess {
     const entry =
       offered.find(({ node_id }) => node_id === node) ??
       (own && cluster && { ...own, node_id: node, cluster_id: cluster })
-    if (fabric === undefined || !entry) {
-      throw new QueueFunctionMissingError(
-        queue,
-        node,
-        `${MISSING_FUNCTION_TEXT.write(call.fun)}. A Python node only takes sends; start any other with --enable-queue, in this release`,
-      )
-    }
+    if (fabric === undefined || !entry) throw new QueueFunctionMissingError(queue, node, call.fun)
     const answer = await fabric.callNode(entry, { kwargs }, call)
     const why = routeFailure(answer)
     if (why !== undefined)
@@ -222,6 +226,14 @@ export class QueueAccess {
   announced(queue: string): readonly QueueEntry[] {
     const all = this.joined?.federation.directory.announced(queue) ?? []
     return all.filter((entry) => this.joined?.absent.isGivenUp(entry) !== true)
+  }
+
+  /** Returns whether another cluster, or a node with a storage of its own, announces the queue. */
+  isOutsideDatabase(queue: string): boolean {
+    return this.announced(queue).some(
+      ({ cluster_id, metadata }) =>
+        cluster_id !== this.clusterId || metadata.shared_id === undefined,
+    )
   }
 
   /** Returns the claim of this node's queue, if it has one. */

@@ -22,6 +22,7 @@ import { scheduleFunctions } from './schedule-functions.ts'
 import { sendFunctions } from './send-functions.ts'
 import { topicFunctions } from './topic-functions.ts'
 import { transactionFunction } from './transaction-function.ts'
+import { afterWaiting } from './waiting-calls.ts'
 
 /**
  * @returns the functions, and the part of them that works between calls: its node starts and closes
@@ -53,5 +54,8 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
     mergeFunction(access, deps.claims),
   ]
   const replaced = new ReplacedProcess(host, access)
-  return { functions: functions.map((fn) => replaced.awaiting(fn)), jobs, declaration }
+  const { lookFor } = queues
+  const found = (fn: SystemFunction) =>
+    lookFor ? afterWaiting(fn, (name) => lookFor(name, () => access.isOutsideDatabase(name))) : fn
+  return { functions: functions.map((fn) => replaced.awaiting(found(fn))), jobs, declaration }
 }

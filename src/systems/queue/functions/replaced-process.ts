@@ -2,11 +2,9 @@
  * Keeps calls to a queue from failing while a reload replaces the process that has it. Such calls
  * wait for the successor, in their order.
  */
-import type { Call } from '../../../rpc/index.ts'
 import type { SystemFunction, SystemHost } from '../../contract/index.ts'
 import type { QueueAccess } from './queue-access.ts'
-
-type Run = (call: Call, queue: string, ...rest: unknown[]) => unknown
+import { afterWaiting } from './waiting-calls.ts'
 
 const POLL_MS = 20
 /** How long a successor may take to announce the queue. A queue in memory may never return. */
@@ -25,18 +23,8 @@ export class ReplacedProcess {
 
   /** Returns the function itself on a node that runs alone, or if it is not about one queue. */
   awaiting(fn: SystemFunction): SystemFunction {
-    const [first] = Object.keys(fn.options.params ?? {})
-    if (this.#host.replacedNode === undefined || first !== 'queue_name') return fn
-    const unheld = fn.run as Run
-    const run: Run = (call, queue, ...rest) => {
-      const wait = this.#waits.get(queue) ?? this.#beginWait(queue)
-      if (wait === undefined) return unheld(call, queue, ...rest)
-      return wait.then(() => {
-        call.signal.throwIfAborted()
-        return unheld(call, queue, ...rest)
-      })
-    }
-    return { ...fn, run: run as SystemFunction['run'] }
+    if (this.#host.replacedNode === undefined) return fn
+    return afterWaiting(fn, (queue) => this.#waits.get(queue) ?? this.#beginWait(queue))
   }
 
   /** Returns undefined unless the queue is served only by the process that is being replaced. */

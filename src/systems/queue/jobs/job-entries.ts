@@ -14,6 +14,8 @@ interface EntryRecord extends Partial<Omit<JobRow, 'id'>> {
   /** `results` has JSON texts by their place in `after`. */
   readonly blocked?: BlockedJob & { readonly results: Readonly<Record<number, string>> }
   readonly parts?: readonly JobPart[]
+  /** The entry only carries parts, and more of the job follows. See job-transfer.ts. */
+  readonly isStaged?: true
 }
 
 export function newRow(id: string, state: string, nowMs: number): JobRow {
@@ -32,7 +34,7 @@ export function blockedParts({ after, ...message }: BlockedJob): JobPart[] {
 }
 
 export function readEntry([id, record]: JobEntry): { row: JobRow; parts: JobPart[] } {
-  const { blocked, parts = [], ...fields } = record
+  const { blocked, isStaged: _, parts = [], ...fields } = record
   const sinceMs = Math.round(record.sinceMs)
   const row = { ...newRow(id, record.state, sinceMs), ...fields, sinceMs }
   if (blocked === undefined) return { row, parts: [...parts] }
@@ -44,10 +46,6 @@ export function readEntry([id, record]: JobEntry): { row: JobRow; parts: JobPart
   return { row, parts: [...parts, ...blockedParts(job), ...outcomes] }
 }
 
-/**
- * An entry must fit in one frame, so `parts` must not have the results of dependencies. A blocked
- * or retried job asks the queues of its dependencies for them again.
- */
 export function entryOf({ id, ...row }: JobRow, parts: readonly JobPart[]): JobEntry {
   const textOf = (name: string) => parts.find((part) => part.name === name)?.value
   // The format has no nulls.

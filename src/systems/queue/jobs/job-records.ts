@@ -6,14 +6,7 @@
  * {@link JobArchive}.
  */
 import { type Cancel, copiedText, type Env } from '../../../base/index.ts'
-import {
-  hasEnded,
-  JOB_PARTS,
-  type JobPart,
-  type JobRow,
-  type JobScan,
-  readIntact,
-} from '../../../storage/index.ts'
+import { JOB_PARTS, type JobPart, type JobRow, readIntact } from '../../../storage/index.ts'
 import {
   type ConcreteQueueOptions,
   JOB_PROGRESS_KEPT,
@@ -23,15 +16,15 @@ import {
 import type { StoredMessage } from '../core/stored-message.ts'
 import { storedText } from '../storage/message-format.ts'
 import { JobArchive, type JobArchiveInit } from './job-archive.ts'
-import { entryOf, type JobEntry, newRow, readEntry } from './job-entries.ts'
+import { type JobEntry, newRow, readEntry } from './job-entries.ts'
 import { keyOf, traceIdOf } from './job-parts.ts'
 import { type BlockedListener, isJob } from './job-store.ts'
+import { ARRIVING, isFinal, replaces } from './job-transfer.ts'
 import { JobWatchers } from './job-watchers.ts'
 import { RunningAttempts } from './running-attempts.ts'
 
 /** Release 0.3.0 stored jobs under these keys: the queue's name, a line break, and the job's id. */
 export const JOBS = 'queue.jobs'
-const LEAVING_AT_ONCE = 200
 const TIDY_MS = 10_000
 const ERROR_CHARACTERS_MAX = 2_000
 /** Equal to the options of no message, so that a kept message spells out its own. */
@@ -129,10 +122,15 @@ export class JobRecords {
     return !isJob(message) || !isFinal(this.getNow(message.message_id))
   }
 
-  /** Returns false for a message of another queue whose job is open or has its outcome here. */
+  /** Returns false for a message of another queue if the copy of its job in this queue stays. */
   admitsMerged(message: QueueMessage): boolean {
-    const known = isJob(message) ? this.getNow(message.message_id) : undefined
-    return known === undefined || (hasEnded(known) && !isFinal(known))
+    const other = { state: 'queued', sinceMs: message.created_at * 1000 }
+    return !isJob(message) || replaces(other, this.getNow(message.message_id))
+  }
+
+  /** Returns whether the parts of the message's job have come ahead of it. */
+  expects(message: QueueMessage): boolean {
+    return isJob(message) && this.getNow(message.message_id)?.state === ARRIVING
   }
 
   /**
@@ -210,32 +208,6 @@ export class JobRecords {
   }
 
   // --- merging ---
-
-  /** Yields the jobs in the given states for the queue of another node, a page at a time. */
-  async *leaving(states: readonly string[], changedSinceMs = 0): AsyncGenerator<JobEntry[]> {
-    const { journal, name } = this.#init
-    const { table } = this.archive
-    let before: JobScan['before'] | undefined = { submittedMs: Number.MAX_SAFE_INTEGER, id: '' }
-    while (before !== undefined) {
-      await journal?.flushed()
-      const scan: JobScan = { states, before, sinceMs: 0, max: LEAVING_AT_ONCE }
-      const page = await table.scanJobs(name, scan)
-      const wanted = page.filter((job) => !hasEnded(job) || job.sinceMs >= changedSinceMs)
-      const rows = await table.readJobs(
-        name,
-        wanted.map(({ id }) => id),
-      )
-      const withParts = async (row: JobRow) => entryOf(row, await this.#partsBesidesResults(row.id))
-      if (rows.length > 0) yield await Promise.all(rows.map(withParts))
-      before = page[LEAVING_AT_ONCE - 1]
-    }
-  }
-
-  async #partsBesidesResults(id: string): Promise<JobPart[]> {
-    const { attempt, children, message, parent } = JOB_PARTS
-    const read = (prefix: string) => this.archive.table.jobParts(this.#init.name, id, prefix, '')
-    return (await Promise.all([attempt, children, message, parent].map(read))).flat()
-  }
 
   /** Sets the listener that decides about jobs from another queue. It may remove messages. */
   onMerged(listener: (entries: readonly JobEntry[]) => void): void {
@@ -337,11 +309,6 @@ export class JobRecords {
     })
     if (changes.length > 0) storage.now.queues.change(name, changes)
   }
-}
-
-/** A job with such an outcome never runs again, unless a caller retries it. */
-export function isFinal(job: JobRow | null | undefined): boolean {
-  return job?.state === 'cancelled' || job?.state === 'completed'
 }
 
 function shortened(error: string): string {

@@ -49,11 +49,8 @@ export interface JobStore {
   /** Ends a job that is blocked, suspended, waits or runs. False: it had ended, or is unknown. */
   cancel(id: string, reason: string): Promise<boolean>
 
-  /**
-   * Adds a job that waits for others, unless one has its id.
-   * @returns why the queue does not take it
-   */
-  block(id: string, job: BlockedJob): Promise<string | undefined>
+  /** Adds a job that waits for others, unless one has its id. */
+  block(id: string, job: BlockedJob): Promise<BlockAnswer>
   /** Undefined: the job is not blocked. */
   blockedJob(id: string): Promise<BlockedJob | undefined>
   /** The queue has accepted the message of a blocked job, now or before a crash. */
@@ -96,6 +93,12 @@ export interface JobStore {
 
   /** Of a shared queue, as of the last look at the database. */
   summary(): JobsSummary
+}
+
+export interface BlockAnswer {
+  readonly isNew: boolean
+  /** Why the queue does not take the job. */
+  readonly problem?: string
 }
 
 export type BlockedListener = (id: string, isBlocked: boolean) => void

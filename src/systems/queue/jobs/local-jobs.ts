@@ -25,8 +25,9 @@ import { storedText } from '../storage/message-format.ts'
 import { blockedParts, type JobEntry, newRow, readEntry } from './job-entries.ts'
 import { JobMovingError } from './job-errors.ts'
 import { jobMessageIn, keyOf, placeOf, referenceText, traceIdOf } from './job-parts.ts'
-import { isFinal, type JobRecords } from './job-records.ts'
+import type { JobRecords } from './job-records.ts'
 import {
+  type BlockAnswer,
   type BlockedJob,
   type BlockedListener,
   type FailedParent,
@@ -36,6 +37,8 @@ import {
   type StoredJob,
   WAITS_LISTED,
 } from './job-store.ts'
+
+import { ARRIVING, isHistory, replaces } from './job-transfer.ts'
 import { LocalSteps } from './local-steps.ts'
 
 export class LocalJobs implements JobStore {
@@ -142,15 +145,15 @@ export class LocalJobs implements JobStore {
     else if (row !== null) this.#backlog?.remove(row)
   }
 
-  async block(id: string, job: BlockedJob): Promise<string | undefined> {
+  async block(id: string, job: BlockedJob): Promise<BlockAnswer> {
     const records = this.#records
     const [known] = await this.#rows([id])
     if (known !== undefined || records.peek(id)) {
       await this.reports([id])
-      return undefined
+      return { isNew: false }
     }
     const problem = this.#state.blockProblem(records.blocked.size, job)
-    if (problem !== undefined) return problem
+    if (problem !== undefined) return { isNew: false, problem }
     const row = newRow(id, 'blocked', records.nowMs())
     this.#records.set(
       { ...row, key: keyOf(job.options), traceId: traceIdOf(job.options) },
@@ -162,7 +165,7 @@ export class LocalJobs implements JobStore {
       if (records.blocked.has(id)) records.remove(id)
       throw error
     }
-    return undefined
+    return { isNew: true }
   }
 
   async reopen(ended: StoredJob, job: BlockedJob): Promise<boolean> {
@@ -322,25 +325,46 @@ export class LocalJobs implements JobStore {
     }
   }
 
-  /**
-   * Adds the jobs of a queue that is merged into this one. If both know an id, a cancellation or a
-   * result wins over any other state, because its caller may have acted on it.
-   */
+  /** Adds the jobs of a queue that is merged into this one. See job-transfer.ts. */
   #takeOver(entries: readonly JobEntry[]): void {
-    for (const { parts, row } of entries.map(readEntry)) {
-      const known = this.#records.getNow(row.id)
-      if (known !== undefined && (isFinal(known) || !isFinal(row))) continue
-      this.#records.attempts.end(row.id, 'the job had already ended in a merged queue')
-      this.#records.set(row, parts)
-      if (known !== undefined) this.#withdraw(known)
-      const letter =
-        this.#state.deadLetters.isReserved(row.id) || !isFinal(row)
-          ? undefined
-          : this.#state.deadLetters.remove(row.id)
-      if (letter !== undefined) this.#state.journal?.record(['forget', letter])
-      if (hasEnded(row)) this.#records.archive.countEnded()
+    const records = this.#records
+    for (const entry of entries) {
+      const { parts, row } = readEntry(entry)
+      const own = records.getNow(row.id)
+      if (!replaces(row, own)) {
+        records.archive.writeParts(row.id, parts.filter(isHistory))
+        continue
+      }
+      if (own !== undefined && own.state !== ARRIVING) this.#giveUp(own, row)
+      if (entry[1].isStaged === true) {
+        records.set({ ...row, state: ARRIVING, sinceMs: records.nowMs() }, parts)
+        continue
+      }
+      records.set(row, parts)
+      if (hasEnded(row)) records.archive.countEnded()
+      if (row.state === 'suspended') {
+        records.suspended++
+        this.steps.wakeBy(row.wakeMs)
+      }
       if (row.cause !== null) this.#onFailedParent?.()
     }
+  }
+
+  /** Removes the message and the run of a job whose copy from another queue replaces it. */
+  #giveUp(own: JobRow, other: JobRow): void {
+    const { deadLetters, journal, name } = this.#state
+    const { archive, attempts } = this.#records
+    const { id } = own
+    attempts.end(id, 'the job had already ended in a merged queue')
+    if (own.state === 'suspended') this.#records.suspended--
+    this.#records.set({ ...own, state: ARRIVING, sinceMs: this.#records.nowMs(), row: null })
+    this.#withdraw(own)
+    for (const part of archive.now.jobPartSizes(name, id, ''))
+      if (!isHistory(part)) archive.write(['jobPart', id, part.name, null])
+    // A dead letter of a failed job may be the one that came from the other queue.
+    if (other.state === 'failed' || deadLetters.isReserved(id)) return
+    const letter = deadLetters.remove(id)
+    if (letter !== undefined) journal?.record(['forget', letter])
   }
 
   /** Returns the table once it has all changes so far. */
@@ -377,6 +401,7 @@ export class LocalJobs implements JobStore {
   /** Only the message knows whether a queued job waits or runs. */
   #withDelivery(job: ScannedJob): ScannedJob {
     if (this.#records.blocked.get(job.id)?.wakeMs === 0) return { ...job, state: 'waiting' }
+    if (job.state === ARRIVING) return { ...job, state: 'waiting' }
     if (job.state !== 'queued') return job
     const stored = this.#state.messages.get(job.id)
     const state = stored?.place === 'in_flight' ? 'running' : 'waiting'

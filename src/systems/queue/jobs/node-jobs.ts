@@ -19,6 +19,7 @@ import {
 } from '../../../wire/index.ts'
 import { isMessageId } from '../core/config.ts'
 import type { Queue } from '../core/queue.ts'
+import { isRepeat } from '../core/send-result.ts'
 import type { QueueAccess } from '../functions/queue-access.ts'
 import type { NodeQueues } from '../local/node-queues.ts'
 import { JobDependencies } from './job-dependencies.ts'
@@ -79,6 +80,7 @@ export class NodeJobs {
   readonly #lookups = new Map<Queue, Promise<boolean>>()
   /** The ids that are being submitted, each after its queue's name. */
   readonly #submitting = new Set<string>()
+  readonly #warned = new WeakSet<Queue>()
   /** Monotonic. */
   #startedMs = 0
 
@@ -145,7 +147,12 @@ export class NodeJobs {
     // Without the record, a job would be unknown after a crash until the node reads its message.
     if (refusal === null && queue.shared === undefined) await queue.jobs.reports([])
     if (refusal !== null || id === null || (await isKnown(queue, sentId)))
-      return { job_id: sentId, error_message: refusal, error_code, is_new: refusal === null }
+      return {
+        job_id: sentId,
+        error_message: refusal,
+        error_code,
+        is_new: refusal === null && !isRepeat(sent),
+      }
     const problem = `a message with the id ${id} was sent within the last five minutes, and is not known as a job; choose another id`
     return { job_id: id, error_message: problem, error_code: 'id_taken', is_new: false }
   }
@@ -159,12 +166,26 @@ export class NodeJobs {
     const before = this.#lookups.get(queue)
     const isNew = id === null || (before === undefined && queue.jobs.isNew?.(id) === true)
     if (isNew && before === undefined) return undefined
-    const lookup = id !== null && isKnown(queue, id)
+    const lookup = id !== null && this.#isTaken(queue, id)
     const turn = Promise.allSettled([before, lookup]).then(() => lookup)
     const forget = () => this.#lookups.get(queue) === turn && this.#lookups.delete(queue)
     this.#lookups.set(queue, turn)
     turn.then(forget, forget)
     return turn
+  }
+
+  /** Warns once for each queue, because a caller that ignores `isNew` loses its job silently. */
+  async #isTaken(queue: Queue, id: string): Promise<boolean> {
+    const [{ state }] = (await queue.jobs.reports([id])) as [JobReport]
+    if ((isRetryableJob(state) || state === 'removed') && !this.#warned.has(queue)) {
+      this.#warned.add(queue)
+      this.#env.log
+        .scope('queue')
+        .warn(
+          `job ${id} of queue ${queue.name} is ${state}, so submitting its id again runs nothing. Check job.isNew after submit(), and then call job.retry() or use another id`,
+        )
+    }
+    return state !== 'unknown'
   }
 
   /**
@@ -271,8 +292,12 @@ export class NodeJobs {
       return { job_id: id, error_message: problem, is_new: false }
     }
     const message = { repeatKey: random.ulid(), topic, payload: payload.text, options }
-    const problem = await queue.jobs.block(id, { ...message, after, onDependencyFailure })
-    if (problem !== undefined) return { job_id: id, error_message: problem, is_new: false }
+    const { isNew, problem = null } = await queue.jobs.block(id, {
+      ...message,
+      after,
+      onDependencyFailure,
+    })
+    if (!isNew) return { job_id: id, error_message: problem, is_new: false }
     const parent = { queue_name: queue.name, job_id: id }
     await Promise.all(byQueue.map(([name, ids]) => this.#linkAnywhere(name, ids, parent)))
     return { job_id: id, error_message: null, is_new: true }

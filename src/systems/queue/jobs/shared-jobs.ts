@@ -12,6 +12,7 @@ import type {
   SharedJob,
   SharedJobCounts,
   SharedQueueStore,
+  SharedRemoved,
 } from '../../../storage/index.ts'
 import {
   type DeadLetterReason,
@@ -26,6 +27,7 @@ import { errorOf } from '../core/dead-letters.ts'
 import type { QueueState } from '../core/queue-state.ts'
 import { jobMessageIn, keyOf, referenceText, traceIdOf, waitsOf } from './job-parts.ts'
 import {
+  type BlockAnswer,
   type BlockedJob,
   type BlockedListener,
   type FailedParent,
@@ -50,6 +52,7 @@ export interface SharedJobsQueue {
   suspended(claim: Claim, ms: number): void
   /** Wakes this node and the others for the queue. */
   changed(): void
+  wakeOtherNodes(): void
 }
 
 export class SharedJobs implements JobStore {
@@ -96,11 +99,11 @@ export class SharedJobs implements JobStore {
     result: string,
   ): Promise<boolean> {
     const claim = { id, consumer, attempt, result }
+    if (await this.#queue.complete(claim)) return true
     // Only this node knows its own subscribers, so their jobs are completed in two steps.
     const isCompleted =
-      (await this.#queue.complete(claim)) ||
-      ((await this.#store.offerResult(this.#queue.number, claim, result)) &&
-        (await this.#queue.acknowledge(id, consumer, attempt)))
+      (await this.#store.offerResult(this.#queue.number, claim, result)) &&
+      (await this.#queue.acknowledge(id, consumer, attempt))
     this.#queue.changed()
     return isCompleted
   }
@@ -118,12 +121,13 @@ export class SharedJobs implements JobStore {
     return isCancelled
   }
 
-  async block(id: string, job: BlockedJob): Promise<string | undefined> {
+  async block(id: string, job: BlockedJob): Promise<BlockAnswer> {
     const problem = this.#state.blockProblem(this.#blocked.size, job)
-    if (problem !== undefined) return problem
+    if (problem !== undefined) return { isNew: false, problem }
     const row = { ...textsOf(job), key: keyOf(job.options), traceId: traceIdOf(job.options) }
-    if (await this.#store.block(this.#queue.number, id, row)) this.#setBlocked(id, true)
-    return undefined
+    const isNew = await this.#store.block(this.#queue.number, id, row)
+    if (isNew) this.#setBlocked(id, true)
+    return { isNew }
   }
 
   async reopen({ id, sinceMs }: StoredJob, job: BlockedJob): Promise<boolean> {
@@ -144,6 +148,7 @@ export class SharedJobs implements JobStore {
 
   released(id: string): void {
     this.#setBlocked(id, false)
+    this.look()
   }
 
   async failBlocked(id: string, error: string, dependency?: JobReference): Promise<void> {
@@ -221,6 +226,14 @@ export class SharedJobs implements JobStore {
   }
 
   // --- what the queue reports ---
+
+  /** A message was acknowledged. The statement has returned all that the job's watchers need. */
+  completed({ id, result }: Claim, removed: SharedRemoved): void {
+    if (typeof removed.progress !== 'string') return
+    const facts = { ...removed, progress: JSON.parse(removed.progress), result }
+    this.#watchers.notify(id, jobReport(id, 'completed', facts))
+    this.#queue.wakeOtherNodes()
+  }
 
   /** A consumer has reported progress of a message, which may be a job. */
   async progressed(id: string, text: string): Promise<void> {

@@ -159,7 +159,7 @@ export function createNodeQueues(
       const { federation } = found
       // It may have been made a moment ago on a linked node.
       if (own.get(name) === undefined && federation.directory.announced(name).length === 0)
-        await found.synced(name)
+        await Promise.all([found.synced(name), own.lookFor?.(name)])
       return federation.send(name, ...args)
     },
     subscribeAnywhere(init) {

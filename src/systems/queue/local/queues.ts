@@ -92,6 +92,12 @@ export interface Queues {
   remove(name: string): boolean
   /** Undefined for all when the node stops. */
   get(name: string): Queue | undefined
+  /**
+   * Asks the database for a queue that another node may have created a moment ago. It returns
+   * undefined if the caller can go on at once, and is itself set only for queues in PostgreSQL.
+   * The promises of one queue resolve in the order of the calls, and never reject.
+   */
+  readonly lookFor?: (name: string, isElsewhere?: () => boolean) => Promise<void> | undefined
   /** Whether sending to an unknown queue creates it here. */
   readonly autoCreates: boolean
   /** In the order they were made. */

@@ -24,6 +24,8 @@ interface OwnClaim {
 const CLAIMS = 'queue.claims'
 /** The key of the storage under which its own id is kept. */
 const STORAGE_ID = ['queue.storage', 'id'] as const
+/** This key exists if the node has been linked to other nodes of its cluster. */
+const HAD_SIBLINGS = ['queue.storage', 'had_siblings'] as const
 
 export class Claims {
   readonly #env: Pick<Env, 'clock' | 'log' | 'random'>
@@ -31,6 +33,7 @@ export class Claims {
   readonly #storage: () => NodeStorage | undefined
   readonly #claims = new Map<string, OwnClaim>()
   #storageId: string | undefined
+  #hadSiblings = false
 
   constructor(env: Pick<Env, 'clock' | 'log' | 'random'>, storage: () => NodeStorage | undefined) {
     this.#env = env
@@ -48,6 +51,7 @@ export class Claims {
       log.scope('queue.manager'),
     )
     for (const { key, value } of entries) this.#claims.set(key, value)
+    this.#hadSiblings = (await keys.get(...HAD_SIBLINGS, clock.wall() * 1000)) !== undefined
     // A node whose disk is full still starts. It is then recognised by its claims alone.
     this.#storageId = await this.#storageIdIn(keys).catch(() => undefined)
   }
@@ -59,6 +63,22 @@ export class Claims {
     const id = random.ulid()
     await keys.put(...STORAGE_ID, JSON.stringify(id), null)
     return id
+  }
+
+  /** Whether another node may have stood in for this one while it was down. */
+  get hadSiblings(): boolean {
+    return this.#hadSiblings
+  }
+
+  noteSiblings(hasSiblings: boolean): void {
+    if (hasSiblings === this.#hadSiblings) return
+    this.#hadSiblings = hasSiblings
+    const keys = this.#storage()?.keys
+    const writing = hasSiblings
+      ? keys?.put(...HAD_SIBLINGS, 'true', null)
+      : keys?.remove(...HAD_SIBLINGS)
+    // A failure only changes whether the next run waits for other nodes.
+    writing?.catch(() => {})
   }
 
   /** Null if the node has no storage. */

@@ -14,6 +14,7 @@ import type { MessageTransfer } from '../core/message-transfer.ts'
 import type { Queue } from '../core/queue.ts'
 import type { DividedQueue, HeldQueue } from '../observability/division-doctor.ts'
 import type { UnavailableQueues } from '../remote/unavailable-queues.ts'
+import { MergeHolds } from './merge-holds.ts'
 import { EXCHANGE_FUNCTION } from './node-questions.ts'
 import {
   claimOf,
@@ -33,7 +34,9 @@ import {
 } from './queue-transfer.ts'
 import type { TransferredMessages } from './transferred-messages.ts'
 
-type MergingDeps = QueueTransferDeps & { readonly fabric: Pick<FabricHost, 'catalog' | 'synced'> }
+type MergingDeps = QueueTransferDeps & {
+  readonly fabric: Pick<FabricHost, 'catalog' | 'siblings' | 'synced'>
+}
 
 /** Between two looks at all queues; most are found when they are announced. */
 const REVIEW_MS = 10_000
@@ -46,6 +49,7 @@ export class QueueMerging {
   readonly #taken: TransferredMessages
   readonly #absent: Pick<UnavailableQueues, 'isDeleted' | 'of'>
   readonly #log: LogScope
+  readonly #holds: MergeHolds
   readonly #stopping = new AbortController()
   readonly #moves = new Map<string, QueueTransfer>()
   /** By queue of this node: nodes whose consumers still have messages of it, by their claims. */
@@ -70,6 +74,7 @@ export class QueueMerging {
     this.#taken = taken
     this.#absent = absent
     this.#log = deps.env.log.scope('queue.manager')
+    this.#holds = new MergeHolds(deps)
     this.#stopObserving = deps.fabric.catalog.observe((change) => this.#changed(change))
     // A node that comes back may have been known all the time, with its queues.
     this.#cancelReviews = deps.env.timers.every(REVIEW_MS, () => this.reviewAll())
@@ -77,6 +82,9 @@ export class QueueMerging {
       const target = deps.claims.of(queue.name)?.to
       if (target !== undefined) this.#start(queue, target, true, true)
     }
+    const claimed = deps.queues.list().filter(({ name }) => deps.claims.idOf(name) !== undefined)
+    void this.#holds.restarted(claimed, () => this.reviewAll())
+    this.#noteSiblings()
   }
 
   /** Some queue is being moved: acknowledgements may be for another node. */
@@ -127,7 +135,11 @@ export class QueueMerging {
           claimOf(entry) !== claimOf(own),
       ),
     )
-    if (owner === undefined || compareClaims(own, owner) < 0) return undefined
+    if (owner === undefined || compareClaims(own, owner) < 0) {
+      for (const source of this.#reached(name).map(claimOf))
+        if (source !== undefined && source !== claimOf(own)) this.#holds.expect(queue, source)
+      return undefined
+    }
     const move = this.#start(queue, owner.node_id, isStored(owner), false)
     move.followTarget([owner])
     return move
@@ -159,6 +171,8 @@ export class QueueMerging {
     for (const [name, { atMs }] of this.#moved)
       if (env.clock.monotonic() - atMs > FORWARDED_MS) this.#moved.delete(name)
     for (const name of this.#dividedMs.keys()) if (!names.has(name)) this.#dividedMs.delete(name)
+    this.#noteSiblings()
+    this.#holds.retain(new Set([...names].flatMap((name) => this.#reached(name).map(claimOf))))
     for (const name of names) {
       this.review(name)
       if (this.#rivalsOf(name).length === 0) this.#dividedMs.delete(name)
@@ -226,6 +240,11 @@ export class QueueMerging {
       )
   }
 
+  #noteSiblings(): void {
+    const { claims, fabric } = this.#deps
+    if (!claims.hadSiblings && fabric.siblings().length > 0) claims.noteSiblings(true)
+  }
+
   #canMerge(node: string): boolean {
     return this.#deps.fabric.catalog
       .functionsNamed(EXCHANGE_FUNCTION)
@@ -251,7 +270,9 @@ export class QueueMerging {
   async #answer(request: MoveRequest, payloads: readonly unknown[]): Promise<MoveAnswer> {
     const { claims, fabric, queues } = this.#deps
     const { queue: name, source } = request
+    const queue = queues.get(name)
     if (request.kind === 'end') {
+      if (queue !== undefined) this.#holds.release(queue, source)
       this.#endPart(name, source)
       await this.#taken.forget(source)
       return 'done'
@@ -261,8 +282,7 @@ export class QueueMerging {
       // Also if they have left this node again: they must not come twice.
       if (request.messages.every(({ number }) => known.has(number))) return 'done'
     }
-    const queue = queues.get(name)
-    const moves = queue?.moves
+    const moves = queues.get(name)?.moves
     if (queue === undefined || moves === undefined) return 'no_queue'
     if (moves.isLeaving || claims.idOf(name) === undefined) return 'not_here'
     if (request.kind === 'messages') {
@@ -274,12 +294,13 @@ export class QueueMerging {
       return 'done'
     }
     if (request.kind === 'jobs') {
-      // A job that was submitted to both queues must not run here after it was cancelled there.
-      const cancelled = request.jobs.filter(([, { state }]) => state === 'cancelled')
-      await Promise.all(cancelled.map(([id, { error }]) => queue.jobs.cancel(id, error ?? '')))
-      await moves.takeOverJobs(request.jobs)
+      const { jobs, running, staged = [] } = request
+      this.#holds.renew(queue, source)
+      await moves.takeOverJobs([...staged, ...jobs])
+      if (running !== undefined) this.#holds.outcomesArrived(queue, source, running)
       return 'done'
     }
+    this.#holds.expect(queue, source)
     const parts = this.#parts.get(name) ?? new Map<string, string>()
     this.#parts.set(name, parts.set(source, request.node))
     queues.addSources(name, request.sources)
@@ -303,11 +324,13 @@ export class QueueMerging {
   close(): void {
     this.#stopObserving()
     this.#cancelReviews()
+    this.#holds.close()
     this.#stopping.abort()
   }
 
   #changed({ delta, isNoticeable }: CatalogChange): void {
     if (!isNoticeable) return
+    this.#noteSiblings()
     const { fabric, queues } = this.#deps
     for (const { cluster_id, node_id, queue_name } of delta.queues) {
       if (

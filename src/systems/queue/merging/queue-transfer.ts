@@ -34,7 +34,14 @@ export type MoveRequest = {
   /** By which repetitions of messages are known that the queue had accepted. */
   | { readonly kind: 'keys'; readonly keys: readonly string[] }
   | { readonly kind: 'messages'; readonly messages: readonly MovedMessage[] }
-  | { readonly kind: 'jobs'; readonly jobs: readonly JobEntry[] }
+  | {
+      readonly kind: 'jobs'
+      readonly jobs: readonly JobEntry[]
+      /** These entries are taken before `jobs`. Release 0.3.0 skips this field and the next. */
+      readonly staged?: readonly JobEntry[]
+      /** If present, every outcome so far has been sent, and these jobs still run at the source. */
+      readonly running?: readonly string[]
+    }
   | { readonly kind: 'end' }
 )
 
@@ -70,6 +77,8 @@ const KEYS_AT_ONCE = 2_000
 const RETRY_MS = 1_000
 /** Between two looks whether consumers have acknowledged what they have. */
 const LOOK_MS = 100
+/** How often the other node hears that jobs still run here. It waits for `SILENCE_MS` at most. */
+const RUNNING_REPORT_MS = 2_000
 
 export class QueueTransfer {
   /** The node that gets the messages. It changes if that node returns at another address. */
@@ -92,6 +101,8 @@ export class QueueTransfer {
   #silentSinceMs: number | undefined
   /** The claim of the queue that gets the messages, once this run has seen it. */
   #targetClaim: string | undefined
+  /** The jobs that the other node believes to run here, and when it was told, in monotonic ms. */
+  #reported: { readonly ids: readonly string[]; readonly atMs: number } = { ids: [], atMs: 0 }
 
   /**
    * @param isLasting the other queue is in storage: for a while nothing is delivered here if its
@@ -168,7 +179,7 @@ export class QueueTransfer {
     if (begun === 'done') {
       // Not before: what is published meanwhile would come to neither queue.
       this.#sources = queues.takeSources(name)
-      if (this.#mayTakeJobs) await this.#sendJobs(this.#moves.finalJobs())
+      if (this.#mayTakeJobs) await this.#sendOutcomes()
       await this.#sendKeys()
     }
     const isPossible = begun === 'done' || (this.#isUndecided && !this.#isForced)
@@ -200,6 +211,7 @@ export class QueueTransfer {
   async #sendMessages(): Promise<boolean> {
     const { bytesMax, queues } = this.#deps
     while (!this.#stopping.aborted && !this.#isDeleted) {
+      await this.#followRunningJobs()
       const batch = await this.#moves.next(MESSAGES_AT_ONCE, bytesMax)
       if (batch.length === 0) {
         if (this.#moves.isEmpty) return true
@@ -211,6 +223,8 @@ export class QueueTransfer {
       }
       // Senders on this node find the other queue from now on, or this one might never be empty.
       if (this.#moves.isEmptyBut(batch.length)) queues.release(this.#queue.name)
+      if (this.#mayTakeJobs && !(await this.#sendJobs(this.#moves.queuedJobs(bytesMax, batch))))
+        return false
       const request = { ...this.#about('messages'), messages: batch.map(withoutPayload) }
       const payloads = batch.map(({ message }) => message.payload)
       if ((await this.#answerTo(() => request, payloads)) !== 'done') return false
@@ -230,7 +244,7 @@ export class QueueTransfer {
 
   /** Returns false if the other node does not take them. */
   async #sendRemainingJobs(): Promise<boolean> {
-    if (this.#mayTakeJobs) return this.#sendJobs(this.#moves.remainingJobs())
+    if (this.#mayTakeJobs) return this.#sendJobs(this.#moves.remainingJobs(this.#deps.bytesMax))
     const { blocked, outcomes_kept: outcomes } = this.#queue.jobs.summary()
     if (blocked + outcomes > 0)
       this.#log.warn(
@@ -239,11 +253,29 @@ export class QueueTransfer {
     return true
   }
 
-  async #sendJobs(pages: AsyncIterable<readonly JobEntry[]>): Promise<boolean> {
-    for await (const jobs of pages)
-      for (const batch of batchesOf(jobs, this.#deps.bytesMax))
-        if ((await this.#answerTo(() => ({ ...this.#about('jobs'), jobs: batch }))) !== 'done')
-          return false
+  /** Sends the outcomes of these jobs, or else of all, and then tells which jobs still run here. */
+  async #sendOutcomes(ids?: readonly string[]): Promise<void> {
+    const running = this.#moves.runningJobs()
+    if (!(await this.#sendJobs(this.#moves.endedJobs(this.#deps.bytesMax, ids)))) return
+    await this.#answerTo(() => ({ ...this.#about('jobs'), jobs: [], running }))
+    this.#reported = { ids: running, atMs: this.#deps.env.clock.monotonic() }
+  }
+
+  /** The other queue may have a copy of a job that runs here, and waits for its outcome. */
+  async #followRunningJobs(): Promise<void> {
+    const { atMs, ids } = this.#reported
+    if (ids.length === 0 || this.#deps.fabric.nodeProblem(this.target) !== undefined) return
+    const isDue = this.#deps.env.clock.monotonic() - atMs >= RUNNING_REPORT_MS
+    if (isDue || this.#moves.runningJobs().length < ids.length) await this.#sendOutcomes(ids)
+  }
+
+  async #sendJobs(entries: AsyncIterable<JobEntry>): Promise<boolean> {
+    for await (const batch of batchesOf(entries, this.#deps.bytesMax)) {
+      const staged = batch.filter(([, { isStaged }]) => isStaged)
+      const jobs = batch.filter(([, { isStaged }]) => !isStaged)
+      const answer = await this.#answerTo(() => ({ ...this.#about('jobs'), jobs, staged }))
+      if (answer !== 'done') return false
+    }
     return true
   }
 
@@ -342,10 +374,10 @@ function isMoveAnswer(answer: unknown): answer is MoveAnswer {
   return (MOVE_ANSWERS as readonly unknown[]).includes(answer)
 }
 
-function* batchesOf(jobs: readonly JobEntry[], bytesMax: number): Iterable<JobEntry[]> {
+async function* batchesOf(jobs: AsyncIterable<JobEntry>, bytesMax: number) {
   let batch: JobEntry[] = []
   let bytes = 0
-  for (const job of jobs) {
+  for await (const job of jobs) {
     const size = Buffer.byteLength(JSON.stringify(job))
     if (bytes + size > bytesMax && batch.length > 0) {
       yield batch
@@ -355,7 +387,7 @@ function* batchesOf(jobs: readonly JobEntry[], bytesMax: number): Iterable<JobEn
     batch.push(job)
     bytes += size
   }
-  yield batch
+  if (batch.length > 0) yield batch
 }
 
 function withoutPayload({
