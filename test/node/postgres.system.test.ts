@@ -291,7 +291,7 @@ describe.runIf(isPostgresNeeded)('nodes that use PostgreSQL', () => {
     const { queues } = node
     expect(() => queues.create('jobs')).toThrow('use node.declareQueue()')
     await queues.durable.create('jobs')
-    expect(() => queues.send('jobs', 't', 1)).toThrow('use node.queues.durable.send()')
+    expect(() => queues.send('jobs', 't', 1)).toThrow('use node.send()')
     expect(() => queues.get('jobs')?.acknowledge('1', 'w')).toThrow(
       "use node.queues.durable.get('jobs').acknowledge()",
     )
