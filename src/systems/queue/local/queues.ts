@@ -198,7 +198,7 @@ export interface QueuesSnapshot {
 export interface QueuesObserver {
   created(queue: Queue): void
   /** Its options have changed. */
-  updated?(queue: Queue): void
+  readonly updated?: ((queue: Queue) => void) | undefined
   /** It has ended, or is released: see {@link LocalQueues.release}. */
   removed(queue: Queue): void
 }
