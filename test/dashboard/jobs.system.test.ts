@@ -57,6 +57,15 @@ describe.skipIf(skipBrowser)('the job browser in the dashboard', { shuffle: fals
     expect(complaints).toEqual([])
   })
 
+  it('links a job to its trace', async () => {
+    const trace = '0af7651916cd43dd8448eb211c80319c'
+    const headers = { traceparent: `00-${trace}-b7ad6b7169203331-01` }
+    await client.submit('pages', {}, { messageId: 'traced', headers })
+    const { page } = await visit(browser, `${ada.url}/ui/queues/shop/pages/jobs/traced`)
+    const href = await page.getByRole('link', { name: trace }).getAttribute('href')
+    expect(href).toBe(`/ui/calls/${trace}`)
+  })
+
   it('lets an operator search, follow links, retry what matches and cancel a job', async () => {
     const visitor = await visit(browser, `${ada.url}/ui/settings`)
     const { complaints, page } = visitor

@@ -55,6 +55,20 @@ it('shows the jobs of another cluster as far as that cluster allows', async () =
   })
 })
 
+it('retries more jobs than one page of the search holds', async () => {
+  const ada = await start('ada', {})
+  await ada.node.declareQueue('pages')
+  const cancel = async (page: number) => (await ada.node.submit('pages', page)).cancel()
+  await Promise.all(Array.from({ length: 2_100 }, (_, page) => cancel(page)))
+  await ada.json('/mgmt/v1/queue/pages/job-retry', {
+    method: 'POST',
+    headers: { Authorization: `Bearer ${OPERATOR}` },
+    body: JSON.stringify({ state: 'cancelled' }),
+  })
+  const waiting = () => ada.node.queues?.get('pages')?.statistics().current_queue_size
+  await expect.poll(waiting, WAIT).toBe(2_100)
+})
+
 it('pages through separate queues of one name as through one list', async () => {
   const ada = await start('ada', {})
   const bob = await start('bob', { peers: [ada.node.url] })

@@ -46,7 +46,7 @@ export function Jobs(queue: QueueProps) {
       </h1>
       <p class="lead">
         {times.last === undefined
-          ? 'The job that was submitted last comes first. '
+          ? `Submitted ${(times.from ?? times.to) === undefined ? 'at any time' : 'in the time below'}, the newest first. `
           : `Submitted in the ${rangeTitle().toLowerCase()}, the newest first. `}
         {isFiltered && <a href={jobsPage(queue)}>Show all jobs</a>}
       </p>

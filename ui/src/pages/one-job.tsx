@@ -98,7 +98,7 @@ function JobFacts({ job, queue }: JobProps & { readonly queue: QueueProps }) {
   )
 }
 
-function Attempts({ job: { attempt_log: attempts, state } }: JobProps) {
+function Attempts({ job: { attempt_log: attempts, state, steps } }: JobProps) {
   const took = (
     { ended_at: ended, started_at: started }: (typeof attempts)[number],
     at: number,
@@ -108,10 +108,11 @@ function Attempts({ job: { attempt_log: attempts, state } }: JobProps) {
   }
   return (
     <Listing
-      title="Attempts"
+      // A run returns to a worker after each wait, which does not count as another attempt.
+      title={steps.length > 0 ? 'Time on workers' : 'Attempts'}
       none="No attempt is recorded."
       heads={[
-        ['No.', 'w-count'],
+        ['Attempt', 'w-count'],
         ['Worker and error'],
         ['Started', 'num w-short p2'],
         ['Took', 'num w-number'],

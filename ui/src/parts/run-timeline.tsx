@@ -90,7 +90,7 @@ function Step({ axis, cluster, isOpen, step }: StepProps) {
         <bdi>{named(name)}</bdi>
         <span class="faint">{` ${notes.filter(Boolean).join(', ')} `}</span>
         {job !== null && <JobName cluster={cluster} job={job} />}
-        {state === 'waiting' && <div class="warn">{isOpen ? waitText(step) : 'Did not end'}</div>}
+        {state === 'waiting' && <div class="strong">{isOpen ? waitText(step) : 'Did not end'}</div>}
         {state === 'timed_out' && <div class="warn">Timed out</div>}
         {lastError !== null && (
           <div class={error === null ? 'faint' : 'crit'}>
