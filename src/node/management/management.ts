@@ -1,6 +1,6 @@
 /**
- * The fabric as this node knows it, for the management API and the dashboard. What is known here is
- * answered at once; for what only other nodes know, they are asked.
+ * This node's view of the fabric, for the management API and the dashboard. Local data is returned
+ * immediately, and other nodes are queried for the rest.
  */
 import type { Cancel } from '../../base/index.ts'
 import type { LinkState } from '../../fabric/index.ts'
@@ -49,11 +49,14 @@ import { FabricWork } from './work/fabric-work.ts'
 import type { OwnWork } from './work/own-work.ts'
 import type { WorkTotals } from './work/work-totals.ts'
 
-/** An order may have been carried out when the answer is late: it is waited for. */
+/**
+ * The timeout for orders. It is generous, because an order may have been executed even if its
+ * response is late.
+ */
 const ORDER_PATIENCE_MS = 10_000
-/** By which clocks of nodes may differ. */
+/** Allowance for clock differences between nodes. */
 const AHEAD_SECONDS = 3_600
-/** Problems shown with what is known of a node. */
+/** Maximum number of problems shown in the explanation of a node. */
 const TROUBLES_MAX = 3
 
 export interface NodeManagementDeps extends NodeRecordsDeps {
@@ -62,7 +65,7 @@ export interface NodeManagementDeps extends NodeRecordsDeps {
 
 export class NodeManagement {
   readonly views: ManagementViews
-  /** For other nodes that ask. */
+  /** The handlers for queries from other nodes. */
   readonly answers: SelfAnswers
   readonly explainElsewhere: SystemViews['explainElsewhere']
   readonly #explain: Explainer
@@ -96,7 +99,7 @@ export class NodeManagement {
     const patient = createAsking<ActionAnswers>({
       ...queries,
       patienceMs: ORDER_PATIENCE_MS,
-      // Whoever has changed something sees it in the next answer.
+      // Clear the query cache after each order, so that the next answer shows the change.
       onAsked: asking.forget,
     })
     const others = askableRows(table, asking, nodeId)
@@ -159,15 +162,15 @@ export class NodeManagement {
     this.#stops = [...this.#publish(events), stopFollowing, () => unavailable.stop()]
   }
 
-  /** Of a node, also of one that is gone. */
+  /** Returns the cluster of a node, even if the node is down. */
   clusterOf(nodeId: string): string | undefined {
     return this.#records.table.row(nodeId)?.cluster_id
   }
 
   /**
-   * What is known of a node, and what is wrong with it.
-   * @param asked its name or its URL.
-   * @throws RequestRefusal where several have the name
+   * Explains the state of a node, including its problems.
+   * @param asked The node's name or URL.
+   * @throws {RequestRefusal} If several nodes have the name.
    */
   explainPeer(asked: string): Explanation {
     const id = resolveNode(this.#records.table, asked) ?? asked
@@ -180,7 +183,10 @@ export class NodeManagement {
     return { ...explanation, evidence: [...troubles, ...evidence] }
   }
 
-  /** @param storage where what people did is kept; undefined: nowhere */
+  /**
+   * @param storage Where history, changes and orders are persisted. If undefined, they are kept
+   *   only in memory.
+   */
   async start(storage: Pick<StateStorage, 'isDurable' | 'keys'> | undefined): Promise<void> {
     await this.#records.history.start(storage)
     await this.#changes.start(storage)
@@ -210,7 +216,7 @@ export class NodeManagement {
     this.#changes.stop()
   }
 
-  /** Problems and what people do, to those who follow the fabric. */
+  /** Publishes problems and audit records to the event stream. */
   #publish(events: FollowedEvents): readonly Cancel[] {
     return [
       this.#problems.observe((problem, health) => events.publish('problem', { problem, health })),
@@ -250,7 +256,7 @@ export class NodeManagement {
     }
   }
 
-  /** Records what somebody did about a problem that lasts. */
+  /** Writes an audit record for an operator's action on an ongoing problem. */
   async #recorded(
     problem: Problem | undefined,
     what: string,
@@ -273,7 +279,7 @@ function linkStateOf(linkState: LinkState | undefined): LinkStateView | undefine
   return linkState && { status: linkState.status(), entries: linkState.entries() }
 }
 
-/** A record among what else happened. */
+/** Converts an audit record into an entry of the change list. */
 function changeOf(record: AuditRecord): Change {
   const { action, actor, at, cluster_id, id, reason, subjects, text, undo, undo_call } = record
   const { taken_back, target } = record
@@ -295,12 +301,12 @@ function changeOf(record: AuditRecord): Change {
   }
 }
 
-/** That the record is about. */
+/** Returns the node that an audit record concerns, or null if there is none. */
 function nodeIn({ subjects }: AuditRecord): string | null {
   return subjects.find(({ kind }) => kind === 'node')?.id ?? null
 }
 
-/** Lists the other nodes that can be asked now. */
+/** Returns a function that lists the other nodes that can be queried now. */
 function askableRows(table: NodeTable, asking: OwnAsking<SelfAnswers>, nodeId: string) {
   return (isWanted: (row: NodeRow) => boolean = () => true): readonly NodeRow[] => {
     const askable = asking.askableNodes()

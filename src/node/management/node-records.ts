@@ -1,6 +1,6 @@
 /**
- * What this node keeps of itself and of the others without asking them: their list, numbers over
- * time, and what they did before they were lost.
+ * The data that this node keeps about itself and other nodes without querying them: the node list,
+ * metric history, and what lost nodes used to offer.
  */
 import type { Cancel } from '../../base/index.ts'
 import { queueSystem } from '../../systems/queue/index.ts'
@@ -111,8 +111,8 @@ export class NodeRecords {
   }
 
   /**
-   * For charts, by scope, the most important first. Called every few seconds: rates are counted
-   * then.
+   * Yields the chart values by scope, most important first. It is called every few seconds and also
+   * samples the rates.
    */
   *#ownNumbers(): Scopes {
     const { host, nodeId } = this.#running
@@ -130,7 +130,10 @@ export class NodeRecords {
     }
   }
 
-  /** Of other nodes, those of this cluster first: in a large fabric there is not room for all. */
+  /**
+   * Yields the values that other nodes report. This cluster comes first, because a large fabric has
+   * more nodes than there is room for.
+   */
   *#reportedNumbers(): Scopes {
     const { host, nodeId } = this.#running
     const isFar = ({ cluster_id }: NodeRow) => Number(cluster_id !== host.settings.clusterId)

@@ -1,5 +1,5 @@
 /**
- * What this node answers about itself: to its own dashboard, and to those of other nodes
+ * This node's answers about itself, for its own dashboard and for those of other nodes
  * (node-queries.ts).
  */
 import type { ResolveQuestion } from '../../http-api/index.ts'
@@ -25,11 +25,11 @@ import { resolutionOf, routeAnswerOf } from './resolutions.ts'
 import type { AcknowledgementAnswers } from './shared-acknowledgements.ts'
 import type { WorkAnswers } from './work/own-work.ts'
 
-/** By the name of the question. */
+/** The query handlers, by query name. */
 export type SelfAnswers = ReturnType<typeof selfAnswers>
 
 const CALLS_MAX = 200
-/** A call is refused within this time, s, of its beginning. */
+/** A call is assumed to be refused within this time of its start. */
 const REFUSED_SECONDS = 2
 
 export function selfAnswers(
@@ -56,7 +56,7 @@ export function selfAnswers(
     noted: meters.calls.find,
   }
 
-  /** Each with who called last, if that is still known. */
+  /** Converts refusals into rows, each with its last caller if that is still known. */
   function refusalRows(refused: readonly Refusal[]): RefusalRow[] {
     const latest =
       refused.length === 0
@@ -111,7 +111,7 @@ export function selfAnswers(
       if (explanation.verdict === 'unknown' && refused.length === 0) return undefined
       const callers = history.callersOf(subject).map((row) => ({ ...row, node_id: nodeId }))
       const answer = resolutionOf(kind, explanation, refusalRows(refused), callers, nameOf)
-      // It answers the same question in a terminal.
+      // This CLI command answers the same question.
       const command = commands.explainFunction(subject, wanted)
       return { ...answer, commands: [...new Set([command, ...answer.commands])] }
     },
@@ -129,7 +129,7 @@ export function selfAnswers(
     story: (id: string) => storyOf(stories, id),
     spans: (ids: readonly string[]) =>
       running.host.work.examples.find(ids).map((span) => ({ ...span, node_id: nodeId })),
-    // Whoever asks for a system asks each node for its own numbers.
+    // For a system scope, the caller queries each node for that node's own values.
     timeline: (question: ChartQuestion) =>
       charts.timeline(
         question.scope.startsWith('system:') ? { ...question, scope: `node:${nodeId}` } : question,

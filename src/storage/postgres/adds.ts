@@ -15,9 +15,9 @@ import { findOriginal, type Inserted, insertChecked, insertPlain } from './state
 
 type Sent = readonly [queue: number, message: SharedMessage]
 
-/** The most characters that one statement carries. */
+/** The maximum number of characters in one statement. */
 const CHARACTERS_MAX = 4 * 1024 * 1024
-/** What a message counts for besides its body. */
+/** The fixed overhead that each message adds to the size of a batch, besides its body. */
 const CHARACTERS = 4 * 1024
 const WEIGHTS = {
   weightMax: CHARACTERS_MAX,
@@ -29,12 +29,21 @@ const FOREIGN_KEY_VIOLATION = '23503'
 const DIVISION_BY_ZERO = '22012'
 const LOCK_NOT_AVAILABLE = '55P03'
 
-/** How long a batch waits for another node's statement. Then each message is tried alone. */
+/**
+ * How long a batch waits for a lock held by another node's statement. After this timeout, each
+ * message is tried on its own.
+ */
 const LOCK_TIMEOUT = '200ms'
-/** Short, because all later messages wait for each of these attempts. */
+/**
+ * The lock timeout for a single message. It is short because all later messages wait for each of
+ * these attempts.
+ */
 const LOCK_TIMEOUT_ALONE = '20ms'
 
-/** @param onReplaced called before the senders have their answers */
+/**
+ * @param onReplaced Receives the messages that were replaced. It is called before the senders get
+ *   their results.
+ */
 export function createAdds(
   query: Query,
   onReplaced: (replaced: readonly SharedReplaced[]) => void,
@@ -66,7 +75,7 @@ export function createAdds(
       return await Promise.all(
         sent.map((one) => {
           const [queue, { id }] = one
-          // Of two with one id the first was added.
+          // If two messages in the batch have the same id, only the first one was added.
           return added.delete(`${queue} ${id}`) ? { id, isNew: true } : originalOf(one)
         }),
       )
@@ -80,8 +89,8 @@ export function createAdds(
   }
 
   /**
-   * Passes the messages that meet a lock to the second line. Their answers are promises, which the
-   * first line does not wait for.
+   * Tries each message on its own, and passes those that hit a lock to `addWhenUnlocked`. The
+   * results are promises, so the main batch does not wait for the blocked messages.
    */
   async function runApart(sent: readonly Sent[]): Promise<Promise<SharedAdded>[]> {
     const answers: Promise<SharedAdded>[] = []
@@ -91,7 +100,7 @@ export function createAdds(
         ([added]) => added as SharedAdded,
         (error: unknown) => (isLocked(error) ? addWhenUnlocked(one) : Promise.reject(error)),
       )
-      // Its sender gets a rejection after the loop.
+      // Prevents an unhandled rejection. The sender receives the error after the loop.
       answer.catch(() => {})
       answers.push(answer)
       await attempt.catch(() => {})

@@ -3,7 +3,7 @@ import { StorageError } from '../errors.ts'
 import type { DatabaseLock } from '../storage.ts'
 import type { Database } from './database.ts'
 
-/** One answer serves all the statements that fail within this time. */
+/** How long the result of a search is reused for other statements that fail. */
 const ANSWER_STANDS_MS = 5_000
 const PATIENCE_MS = 1_000
 
@@ -37,7 +37,10 @@ interface Blocker {
 export class Blockers {
   readonly #database: Database
   #latest: { readonly atMs: number; readonly blocker: Promise<Blocker | undefined> } | undefined
-  /** What the latest search found. It is `lasting` if the search before found the same session. */
+  /**
+   * The result of the latest search. `isLasting` is true if the previous search found the same
+   * session.
+   */
   #found: { readonly blocker: Blocker; readonly isLasting: boolean } | undefined
 
   constructor(database: Database) {
@@ -60,8 +63,9 @@ export class Blockers {
   }
 
   /**
-   * Returns the lock that has made statements time out and is still held. While there is one,
-   * asking repeats the search, so the answer ends with the lock even if no further statement runs.
+   * Returns the lock that has made statements time out and is still held. While such a lock is
+   * known, each call repeats the search, so its release is noticed even if no further statement
+   * runs.
    */
   lastingLock(): DatabaseLock | undefined {
     if (this.#found === undefined) return undefined

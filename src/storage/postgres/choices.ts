@@ -1,6 +1,7 @@
 /**
- * Decisions that the nodes make once for all of them. The first node that is asked decides, and the
- * others read its decision. Each decision may depend on the previous one, whichever node made that.
+ * Stores decisions that are made once for all nodes. The first node that is asked decides, and the
+ * others read its decision. Each decision may depend on the previous one, regardless of which node
+ * made it.
  */
 import { gathered } from './gather.ts'
 import type { Query } from './query.ts'
@@ -10,9 +11,12 @@ import { statement } from './statement.ts'
 type Asked = readonly [key: string, decide: Decide]
 
 const DECIDED_AT_ONCE = 1_000
-/** Another node may decide at the same moment. */
+/**
+ * The maximum number of attempts. An attempt must be repeated if another node decides at the same
+ * moment.
+ */
 const TRIES = 100
-/** How long a decision is known. */
+/** How long a decision is stored. */
 const KNOWN_MS = 60_000
 const PRUNE_MS = 10_000
 /** The server's clock is used, because the clocks of the nodes may differ. */
@@ -56,7 +60,7 @@ export function createChoices(
   query: Query,
   home: string,
 ): (group: string, key: string, decide: Decide) => Promise<string> {
-  /** By group. */
+  /** One batching function for each group. */
   const lines = new Map<string, (asked: Asked) => Promise<string>>()
   let prunedMs = Number.NEGATIVE_INFINITY
 

@@ -14,7 +14,10 @@ const ANSWER_MS = 30_000
  * https://www.postgresql.org/docs/current/runtime-config-client.html, statement_timeout
  */
 const STATEMENT_SECONDS = 25
-/** This is shorter than the time after which firewalls drop a silent connection. */
+/**
+ * The TCP keep-alive delay. It is shorter than the time after which firewalls drop an idle
+ * connection.
+ */
 const KEEP_ALIVE_MS = 60_000
 
 /**
@@ -34,19 +37,20 @@ const settingsFor = (scope: 'SESSION' | 'LOCAL'): string => `
 
 /**
  * The statements rely on row locks, and on seeing the latest version of a row once they have its
- * lock. At a stricter isolation level they would fail whenever two nodes meet.
+ * lock. At a stricter isolation level they would fail whenever two nodes access the same row
+ * concurrently.
  */
 const SET_UP_SESSION = `
   SET default_transaction_isolation = 'read committed';
   ${settingsFor('SESSION')}`
-/** The idle timeout frees the locks of a node that freezes before its `COMMIT` has left. */
+/** The idle timeout releases the locks of a node that freezes before it has sent its `COMMIT`. */
 const BEGIN = `
   BEGIN ISOLATION LEVEL READ COMMITTED;
   SET LOCAL idle_in_transaction_session_timeout = '5s';
   ${settingsFor('LOCAL')}`
 
 export interface ConnectionOptions {
-  /** What `pg_stat_activity` shows. It is undefined if the URL sets a name. */
+  /** The name that `pg_stat_activity` shows. It is undefined if the URL sets a name. */
   readonly applicationName: string | undefined
   readonly connectMs: number | undefined
 }
@@ -55,16 +59,23 @@ export class Connections {
   /** The URL in the form that the driver takes. */
   readonly url: string
   /**
-   * False behind a pooler in transaction mode, where settings, prepared statements and `LISTEN`
-   * would end up in a session that other programs use.
+   * Whether each connection keeps its own server session. This is false behind a pooler in
+   * transaction mode, where settings, prepared statements and `LISTEN` would end up in a session
+   * that other applications use.
    */
   readonly hasSessions: boolean
   readonly isReadOnly: boolean
   readonly transport: Pick<PoolClient, 'host' | 'ssl'>
   readonly #pool: Pool
-  /** Runs once in each session, or at the start of each transaction if there are no sessions. */
+  /**
+   * The setup SQL. It runs once in each session, or at the start of each transaction if there are
+   * no sessions.
+   */
   readonly #setUp: string
-  /** The server plans a statement that has a name once for each connection. */
+  /**
+   * Maps SQL text to the name of its prepared statement. The server plans a named statement only
+   * once per connection.
+   */
   readonly #names = new Map<string, string>()
   /** The connections whose session has been set up. */
   readonly #sessions = new WeakSet<PoolClient>()
@@ -139,7 +150,8 @@ export class Connections {
       client.release()
       return rows
     } catch (error) {
-      // A new connection also finds the new primary if a failover has moved the address.
+      // Discard the connection. Its replacement also reaches the new primary if a failover has
+      // moved the address.
       client.release(true)
       throw error
     }
@@ -157,8 +169,9 @@ export class Connections {
 }
 
 /**
- * Sends the three parts without waiting in between, so they cost one round trip and no lock is held
- * while the node thinks. If the statement fails, the server treats `COMMIT` as a rollback.
+ * Pipelines `BEGIN`, the statement and `COMMIT`, so they cost one round trip and no lock is held
+ * while the server waits for the node. If the statement fails, the server treats `COMMIT` as a
+ * rollback.
  */
 async function queryInTransaction<Row>(
   client: PoolClient,
@@ -204,7 +217,7 @@ export function encryptionRemark(
   return `messages travel to PostgreSQL at ${host} without encryption: add ?sslmode=verify-full to its URL, or ?sslmode=disable if that is meant`
 }
 
-/** A path is a socket in the file system. */
+/** A host that starts with a slash is the path of a Unix socket. */
 function isThisMachine(host: string): boolean {
   return host === '' || /^(?:\/|localhost$|127\.|::1$)/.test(host)
 }

@@ -14,16 +14,21 @@ const REFUSED_BY_RULE = '28000'
 const ATTEMPTS_MAX = 3
 
 export class Database {
-  /** Names the database in messages. */
+  /** Describes the database in log and error messages. */
   readonly place: string
   readonly #servers: readonly Server[]
   readonly #options: ConnectionOptions
   readonly #onFailover: () => void
-  /** Undefined before {@link open} and after {@link close}. */
+  /**
+   * The connections to the current server. They exist only between {@link open} and {@link close}.
+   */
   #current: Connections | undefined
   #failover: Promise<void> | undefined
 
-  /** @param onFailover must release the connections that {@link session} has returned */
+  /**
+   * @param onFailover Called after a failover. It must release the connections that {@link session}
+   *   has returned.
+   */
   constructor(url: string, node: string, onFailover: () => void) {
     const { connectMs, hasApplicationName, place, servers } = serversOf(url)
     this.place = place
@@ -124,7 +129,8 @@ export class Database {
         errors.push(error)
       }
     }
-    // What a server answered, such as a wrong password, says more than a server that is down.
+    // Prefer an error that a server sent, such as a wrong password. It is more useful than the
+    // error for a server that is down.
     throw (
       errors.find((error) => 'severity' in Object(error)) ??
       errors[0] ??

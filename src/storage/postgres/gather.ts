@@ -1,18 +1,20 @@
 /**
- * Makes one statement of many calls: those that come while the one before is on its way go
- * together. A server takes a statement for a hundred messages nearly as fast as one for a single
- * message.
+ * Batches many calls into one statement. Calls that arrive while a statement is running go into the
+ * next one. The server handles a statement for a hundred messages nearly as fast as one for a
+ * single message.
  */
 import { StorageError } from '../errors.ts'
 
 export interface Gathering<Call, Answer> {
   /**
-   * Does all of them or none.
-   * @returns the answers in the order of the calls. The next statement does not wait for one that
-   *   is a promise
+   * Runs a batch of calls atomically.
+   * @returns The results, in the order of the calls. If a result is a promise, the next batch does
+   *   not wait for it.
    */
   run(calls: readonly Call[]): Promise<readonly (Answer | Promise<Answer>)[]>
-  /** A statement has as many calls as weigh no more than this together, and one in any case. */
+  /**
+   * The maximum total weight of the calls in one batch. A batch always contains at least one call.
+   */
   readonly weightMax: number
   weightOf(call: Call): number
 }
@@ -46,7 +48,8 @@ export function gathered<Call, Answer>(
       const answers = await run(batch.map(({ call }) => call))
       for (const [index, { resolve }] of batch.entries()) resolve(answers[index] as Answer)
     } catch (error) {
-      // One that the server refuses must not spoil the others. A server that is away refuses all.
+      // Retry the calls one by one, so that a call that the server rejects does not fail the
+      // others. If the server is unreachable, they all fail.
       const isOfOne = !(error instanceof StorageError) || error.code === 'storage_unfit'
       if (batch.length > 1 && isOfOne) for (const one of batch) await settle([one])
       else for (const { reject } of batch) reject(error)
@@ -63,7 +66,7 @@ export function gathered<Call, Answer>(
       waiting.push({ call, resolve, reject })
       if (isRunning) return
       isRunning = true
-      // What comes in the same turn goes along.
+      // Defer the start, so that other calls made in the same tick join the batch.
       queueMicrotask(() => void runAll())
     })
 }

@@ -1,6 +1,6 @@
 /**
- * Each run of a node writes a heartbeat every few seconds. Other nodes deliver what the subscribers
- * of a dead one had.
+ * Each run of a node writes a heartbeat every few seconds. When a node dies, other nodes redeliver
+ * the messages that its subscribers were processing.
  */
 import { failureOf } from '../errors.ts'
 import { sharedError } from './postgres-error.ts'
@@ -12,10 +12,16 @@ import type { Wakes } from './wakes.ts'
 const BEAT_MS = 3_000
 /** After a longer gap between two heartbeats, the database may have been stalled for all nodes. */
 const GAP_MS_MAX = 1.5 * BEAT_MS
-/** Of rows of `mpreg.owner`, which are kept for an hour to say who had delivered what. */
+/**
+ * The SQL condition for rows of `mpreg.owner` whose node is dead. Those rows are kept for an hour,
+ * to show which node delivered which message.
+ */
 const DEAD = `seen < now() - interval '${DEAD_SECONDS} s'`
 const BEATS_BEFORE_VERDICT = 2
-/** A single one may have met a connection that had broken. */
+/**
+ * The number of consecutive failed heartbeats that counts as an outage. A single failure may be due
+ * to one broken connection.
+ */
 const FAILED_BEATS_MIN = 2
 
 /** Returns how many other nodes use the database. */
@@ -33,7 +39,7 @@ const rescueFromDeadNodes = statement(`
   UPDATE mpreg.message SET due = now()
   WHERE consumers = '{}' AND owner IN (SELECT id FROM mpreg.owner WHERE ${DEAD})`)
 
-/** Marks this node as dead, and returns the messages that its subscribers had. */
+/** Marks this node as dead, and requeues the messages that its subscribers were processing. */
 const leave = statement<{ owner: string }>(`
   WITH gone AS (
     UPDATE mpreg.owner SET seen = now() - interval '${DEAD_SECONDS + 1} s'
@@ -42,11 +48,11 @@ const leave = statement<{ owner: string }>(`
   WHERE owner = @owner AND consumers = '{}'`)
 
 export interface HeartbeatsInit {
-  /** This run of this node. */
+  /** Identifies the current run of this node. */
   readonly owner: string
-  /** Of the database, for people. */
+  /** A human-readable description of the database. */
   readonly place: string
-  /** As others know the node. */
+  /** Returns the name by which other nodes know this node. */
   node(): string
 }
 
@@ -58,7 +64,7 @@ export class Heartbeats {
   #succeededInARow = 0
   #succeededMs = 0
   #failedInARow = 0
-  /** Why the latest heartbeats have failed; undefined: the database takes them. */
+  /** The reason why the latest heartbeats failed, or undefined while the database accepts them. */
   outage: string | undefined
 
   constructor(query: Query, wakes: Wakes, init: HeartbeatsInit) {
@@ -88,13 +94,17 @@ export class Heartbeats {
     this.#succeededInARow = isSteady ? succeededBefore + 1 : 1
     this.#failedInARow = 0
     this.outage = undefined
-    // When the server comes back, the others need a moment to show that they live.
+    // After a database outage, give the other nodes time to write a heartbeat before treating them
+    // as dead.
     if (this.#succeededInARow <= BEATS_BEFORE_VERDICT) return
     await rescueFromDeadNodes(this.#query, {})
     await this.#query(RESCUE_FROM_REPLICAS)
   }
 
-  /** Never rejects: if it fails, the others miss this node's heartbeats. */
+  /**
+   * Marks this node as dead. It never rejects, because if the statement fails, the other nodes
+   * notice the missing heartbeats instead.
+   */
   async leave(): Promise<void> {
     await leave(this.#query, this.#init).catch(() => {})
   }

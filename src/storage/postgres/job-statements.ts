@@ -7,13 +7,13 @@ export interface SharedJob {
   readonly id: string
   /** `blocked`, `waiting`, `running`, or the state in which the job ended. */
   readonly state: string
-  /** Changes with the state, the attempts and the progress. */
+  /** A value that changes whenever the state, the number of attempts or the progress changes. */
   readonly version: string
   readonly attempts: number
   /** A JSON list of strings. */
   readonly progress: string
   readonly progressCount: number
-  /** JSON text. */
+  /** The job's result, as JSON text. */
   readonly result: string | null
   /** For a job that became a dead letter, the `detail` of the letter. */
   readonly error: string | null
@@ -32,9 +32,9 @@ export interface SharedScannedJob extends ScannedJob, Pick<SharedJob, 'reason'> 
 export interface SharedStoredJob extends SharedScannedJob {
   /** A JSON list of `[attempt, worker, started, ended, error]`, including a running attempt. */
   readonly attemptLog: string
-  /** JSON text. */
+  /** The job's children, as JSON text. */
   readonly children: string | null
-  /** The body of its message, or the JSON from which a blocked job's message is made. */
+  /** The body of the job's message, or the JSON from which a blocked job's message is made. */
   readonly message: string | null
 }
 
@@ -83,7 +83,10 @@ const partsOf = (queue: string, id: string) => `(
       WHERE queue = o.queue AND job = o.name AND name = 'input/dependency/' || lpad(old.key, 4, '0'))
   ) part`
 
-/** A job whose version equals the one given for it is left out. A missing job has a null id. */
+/**
+ * Reads jobs. A job is omitted if its version equals the version passed for it. The row for a
+ * missing job has a null id.
+ */
 export const readJobs = statement<
   { queues: number[]; ids: string[]; versions: (string | null)[] },
   SharedJob & { readonly place: number }
@@ -169,7 +172,10 @@ export const readPartSizes = statement<OneJob & { prefix: string }, JobPartSize>
   SELECT name, octet_length(value) AS size FROM ${partsOf('@queue', '@id')}
   WHERE starts_with(name, @prefix) ORDER BY name`)
 
-/** A job that has completed or was removed needs no more input, so that is not written. */
+/**
+ * Writes parts of jobs. Input parts are skipped for jobs that have completed or were removed, since
+ * those no longer need input.
+ */
 export const writeParts = statement<{
   queue: number
   ids: readonly string[]
@@ -226,7 +232,10 @@ export const completeJobs = statement<
          attempt AS attempts, to_json(progress)::text AS progress, progress_count AS "progressCount"
   FROM m LEFT JOIN completed USING (queue, name)`)
 
-/** The result becomes the outcome if a subscriber of a node acknowledges the same attempt. */
+/**
+ * Stores a provisional result. It becomes the job's outcome if a subscriber of a node acknowledges
+ * the same attempt.
+ */
 export const offerResult = statement<OneJob & { attempt: number | undefined; result: string }>(`
   UPDATE mpreg.job j SET result = @result, attempts = m.attempt
   FROM mpreg.message m
@@ -243,8 +252,9 @@ export const addProgress = statement<OneJob & { text: string; kept: number }>(`
   RETURNING name`)
 
 /**
- * Locks the message before the job, as the triggers do. A running message with a key stays without
- * further deliveries, so that it holds the key until its handler has ended.
+ * Cancels a queued job. The statement locks the message before the job, as the triggers do. A
+ * running message with a key is kept but not delivered again, so that it holds the key until its
+ * handler has finished.
  */
 export const cancelQueued = statement<OneJob & { reason: string }>(`
   WITH m AS MATERIALIZED (
@@ -269,9 +279,9 @@ export const cancelQueued = statement<OneJob & { reason: string }>(`
 // --- blocked jobs ---
 
 export interface SharedBlockedJob {
-  /** JSON text. */
+  /** The job's dependencies, as JSON text. */
   readonly after: string
-  /** JSON text. */
+  /** The JSON text from which the job's message is made. */
   readonly message: string
 }
 
@@ -331,7 +341,9 @@ export const leaseFailure = statement<{ queue: number; seconds: number }, Name>(
     ORDER BY failure_due LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED)
   RETURNING name`)
 
-/** Null seconds mean that the failure is handled. */
+/**
+ * Extends the lease on a failure. If `seconds` is null, it marks the failure as handled instead.
+ */
 export const settleFailure = statement<OneJob & { endedMs: number; seconds: number | null }>(`
   UPDATE mpreg.job SET failure_due = now() + @seconds::float8 * interval '1 s'
   WHERE queue = @queue AND name = @id AND ended = ${timeAt('@endedMs')}
@@ -354,7 +366,10 @@ export const countJobs = statement<
     WHERE queue = number AND ended IS NOT NULL) ended
   WHERE cluster = @cluster AND (@queue::integer IS NULL OR number = @queue)`)
 
-/** Jobs that ended before this time exceed the count. Nodes that prune together agree on it. */
+/**
+ * Returns the end time of the oldest job to keep. Jobs that ended earlier exceed the count limit.
+ * Nodes that prune concurrently get the same cutoff.
+ */
 export const oldestKept = statement<{ queue: number; keptMax: number }, { ms: number }>(`
   SELECT ${milliseconds('ended')} AS ms FROM (
     SELECT ended FROM mpreg.job WHERE queue = @queue AND ended IS NOT NULL

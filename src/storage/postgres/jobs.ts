@@ -1,6 +1,6 @@
 /**
- * What nodes read and change of jobs in PostgreSQL. The changes that follow from a job's message
- * are made by triggers, in the transaction that changes the message.
+ * Reads and updates jobs in PostgreSQL. Changes that follow from a job's message are made by
+ * triggers, in the transaction that changes the message.
  */
 import {
   JOBS_PRUNED_AT_ONCE,
@@ -17,7 +17,10 @@ import type { Query } from './query.ts'
 import type { Claim, SharedRemoved } from './shared-queue-store.ts'
 import { storableText } from './storable-text.ts'
 
-/** How the stored text of a job begins. For JSON it equals the `[` of other messages. */
+/**
+ * The prefix that marks a stored message body as a job. A JSON parser treats it like the plain `[`
+ * with which other messages begin.
+ */
 export const JOB_BODY_START = '[ '
 
 /** `unchanged` means that the job still has the version that the caller named. */
@@ -31,7 +34,10 @@ interface Reading {
 
 const READ_AT_ONCE = 2_000
 const RESULT_CHARACTERS_AT_ONCE = 4_000_000
-/** What a completion weighs besides its result, so that a statement has at most 1,000 of them. */
+/**
+ * The fixed weight of a completion, added to the length of its result. It limits a statement to
+ * 1,000 completions.
+ */
 const COMPLETION_CHARACTERS = 4_000
 
 export class PostgresJobTables {
@@ -113,7 +119,10 @@ export class PostgresJobTables {
     return this.#complete([queue, claim])
   }
 
-  /** Returns false unless the message was pushed to subscribers of a node. */
+  /**
+   * Stores a provisional result. Returns false unless the message was pushed to subscribers of a
+   * node.
+   */
   async offerResult(queue: number, { attempt, id }: Claim, result: string): Promise<boolean> {
     return isOne(await sql.offerResult(this.#query, { queue, id, attempt, result }))
   }
@@ -130,7 +139,7 @@ export class PostgresJobTables {
 
   // --- blocked jobs ---
 
-  /** Returns false if a job has that id. */
+  /** Stores a blocked job. Returns false if a job with that id already exists. */
   async block(
     queue: number,
     id: string,
@@ -144,7 +153,7 @@ export class PostgresJobTables {
     return (await sql.readBlocked(this.#query, { queue, id }))[0]
   }
 
-  /** The oldest job comes first. */
+  /** Returns the ids of the blocked jobs, oldest first. */
   async blockedIds(queue: number): Promise<string[]> {
     return (await sql.blockedIds(this.#query, { queue })).map(({ name }) => name)
   }
@@ -163,7 +172,10 @@ export class PostgresJobTables {
     return (await sql.removeBlocked(this.#query, { queue })).length
   }
 
-  /** Returns false if the job no longer has the outcome of `endedMs`, or still has a message. */
+  /**
+   * Makes an ended job blocked again. Returns false if the job's end time is no longer `endedMs`,
+   * or if the job still has a message.
+   */
   async reopen(queue: number, id: string, endedMs: number, job: sql.SharedBlockedJob) {
     return isOne(await sql.reopenJob(this.#query, { ...job, queue, id, endedMs }))
   }

@@ -54,10 +54,11 @@ const supersedeKeys = statement<
 )
 
 /**
- * Senders of one key that run at the same time do not see each other's message. Each calls this
- * after its commit, and the later one finds both.
- * @param sent undefined: all keys, for senders that ended in between, and for transactions of
- *   programs
+ * Removes messages that a newer message with the same replace key supersedes. Concurrent senders of
+ * one key do not see each other's message, so each calls this after its commit, and the later one
+ * finds both.
+ * @param sent The keys to check. If omitted, all keys are checked, which covers senders that
+ *   stopped before this call and messages sent in application transactions.
  */
 export function removeSuperseded(
   query: Query,
@@ -129,7 +130,7 @@ const listHeldKeys = statement<
   ORDER BY messages DESC, key
   LIMIT @max`)
 
-/** Returns the keys of which a limit holds back the most messages. */
+/** Returns the keys that have the most messages held back by a limit. */
 export function heldKeys(
   query: Query,
   queue: number,

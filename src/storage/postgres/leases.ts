@@ -1,8 +1,11 @@
-/** Locks as lease rows on the database's clock. The functions are in 011-coordination.ts. */
+/**
+ * Stores locks as lease rows that expire by the database's clock. The SQL functions are defined in
+ * 011-coordination.ts.
+ */
 import { hash } from 'node:crypto'
 import type { Query } from './query.ts'
 
-/** Identifies the place of one holder in one lock. */
+/** Identifies one holder's slot in one lock. */
 export interface LeasePlace {
   readonly name: string
   readonly holder: string
@@ -19,7 +22,7 @@ export interface LeaseRow extends LeaseRequest {
   readonly token: number
 }
 
-/** What a node polls while it has requests that wait. */
+/** The state that a node polls while it has waiting requests. */
 export interface CoordinationState {
   readonly revision: number
   /** The last revision that changed a setting. */
@@ -68,7 +71,7 @@ export class LeaseTable {
     return this.#call('release_lease($1, $2)', [idOf(place)])
   }
 
-  /** Removes the expired leases, and grants their locks to those who wait. */
+  /** Removes the expired leases, and grants their locks to the waiting requests. */
   async expire(): Promise<void> {
     await this.#call('expire_leases($1)', [])
   }
@@ -78,13 +81,13 @@ export class LeaseTable {
     return state ?? { revision: 0, settingsRevision: 0, hasExpiredLeases: false }
   }
 
-  /** Returns those of the places that hold their lock. */
+  /** Returns the leases of those given slots that have been granted their lock. */
   granted(places: readonly LeasePlace[]): Promise<LeaseRow[]> {
     const sql = `${LEASES} AND token > 0 AND id = ANY ($2::text[])`
     return this.#query(sql, [this.#cluster, places.map(idOf)])
   }
 
-  /** Returns the holders of a lock, followed by those who wait, in order. */
+  /** Returns the holders of a lock, followed by the waiting requests in order. */
   ofLock(name: string): Promise<LeaseRow[]> {
     return this.#query(`${LEASES} AND name = $2 ORDER BY position`, [this.#cluster, name])
   }

@@ -16,7 +16,7 @@ const createLog = statement<{ log: string }>(`
   ON CONFLICT DO NOTHING`)
 
 /**
- * Replaces the entries from a position on. It is one statement, so it happens whole or not at all.
+ * Replaces the entries from a given position onwards. It is a single statement, so it is atomic.
  */
 const writeEntries = statement<
   { log: string; from: number | undefined; entries: readonly string[]; state: string | undefined },

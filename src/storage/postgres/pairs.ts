@@ -1,6 +1,6 @@
 /**
- * Pairs of key and value in PostgreSQL. An index takes entries of up to 2,704 bytes, so longer keys
- * have a table of their own.
+ * Stores key-value pairs in PostgreSQL. An index entry can have at most 2,704 bytes, so longer keys
+ * go into a separate table.
  */
 import { hash } from 'node:crypto'
 import type { KeyValue, KeyValueStore } from '../key-value-store.ts'
@@ -10,7 +10,7 @@ import { statement } from './statement.ts'
 
 /** The limit for namespace and key together. https://www.postgresql.org/docs/current/btree.html */
 const INDEXED_BYTES_MAX = 2_600
-/** The most bytes that a UTF-16 code unit takes in UTF-8. */
+/** The maximum number of bytes that one UTF-16 code unit takes in UTF-8. */
 const CHARACTER_BYTES_MAX = 3
 
 const ALIVE = '(expires IS NULL OR expires > @nowMs)'
@@ -18,7 +18,7 @@ const ALIVE = '(expires IS NULL OR expires > @nowMs)'
 interface Key {
   readonly namespace: string
   readonly key: string
-  /** It stands for a long key in the index, and is undefined for a short key. */
+  /** The hash that represents a long key in the index. It is undefined for a short key. */
   readonly hash: string | undefined
 }
 interface Entry extends Key {
@@ -103,7 +103,7 @@ export function createPairTables(query: Query, home: string): Promised<KeyValueS
     return { namespace, key, hash: isShort ? undefined : hash('sha256', key) }
   }
 
-  // The column `expires` takes whole numbers only, and clocks have fractions.
+  // Times are rounded because the `expires` column is an integer, and clocks return fractions.
   return {
     async get(namespace, key, nowMs) {
       const at = keyOf(namespace, key)

@@ -1,11 +1,17 @@
-/** What is used of the package here: its own types come in a package of their own. */
+/**
+ * Declares the parts of the `pg` package that this module uses. The package's own types are
+ * published separately.
+ */
 declare module 'pg' {
   export interface Statement {
-    /** The server plans a statement that has a name once for each connection. */
+    /**
+     * The name of the prepared statement. The server plans a named statement only once per
+     * connection.
+     */
     readonly name?: string
     readonly text: string
     readonly values?: unknown[]
-    /** Milliseconds, in place of those of the pool. */
+    /** The timeout in milliseconds. It overrides the pool's timeout. */
     readonly query_timeout?: number
   }
   export interface Queries {
@@ -13,13 +19,13 @@ declare module 'pg' {
     query<Row>(statement: Statement): Promise<{ readonly rows: Row[] }>
   }
   export interface PoolClient extends Queries {
-    /** A path where the server is reached through the file system. */
+    /** The server's host, or a file system path for a Unix socket. */
     readonly host: string
     /** Whether the connection is encrypted, and how. */
     readonly ssl: unknown
     /** The process id that the server, or a pooler, reported at login. */
     readonly processID?: number | null
-    /** @param isBroken it is not used again */
+    /** @param isBroken If true, the pool discards the connection instead of reusing it. */
     release(isBroken?: boolean): void
     on(event: 'end' | 'error', listener: () => void): this
     on(event: 'notification', listener: (message: { readonly payload?: string }) => void): this
@@ -34,7 +40,7 @@ declare module 'pg' {
     /** Whether a connection sends a statement while earlier ones are still unanswered. */
     readonly pipeline?: boolean
     readonly application_name?: string
-    /** Before anybody else uses the connection. */
+    /** Called for each new connection before the pool hands it out. */
     readonly onConnect?: (client: PoolClient) => Promise<unknown>
     readonly types?: { getTypeParser(type: number): (text: string) => unknown }
   }

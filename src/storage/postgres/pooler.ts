@@ -1,7 +1,7 @@
 /**
- * Finds out whether a connection keeps its session on the server. Behind a pooler in transaction
- * mode it does not: each transaction may run in another session, which other programs use too. The
- * probes only read, so they leave nothing behind in such a session.
+ * Detects whether a connection keeps its session on the server. Behind a pooler in transaction mode
+ * it does not: each transaction may run in a different session, which other applications also use.
+ * The probes only read, so they leave no state in such a session.
  */
 import type { Pool, PoolClient } from 'pg'
 
@@ -12,7 +12,7 @@ import type { Pool, PoolClient } from 'pg'
 const PROBES = [0, 0, 1, 0, 1, 1, 1, 0, 0, 1, 0, 1] as const
 
 export async function keepsSession(pool: Pool, client: PoolClient): Promise<boolean> {
-  // At login, a server reports the id of the session's process. A pooler makes one up.
+  // At login, a server reports the process id of the session, whereas a pooler reports a fake one.
   if ((await sessionOf(client)) === client.processID) return true
   const other = await pool.connect()
   try {

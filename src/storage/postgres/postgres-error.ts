@@ -1,15 +1,18 @@
-/** What the server and the driver report, as errors that say what to do. */
+/** Converts errors from the server and the driver into errors that tell the user what to do. */
 import { StorageError, type StorageErrorCode } from '../errors.ts'
 
 const URL_SETTING = 'database_url or persistence_config.postgres_url'
 
 interface Trouble {
   readonly code: StorageErrorCode
-  /** What follows the name of the database. */
+  /** The part of the error message that follows the name of the database. */
   readonly text: string
 }
 
-/** Errors that are neither the server's state nor the user's doing stay as they are. */
+/**
+ * Converts an error into a `StorageError`. An error that is caused neither by the server's state
+ * nor by the user is returned unchanged.
+ */
 export function sharedError(error: unknown, place: string): unknown {
   if (error instanceof StorageError || !(error instanceof Error)) return error
   const trouble = 'severity' in error ? troubleOfAnswer(error) : troubleOfConnection(error)
@@ -18,15 +21,15 @@ export function sharedError(error: unknown, place: string): unknown {
 }
 
 /**
- * What the server answered to a statement, by SQLSTATE:
+ * Classifies an error from the server by its SQLSTATE:
  * https://www.postgresql.org/docs/current/errcodes-appendix.html
- * @returns undefined for a mistake of this code
+ * @returns Undefined if the error indicates a bug in this code.
  */
 function troubleOfAnswer(error: Error): Trouble | undefined {
   const { message } = error
   const code = String((error as { readonly code?: unknown }).code)
   if (code.startsWith('28') || code === '3D000') {
-    // A rule of pg_hba.conf that wants encryption answers as to an unknown user.
+    // A pg_hba.conf rule that requires encryption produces the same code as an unknown user.
     const encryption =
       code === '28000' ? '. If the server insists on encryption, add ?sslmode=verify-full' : ''
     return {
@@ -45,7 +48,7 @@ function troubleOfAnswer(error: Error): Trouble | undefined {
       text: 'stores no text with the character U+0000: send it without',
     }
   if (code === '53100') return { code: 'storage_full', text: 'has no space left on its disk' }
-  // After a failover, the address may lead to the old server for a moment.
+  // After a failover, the address may briefly still point to the old server.
   if (code === '25006')
     return {
       code: 'storage_unavailable',
@@ -83,7 +86,7 @@ function away(message: string): Trouble {
   }
 }
 
-/** Returns the SQLSTATE of an error of the server, also if a StorageError wraps that error. */
+/** Returns the SQLSTATE of a server error, even if it is wrapped in a `StorageError`. */
 export function sqlStateOf(error: unknown): unknown {
   const cause = error instanceof StorageError ? error.cause : error
   return (cause as { readonly code?: unknown } | undefined)?.code

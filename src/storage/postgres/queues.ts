@@ -1,7 +1,8 @@
 /**
- * Queues in PostgreSQL, which several nodes serve. Only the database knows who has a message, until
- * when, and how often it was delivered. So any node can take an acknowledgement, and the messages
- * of a dead node go to the others. The SQL is in the folder `statements`.
+ * Stores queues in PostgreSQL, where several nodes serve them. Only the database knows which
+ * consumer has a message, until when, and how often it was delivered. Any node can therefore accept
+ * an acknowledgement, and the messages of a dead node go to the others. The SQL is in the
+ * `statements` folder.
  */
 
 import { createAdds } from './adds.ts'
@@ -68,9 +69,9 @@ export class PostgresQueueTables {
   readonly choose: ReturnType<typeof createChoices>
   readonly fetch: Fetches['fetch']
   readonly jobs: PostgresJobTables
-  /** Tells the other nodes that a queue may have something for their consumers. */
+  /** Notifies the other nodes that a queue may have messages for their consumers. */
   readonly wake: Wakes['wake']
-  /** Calls the listener with queues that other nodes woke. */
+  /** Registers a listener for the wake-up notifications of other nodes. */
   readonly onWake: Wakes['onWake']
   readonly #deps: QueueTablesDeps
   readonly #query: Query
@@ -120,15 +121,16 @@ export class PostgresQueueTables {
     return isOne(queues.deleteQueue(this.#query, { cluster: this.#deps.cluster, name }))
   }
 
-  /** No node gets messages from a paused queue. */
+  /** Pauses or resumes a queue. No node gets messages from a paused queue. */
   async pause(queue: number, isPaused: boolean): Promise<void> {
     await queues.pauseQueue(this.#query, { queue, isPaused })
   }
 
   /**
-   * Routes topics to a queue. Resolves with false if the queue, or a route to remove, is missing.
-   * @param guarantee Null removes the route.
-   * @param share JSON that says how the queue shares the topics with others, or null.
+   * Routes topics to a queue. Resolves with false if the queue, or the route to remove, does not
+   * exist.
+   * @param guarantee The delivery guarantee, or null to remove the route.
+   * @param share JSON that describes how the queue shares the topics with other queues, or null.
    */
   route(
     queue: number,
@@ -139,7 +141,7 @@ export class PostgresQueueTables {
     return isOne(queues.setRoute(this.#query, { queue, pattern, guarantee, share }))
   }
 
-  /** Stores a schedule in place of one of the same name. */
+  /** Stores a schedule, replacing any schedule with the same name. */
   async schedule(queue: number, schedule: SharedSchedule): Promise<void> {
     await queues.upsertSchedule(this.#query, { ...schedule, queue })
   }
@@ -155,7 +157,7 @@ export class PostgresQueueTables {
 
   /**
    * Records that the message of a tick was sent, unless another node has already done so.
-   * @param nextMs Undefined if that was the last tick.
+   * @param nextMs The time of the next tick, or undefined if this was the last one.
    */
   async advance(
     queue: number,
@@ -168,8 +170,8 @@ export class PostgresQueueTables {
   }
 
   /**
-   * Adds what this node has delivered since its last call.
-   * @returns The consumers that any node served in the last hour, or that have messages now.
+   * Records the deliveries that this node has made since its last call.
+   * @returns The consumers that any node served in the last hour, or that currently hold messages.
    */
   async recordDeliveries(
     delivered: readonly SharedDeliveries[],
@@ -185,7 +187,7 @@ export class PostgresQueueTables {
     return queues.listConsumers(this.#query, { cluster: this.#deps.cluster })
   }
 
-  /** Deletes the fingerprints, delivery counts and rates of keys that have expired. */
+  /** Deletes expired fingerprints, delivery counts and per-key rate records. */
   async prune(): Promise<void> {
     await queues.pruneDeliveryCounts(this.#query, {})
     await queues.pruneKeyRates(this.#query, {})
@@ -194,7 +196,10 @@ export class PostgresQueueTables {
 
   // --- keys ---
 
-  /** Sets the listener for messages that this node has removed for newer ones with their key. */
+  /**
+   * Sets the listener for messages that this node removed because a newer message with the same key
+   * replaced them.
+   */
   onReplaced(listener: (replaced: readonly SharedReplaced[]) => void): void {
     this.#onReplaced = listener
   }
@@ -232,7 +237,10 @@ export class PostgresQueueTables {
     await this.#removeReplaced(await deliveries.returnUndelivered(this.#query, { queue, ids }))
   }
 
-  /** As {@link giveBack}, for a consumer. Returns false if it no longer has the message. */
+  /**
+   * Like {@link giveBack}, but on behalf of a consumer. Returns false if the consumer no longer has
+   * the message.
+   */
   async release(queue: number, claim: Claim): Promise<boolean> {
     const released = await deliveries.releaseMessage(this.#query, this.#claimed(queue, claim))
     await this.#removeReplaced(released)
@@ -246,9 +254,9 @@ export class PostgresQueueTables {
   }
 
   /**
-   * Gives the consumer more time, and never less than it had. Resolves with false if it no longer
-   * has the message.
-   * @param seconds Counted from now. The default is the timeout of the delivery.
+   * Extends the consumer's deadline, and never shortens it. Resolves with false if the consumer no
+   * longer has the message.
+   * @param seconds The new timeout, counted from now. The default is the timeout of the delivery.
    */
   extend(queue: number, claim: Claim, seconds: number | undefined): Promise<boolean> {
     return isOne(
@@ -273,7 +281,7 @@ export class PostgresQueueTables {
     )
   }
 
-  /** Returns the latest reports of progress, with the newest last. */
+  /** Returns the latest progress reports, newest last. */
   async listProgress(queue: number, max: number): Promise<readonly SharedNote[]> {
     return (await deliveries.listProgress(this.#query, { queue, max })).reverse()
   }
@@ -295,7 +303,7 @@ export class PostgresQueueTables {
 
   /** Promotes the messages whose delay is over, and reclaims the deliveries that timed out. */
   async sweep(): Promise<SharedChanges> {
-    // Superseded messages go first, so that none of them becomes ready.
+    // Superseded messages are removed first, so that none of them becomes ready.
     this.#onReplaced(await removeSuperseded(this.#query))
     const [failed, ready, resumed] = await Promise.all([
       deliveries.reclaimOverdue(this.#query, {}),
@@ -318,7 +326,10 @@ export class PostgresQueueTables {
     return batch.map((_, index) => byPlace.get(index + 1))
   }
 
-  /** Removes those of the messages that were replaced in flight. If it fails, a poll does it. */
+  /**
+   * Removes any of these messages that were replaced while in flight. If this fails, a later poll
+   * removes them.
+   */
   async #removeReplaced(left: readonly deliveries.LeftFlight[]): Promise<void> {
     const keyed = left.filter(({ replaceKey }) => replaceKey !== null)
     if (keyed.length === 0) return
@@ -347,7 +358,7 @@ export class PostgresQueueTables {
 
   /**
    * Removes the waiting messages, delayed or not, and returns their number.
-   * @param sentUntil Spares the messages that were sent later, in Unix seconds.
+   * @param sentUntil A time in Unix seconds. Messages that were sent later are kept.
    */
   async purge(queue: number, sentUntil?: number): Promise<number> {
     let purged = 0
@@ -361,7 +372,9 @@ export class PostgresQueueTables {
     return purged
   }
 
-  /** Removes those of the messages that wait, delayed or not, and returns their number. */
+  /**
+   * Removes the messages with these ids that are waiting, delayed or not, and returns their number.
+   */
   async removeWaiting(queue: number, ids: readonly string[]): Promise<number> {
     return (await backlog.deleteWaiting(this.#query, { queue, ids })).length
   }
@@ -380,13 +393,19 @@ export class PostgresQueueTables {
     return (await backlog.reserveMessages(this.#query, parameters)).map(({ body }) => body)
   }
 
-  /** Renews what {@link reserve} has reserved for an unfinished move, and returns it again. */
+  /**
+   * Renews the reservations that {@link reserve} made for an unfinished move, and returns the
+   * reserved messages again.
+   */
   async reservedFor(queue: number, move: string, seconds: number): Promise<readonly string[]> {
     const parameters = { queue, seconds, mover: moverOf(move) }
     return (await backlog.renewReservation(this.#query, parameters)).map(({ body }) => body)
   }
 
-  /** Ends {@link reserve}. Messages that are not removed become ready again. */
+  /**
+   * Ends the reservations made by {@link reserve}. Messages that are not removed become ready
+   * again.
+   */
   async settleReserved(
     queue: number,
     move: string,
@@ -420,7 +439,7 @@ export class PostgresQueueTables {
 
   /**
    * Reserves dead letters for a move, so that no other move on any node gets them.
-   * @returns Those that were free, or were already reserved for the same move.
+   * @returns The dead letters that were free, or were already reserved for the same move.
    */
   reserveLetters(
     queue: number,
@@ -431,7 +450,10 @@ export class PostgresQueueTables {
     return deadLetters.reserveLetters(this.#query, { queue, ids, seconds, mover: moverOf(move) })
   }
 
-  /** Ends {@link reserveLetters}. Those that are not removed remain dead letters. */
+  /**
+   * Ends the reservations made by {@link reserveLetters}. Dead letters that are not removed stay in
+   * the queue.
+   */
   async settleLetters(
     queue: number,
     move: string,
@@ -442,7 +464,7 @@ export class PostgresQueueTables {
     await settle(this.#query, { queue, ids, mover: moverOf(move) })
   }
 
-  /** Adds a dead letter of another queue. Does nothing if it is there already. */
+  /** Adds a dead letter that comes from another queue. Does nothing if it already exists. */
   async addLetter(
     queue: number,
     message: SharedMessage,
@@ -458,8 +480,9 @@ export class PostgresQueueTables {
   }
 
   /**
-   * Turns dead letters into messages again, and returns their number. They replace no message.
-   * @param ids Undefined selects all dead letters.
+   * Turns dead letters back into messages, and returns their number. They never replace another
+   * message.
+   * @param ids The dead letters to redrive, or undefined for all of them.
    */
   async redrive(queue: number, max: number, ids: readonly string[] | undefined): Promise<number> {
     return (await deadLetters.redriveLetters(this.#query, { queue, max, ids })).length

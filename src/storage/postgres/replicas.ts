@@ -21,9 +21,12 @@ export interface Registration {
 export interface Replica extends Registration {
   /** The id of this run in the tables of queues. */
   readonly owner: string
-  /** Whether it has sent a heartbeat recently. After an outage, no replica has for a moment. */
+  /**
+   * Whether the replica has sent a heartbeat recently. Just after a database outage, this is
+   * briefly false for all replicas.
+   */
   readonly isLive: boolean
-  /** Whether it has been declared dead, and its jobs were given to others. */
+  /** Whether the replica has been declared dead, and its jobs were given to other replicas. */
   readonly hasEnded: boolean
 }
 
@@ -44,9 +47,10 @@ const IS_LIVE = `EXISTS (
   SELECT FROM mpreg.owner o WHERE o.id = r.owner AND o.seen >= now() - interval '${DEAD_SECONDS} s')`
 
 /**
- * Declares silent replicas dead, and ends the deliveries to the consumers in their processes. Other
- * consumers keep their messages, because they can still acknowledge them through another node.
- * An overdue delivery without an owner is repeated without the queue's back-off.
+ * Declares replicas without a recent heartbeat dead, and ends the deliveries to the consumers in
+ * their processes. Other consumers keep their messages, because they can still acknowledge them
+ * through another node. An overdue delivery without an owner is retried without the queue's
+ * back-off.
  */
 export const RESCUE_FROM_REPLICAS = `
   WITH dead AS (
@@ -72,7 +76,10 @@ const LIST = `
          is_measured AS "isMeasured", ${IS_LIVE} AS "isLive", ended IS NOT NULL AS "hasEnded"
   FROM mpreg.replica r WHERE cluster = $1 ORDER BY started, id`
 
-/** The namespaces of a home sort between its prefix and that prefix followed by DEL. */
+/**
+ * Deletes an ended replica and its data. Its namespaces sort between its prefix and that prefix
+ * followed by the DEL character.
+ */
 const FORGET = `
   WITH gone AS (DELETE FROM mpreg.replica WHERE id = $1 AND ended IS NOT NULL RETURNING id),
   pairs AS (

@@ -15,10 +15,10 @@ const SCHEMA_LOCK = 0x4d505247
 /** Indexing a large table takes a long time. */
 const MIGRATION_MS = 24 * 60 * 60 * 1_000
 /**
- * The statements of running nodes queue up behind a migration that waits for a table. So the
+ * The statements of running nodes queue up behind a migration that waits for a table lock. So the
  * migration gives up quickly, lets them run, and tries again. The timeout is below the server's
- * default `deadlock_timeout`, so that a deadlock normally ends the migration's attempt and not the
- * statement of a running node.
+ * default `deadlock_timeout`, so that a deadlock normally aborts the migration's attempt and not
+ * the statement of a running node.
  */
 const LOCK_TIMEOUT_MS = 500
 /** Autovacuum yields a table only to a session that has waited for `deadlock_timeout`. */
@@ -40,8 +40,8 @@ type Run = <Row>(text: string, values?: unknown[]) => Promise<Row[]>
 
 /**
  * Applies all missing migrations, or none of them.
- * @param place names the database in errors
- * @throws StorageError if a newer release has locked this one out
+ * @param place Describes the database in error messages.
+ * @throws {StorageError} If a newer release has raised the format beyond what this release accepts.
  */
 export async function migrate(
   client: PoolClient,
@@ -52,7 +52,8 @@ export async function migrate(
     (await client.query<Row>({ text, values, query_timeout: MIGRATION_MS })).rows
 
   for (let attempt = 1; ; attempt++) {
-    // At a stricter level, a node that waited for the lock would not see what the holder did.
+    // At a stricter isolation level, a node that waited for the lock would not see the changes of
+    // the previous holder.
     await run('BEGIN ISOLATION LEVEL READ COMMITTED')
     try {
       await run('SET LOCAL statement_timeout = 0; SET LOCAL lock_timeout = 0')
@@ -72,7 +73,10 @@ export async function migrate(
   }
 }
 
-/** `IF NOT EXISTS` would need the right to create even where there is nothing to create. */
+/**
+ * Creates the schema and the tables that track migrations. It avoids `IF NOT EXISTS`, which
+ * requires the CREATE privilege even if the object exists.
+ */
 async function createBookkeeping(run: Run, place: string): Promise<void> {
   if (await holds(run, "to_regnamespace('mpreg') IS NULL")) await run('CREATE SCHEMA mpreg')
   if (await holds(run, "to_regclass('mpreg.format') IS NULL")) await run(CREATE_FORMAT)

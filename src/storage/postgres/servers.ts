@@ -12,7 +12,7 @@ export interface Server {
 }
 
 export interface Servers {
-  /** Names the database in messages. It contains no credentials. */
+  /** Describes the database in log and error messages. It contains no credentials. */
   readonly place: string
   readonly servers: readonly Server[]
   /** libpq's `connect_timeout`, if the URL sets it. */
@@ -56,7 +56,7 @@ function serverAt(address: PostgresAddress, parameters: ReadonlyMap<string, stri
   const plain = urlWith({ sslmode: 'disable', sslrootcert: undefined })
   // PostgreSQL offers no encryption on a Unix socket, and libpq asks for none there.
   if (address.host.startsWith('/')) return { url: plain }
-  // Without a file, Node.js uses the authorities that it trusts by default.
+  // Without a certificate file, Node.js uses its default certificate authorities.
   if (given.sslrootcert === 'system')
     return { url: urlWith({ sslmode: 'verify-full', sslrootcert: undefined }) }
   if (given.uselibpqcompat !== undefined) return { url: urlWith({}) }

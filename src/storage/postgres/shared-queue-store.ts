@@ -1,36 +1,36 @@
-/** What nodes tell the store of queues that several of them serve, and what it answers. */
+/** The request and result types of the queue store that several nodes share. */
 
-/** @param state after the decision before; null: there was none */
+/** @param state The state after the previous decision, or null if this is the first one. */
 export type Decide = (state: string | null) => { readonly choice: string; readonly state: string }
 
 export interface SharedQueueState {
-  /** In this database no other queue ever has it, not even one of the same name. */
+  /** The queue's number. This database never reuses it, not even for a queue with the same name. */
   readonly number: number
-  /** Anywhere. */
+  /** An id that is unique across databases. */
   readonly id: string
   readonly name: string
   readonly config: string
   /** The configuration with which the queue was created, or null if it has never changed. */
   readonly firstConfig: string | null
   readonly isPaused: boolean
-  /** JSON: guarantees by topic pattern. */
+  /** A JSON object that maps topic patterns to delivery guarantees. */
   readonly routes: string
-  /** JSON: by topic pattern, how the queue shares it with others. */
+  /** A JSON object that says, for each topic pattern, how the queue shares it with other queues. */
   readonly shares: string
-  /** JSON: a list of {@link SharedSchedule}. */
+  /** A JSON list of {@link SharedSchedule}. */
   readonly schedules: string
-  /** This includes the delayed messages. */
+  /** The number of waiting messages, including delayed ones. */
   readonly waiting: number
   readonly delayed: number
   readonly inFlight: number
   readonly dead: number
-  /** Unix ms by the clock of the server. */
+  /** The current time on the database server, in Unix milliseconds. */
   readonly nowMs: number
 }
 
 export interface SharedSchedule {
   readonly name: string
-  /** Unix ms. */
+  /** When the next tick is due, in Unix milliseconds. */
   readonly dueMs: number
   readonly body: string
 }
@@ -38,42 +38,46 @@ export interface SharedSchedule {
 export interface SharedMessage {
   readonly id: string
   readonly topic: string
-  /** A safe integer; higher goes first. */
+  /** A safe integer. Messages with a higher rank are delivered first. */
   readonly rank: number
-  /** Of the messages of a key one is handed out at a time, in their order; null: it has none. */
+  /** The order key, or null. Messages with the same key are delivered one at a time, in order. */
   readonly key: string | null
-  /** Its lane in a fair queue; absent in other queues. */
+  /** The key by which a fair queue groups the message. It is absent in other queues. */
   readonly fairKey?: string | undefined
-  /** It takes the place of the messages with this key that wait for their first delivery. */
+  /** The message replaces those with the same key that are waiting for their first delivery. */
   readonly replaceKey?: string | undefined
-  /** Its queue is full: it is added only if there is such a message. */
+  /** Set when the queue is full. The message is then added only if it replaces another one. */
   readonly mustReplace?: boolean | undefined
   readonly body: string
   readonly delaySeconds: number
   readonly deliveriesMax: number
-  /** For a consumer that asked for it, and for subscribers of a node, to acknowledge it. */
+  /**
+   * The acknowledgement timeout for a consumer that pulled the message. `pushedSeconds` is the
+   * timeout for the subscribers of a node.
+   */
   readonly pulledSeconds: number
   readonly pushedSeconds: number
-  /** Another message with the same one is refused for so long. */
+  /** Another message with the same fingerprint is refused for this many seconds. */
   readonly fingerprint: { readonly text: string; readonly seconds: number } | undefined
-  /** Under which its sender may repeat it for so long. */
+  /** The idempotency key under which the sender may repeat the send for this many seconds. */
   readonly repeatKey?: { readonly text: string; readonly seconds: number } | undefined
 }
 
 export interface SharedAdded {
-  /** Of the message with that fingerprint or id. */
+  /** The id of the added message, or of the existing message with the same fingerprint or id. */
   readonly id: string
-  /** False: that one was there before. */
+  /** Whether the message was added. It is false if the message already existed. */
   readonly isNew: boolean
-  /** It was sent before under the same key. */
+  /** Whether the message was sent before with the same repeat key. */
   readonly isRepeated?: boolean
   /**
-   * Nothing was added: another message has its id, or it had to replace a message and found none.
+   * True if nothing was added because another message has the same id, or because the message had
+   * to replace another one and found none.
    */
   readonly isTaken?: boolean
 }
 
-/** A message that was removed for a newer one with its key. */
+/** A message that was removed because a newer one with the same key replaced it. */
 export interface SharedReplaced {
   /** Whether it was a dead letter. Otherwise it was waiting. */
   readonly wasDead?: boolean
@@ -81,7 +85,7 @@ export interface SharedReplaced {
   readonly id: string
 }
 
-/** For each key of a fair queue; null: no such limit. */
+/** The limits for each key of a fair queue. Null means no limit. */
 export interface SharedKeyLimits {
   readonly inFlight: number | null
   readonly perSecond: number | null
@@ -90,48 +94,54 @@ export interface SharedKeyLimits {
 export interface SharedHeldKey {
   readonly key: string
   readonly messages: number
-  /** False: the rate holds them. */
+  /** True if the in-flight limit holds the messages back, and false if the rate limit does. */
   readonly isInFlight: boolean
-  /** Messages of all keys that are held. */
+  /** The number of messages held back across all keys. */
   readonly total: number
 }
 
 export interface SharedRequest {
   readonly max: number
-  /** Undefined: subscribers of this node. */
+  /** The consumer's id, or undefined for the subscribers of this node. */
   readonly consumer: string | undefined
-  /** Patterns, one of which the topic matches; null: any topic. */
+  /** The topic must match one of these patterns. Null allows any topic. */
   readonly topics: readonly string[] | null
-  /** Older ones are passed over; null: none is too old. The same for all requests of a queue. */
+  /**
+   * Messages older than this are skipped. Null means no limit. All requests for one queue must use
+   * the same value.
+   */
   readonly lifetimeSeconds: number | null
   /**
-   * So many messages, spread evenly, however many nodes take them; null: any number. The same for
-   * all requests of a queue.
+   * The maximum delivery rate across all nodes, with deliveries spread evenly. Null means no limit.
+   * All requests for one queue must use the same value.
    */
   readonly perSecond: number | null
-  /** Of a queue whose keys take turns. The same for all requests of a queue. */
+  /**
+   * Set only for a fair queue, whose keys take turns. All requests for one queue must use the same
+   * value.
+   */
   readonly keyLimits?: SharedKeyLimits | undefined
 }
 
 export interface SharedTakes {
-  /** In the order of delivery. */
+  /** The messages, in delivery order. */
   readonly messages: readonly SharedTaken[]
-  /** Until there may be more, because of the rate. */
+  /** How long until the rate limit may allow more messages. */
   readonly waitSeconds: number
 }
 
 export interface SharedTaken {
-  /** Deliveries, this one included. */
+  /** The number of deliveries, including this one. */
   readonly attempt: number
   readonly body: string
 }
 
-/** Who says something of a message. */
+/** Identifies the delivery that a consumer acknowledges, fails or otherwise updates. */
 export interface Claim {
   readonly id: string
-  /** As of {@link SharedRequest}. */
+  /** The consumer, as in {@link SharedRequest}. */
   readonly consumer: string | undefined
-  /** Undefined: whichever runs. */
+  /** The attempt number. Undefined matches whichever attempt is running. */
   readonly attempt: number | undefined
   /** Set when a consumer completes a job. It is the job's result as JSON text. */
   readonly result?: string
@@ -144,9 +154,12 @@ export interface SharedHeld {
 }
 
 export interface SharedRemoved {
-  /** For how long its consumer had it. */
+  /** How long the consumer held the message. */
   readonly ms: number
-  /** Others of its key may have waited for it. */
+  /**
+   * Whether the message has an order key, in which case other messages may have been waiting for
+   * it.
+   */
   readonly hasKey: boolean
   /** If a job was completed with a result, its progress as a JSON list of strings. */
   readonly progress?: string | null
@@ -158,25 +171,25 @@ export interface SharedRemoved {
 export interface SharedFailure {
   readonly reason: string
   readonly detail: string | null
-  /** False: it is not delivered again. */
+  /** If false, the message is not delivered again. */
   readonly requeue: boolean
-  /** Undefined: as the queue is configured. */
+  /** The delay before the retry. If undefined, the queue's configured back-off applies. */
   readonly delaySeconds: number | undefined
-  /** Who had it; undefined: the consumer. */
+  /** The consumers that held the message. The default is the consumer of the claim. */
   readonly consumers: readonly string[] | undefined
 }
 
 export interface SharedOutcome {
   readonly queue: number
   readonly id: string
-  /** It has become a dead letter; otherwise it is delivered again. */
+  /** Whether the message has become a dead letter. Otherwise it is delivered again. */
   readonly isDead: boolean
-  /** Its job had been cancelled, so the message was deleted instead. */
+  /** Whether the message was deleted instead, because its job had been cancelled. */
   readonly isCancelled: boolean
 }
 
 export interface SharedChanges {
-  /** Deliveries that nobody acknowledged. */
+  /** The deliveries that were not acknowledged in time. */
   readonly failed: readonly SharedOutcome[]
   /** Queues with messages whose delay is over. */
   readonly ready: readonly number[]
@@ -185,7 +198,7 @@ export interface SharedChanges {
 export interface SharedWaiting {
   readonly body: string
   readonly attempts: number
-  /** Unix seconds; null: it is not delayed. */
+  /** When the delay ends, in Unix seconds, or null if the message is not delayed. */
   readonly readyAt: number | null
 }
 
@@ -194,7 +207,7 @@ export interface SharedNote {
   readonly consumer: string
   readonly attempt: number
   readonly progress: string
-  /** Unix seconds. */
+  /** When the progress was reported, in Unix seconds. */
   readonly reportedAt: number
 }
 
@@ -203,39 +216,39 @@ export interface SharedLetter {
   readonly reason: string
   readonly detail: string | null
   readonly attempts: number
-  /** JSON: a list. */
+  /** A JSON list of the consumers that held the message. */
   readonly consumers: string
-  /** Unix seconds. */
+  /** When the message became a dead letter, in Unix seconds. */
   readonly diedAt: number
 }
 
-/** Messages that wait. */
+/** Selects waiting messages for a move. */
 export interface SharedChoice {
-  /** Id of the order that moves them. */
+  /** The id of the move operation. */
   readonly move: string
-  /** Unix seconds. */
+  /** Only messages sent up to this time are selected. It is in Unix seconds. */
   readonly sentUntil: number
-  /** Undefined: any. */
+  /** The ids to select, or undefined for any id. */
   readonly ids: readonly string[] | undefined
-  /** How their ids end. */
+  /** The suffix that the ids of the selected messages must have. */
   readonly idEnd: string
 }
 
-/** Of a dead letter. */
+/** The failure details of a dead letter, without its body. */
 export interface SharedLetterNote extends Pick<SharedLetter, 'detail' | 'diedAt' | 'reason'> {
   readonly id: string
 }
 
-/** What a consumer got. */
+/** The number of messages delivered to one consumer. */
 export interface SharedDeliveries {
   readonly queue: number
-  /** Empty: subscribers of the node. */
+  /** The consumer's id, or an empty string for the subscribers of the node. */
   readonly consumer: string
   readonly taken: number
 }
 
 export interface SharedService extends SharedDeliveries {
-  /** Id of the node that delivered; empty: it is not known any more. */
+  /** The id of the node that made the deliveries, or an empty string if it is no longer known. */
   readonly node: string
   readonly inFlight: number
 }

@@ -16,7 +16,9 @@ type SettingChange = Omit<Setting, 'value'> & { readonly value: string | null }
 type Condition = Omit<Setting, 'value'>
 
 interface SettingsWrite {
-  /** A write with the id of a recent one changes nothing, and gets the same answer. */
+  /**
+   * The id of the write. Repeating a recent id changes nothing, and returns the original result.
+   */
   readonly id: string
   readonly expected: readonly Condition[]
   readonly writes: readonly Omit<SettingChange, 'revision'>[]
@@ -41,7 +43,7 @@ const SIZE_MAX = 64 * 1024 * 1024
 const CHANGES_MAX = 10_000
 const CHANGES_SIZE_MAX = 32 * 1024 * 1024
 const REVISION_JUMP = 1e12
-/** Each item counts as this much longer, which limits the number of items in a page. */
+/** The overhead added to the size of each item, which limits the number of items in a page. */
 const ITEM_SIZE = 100
 
 /** Completes a query `found` whose rows have a position, and the size of the rows before them. */
@@ -98,7 +100,10 @@ export class SettingTable {
     return this.#page(LIST, [sortKey(prefix), sortKey(after), characters])
   }
 
-  /** The page lacks changes if `after` is below its `keptAfter`. */
+  /**
+   * Returns the changes after the revision `after`. Some are missing if `after` is below the page's
+   * `keptAfter`.
+   */
   changes(prefix: string, after: number, characters: number): Promise<Page<SettingChange>> {
     return this.#page(CHANGES, [prefix, after, characters])
   }
@@ -117,14 +122,19 @@ export class SettingTable {
     return JSON.parse(row?.outcome as string)
   }
 
-  /** Moves revisions and fencing tokens far above those of a backup, unless they are above it. */
+  /**
+   * Raises revisions and fencing tokens far above those of a backup, unless they are already
+   * higher.
+   */
   async raise(above: number): Promise<number> {
     const sql = 'SELECT mpreg.raise_revision($1, $2, $3) AS revision'
     const values = [this.#cluster, above, REVISION_JUMP]
     return (await this.#query<{ revision: number }>(sql, values))[0]?.revision as number
   }
 
-  /** Sums up the keys that are the same up to their first slash, the largest groups first. */
+  /**
+   * Groups the keys by their prefix up to the first slash, and returns totals, largest group first.
+   */
   groups(max: number) {
     type Group = { name: string; keys: number; characters: number; changed: number }
     return this.#query<Group>(GROUPS, [this.#cluster, max])

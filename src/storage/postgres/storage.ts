@@ -1,6 +1,6 @@
 /**
- * Storage in PostgreSQL, for nodes on several machines: each has keys and logs of its own there,
- * and the queues of their cluster in common.
+ * PostgreSQL storage for nodes on several machines. Each node has its own keys and logs in the
+ * database, and the nodes of a cluster share its queues.
  */
 import { randomUUID } from 'node:crypto'
 import { storageClosed } from '../errors.ts'
@@ -25,7 +25,7 @@ export interface PostgresOptions {
   /** `postgres://user:password@host:port/database` */
   readonly url: string
   readonly cluster: string
-  /** Name of the node, under which it finds its state again. */
+  /** The node's name, by which it finds its state again after a restart. */
   readonly node: string
   /** If true, the node's own keys and logs last for this run only, whatever its name is. */
   readonly isEphemeral?: boolean
@@ -121,8 +121,8 @@ export function openPostgresStorage(options: PostgresOptions): SharedStorage {
 }
 
 /**
- * Creates the tables, or brings those of an earlier release up to date.
- * @returns what the node should log
+ * Creates the tables, or migrates those of an earlier release.
+ * @returns The remarks that the node should log.
  */
 async function prepareDatabase(
   connections: Connections,

@@ -17,12 +17,15 @@ export interface WakesDeps {
 
 export type Wakes = ReturnType<typeof createWakes>
 
-/** A notification names its sender, then the numbers of queues. */
+/** The notification channel. Each payload contains the sender's id, followed by queue numbers. */
 const CHANNEL = 'mpreg_wake'
-/** The shortest time between two notifications, because the server hands each to every node. */
+/**
+ * The minimum time between two notifications. They are throttled because the server sends each one
+ * to every node.
+ */
 const INTERVAL_MS = 20
 /**
- * The server takes less than 8,000 bytes at once.
+ * A notification's payload must be shorter than 8,000 bytes.
  * https://www.postgresql.org/docs/current/sql-notify.html
  */
 const QUEUES_AT_ONCE = 500
@@ -67,9 +70,8 @@ export function createWakes({ checkMs = CHECK_MS, connect, notify, owner }: Wake
   }
 
   /**
-   * Listens, unless it does. A beat and a check may ask at the same time: one connection serves
-   * both.
-   * @throws whatever keeps it from that
+   * Starts listening, unless this node already is. If a heartbeat and a check call this at the same
+   * time, they share one connection. Rejects if connecting or `LISTEN` fails.
    */
   async function listen(): Promise<void> {
     if (client !== undefined || isClosed) return
@@ -102,8 +104,8 @@ export function createWakes({ checkMs = CHECK_MS, connect, notify, owner }: Wake
       if (client !== undefined) drop(client)
     },
     /**
-     * Asks the server something on the connection that listens, and replaces it if no answer comes.
-     * Never rejects.
+     * Probes the listening connection, and replaces it if the server does not answer. Never
+     * rejects.
      */
     async check(): Promise<void> {
       const checked = client
@@ -113,20 +115,20 @@ export function createWakes({ checkMs = CHECK_MS, connect, notify, owner }: Wake
         await checked.query({ text: 'SELECT 1', query_timeout: checkMs })
       } catch {
         drop(checked)
-        // Otherwise the next beat listens.
+        // If this fails, the next heartbeat starts listening again.
         await listen().catch(() => {})
       } finally {
         isChecking = false
       }
     },
-    /** Other nodes hear it. Nothing is sent while there are none. */
+    /** Notifies the other nodes about a queue. Nothing is sent while there are no other nodes. */
     wake(queue: number): void {
       if (isAlone) return
       due.add(queue)
       if (timer === undefined) send()
     },
     onWake: (listener: (queue: number) => void): void => void listeners.add(listener),
-    /** How many nodes use the database, this one included. */
+    /** Records how many nodes use the database, including this one. */
     setNodeCount(nodes: number): void {
       isAlone = nodes <= 1
     },

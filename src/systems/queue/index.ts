@@ -1,8 +1,9 @@
 /**
- * queue: messages that wait for a consumer and come back until one acknowledges them. A queue knows
- * its messages, subscribers and receivers; the queues of a node are made and counted together;
- * federation sends to queues of other nodes and receives their messages. Knows no sockets and no
- * clients. Start at core/queue-front.ts, then local/queues.ts and remote/federation.ts.
+ * Message queues: messages wait for a consumer, and are redelivered until one acknowledges them. A
+ * queue holds its messages, subscribers and receivers. The queues of a node are created and counted
+ * together. Federation sends messages to the queues of other nodes, and receives messages from
+ * them. This module knows nothing about sockets or clients. Start at core/queue-front.ts, then read
+ * local/queues.ts and remote/federation.ts.
  */
 
 export { deliveriesMax, isMessageId } from './core/config.ts'

@@ -1,6 +1,6 @@
 /**
- * The parts that a node has once its queues are on. This module and its imports are loaded for the
- * first such node of a process, so that other nodes start faster.
+ * The components that a node has once its queues are turned on. This module and its imports are
+ * loaded only for the first such node of a process, so that other nodes start faster.
  */
 import type { Caller } from '../../rpc/index.ts'
 import type { NodeStorage } from '../../storage/index.ts'
@@ -26,12 +26,15 @@ import { createQueueMeter } from './observability/meter.ts'
 import { QueueOffers } from './queue-offers.ts'
 import { followingQueue } from './remote/moved-subscriptions.ts'
 
-/** The most that one batch of a merge may carry, so that the link stays free for other traffic. */
+/** The size limit of one batch in a merge, so that the link stays free for other traffic. */
 const MOVED_BYTES_MAX = 256 * 1024
 
 export class ServedQueues {
   readonly #host: SystemHost
-  /** The queues as the node's own parts use them. Their sends are measured where they began. */
+  /**
+   * The queues as the node's own components use them. Their sends are measured where they
+   * originate.
+   */
   readonly queues: NodeQueues
   /** The same queues as the application uses them, with its sends measured. */
   readonly api: NodeQueues
@@ -100,7 +103,7 @@ export class ServedQueues {
     return storage?.isDurable === true ? storage : undefined
   }
 
-  /** The stored queues must have been restored. */
+  /** Connects the queues to the fabric. The stored queues must already have been restored. */
   join(joined: JoinedQueues): void {
     const { claims, offers, queues } = this
     this.#joined = joined

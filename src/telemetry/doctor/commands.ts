@@ -1,20 +1,20 @@
 /**
- * The commands findings and explanations point to, in one place, so that they are those the command
- * line has.
+ * The commands that findings and explanations suggest. They are defined in one place to keep them
+ * consistent with the CLI.
  */
 
 import type { WantedFunction } from '../refusals.ts'
 import { isPastable, shellCommand } from './shell-command.ts'
 
 /**
- * A command about one thing: its argument, or the value of the option that the command ends with.
+ * Builds a command that takes one name, either as its argument or as the value of its last option.
  */
 const about =
   (command: string) =>
   (name: string): string =>
     shellCommand(command, name)
 
-/** The same, given to one node. */
+/** Like `about`, but adds `--url` to send the command to a specific node. */
 const askedOf =
   (command: string) =>
   (name: string, nodeId: string): string =>
@@ -29,8 +29,8 @@ export const commands = {
   explainDispatch: about('mpreg explain dispatch'),
   trustCluster: askedOf('mpreg client call queue_trust_cluster'),
   /**
-   * @param wanted what the call asked for besides the name: without it the answer may be about a
-   *   function that runs
+   * @param wanted The call's requirements besides the name. Without them, the explanation may
+   *   describe a different function that works.
    */
   explainFunction: (name: string, wanted?: WantedFunction): string =>
     shellCommand('mpreg explain function', name, optionsOf(wanted)),
@@ -49,17 +49,17 @@ export const commands = {
     shellCommand('mpreg client call rpc_describe --kwarg', `function_name=${name}`),
   clusterMap: about('mpreg discovery cluster-map --url'),
   listPeers: about('mpreg client list-peers --url'),
-  /** @param url of the monitoring service; null: the one the command line is set to */
+  /** @param url The URL of the monitoring service, or null to use the CLI's configured URL. */
   alerts: (url: string | null): string =>
     url === null ? 'mpreg monitor alerts' : shellCommand('mpreg monitor alerts --url', url),
   logLines: (url: string | null): string =>
     url === null ? 'mpreg monitor log-lines' : shellCommand('mpreg monitor log-lines --url', url),
   acknowledge: about('mpreg monitor acknowledge'),
-  /** On the machine of the node. */
+  /** This command must be run on the node's host. */
   storageInfo: about('mpreg storage info --from'),
-  /** On the machine of the node, too: lists damage. */
+  /** Lists damaged data. This command must also be run on the node's host. */
   storageVerify: about('mpreg storage verify --from'),
-  /** For a file or folder that is beside it. */
+  /** Shows the storage in the parent directory of `path`. */
   storageBeside: (path: string): string =>
     shellCommand('mpreg storage info --from', path.replace(/[\\/][^\\/]+$/, '')),
   discoveryPolicy: 'mpreg discovery policy status',
@@ -68,20 +68,22 @@ export const commands = {
   routeTrace: about('mpreg monitor route-trace --destination'),
   clock: 'timedatectl status',
   certificateDates: about('openssl x509 -noout -subject -dates -in'),
-  /** The program behind a connection, on the machine that it comes from. */
+  /**
+   * Shows the process that owns a connection. Run it on the host from which the connection
+   * originates.
+   */
   programAt: (port: string): string => `ss -tnp sport = :${port}`,
   /**
-   * The programs of a machine that are connected to a port, with what they have not read
-   * (`Recv-Q`).
+   * Lists the processes on a host that are connected to a port, with their unread bytes (`Recv-Q`).
    */
   programsConnectedTo: (port: string): string => `ss -tnp dport = :${port}`,
-  /** What takes most room on a disk. */
+  /** Lists the largest files and directories on a disk. */
   largestOn: (disk: string): string => `${shellCommand('du -xah', disk)} | sort -h | tail`,
 } as const
 
 /**
- * Whether a command that another node wrote can be shown: it is one of `mpreg`, or one of those
- * above that only show something.
+ * Returns whether a command received from another node is safe to display: it must be an `mpreg`
+ * command or one of the read-only commands above.
  */
 export function isKnownCommand(command: string): boolean {
   return (

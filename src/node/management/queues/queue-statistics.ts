@@ -1,6 +1,6 @@
 /**
- * What happens in the queues of this node: counted every few seconds, so that there are rates, and
- * a verdict in words.
+ * Statistics of this node's queues. They are sampled every few seconds to compute rates and a short
+ * verdict.
  */
 import { type Clock, threeDigits } from '../../../base/index.ts'
 import { deliveriesMax, type NodeQueues, type QueueFault } from '../../../systems/queue/index.ts'
@@ -20,13 +20,15 @@ interface Rates {
   readonly acknowledged: number
 }
 
-/** What was counted until then. */
+/** The cumulative counts at one point in time. */
 interface Sample extends Rates {
   readonly atMs: number
 }
 
 export interface OwnQueue extends QueueRow {
-  /** The same at each node that serves the queue; null: this one has it alone. */
+  /**
+   * An id that is the same on every node that serves the queue, or null if only this node has it.
+   */
   readonly shared_id: string | null
 }
 
@@ -39,11 +41,17 @@ export interface QueueNumbersDeps {
   nameOf(nodeId: string): string
 }
 
-/** Rates are those of the last minute or so. */
+/** The window over which rates are computed. */
 const RATE_MS = 60_000
-/** A consumer that finds nothing asks again after 20 s at the latest. */
+/**
+ * How long a consumer counts as present after its last poll. An idle consumer polls again within 20
+ * s.
+ */
 const ASKED_AGAIN_SECONDS = 25
-/** A difference between what comes and what goes that means nothing, as a share of the larger. */
+/**
+ * A queue counts as steady if inflow and outflow differ by no more than this fraction of the
+ * larger.
+ */
 const SHARE_STEADY = 0.05
 
 export class QueueNumbers {
@@ -56,8 +64,8 @@ export class QueueNumbers {
   }
 
   /**
-   * Counts, and yields what charts keep: the fullest queues first.
-   * @param scopeOf of a queue by its name
+   * Samples the queues and yields their chart values, fullest queue first.
+   * @param scopeOf Returns the chart scope for a queue name.
    */
   *collect(scopeOf: (name: string) => string): Iterable<readonly [string, Numbers]> {
     const all = (this.#deps.queues()?.list() ?? []).map((queue) => ({
@@ -104,7 +112,7 @@ export class QueueNumbers {
     return all
   }
 
-  /** Undefined until there are two counts. */
+  /** Returns a queue's rates, or undefined until there are two samples. */
   #ratesOf(name: string): Rates | undefined {
     const known = this.#samples.get(name) ?? []
     const [first, last] = [known[0], known.at(-1)]
@@ -121,7 +129,8 @@ export class QueueNumbers {
     const counts = queue.statistics()
     const { current_in_flight_count: inFlight, current_queue_size: waiting, dead_letters } = counts
     const waitingMax = queue.config.max_size
-    // One that works on a message does not wait for the next.
+    // A consumer that is processing a message is not waiting for the next, so count those that hold
+    // messages too.
     const consumers = Math.max(
       queue.subscriptionCount + counts.waiting_receivers,
       queue.shared === undefined ? queue.heldMessages().size : 0,
@@ -147,7 +156,7 @@ export class QueueNumbers {
     this.#verdicts.set(name, { summary: state.summary, since })
     const faultSeconds = faults[0]?.seconds
     const faultSince = faultSeconds === undefined ? since : now - faultSeconds
-    // When it will be full or empty has no beginning.
+    // A forecast of when the queue will be full or empty has no start time.
     const isForecast = state.full_at !== null || state.empty_at !== null
     return {
       name,
@@ -170,7 +179,7 @@ export class QueueNumbers {
     }
   }
 
-  /** Those that are there, and those that asked for messages within the hour. */
+  /** Returns the current consumers, and those that polled within the last hour. */
   #consumersOf(queue: Queue): QueueDetail['consumer_list'] {
     if (queue.shared !== undefined) {
       return queue.shared.services().map(({ consumer, inFlight, node }) => ({
@@ -239,7 +248,7 @@ export class QueueNumbers {
   }
 }
 
-/** What keeps messages and jobs from consumers. */
+/** Returns what is holding back messages and jobs from consumers. */
 function holdsOf(queue: Queue): Pick<QueueDetail, 'blocked_jobs' | 'held_by_key'> {
   const held = queue.heldByKey()
   const byKey = held === undefined ? {} : { held_by_key: held }
@@ -254,7 +263,7 @@ function holdsOf(queue: Queue): Pick<QueueDetail, 'blocked_jobs' | 'held_by_key'
 }
 
 interface QueueState {
-  /** As the doctor reports them: the cause first. */
+  /** The queue's faults as the doctor reports them, with the cause first. */
   readonly faults: readonly QueueFault[]
   readonly rates: Rates | undefined
   readonly waiting: number
@@ -262,9 +271,9 @@ interface QueueState {
   readonly isPaused: boolean
   readonly consumers: number
   readonly inFlight: number
-  /** Of those that wait. */
+  /** How many of the waiting messages are delayed. */
   readonly delayed: number
-  /** Messages that a limit of their key holds. */
+  /** The number of messages held back by a per-key limit. */
   readonly held?: number | undefined
   /** Jobs that wait for other jobs. They are not among the waiting messages. */
   readonly blocked?: number
@@ -274,8 +283,8 @@ interface QueueState {
 type StateOfQueue = Pick<QueueRow, 'verdict' | 'status' | 'summary' | 'empty_at' | 'full_at'>
 
 /**
- * What happens, in one word and in a few. A queue with a problem has its words; without one it is
- * well, or waits on purpose.
+ * Returns a queue's verdict and short summary. A queue with a problem uses that problem's summary.
+ * Any other queue is healthy or is waiting intentionally.
  * @internal
  */
 export function stateOf(state: QueueState): StateOfQueue {
@@ -284,14 +293,14 @@ export function stateOf(state: QueueState): StateOfQueue {
   if (fault === undefined) return flow
   const isCritical = state.faults.some(({ severity }) => severity === 'critical')
   const status = isCritical ? 'critical' : 'degraded'
-  // How fast it fills stands in the words for that.
+  // For a filling queue, keep the forecast, which says how fast it fills.
   if (fault.code === 'queue_filling' && flow.full_at !== null) return { ...flow, status }
   let verdict: QueueVerdict = fault.code === 'queue_dead_letters' ? flow.verdict : 'stuck'
   if (state.waiting >= state.waitingMax) verdict = 'full'
   return { verdict, status, summary: fault.summary, empty_at: null, full_at: null }
 }
 
-/** Of a queue without a problem. */
+/** Returns the state of a queue based on its flow alone, ignoring problems. */
 function flowOf(state: QueueState): StateOfQueue {
   const { consumers, delayed, inFlight, isPaused, now, rates, waiting, waitingMax } = state
   const plain = (

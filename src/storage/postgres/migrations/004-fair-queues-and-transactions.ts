@@ -134,10 +134,10 @@ const readyKeys = (bound: string): string => `(
       SELECT lane FROM keys WHERE lane IS NOT NULL)`
 
 /**
- * Takes messages of a fair queue, one from each key in turn. The function locks the row of the
- * queue first, and each later statement sees what the previous caller took. Limits are therefore
- * exact for any number of nodes. One call looks at 1,000 keys. If limits hold them all back, the
- * next call continues behind them.
+ * Takes messages from a fair queue, one from each key in turn. The function first locks the queue's
+ * row, and each later statement sees what the previous caller took. Limits are therefore exact for
+ * any number of nodes. One call examines up to 1,000 keys. If limits hold them all back, the next
+ * call continues with the following keys.
  */
 const TAKE_IN_TURN = `
 CREATE FUNCTION mpreg.take_in_turn(

@@ -1,9 +1,9 @@
 import type { Migration } from './migration.ts'
 
 /**
- * The records of jobs. Triggers on the table of messages update a record in the transaction that
- * changes its message, whichever statement does that and whichever release runs it. The body of a
- * job starts with `[ `, so other messages pay only for the conditions of the triggers.
+ * Creates the job records. Triggers on the message table update a record in the same transaction
+ * that changes its message, regardless of which statement or release makes the change. The body of
+ * a job starts with `[ `, so for other messages the only cost is evaluating the trigger conditions.
  */
 export const jobs: Migration = {
   number: 5,

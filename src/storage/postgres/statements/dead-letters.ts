@@ -81,7 +81,7 @@ export const pruneLetters = statement<{ queue: number; kept: number }>(`
     FOR UPDATE SKIP LOCKED)
   RETURNING id`)
 
-/** A new `id` puts the message at the end of its queue. */
+/** Redrives dead letters. Each gets a new `id`, which puts it at the end of its queue. */
 export const redriveLetters = statement<Selection>(`
   WITH chosen AS MATERIALIZED (
     SELECT id FROM mpreg.message

@@ -168,8 +168,8 @@ export const failDelivery = statement<Claimed & SharedFailure, SharedOutcome & L
   ${APPLY_FAILURES}`)
 
 /**
- * Fails the deliveries that no consumer acknowledged in time. Those of a dead replica have no
- * owner, and have already waited long enough.
+ * Fails the deliveries that no consumer acknowledged in time. Deliveries of a dead replica have no
+ * owner, and are retried without back-off because they have already waited.
  */
 export const reclaimOverdue = statement<object, SharedOutcome & LeftFlight>(`
   WITH failure AS MATERIALIZED (
@@ -187,7 +187,7 @@ export const reclaimOverdue = statement<object, SharedOutcome & LeftFlight>(`
       FOR UPDATE SKIP LOCKED) m),
   ${APPLY_FAILURES}`)
 
-/** Makes the messages ready whose delay is over. */
+/** Marks delayed messages as ready once their delay is over. */
 export const promoteDelayed = statement<object, { queue: number }>(`
   UPDATE mpreg.message SET due = NULL
   WHERE id IN (

@@ -3,7 +3,10 @@ import type { SharedTaken } from '../shared-queue-store.ts'
 import { type Statement, statement } from '../statement.ts'
 import { READY } from './message-states.ts'
 
-/** If the first messages must wait for their order key, a fetch looks at this many further ones. */
+/**
+ * If the first messages are blocked by their order key, a fetch examines this many further
+ * messages.
+ */
 const LOOK_AHEAD = 1_000
 
 export interface Fetch {
@@ -20,7 +23,10 @@ export interface Fetch {
   readonly keyInFlight: number | null | undefined
 }
 
-/** A fetch with a rate that finds no message returns one row that has only `wait`. */
+/**
+ * A fetched message. A rate-limited fetch that finds no message returns one row in which only
+ * `wait` is set.
+ */
 export interface Fetched extends SharedTaken {
   readonly place: number | null
   readonly hasKey: boolean | null
@@ -33,7 +39,10 @@ const WANTED = `queue = @queue AND ${READY}
       AND (@lifetimeSeconds::float8 IS NULL OR sent > now() - @lifetimeSeconds * interval '1 s')
       AND NOT (SELECT paused FROM mpreg.queue WHERE number = @queue)`
 
-/** No other message with the order key of the candidate `c` has begun, or comes before it. */
+/**
+ * The condition that no other message with the order key of candidate `c` has started or comes
+ * before it.
+ */
 const FIRST_OF_KEY = `(
       c.key IS NULL
       OR c.attempt > 0
@@ -54,7 +63,10 @@ const lockNext = (limit: string): string => `
     LIMIT ${limit}
     FOR UPDATE SKIP LOCKED`
 
-/** A whole backlog may be waiting for one order key, so this variant reads only its front. */
+/**
+ * An entire backlog may be blocked by one order key, so this variant reads only the front of the
+ * queue.
+ */
 const lockNextOfFront = (limit: string): string => `
     SELECT m.id
     FROM (
@@ -98,8 +110,8 @@ const unlimited = (lock: typeof lockNext): Statement<Fetch, Fetched> =>
   ORDER BY place`)
 
 /**
- * Locks the row of the queue, so that its nodes fetch one after another. Timers fire late, so the
- * rate may catch up by 20 ms.
+ * Locks the queue's row, so that nodes fetch one after another. Timers fire late, so the rate may
+ * catch up by 20 ms.
  */
 const rateLimited = (lock: typeof lockNext): Statement<Fetch, Fetched> =>
   statement(`

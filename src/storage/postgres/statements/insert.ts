@@ -11,7 +11,10 @@ type Columns = Readonly<Record<string, unknown>>
 export interface Inserted {
   readonly queue: number
   readonly name: string
-  /** If true, the message was not added, but removed in favour of one that was. */
+  /**
+   * If true, this row is not an added message, but one that was removed because an added message
+   * replaced it.
+   */
   readonly isReplaced?: boolean
 }
 
@@ -33,8 +36,8 @@ export const insertPlain = statement<Columns, Inserted>(`
 
 /**
  * Adds each message whose fingerprint and repeat key are new, and removes the messages that it
- * replaces. A message that is not added leaves no fingerprint, because its sender would otherwise
- * be told on a retry that it is stored. If `lockTimeout` is null, that of the session applies.
+ * replaces. A message that is not added leaves no fingerprint, because otherwise a retry would be
+ * told that it is already stored. If `lockTimeout` is null, the session's lock timeout applies.
  */
 export const insertChecked = statement<Columns, Inserted>(`
   WITH s AS (
@@ -104,7 +107,7 @@ export const insertChecked = statement<Columns, Inserted>(`
   UNION ALL
   SELECT queue, name, true FROM replaced`)
 
-/** Finds the message because of which another one was not added. */
+/** Finds the existing message that caused a new one to be rejected as a duplicate or a repeat. */
 export const findOriginal = statement<
   { queue: number; fingerprint: string | undefined; repeatKey: string | undefined },
   SharedAdded

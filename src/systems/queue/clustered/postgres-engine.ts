@@ -47,7 +47,7 @@ export interface PostgresEngineInit {
 }
 
 const NOTES_LISTED = 100
-/** The errors of only so many of the oldest dead letters are counted. */
+/** The limit on dead letters whose errors are counted. The oldest ones are used. */
 const LETTERS_COUNTED_MAX = 1_000
 
 export class PostgresEngine implements QueueEngine {
@@ -148,7 +148,10 @@ export class PostgresEngine implements QueueEngine {
     return fitting(state.name, messages, bytesMax)
   }
 
-  /** The database has no index by age, so this is the age of the message that comes next. */
+  /**
+   * The database has no index by age, so this returns the creation time of the next message to be
+   * delivered.
+   */
   async oldestWaitingAt(): Promise<number | null> {
     const [next] = await this.peek(1)
     return next?.created_at ?? null
@@ -180,7 +183,10 @@ export class PostgresEngine implements QueueEngine {
     return Math.max(0, state.config.max_size - counts.waiting - state.arrivals.size)
   }
 
-  /** An operator has changed the numbers of waiting messages and of dead letters by so much. */
+  /**
+   * Applies an operator's change to the counts of waiting messages and dead letters. The arguments
+   * are deltas.
+   */
   #operated(waiting: number, dead: number): void {
     const { counts, state } = this.#rows
     if (waiting > 0 && dead < 0) state.tally.redriven(waiting)
@@ -208,7 +214,10 @@ export class PostgresEngine implements QueueEngine {
     return this.#fairShare?.held
   }
 
-  /** Only the database knows who has which message. See {@link SharedView.services}. */
+  /**
+   * Always empty, because only the database knows which consumer has which message. See
+   * {@link SharedView.services}.
+   */
   heldMessages(): ReadonlyMap<string, HeldMessages> {
     return new Map()
   }
@@ -228,7 +237,7 @@ export class PostgresEngine implements QueueEngine {
     return counts.waiting + counts.inFlight
   }
 
-  // --- what the poll finds in the database ---
+  // --- poll results ---
 
   /** Applies the polled state of the queue. Resolves after the upkeep, and never rejects. */
   async polled(found: SharedQueueState): Promise<void> {
@@ -255,12 +264,12 @@ export class PostgresEngine implements QueueEngine {
     this.#pollFailure = reason
   }
 
-  /** Records which consumers of all nodes got messages lately. */
+  /** Records which consumers, on any node, have recently received messages. */
   noteServices(services: readonly SharedService[]): void {
     this.#services = services
   }
 
-  /** This node has removed a message for a newer one with its `replace_key`. */
+  /** Called when this node has removed a message because a newer one has the same `replace_key`. */
   replaced({ id, wasDead }: SharedReplaced): void {
     this.#rows.counts.add(wasDead === true ? 'dead' : 'waiting', -1)
     this.#rows.state.tally.replaced(id)
@@ -274,7 +283,7 @@ export class PostgresEngine implements QueueEngine {
     if (expired === 0) return
     counts.add('waiting', -expired)
     state.tally.expired(expired)
-    // Other messages of their keys may have waited for them.
+    // Other messages with the same keys may have been waiting for the expired ones.
     this.wakeUps.wakeAllNodes()
   }
 

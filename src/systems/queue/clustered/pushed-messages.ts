@@ -1,6 +1,7 @@
 /**
- * Messages of a shared queue that are in flight to subscribers of this node. One acknowledgement is
- * enough; a delivery has failed when that of every subscriber has, or when the time is over.
+ * Tracks the messages of a shared queue that are in flight to subscribers of this node. One
+ * acknowledgement completes a message. The attempt fails when every subscriber has failed, or when
+ * it times out.
  */
 import { type Clock, isThenable } from '../../../base/index.ts'
 import { errorLine, type ReceivedQueueMessage } from '../../../wire/index.ts'
@@ -14,8 +15,8 @@ import {
 import type { QueueSubscription } from '../core/subscriptions.ts'
 
 /**
- * Stores what becomes of a message. Both resolve when it is stored: false when others have the
- * message by now.
+ * Stores the outcome of a message. Both methods resolve once it is stored, and resolve with false
+ * if the message has meanwhile passed to another consumer.
  */
 export interface PushOutcomes {
   complete(stored: StoredMessage): Promise<boolean>
@@ -23,15 +24,15 @@ export interface PushOutcomes {
 }
 
 /**
- * A node ends the deliveries to its own subscribers itself. Other nodes do so only after this extra
- * time.
+ * A node times out the deliveries to its own subscribers itself. Other nodes do so only after this
+ * grace period.
  */
 export const PUSH_GRACE_SECONDS = 5
 
 export class PushedMessages {
   readonly #clock: Pick<Clock, 'monotonic'>
   readonly #outcomes: PushOutcomes
-  /** By id. */
+  /** The messages in flight, by id. */
   readonly #messages = new Map<string, StoredMessage>()
 
   constructor(clock: Pick<Clock, 'monotonic'>, outcomes: PushOutcomes) {
@@ -57,7 +58,7 @@ export class PushedMessages {
     this.#endIfDecided(stored).catch(() => {})
   }
 
-  /** A message that a subscriber has; undefined: it does not. */
+  /** Returns the message if the subscriber currently holds it. */
   find(
     messageId: string,
     subscriberId: string,
@@ -68,8 +69,9 @@ export class PushedMessages {
   }
 
   /**
-   * A subscriber acknowledges or rejects a message; undefined: it does not have it.
-   * @param rejection undefined: it acknowledges the message
+   * Acknowledges or rejects a message for a subscriber. Returns undefined if the subscriber does
+   * not hold the message.
+   * @param rejection Omit it to acknowledge the message.
    */
   settle(
     messageId: string,
@@ -87,14 +89,14 @@ export class PushedMessages {
     return Promise.all(settled).then((outcomes) => outcomes.includes(true))
   }
 
-  /** The subscriber has so much more time, from now on, and never less than it had. */
+  /** Extends the subscriber's deadline to `seconds` from now. It never shortens the deadline. */
   extend(stored: StoredMessage, seconds: number): void {
-    // The time of a delivery counts from there.
+    // The timeout is measured from `deliveredMs`, so moving that time moves the deadline.
     const startMs = this.#clock.monotonic() + seconds * 1000 - stored.timeoutMs
     stored.deliveredMs = Math.max(stored.deliveredMs, startMs)
   }
 
-  /** A subscriber has left and will acknowledge nothing. */
+  /** Fails the deliveries to a subscriber that has unsubscribed. */
   subscriberGone(subscriptionId: string): void {
     for (const stored of this.#messages.values()) {
       for (const delivery of stored.deliveries) {
@@ -104,7 +106,7 @@ export class PushedMessages {
     }
   }
 
-  /** Ends deliveries whose time is over. */
+  /** Fails the deliveries that have timed out. */
   expire(): void {
     const nowMs = this.#clock.monotonic()
     for (const stored of this.#messages.values()) {
@@ -116,7 +118,7 @@ export class PushedMessages {
 
   #callSubscriber(stored: StoredMessage, delivery: Delivery, message: ReceivedQueueMessage): void {
     const { autoAcknowledge, deliver } = delivery.subscription as QueueSubscription
-    // No caller waits for these: a failed write is retried.
+    // Nothing awaits these callbacks. A failed write is retried in the background.
     const acknowledged = (): void => {
       if (autoAcknowledge) this.#settle(stored, delivery).catch(() => {})
     }

@@ -14,8 +14,8 @@ import { retried, type SharedRows } from './shared-rows.ts'
 import type { SharedSettlements } from './shared-settlements.ts'
 
 /**
- * Called with what this node has delivered.
- * @param consumer It is empty for the subscribers of the node.
+ * Reports the messages that this node has delivered.
+ * @param consumer The consumer's id, or an empty string for the subscribers of the node.
  */
 export type DeliveryListener = (consumer: string, messages: number) => void
 
@@ -28,9 +28,9 @@ export class SharedDeliveries {
   readonly #settlements: SharedSettlements
   readonly #onDelivered: DeliveryListener
   readonly #warnings: ReturnType<typeof logOncePer>
-  /** The number of messages that running statements ask for. */
+  /** The number of messages requested by statements that are still running. */
   #asked = 0
-  /** Resolves when those statements have ended. */
+  /** Resolves when the running fetch statements have finished. */
   #taking: Promise<unknown> = Promise.resolve()
   /** Whether the latest take was stopped by `max_in_flight`. */
   #isAtLimit = false
@@ -47,7 +47,8 @@ export class SharedDeliveries {
   }
 
   /**
-   * @throws QueueMessageTooLargeError if not even the first message fits. Nothing is taken then.
+   * @throws {QueueMessageTooLargeError} If not even the first message fits. No message is taken in
+   *   that case.
    */
   async take(request: ReceiveRequest): Promise<ReceivedQueueMessage[]> {
     if (this.#rows.state.gate.is('held')) return []
@@ -56,7 +57,7 @@ export class SharedDeliveries {
     return messages
   }
 
-  /** Messages may have left the flight, so `max_in_flight` may allow deliveries again. */
+  /** Called when deliveries may have ended, so that `max_in_flight` may allow new ones. */
   leftFlight(): void {
     const wasAtLimit = this.#isAtLimit
     this.#isAtLimit = false
@@ -95,7 +96,7 @@ export class SharedDeliveries {
 
   async #serveAll(): Promise<void> {
     const { gate, receivers } = this.#rows.state
-    // The store combines the requests of one turn into one statement.
+    // The store combines the requests made in one tick into one statement.
     for (let isMore = receivers.size > 0; isMore; ) {
       const served = await Promise.all(receivers.list().map((one) => this.#serveReceiver(one)))
       isMore = served.every(Boolean) && receivers.size > 0
@@ -105,7 +106,7 @@ export class SharedDeliveries {
       if (messages.length === 0) return
       const unwanted = messages.filter((message) => !this.#push(message))
       if (unwanted.length === 0) continue
-      // Their subscriber has left meanwhile.
+      // The subscriber of these messages unsubscribed while they were being fetched.
       await this.#giveBack(unwanted)
       return
     }
@@ -156,7 +157,7 @@ export class SharedDeliveries {
     return state.config.max_in_flight - counts.inFlight - this.#asked
   }
 
-  /** @param consumer It is undefined for the subscribers of this node. */
+  /** @param consumer The consumer's id, or undefined for the subscribers of this node. */
   async #takeRows(max: number, consumer: string | undefined): Promise<ReceivedQueueMessage[]> {
     const { counts, number, state, store, wakeUps } = this.#rows
     while (this.#flightRoom <= 0 && this.#asked > 0) await this.#taking
@@ -200,7 +201,7 @@ export class SharedDeliveries {
     return taken
   }
 
-  /** Returns messages that were taken and not delivered. */
+  /** Puts messages that were fetched but not delivered back into the queue. */
   async #giveBack(messages: readonly ReceivedQueueMessage[]): Promise<void> {
     if (messages.length === 0) return
     const { counts, number, state, store, wakeUps } = this.#rows

@@ -35,8 +35,9 @@ export class SharedIntake implements Intake {
   }
 
   /**
-   * The number of repeated sends since the latest poll. Another node may have just added their
-   * messages, so they count when publications are shared out by load, but not against a limit.
+   * The number of repeated sends since the latest poll. Another node may have just added those
+   * messages, so they count when publications are distributed by load, but they do not count
+   * against a limit.
    */
   get repeats(): number {
     return this.#repeats
@@ -110,7 +111,7 @@ export class SharedIntake implements Intake {
     const { message, noRoom } = admitted
     const { message_id: id } = message
     const added = await store.add(number, this.#rowOf(admitted))
-    // A message that is already there keeps its id, and the new one gets another.
+    // The id is already in use, so retry with a new one.
     if (added.isTaken === true && noRoom === undefined)
       return this.#insert({
         ...admitted,
@@ -165,7 +166,8 @@ export class SharedIntake implements Intake {
 
   /**
    * Returns the row for a dead letter that comes from another queue.
-   * @throws QueueOptionError, SharedQueueError
+   * @throws {QueueOptionError} If the message's options are invalid.
+   * @throws {SharedQueueError} If this queue keeps no dead letters.
    */
   letterRow({ guarantee, id, options, payload, topic }: SentMessage): SharedMessage {
     const { state } = this.#rows
@@ -175,7 +177,10 @@ export class SharedIntake implements Intake {
     return this.#rowOf({ message: state.createMessage(id, topic, payload, guarantee, all) })
   }
 
-  /** Without a limit for each key, it matters only whether a key has any message. */
+  /**
+   * Counts the waiting messages of each fair key. Without a per-key limit, it only matters whether
+   * a key has any.
+   */
   #countByKey(keys: readonly string[]): Promise<ReadonlyMap<string, number>> {
     const { number, state, store } = this.#rows
     return store.waitingByKey(number, [...new Set(keys)], state.config.max_size_per_key ?? 1)
@@ -218,12 +223,18 @@ export class SharedIntake implements Intake {
   }
 }
 
-/** Repeat keys share a table with the fingerprints, which contain no space. */
+/**
+ * Adds a prefix, because repeat keys share a table with fingerprints. A fingerprint never contains
+ * a space.
+ */
 function repeatText(repeatKey: string): string {
   return `id ${repeatKey}`
 }
 
-/** @throws SharedQueueError */
+/**
+ * @throws {SharedQueueError} If the guarantee is `broadcast` or `quorum`, which queues in
+ *   PostgreSQL do not support.
+ */
 export function checkSharedGuarantee(queue: string, guarantee: QueueMessageGuarantee): void {
   if (guarantee !== 'broadcast' && guarantee !== 'quorum') return
   throw new SharedQueueError(

@@ -1,4 +1,4 @@
-/** The dead letters of a queue in PostgreSQL: listing, redriving, and keeping to their limit. */
+/** Lists the dead letters of a queue in PostgreSQL, and enforces their limit. */
 import { DeadLetters } from '../core/dead-letters.ts'
 import { type CountedError, ErrorCounts } from '../observability/error-counts.ts'
 import { letterIn } from '../operations/shared-operations.ts'
@@ -11,8 +11,9 @@ export class SharedLetters {
   /** The ids of failed messages to delete, because the queue keeps no dead letters. */
   #unwanted: string[] = []
   /**
-   * The limit that applied when this node last added a letter, until a poll finds that it is kept.
-   * Lowering the limit therefore drops no letter before the next one comes.
+   * The limit that applied when this node last added a dead letter. It is remembered until a poll
+   * finds the count within it. Lowering the limit therefore drops no dead letter until the next one
+   * arrives.
    */
   #limitToKeep = Number.POSITIVE_INFINITY
   #pruning: Promise<void> = Promise.resolve()
@@ -40,20 +41,26 @@ export class SharedLetters {
     return letters
   }
 
-  /** A message has become a dead letter. Resolves when the queue's limits have been applied. */
+  /**
+   * Called when a message has become a dead letter. Resolves when the queue's limits have been
+   * applied.
+   */
   added(id: string): Promise<void> {
     if (this.#rows.state.config.enable_dead_letter_queue) return this.kept()
     this.#unwanted.push(id)
     return this.prune()
   }
 
-  /** A dead letter that the queue keeps has been added, perhaps from another queue. */
+  /** Called when a dead letter that the queue keeps has been added, possibly from another queue. */
   kept(): Promise<void> {
     this.#limitToKeep = this.#rows.state.config.dead_letters_max
     return this.prune()
   }
 
-  /** Deletes the letters that the queue does not keep. What fails is tried again after a poll. */
+  /**
+   * Deletes the dead letters that the queue does not keep. If this fails, it is retried after the
+   * next poll.
+   */
   prune(): Promise<void> {
     this.#pruning = this.#pruning.then(() => this.#prune()).catch(() => {})
     return this.#pruning

@@ -1,6 +1,6 @@
 /**
- * The queues that the nodes of a cluster serve together. Each node looks again and again at what
- * queues there are, and has one object for each; what its own calls change it sees at once.
+ * The queues that the nodes of a cluster serve together. Each node polls the database for the list
+ * of queues, and keeps one object for each. It sees its own changes immediately.
  */
 
 import type { Cancel, Clock, LogScope } from '../../../base/index.ts'
@@ -50,20 +50,20 @@ import { SharedQueue } from './shared-queue.ts'
 
 export interface SharedQueuesDeps extends Omit<QueuesDeps, 'sharing' | 'storage'> {
   storage(): SharedStorage
-  /** Known when the node starts. */
+  /** Returns the node's id, which is available once the node starts. */
   nodeId(): string
 }
 
-/** Between two looks at who was served. */
+/** The interval at which delivery counts are reported and read. */
 const SERVED_MS = 3_000
 const TIDY_MS = 10_000
-/** Consumers of a queue that are counted by name between two looks. */
+/** The maximum number of consumers per queue that are counted by name in one reporting interval. */
 const CONSUMERS_COUNTED = 100
-/** Between two looks at all queues. */
+/** The minimum interval between two polls of all queues. */
 const LOOK_MS = 500
-/** Of its time a node spends no more than this part looking. */
+/** The maximum fraction of its time that a node spends polling. */
 const LOOK_SHARE = 0.1
-/** The share of its time for which a node may keep the database counting jobs. */
+/** The maximum fraction of time for which a node may keep the database busy counting jobs. */
 const COUNT_SHARE = 0.01
 const LOG_INTERVAL_MS = 10_000
 
@@ -73,21 +73,27 @@ class SharedQueues {
   readonly #log: LogScope
   readonly #warnings: ReturnType<typeof logOncePer>
   /**
-   * The same queues as this node has them: it finds them by name, and subscribes to their topics.
+   * This node's registry of the same queues. It finds them by name, and subscribes to their topics.
    */
   readonly local: OpenQueues
   readonly #queues = new Map<string, SharedQueue>()
   /**
-   * Unix ms minus monotonic ms. The clock of the server says when recurring messages are due, so
-   * that a wrong clock of a node does no harm.
+   * The database server's Unix time minus this node's monotonic time, in milliseconds. The server's
+   * clock decides when recurring messages are due, so a wrong clock on a node does no harm.
    */
   #serverOffsetMs: number
   readonly #schedules: Schedules
-  /** Schedules, options and routes as last applied, by queue: the text that the store has. */
+  /**
+   * This map and the next two hold the stored text of the schedules, options and routes that were
+   * last applied, by queue name.
+   */
   readonly #appliedSchedules = new Map<string, string>()
   readonly #appliedConfigs = new Map<string, string>()
   readonly #appliedRoutes = new Map<string, string>()
-  /** Messages delivered here since the last look, by number of the queue and consumer. */
+  /**
+   * The number of messages that this node has delivered since its last report, by queue number and
+   * consumer.
+   */
   #delivered = new Map<number, Map<string, number>>()
   readonly #cancels = new Set<Cancel>()
   #looking = Promise.resolve()
@@ -128,7 +134,7 @@ class SharedQueues {
     return this.#deps.storage().shared
   }
 
-  // --- make and end queues, and change what feeds them ---
+  // --- create and delete queues, routes and schedules ---
 
   async create(name: string, given: Partial<QueueConfig> = {}): Promise<boolean> {
     checkName(name)
@@ -224,7 +230,7 @@ class SharedQueues {
     return wasThere
   }
 
-  /** Sends to a queue, which is made first if it is missing and the configuration says so. */
+  /** Sends a message to a queue. A missing queue is created first if `autoCreate` is set. */
   submit(...args: Parameters<Queues['submit']>): ReturnType<Queues['submit']> {
     const wait = this.lookFor(args[0])
     return wait === undefined ? this.#submit(...args) : wait.then(() => this.#submit(...args))
@@ -272,9 +278,9 @@ class SharedQueues {
     this.local.close()
   }
 
-  // --- what other nodes have changed ---
+  // --- changes made by other nodes ---
 
-  /** Looks at all queues again and again. */
+  /** Polls all queues, and schedules the next poll. */
   async #watch(): Promise<void> {
     const { clock, timers } = this.#deps.env
     const startedMs = clock.monotonic()
@@ -302,8 +308,8 @@ class SharedQueues {
   }
 
   /**
-   * Drops old outcomes, and finds the jobs that other nodes have blocked. What fails now is done
-   * the next time.
+   * Prunes old job outcomes, and finds the blocked jobs that other nodes have added. If this fails,
+   * the next review does the work.
    */
   async #reviewJobs(): Promise<void> {
     const { clock } = this.#deps.env
@@ -322,7 +328,10 @@ class SharedQueues {
     }
   }
 
-  /** One look after another: an older one must not undo what a newer one found. */
+  /**
+   * Reloads the queues from the database. Reloads run one at a time, so that an older result cannot
+   * overwrite a newer one.
+   */
   #look(): Promise<void> {
     if (this.#nextLook !== undefined) return this.#nextLook
     this.#nextLook = this.#looking.then(async () => {
@@ -431,7 +440,10 @@ class SharedQueues {
 
   // --- recurring messages ---
 
-  /** All nodes send it, under one id, unless they hear that another one has. */
+  /**
+   * Sends the message of a tick. Every node sends it with the same id, unless the database shows
+   * that another node has already done so.
+   */
   async #sendScheduled(
     ...[name, schedule, options, nextMs]: Parameters<SchedulesDeps['send']>
   ): Promise<QueueSendResult> {
@@ -449,7 +461,8 @@ class SharedQueues {
       else await store.advance(queue.number, schedule.name, dueMs, nextMs)
       return result
     } catch (error) {
-      // The store still has the time that has passed: then there is one message, when it is back.
+      // The database still has the overdue tick, so one message is sent when the database is
+      // available again.
       this.#appliedSchedules.delete(name)
       return sendResult(clock, id, errorLine(error))
     }
@@ -459,11 +472,11 @@ class SharedQueues {
     const queue = this.#queues.get(name)
     if (queue === undefined) return
     const stored = this.#store.advance(queue.number, schedule, dueMs, nextMs)
-    // The next look finds the time that the store has.
+    // If the write fails, the next poll restores the due time from the database.
     void stored.catch(() => this.#appliedSchedules.delete(name))
   }
 
-  // --- who was served ---
+  // --- delivery counts ---
 
   #countDelivered(number: number, consumer: string, messages: number): void {
     const counts = this.#delivered.get(number) ?? new Map<string, number>()
@@ -471,7 +484,7 @@ class SharedQueues {
     this.#delivered.set(number, counts.set(name, (counts.get(name) ?? 0) + messages))
   }
 
-  /** Tells the store what this node delivered, and learns the same of the others. */
+  /** Writes this node's delivery counts to the store, and reads those of the other nodes. */
   async #reportDeliveries(): Promise<void> {
     const counted = this.#delivered
     this.#delivered = new Map()
@@ -506,7 +519,10 @@ function onlyDurably(call: string, instead = `node.queues.durable.${call}()`): n
   )
 }
 
-/** {@link SharedQueues} as programs see them: functions, which may be taken out of their object. */
+/**
+ * Exposes {@link SharedQueues} to applications as standalone functions, which are safe to
+ * destructure.
+ */
 export function createSharedQueues(deps: SharedQueuesDeps, config: QueuesConfig): Queues {
   const queues = new SharedQueues(deps, config)
   const { local } = queues

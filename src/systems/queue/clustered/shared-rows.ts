@@ -15,8 +15,9 @@ export interface SharedRows {
 type RowState = 'waiting' | 'inFlight' | 'dead'
 
 /**
- * The numbers of a queue's messages on all nodes: those of the latest poll, plus what this node has
- * changed since. A count can be below zero for a moment, because answers arrive in any order.
+ * The message counts of a queue across all nodes: the result of the latest poll, plus the changes
+ * that this node has made since. A count can briefly be negative, because results arrive in any
+ * order.
  */
 export class RowCounts implements MessageCounts {
   #counts: Record<RowState, number> = { waiting: 0, inFlight: 0, dead: 0 }
@@ -91,8 +92,9 @@ export class WakeUps {
 const RETRY_MS = 1_000
 
 /**
- * Stores a step that is final. If the database is unavailable, the caller gets the StorageError as
- * a warning that the message may be redelivered, and the write is retried in the background.
+ * Runs a write that must eventually succeed. If the database is unavailable, the caller gets the
+ * `StorageError` as a warning that the message may be redelivered, and the write is retried in the
+ * background.
  */
 export async function retried<T>(state: QueueState, write: () => Promise<T>): Promise<T> {
   try {

@@ -98,13 +98,16 @@ export class SharedSettlements implements Settlements {
     return isNoted
   }
 
-  /** The poll has ended a delivery that a consumer of any node did not acknowledge in time. */
+  /**
+   * Called when the poll has ended a delivery that a consumer on any node did not acknowledge in
+   * time.
+   */
   timedOut(outcome: SharedOutcome): Promise<void> {
     if (!outcome.isCancelled) this.taken?.failed(outcome.id, undefined, TIMED_OUT.detail)
     return this.#countFailure(outcome, TIMED_OUT.reason)
   }
 
-  /** The database knows a pushed message by the node that has it, and not by its subscriber. */
+  /** The database identifies a pushed message by the node that holds it, not by its subscriber. */
   #claimOf(id: string, consumer: string, attempt: number | undefined): Claim {
     const pushed = this.pushed.find(id, consumer, attempt)
     return pushed === undefined
@@ -132,7 +135,7 @@ export class SharedSettlements implements Settlements {
     state.tally.acknowledged({ message_id: claim.id }, ms)
   }
 
-  /** Makes a message wait as it did before its delivery, which no handler has seen. */
+  /** Requeues a message that no handler has seen, without counting the attempt. */
   #release(claim: Claim): Promise<boolean> {
     const { counts, number, state, store, wakeUps } = this.#rows
     return retried(state, async () => {
@@ -192,7 +195,7 @@ export class SharedSettlements implements Settlements {
     if (isDead) state.tally.failed({ message_id: id }, reason)
     else if (!isCancelled) state.tally.requeued()
     this.#onLeftFlight?.()
-    // Other messages of its key may have waited for its end.
+    // Other messages with the same key may have been waiting for this delivery to end.
     wakeUps.wakeAllNodes()
     if (isDead) await this.#letters.added(id)
   }

@@ -1,6 +1,6 @@
 /**
- * Measures the deliveries of a queue in PostgreSQL. The database does not say who had a message, so
- * this node remembers that for the messages that it delivered itself.
+ * Measures the deliveries of a queue in PostgreSQL. The database does not report which consumer had
+ * a message, so this node remembers that for the messages that it delivered itself.
  */
 import type { Clock } from '../../../base/index.ts'
 import type { ReceivedQueueMessage } from '../../../wire/index.ts'
@@ -10,7 +10,10 @@ interface Taken extends HandledMessage {
   readonly takenMs?: number
 }
 
-/** A message that is settled through another node stays here until newer ones displace it. */
+/**
+ * The limit on remembered messages. A message that is settled through another node stays here until
+ * newer ones evict it.
+ */
 const TAKEN_MAX = 5_000
 
 export class TakenMessages {

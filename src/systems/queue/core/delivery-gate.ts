@@ -1,4 +1,4 @@
-/** Records why a queue delivers nothing for now, whatever messages it has. */
+/** Records the reasons why a queue has temporarily stopped delivering, even if it has messages. */
 
 export type StopReason =
   /** An operator has paused the queue. */

@@ -1,7 +1,7 @@
 /**
- * Adds messages to a local queue: newly admitted ones, dead letters that are redriven, and those of
- * another queue that moves here. A durable queue stores a message first and enqueues it when that
- * is done. Only a consumer that waits for it gets it meanwhile (early-delivery.ts).
+ * Adds messages to a local queue: newly admitted messages, redriven dead letters, and messages
+ * transferred from another queue. A durable queue stores a message first and enqueues it
+ * afterwards. Only a consumer that is already waiting can get it earlier (see early-delivery.ts).
  */
 
 import { type Added, isNothingToReplace, type Outcome } from '../../../storage/index.ts'
@@ -30,11 +30,11 @@ export class Enqueuer implements Intake {
   readonly #lifecycle: MessageLifecycle
   readonly #rounds: DeliveryRounds
   readonly #replacements: Replacements
-  /** Undefined: the queue is in memory only. */
+  /** Set only if the queue is durable. */
   readonly #store: MessageStore | undefined
   readonly #contents: Contents
   readonly recognisesSends = false
-  /** The order of sending, where no store numbers the messages. */
+  /** The next sequence number, for a queue that has no store to number its messages. */
   #nextOrder = 0
 
   constructor(
@@ -77,11 +77,11 @@ export class Enqueuer implements Intake {
   }
 
   mayReplace(replaceKey: string): boolean {
-    // The store decides about a message that is not in memory.
+    // If the message is not in memory, the store decides.
     return this.#replacements.isUndelivered(replaceKey) ?? this.#store !== undefined
   }
 
-  /** A message that is already here keeps its id, and the new one gets another. */
+  /** Returns the requested id, or a new one if a message in this queue already has it. */
   freeId(asked: string | undefined): string {
     const { deadLetters, env, messages } = this.#state
     const isFree =
@@ -100,7 +100,7 @@ export class Enqueuer implements Intake {
     )
   }
 
-  /** Blocks the process until the message is stored. */
+  /** Adds a message, and blocks the process until it is stored. */
   addNow(admitted: Admitted): QueueSendResult {
     let result: QueueSendResult | undefined
     try {
@@ -119,12 +119,13 @@ export class Enqueuer implements Intake {
   }
 
   /**
-   * Accepts messages of another queue, whether there is room or not. Those that are here already
-   * are left out. A durable queue asks its store before this returns.
-   * @throws StorageError (by way of the promise): some are not stored
+   * Accepts messages from another queue, even if this queue is full. Messages that are already here
+   * are skipped. A durable queue starts the write before this method returns. Rejects with
+   * `StorageError` if some messages were not stored.
    */
   async takeOver(all: readonly QueueMessage[]): Promise<void> {
-    // A sender that got no answer from the other queue has repeated its message here.
+    // Skip messages that their sender has already repeated here after getting no reply from the
+    // other queue.
     const messages = all
       .filter(
         (one) => !this.#state.sends.isAcceptedHere(one.message_id) || this.#state.jobs.expects(one),
@@ -156,9 +157,10 @@ export class Enqueuer implements Intake {
   }
 
   /**
-   * Makes dead letters messages again, all or one, while there is room. Blocks the process.
-   * @returns how many.
-   * @throws StorageError
+   * Redrives one or all dead letters, as far as the queue has room. It blocks the process until
+   * they are stored.
+   * @returns The number of redriven messages.
+   * @throws {StorageError} If the write fails.
    */
   redriveNow(messageId: string | undefined): number {
     const { deadLetters } = this.#state
@@ -180,8 +182,7 @@ export class Enqueuer implements Intake {
   }
 
   /**
-   * The same without blocking.
-   * @throws StorageError (by way of the promise)
+   * Like {@link redriveNow}, but does not block. Rejects with `StorageError` if the write fails.
    */
   redrive(messageId: string | undefined): number | Promise<number> {
     const store = this.#store
@@ -192,7 +193,7 @@ export class Enqueuer implements Intake {
 
   // --- new messages ---
 
-  /** @param added The answer of the store, if the queue has one. */
+  /** @param added The result from the store, if the queue has one. */
   #enqueue(message: QueueMessage, added: Added | undefined): QueueSendResult {
     const result = this.#state.accepted(message)
     this.#enter(message, added, message.options.delay_seconds)
@@ -204,7 +205,7 @@ export class Enqueuer implements Intake {
     return replaceKey !== undefined && this.#replacements.replaceWith(replaceKey, message, added)
   }
 
-  /** An accepted message begins to wait: in memory, or in the store only. */
+  /** Makes an accepted message wait, either in memory or only in the store. */
   #enter(message: QueueMessage, added: Added | undefined, delaySeconds: number): void {
     const { isClosed, jobs, journal } = this.#state
     if (isClosed && added !== undefined) return
@@ -236,7 +237,8 @@ export class Enqueuer implements Intake {
       if (replaceKey !== undefined) this.#replacements.countArriving(replaceKey, -1)
     }
     const result = this.#enqueue(message, added)
-    // The journal retries a removal that fails, and the new message is stored in any case.
+    // Errors are ignored because the journal retries a failed removal, and the new message is
+    // already stored.
     if (this.#replacePredecessors(admitted, added)) await journal?.written().catch(() => {})
     return result
   }
@@ -265,7 +267,10 @@ export class Enqueuer implements Intake {
     )
   }
 
-  /** No message is before it, and nothing has to be remembered of it when it has been consumed. */
+  /**
+   * Whether a message qualifies for early delivery: no message is ahead of it, and nothing about it
+   * must be remembered after it is consumed.
+   */
   #isFirst({ fingerprint, message }: Admitted): boolean {
     const { options } = message
     return (
@@ -278,10 +283,10 @@ export class Enqueuer implements Intake {
   }
 
   /**
-   * Gives the message to a consumer that waits, and stores it meanwhile. The sender has its answer
-   * as soon as the message cannot be lost, also if that is because its consumer was faster than
-   * the disk.
-   * @returns undefined: no consumer takes it now
+   * Delivers the message to a waiting consumer while storing it. The sender gets its reply as soon
+   * as the message cannot be lost, which may be because the consumer acknowledged it before the
+   * write finished.
+   * @returns Undefined if no consumer can take the message now.
    */
   #deliverWhileStoring(
     store: MessageStore,
@@ -315,7 +320,10 @@ export class Enqueuer implements Intake {
 
   // --- dead letters ---
 
-  /** Returns as many as there is room for, without those that are about to be replaced. */
+  /**
+   * Selects as many dead letters as the queue has room for, except those that are about to be
+   * replaced.
+   */
   #deadLettersFor(messageId: string | undefined): DeadLetter[] {
     const { config, deadLetters, isClosed } = this.#state
     const room = isClosed ? 0 : Math.max(0, config.max_size - this.backlogSize)

@@ -1,8 +1,8 @@
 /**
- * The engine of a queue that one node has. The node decides everything in memory.
+ * The engine of a queue that belongs to one node. The node makes all decisions in memory.
  *
  * {@link Enqueuer} adds a message, {@link PendingMessages} keeps it until {@link DeliveryRounds}
- * finds a consumer, and {@link MessageLifecycle} delivers it and ends it. A durable queue works the
+ * finds a consumer, and {@link MessageLifecycle} delivers and settles it. A durable queue works the
  * same way, and also has a {@link MessageStore}.
  */
 import type {
@@ -100,7 +100,10 @@ export class LocalEngine implements QueueEngine {
     return this.#fetchAndTake(this.#store, request)
   }
 
-  /** While messages are being fetched, an answer without any would be wrong. */
+  /**
+   * Waits for the running fetch first, because an empty result would be wrong while the store has
+   * ready messages.
+   */
   async #fetchAndTake(
     { backlog }: MessageStore,
     request: ReceiveRequest,

@@ -1,5 +1,5 @@
 /**
- * The parts that a queue has on every storage, and that its front and its engine both use: the
+ * The state that a queue has on every storage, and that both its front and its engine use: the
  * configuration, the consumers, the gate and the tally. Each part changes only through its methods.
  */
 
@@ -33,11 +33,11 @@ export interface QueueInit {
   readonly env: Env
   readonly name: string
   readonly config: QueueConfig
-  /** Cluster named in answers to senders; default: none. */
+  /** The cluster that send results name. By default they name none. */
   readonly clusterId?: string | undefined
   /**
-   * A message with more bytes is refused, for it could not leave the node again; default: there is
-   * no such limit.
+   * The maximum size of a message. A larger one is refused, because the node could not send it on.
+   * There is no limit by default.
    */
   readonly messageBytesMax?: number | undefined
   readonly observer?: QueueObserver | undefined
@@ -52,12 +52,12 @@ export class QueueState {
   readonly messageBytesMax: number
   #defaults: ConcreteQueueOptions
   #storedDefaults: ConcreteQueueOptions
-  /** Where messages are, as answers to their senders name it. */
+  /** The clusters that send results report as the location of a message. */
   readonly clusterIds: readonly string[]
 
   /** Consumers to which messages are pushed. */
   readonly subscriptions: QueueSubscriptions
-  /** Consumers that asked for messages and wait. */
+  /** Consumers that have asked for messages and are waiting. */
   readonly receivers: Receivers
 
   readonly gate = new DeliveryGate()
@@ -94,7 +94,7 @@ export class QueueState {
     return this.#config
   }
 
-  /** The options of a new message whose sender asks for none. */
+  /** The options of a new message whose sender sets none. */
   get defaults(): ConcreteQueueOptions {
     return this.#defaults
   }
@@ -110,7 +110,7 @@ export class QueueState {
   setConfig(config: QueueConfig): void {
     this.#config = config
     const defaults = defaultOptions(config)
-    // Stored messages omit their options if these are the very object `storedDefaults`.
+    // A stored message omits its options only if they are the same object as `storedDefaults`.
     const isAsStored = JSON.stringify(defaults) === JSON.stringify(this.#storedDefaults)
     this.#defaults = isAsStored ? this.#storedDefaults : defaults
   }
@@ -121,12 +121,12 @@ export class QueueState {
     this.setConfig(this.#config)
   }
 
-  /** Higher goes first. */
+  /** Returns the rank of a message. Higher ranks are delivered first. */
   rankOf({ options }: QueueMessage): number {
     return this.config.queue_type === 'priority' ? options.priority : 0
   }
 
-  /** After so many deliveries a message becomes a dead letter. */
+  /** Returns the number of deliveries after which a message becomes a dead letter. */
   deliveriesMax({ options }: QueueMessage): number {
     return deliveriesMax(this.config, options)
   }
@@ -141,8 +141,8 @@ export class QueueState {
   }
 
   /**
-   * Why a job that waits for others is not accepted; undefined: it is.
-   * @param blocked such jobs in the queue
+   * Returns why a job with dependencies is refused, or undefined if it is accepted.
+   * @param blocked The number of blocked jobs in the queue.
    */
   blockProblem(blocked: number, { options, payload, topic }: BlockedJob): string | undefined {
     if (this.isClosed) return queueRefusal('queue_closed').text
@@ -165,7 +165,8 @@ export class QueueState {
     return {
       message_id: id,
       topic,
-      // As it came it may be a view into a frame that holds much else.
+      // Copy the text, because the original may be a slice that keeps a much larger frame in
+      // memory.
       payload: new RawJson(copiedText(payload.text)),
       delivery_guarantee: guarantee,
       options,
@@ -173,19 +174,19 @@ export class QueueState {
     }
   }
 
-  /** Counts a message that the engine now has, and returns the answer to its sender. */
+  /** Counts a message that the engine has accepted, and returns the result for its sender. */
   accepted(message: QueueMessage): QueueSendResult {
     this.tally.accepted(message)
     return sendResult(this.env.clock, message.message_id, null, this.clusterIds)
   }
 
-  /** Counts a repeated send, and returns the answer that the first one got. */
+  /** Counts a repeated send, and returns the same result as the original send. */
   repeated(messageId: string): QueueSendResult {
     this.tally.repeated()
     return asRepeat(sendResult(this.env.clock, messageId, null, this.clusterIds))
   }
 
-  /** Counts a refusal, and returns it as the answer to the sender. */
+  /** Counts a refusal, and returns it as the result for the sender. */
   refused(messageId: string, refusal: QueueRefusal): QueueSendResult {
     this.tally.refused(refusal)
     return sendResult(this.env.clock, messageId, refusal, this.clusterIds)

@@ -1,4 +1,4 @@
-/** Builds the answer to a send. */
+/** Builds the result of a send. */
 import type { Clock } from '../../../base/index.ts'
 import { type QueueRefusal, type QueueSendResult, readQueueRefusal } from '../../../wire/index.ts'
 

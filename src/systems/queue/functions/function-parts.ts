@@ -1,8 +1,8 @@
-/** What the functions of queues share: their names and their parameters. */
+/** The names of the queue functions, and the parameters that they share. */
 import { declareFunction, type ParameterInit, type Whereabouts } from '../../../rpc/index.ts'
 import { RawJson } from '../../../wire/index.ts'
 
-/** All of them, and where a command for each runs. */
+/** All queue functions, and where a call to each may run. */
 export const QUEUE_FUNCTIONS = {
   queue_ack: 'anywhere',
   queue_ack_many: 'anywhere',
@@ -68,7 +68,7 @@ export const maxBytes = optional(
 export const localOnly = optional('bool', 'do not ask another node that has the queue', false)
 const ownCluster = optional('str | None', "cluster of the queue; the caller's if left out")
 
-/** Of a message that is sent. */
+/** This parameter and the next three describe a message that is sent. */
 export const messageTopic = optional(
   'str | None',
   'of the message; the name of the queue if left out',
@@ -89,7 +89,10 @@ export const messageId = optional(
 
 export const declare = declareFunction<keyof typeof QUEUE_FUNCTIONS>
 
-/** An argument of a raw function: an object with a number such as 1.0 comes as its text. */
+/**
+ * An argument of a raw function. An object that contains a number such as 1.0 arrives as unparsed
+ * JSON.
+ */
 export type Given<T> = T | RawJson | null
 
 export function parsed<T>(given: Given<T>): T | null {

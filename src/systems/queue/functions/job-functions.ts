@@ -1,6 +1,6 @@
 /**
- * Functions for jobs: submit one, ask or wait for its outcome, cancel it, and complete it with a
- * result.
+ * The functions for jobs: submit a job, query or await its outcome, cancel it, and complete it with
+ * a result.
  */
 
 import { type Call, originOf } from '../../../rpc/index.ts'
@@ -40,11 +40,11 @@ import { type QueueAccess, type QueueFunctionsDeps, QueueNotFoundError } from '.
 import { queueFunction } from './queue-function.ts'
 import { stepFunctions } from './step-functions.ts'
 
-/** A caller waits no longer at a time: connections on the way may not live for ever. */
+/** The longest wait in one long poll, because intermediate connections may time out. */
 const WAIT_MS_MAX = 20_000
-/** Left of a request's time when its caller stops waiting: the answer must get there. */
+/** The part of a call's timeout that is reserved for the reply to reach the caller. */
 const ANSWER_MS = 1_000
-/** That one call asks for, and that one job waits for. */
+/** The maximum number of jobs in one status call, and of dependencies of one job. */
 const JOBS_MAX = 1_000
 /**
  * How long a queue that must exist may take to appear, because another node has just declared it.
@@ -186,7 +186,10 @@ async function isMissing(
   return (access.joined?.absent.of(queueName).length ?? 0) === 0
 }
 
-/** Where the preset says so, a job creates its queue as a message does. */
+/**
+ * If the preset enables `autoCreate`, submitting a job creates its queue, just as sending a message
+ * does.
+ */
 async function createIfMissing(
   access: QueueAccess,
   deps: QueueFunctionsDeps,
@@ -252,7 +255,7 @@ function statusFunction(
   )
 }
 
-/** @throws JobArgumentError */
+/** @throws {JobArgumentError} If `given` is not a valid list of job references. */
 function referencesIn(queue: string, given: readonly unknown[]): JobReference[] {
   const wanted = `a list of at most ${JOBS_MAX} jobs, each as {"queue_name": …, "job_id": …}`
   if (given.length > JOBS_MAX) throw new JobArgumentError(queue, 'after', wanted)

@@ -1,8 +1,11 @@
-/** Calls for a queue whose messages are being moved: several nodes may have a part of it. */
+/**
+ * Handles calls for a queue whose messages are being moved, so that several nodes may each have a
+ * part of it.
+ */
 import { RawJson } from '../../../wire/index.ts'
 import type { QUEUE_FUNCTIONS } from './function-parts.ts'
 
-/** Functions about a message that a consumer has. */
+/** The functions that refer to a message in flight. */
 export const SETTLING: ReadonlySet<string> = new Set([
   'queue_ack',
   'queue_ack_many',
@@ -16,8 +19,8 @@ export const SETTLING: ReadonlySet<string> = new Set([
 type Kwargs = Readonly<Record<string, unknown>>
 
 /**
- * Asks other nodes, too, until each message was found.
- * @param first what this node has answered
+ * Repeats a call on other nodes until every message has been found.
+ * @param first The result of the call on this node.
  */
 export async function settleAnywhere(
   first: unknown,
@@ -36,7 +39,7 @@ export async function settleAnywhere(
   return answer
 }
 
-/** What another node is to be asked; undefined: nothing. */
+/** Returns the arguments for the next node, or undefined if every message has been found. */
 function leftOf(answer: unknown, kwargs: Kwargs): Kwargs | undefined {
   const { not_acknowledged: late, ...single } = answer as { not_acknowledged?: readonly string[] }
   if (late === undefined) return Object.values(single).includes(false) ? kwargs : undefined

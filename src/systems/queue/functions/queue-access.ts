@@ -24,7 +24,7 @@ export class QueueNotFoundError extends MpregError {
   readonly code = 'queue_not_found'
 }
 
-/** The nodes with the queue cannot be reached. */
+/** The nodes that have the queue cannot be reached. */
 export class QueueUnreachableError extends MpregError {
   override readonly name = 'QueueUnreachableError'
   readonly code = 'queue_unreachable'
@@ -36,7 +36,7 @@ export class QueueUnreachableError extends MpregError {
   }
 }
 
-/** The node with the queue is of a release or an implementation that lacks the function. */
+/** The node that has the queue runs a release or an implementation that lacks the function. */
 export class QueueFunctionMissingError extends QueueUnreachableError {
   /** It is sent to the caller with the error. */
   readonly explanation: { readonly missing_function: string }
@@ -54,20 +54,20 @@ export interface QueueFunctionsDeps {
   readonly queues: NodeQueues
   /** Undefined if the node takes no measurements. */
   readonly meters?: MessageMeters | undefined
-  /** Undefined before the start. */
+  /** Returns undefined until the node has started. */
   joined(): JoinedQueues | undefined
-  /** Undefined: queues are shared in a database, where no two have one name. */
+  /** Undefined if the queues are stored in PostgreSQL, where names are already unique. */
   readonly claims: Claims | undefined
   /**
-   * A consumer asks for messages.
-   * @param waits also for those that come later.
-   * @returns undefined: consumers are not watched
+   * Called when a consumer asks for messages.
+   * @param waits Whether the consumer also waits for messages that arrive later.
+   * @returns Undefined if the node does not monitor its consumers.
    */
   asked(queue: string, consumer: string, caller: Caller, waits: boolean): KnownConsumer | undefined
 }
 
 type Arguments = Readonly<Record<string, unknown>>
-/** Of a call on another node. */
+/** The arguments of a call that is forwarded to another node. */
 export type QueueArguments = Arguments & { readonly queue_name: string }
 
 export class QueueAccess {
@@ -85,20 +85,20 @@ export class QueueAccess {
     return this.#deps.host.settings.clusterId
   }
 
-  /** For answers that name the node with the queue. */
+  /** Identifies this node, for results that name the node that has the queue. */
   here(): { readonly node_id: string; readonly cluster_id: string } {
     return { node_id: this.#deps.host.nodeId(), cluster_id: this.clusterId }
   }
 
   /**
-   * Of the caller's cluster unless another one is named: queues of another cluster are not changed
-   * by mistake.
+   * Returns the named cluster, or else the caller's, so that the queues of another cluster are not
+   * changed by mistake.
    */
   clusterFor(call: Call, named: string | null): string {
     return named ?? call.caller.viewerCluster
   }
 
-  /** How many bytes an answer may have. */
+  /** Returns the maximum size of the reply in bytes. */
   bytesFor(call: Call, asked: number | null): number {
     const { settings } = this.#deps.host
     const bytesMax = this.joined?.fabric.answerBytesMax(call) ?? settings.clientMessageBytesMax
@@ -106,8 +106,8 @@ export class QueueAccess {
   }
 
   /**
-   * For functions that send messages under another name: rules about queue_send hold for them too.
-   * @throws QueueSenderError
+   * Applies the rules for `queue_send` to other functions that send messages.
+   * @throws {QueueSenderError} If the caller's cluster may not use `queue_send`.
    */
   checkSender({ caller: { viewerCluster }, fun }: Call): void {
     const refusal = this.joined?.fabric.refusalOf(viewerCluster, 'queue_send')
@@ -115,16 +115,18 @@ export class QueueAccess {
   }
 
   /**
-   * Answers a change once linked nodes know of it: the caller's next request may go to one of them.
+   * Delays the result of a change until linked nodes know about it, because the caller's next
+   * request may go to one of them.
    */
   onceKnown<T>(result: T): T | Promise<T> {
     return this.joined?.synced()?.then(() => result) ?? result
   }
 
   /**
-   * Does something with a queue of this node, or has the node that has it do it.
-   * @param kwargs makes those of a call there, besides the name of the queue
-   * @param cluster where the queue is; undefined: anywhere
+   * Calls `run` if this node has the queue, and otherwise forwards the call to the node that has
+   * it.
+   * @param kwargs Builds the arguments of a forwarded call, apart from the queue's name.
+   * @param cluster The cluster of the queue, or undefined for any cluster.
    */
   at<T>(
     queueName: string,
@@ -149,7 +151,7 @@ export class QueueAccess {
       const all = { queue_name: queueName, ...kwargs(), local_only: true }
       return this.askNode(entry.node_id, call, all, entry.cluster_id)
     }
-    // It may have been made a moment ago.
+    // The queue may have been created a moment ago, so wait for the catalog to catch up.
     const known = isLocal || find() !== undefined ? undefined : this.joined?.synced(queueName)
     return known === undefined ? ask() : known.then(ask)
   }
@@ -165,9 +167,9 @@ export class QueueAccess {
   }
 
   /**
-   * Messages of some queue are being moved from one node to another: what is asked of the queue is
-   * for the node that gets them. Only acknowledgements are for the node from which a consumer has
-   * its message.
+   * Routes a call while some queue is being moved between nodes. Calls for that queue go to the
+   * node that receives its messages. Only acknowledgements go to the node that delivered the
+   * message.
    */
   #atMoving<T>(
     merging: QueueMerging,
@@ -183,7 +185,7 @@ export class QueueAccess {
       this.askNode(node, call, { queue_name: name, ...more, local_only: true })
     if (call.fun === 'queue_delete') {
       if (isLocal) return run(queue)
-      // The node that has the queue knows of all parts.
+      // The target node knows which nodes have parts of the queue.
       if (target !== undefined) return this.askNode(target, call, { queue_name: name, ...kwargs() })
       // A node that cannot be reached keeps its part.
       const parts = merging.partsOf(name).map((node) => ask(node))
@@ -197,8 +199,8 @@ export class QueueAccess {
 
   /**
    * Calls the function on another node.
-   * @param cluster of the node, in case only hubs know it: then it is taken to offer what this node
-   *   does
+   * @param cluster The node's cluster, needed if only hubs know the node. It is then assumed to
+   *   offer the same functions as this node.
    */
   async askNode(
     node: string,
@@ -222,7 +224,10 @@ export class QueueAccess {
     return answer
   }
 
-  /** What other nodes announce of a queue, whether they can be reached or not, unless given up. */
+  /**
+   * Returns the entries that other nodes, reachable or not, announce for a queue. Entries that have
+   * been given up are left out.
+   */
   announced(queue: string): readonly QueueEntry[] {
     const all = this.joined?.federation.directory.announced(queue) ?? []
     return all.filter((entry) => this.joined?.absent.isGivenUp(entry) !== true)
@@ -241,14 +246,14 @@ export class QueueAccess {
     return this.#deps.claims?.idOf(queue)
   }
 
-  /** Why a node cannot be reached; undefined: it can. */
+  /** Returns why a node cannot be reached, or undefined if it can. */
   problemOf(nodeId: string): string | undefined {
     return nodeId === this.#deps.host.nodeId()
       ? undefined
       : this.joined?.fabric.nodeProblem(nodeId)?.text
   }
 
-  /** A node of another cluster that offers a function. */
+  /** Returns a reachable node of another cluster that offers a function. */
   nodeWith(fun: string, cluster: string): string | undefined {
     const entries = this.joined?.fabric.catalog.functionsNamed(fun) ?? []
     return entries.find(
@@ -256,14 +261,14 @@ export class QueueAccess {
     )?.node_id
   }
 
-  /** The error for a queue that no node can be asked for. */
+  /** Returns the error for a queue that no reachable node has. */
   missing(queueName: string, cluster: string | undefined, call: Call): MpregError {
     const known = this.announced(queueName)
     const unreachable = this.#unreachable(queueName, cluster, known)
     if (unreachable !== undefined) return unreachable
     const [elsewhere] = known
     if (elsewhere === undefined) return this.#notFound(queueName, call)
-    // It has moved since the caller heard of it.
+    // The queue has moved since the caller looked it up.
     if (cluster === undefined)
       return new QueueNotFoundError(`Queue ${queueName} is on ${elsewhere.node_id} now; ask again`)
     return new QueueNotFoundError(
@@ -304,10 +309,13 @@ export class QueueAccess {
   }
 }
 
-/** Longer answers are no failures. */
+/** A longer reply cannot be a routing failure, so it is not parsed. */
 const FAILURE_CHARACTERS_MAX = 1_000
 
-/** What the protocol answers when there is no route to a node; undefined for any other answer. */
+/**
+ * Returns the error code if the reply says that there is no route to the node, and undefined for
+ * any other reply.
+ */
 function routeFailure(answer: unknown): string | undefined {
   const value =
     answer instanceof RawJson && answer.text.length < FAILURE_CHARACTERS_MAX

@@ -1,7 +1,7 @@
 /**
- * Queues as functions, so that any client can use them, whatever its language and without a library
- * of its own. A node that has queues offers them; a call about a queue of another node is passed on
- * to it ({@link QueueAccess.at}).
+ * Exposes queues as RPC functions, so that a client in any language can use them without a
+ * dedicated library. Every node that has queues offers them. A call for a queue on another node is
+ * forwarded to that node (see {@link QueueAccess.at}).
  */
 
 import type { SystemFunction } from '../../contract/index.ts'
@@ -24,10 +24,7 @@ import { topicFunctions } from './topic-functions.ts'
 import { transactionFunction } from './transaction-function.ts'
 import { afterWaiting } from './waiting-calls.ts'
 
-/**
- * @returns the functions, and the part of them that works between calls: its node starts and closes
- *   it
- */
+/** @returns The functions, and their background components, which the node starts and closes. */
 export function queueFunctions(deps: QueueFunctionsDeps): {
   readonly functions: SystemFunction[]
   readonly jobs: NodeJobs

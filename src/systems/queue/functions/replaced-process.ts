@@ -13,7 +13,7 @@ const ANNOUNCE_MS = 2_000
 export class ReplacedProcess {
   readonly #host: SystemHost
   readonly #access: QueueAccess
-  /** By queue name. Each resolves when its calls may go on. */
+  /** The current wait for each queue name. It resolves when the queue's calls may continue. */
   readonly #waits = new Map<string, Promise<void>>()
 
   constructor(host: SystemHost, access: QueueAccess) {
@@ -21,7 +21,10 @@ export class ReplacedProcess {
     this.#access = access
   }
 
-  /** Returns the function itself on a node that runs alone, or if it is not about one queue. */
+  /**
+   * Wraps a function so that its calls wait for the successor. The function is returned unchanged
+   * on a node that runs alone, or if it does not act on one queue.
+   */
   awaiting(fn: SystemFunction): SystemFunction {
     if (this.#host.replacedNode === undefined) return fn
     return afterWaiting(fn, (queue) => this.#waits.get(queue) ?? this.#beginWait(queue))

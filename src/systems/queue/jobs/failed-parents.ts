@@ -1,7 +1,7 @@
 /**
- * Makes a job that has failed because of a dependency wait again, once that dependency is back. A
- * retry tells the parents at once. This sweep covers the rest: redrives, merges, and parents whose
- * node was unreachable at that moment.
+ * Blocks a job that failed because of a dependency again, once that dependency is pending again or
+ * has completed. A retry notifies the parent jobs immediately. This sweep covers the other cases:
+ * redrives, merges, and parents whose node was unreachable at that moment.
  */
 import type { Cancel, Env } from '../../../base/index.ts'
 import { isOpenJob, type JobReference, type JobReport } from '../../../wire/index.ts'
@@ -26,7 +26,10 @@ interface Sweep {
 export class FailedParents {
   readonly #timers: Env['timers']
   readonly #source: DependencySource
-  /** A queue has an entry as long as it may have such jobs. */
+  /**
+   * The active sweeps. A queue has one as long as it may have jobs that failed because of a
+   * dependency.
+   */
   readonly #sweeps = new Map<Queue, Sweep>()
 
   constructor(timers: Env['timers'], source: DependencySource) {
@@ -34,7 +37,7 @@ export class FailedParents {
     this.#source = source
   }
 
-  /** Sweeps a queue until it has no such jobs. */
+  /** Sweeps a queue until it has no jobs that failed because of a dependency. */
   start(queue: Queue): void {
     const known = this.#sweeps.get(queue)
     if (known !== undefined) known.isStale = true

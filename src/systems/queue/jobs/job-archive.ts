@@ -16,24 +16,30 @@ import { OUTCOME_CHARACTERS_MAX, type OutcomeLimits } from './job-store.ts'
 
 export interface JobArchiveInit {
   readonly name: string
-  /** It is called for each round of pruning, because the options of a queue can change. */
+  /**
+   * Returns the retention limits. It is called for each round of pruning, because the options of a
+   * queue can change.
+   */
   limits(): OutcomeLimits
   nowMs(): number
-  /** Both are undefined if the queue is in memory only. */
+  /** `place` and `journal` are set only if the queue is durable. */
   readonly place: QueuePlace | undefined
   readonly journal: Journal | undefined
 }
 
-/** A stored queue may exceed its limit by this share, so that it prunes many jobs at a time. */
+/** A durable queue may exceed its limit by this fraction, so that it prunes many jobs at a time. */
 const SLACK = 0.1
 const SLACK_MAX = 1_000
 
 export class JobArchive {
   readonly #init: JobArchiveInit
   readonly #memory: MemoryJobs | undefined
-  /** Reads from a storage block the process, so only rare paths use them. */
+  /**
+   * Synchronous access to the table. Reads from storage block the process, so only rare paths use
+   * it.
+   */
   readonly now: JobTable
-  /** It sees a change once the journal has written it. */
+  /** Non-blocking access to the table. It sees a change once the journal has written it. */
   readonly table: JobTable | Promised<JobTable>
   /** The number of ended jobs. It is exact after each round of pruning. */
   kept = 0
@@ -58,7 +64,10 @@ export class JobArchive {
     for (const { name, value } of parts) this.write(['jobPart', id, name, value])
   }
 
-  /** Returns the row if it is at hand, null if there is none, and undefined if it must be read. */
+  /**
+   * Returns the row if it is in memory, null if there is none, and undefined if it must be read
+   * from storage.
+   */
   peek(id: string): JobRow | null | undefined {
     if (this.#memory !== undefined) return this.readNow(id) ?? null
     return this.#init.journal?.unsavedJob(id)
@@ -102,7 +111,7 @@ export class JobArchive {
         isMore = pruned.isMore
       }
     } catch {
-      // The journal reports a storage that fails, and the next round prunes what is left.
+      // The journal already reports storage failures, and the next round prunes what is left.
     }
     this.#isPruning = false
   }

@@ -10,7 +10,10 @@ import {
 import { messageIn } from '../storage/message-format.ts'
 import type { JobMessage } from './job-store.ts'
 
-/** The outcome of a dependency is stored as its result, or as this mark and `[state, error]`. */
+/**
+ * A dependency's outcome is stored as its result or, if it has none, as this marker followed by
+ * `[state, error]`.
+ */
 const FAILURE_MARK = '!'
 
 export function dependencyPart(place: number): string {

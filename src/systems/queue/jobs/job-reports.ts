@@ -1,5 +1,5 @@
 /**
- * Answers the question how the jobs of one queue of this node stand: at once, or as soon as one
+ * Reports the status of the jobs in a queue on this node, either immediately or as soon as one
  * changes.
  */
 import type { Env } from '../../../base/index.ts'
@@ -12,26 +12,35 @@ import { jobReport } from './job-store.ts'
 export interface StatusRequest {
   readonly ids: readonly string[]
   /**
-   * 0: all jobs are reported at once. Otherwise only those that have ended or have another version,
-   * as soon as there is one.
+   * If 0, all jobs are reported immediately. Otherwise the request waits until a job has ended or
+   * has a new version, and reports only such jobs.
    */
   readonly waitMs: number
-  /** What the caller has seen, by id. Of other jobs it wants only the end. */
+  /**
+   * The versions that the caller has seen, by job id. For other jobs, the caller only waits for the
+   * end.
+   */
   readonly versions: Readonly<Record<string, string>>
-  /** Reports that do not fit are left out. */
+  /** The size limit of the reply. Reports that do not fit are left out. */
   readonly bytesMax: number
-  /** Whether to ignore a queue whose node is away, if another has been created in its place. */
+  /**
+   * Whether to ignore a queue whose node is unreachable, if another queue has been created in its
+   * place.
+   */
   readonly skipsReplaced?: boolean
 }
 
-/** Of a report besides its texts. */
+/** The fixed size of a report, besides its variable-length fields. */
 const REPORT_BYTES = 512
 
 export class JobReports {
   readonly #timers: Env['timers']
   readonly #queues: NodeQueues
   readonly #access: QueueAccess
-  /** The node stops. Its queues close then, but their jobs are not removed. */
+  /**
+   * Set while the node is stopping. Its queues close then, but their jobs must not be reported as
+   * removed.
+   */
   isStopping = false
 
   constructor(timers: Env['timers'], queues: NodeQueues, access: QueueAccess) {
@@ -41,8 +50,8 @@ export class JobReports {
   }
 
   /**
-   * @param signal ends the wait.
-   * @throws StorageError, TooManyJobWaitersError (by way of the promise)
+   * Answers a status request. Rejects with `StorageError` or `TooManyJobWaitersError`.
+   * @param signal Ends the wait.
    */
   async status(queue: Queue, request: StatusRequest, signal: AbortSignal): Promise<JobReport[]> {
     const reports =
@@ -52,15 +61,12 @@ export class JobReports {
     return fitting(reports, request.bytesMax)
   }
 
-  /**
-   * One for each id.
-   * @throws StorageError (by way of the promise)
-   */
+  /** Returns the current report for each id. Rejects with `StorageError` if the storage fails. */
   async now(queue: Queue, ids: readonly string[]): Promise<JobReport[]> {
     const reports = await queue.jobs.reports(ids)
     const isMerging = (this.#access.joined?.merging?.partsOf(queue.name).length ?? 0) > 0
     if (!isMerging && queue.moves?.isLeaving !== true) return reports
-    // It may be on its way between the two nodes.
+    // During a merge, an unknown job may be in transit between the two nodes.
     return reports.map((report) =>
       report.state === 'unknown' ? jobReport(report.job_id, 'waiting') : report,
     )
@@ -77,7 +83,7 @@ export class JobReports {
       isOver = true
       changed.resolve()
     }
-    /** Reports that the store has passed, which need not be read again. */
+    /** Reports that the store passed to the watcher, which need not be read again. */
     const passed = new Map<string, JobReport>()
     const unwatch = queue.jobs.watch(request.ids, (report) => {
       if (report !== undefined && !endsWait(report, request)) return
@@ -116,7 +122,7 @@ export function endsWait(
   return !isOpenJob(state) || (Object.hasOwn(versions, id) && versions[id] !== version)
 }
 
-/** The first reports, as many as so many bytes hold, and at least one. */
+/** Returns as many of the first reports as fit in `bytesMax` bytes, but at least one. */
 export function fitting(reports: JobReport[], bytesMax: number): JobReport[] {
   let bytes = 0
   const end = reports.findIndex(({ error, progress, result, waits_for }) => {

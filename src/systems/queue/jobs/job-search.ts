@@ -1,7 +1,7 @@
 /**
- * Finds jobs in the fabric. Mostly one queue has the name, and that is asked. Where there are
- * several, as with a queue for each machine or before a merge, a job may be in any of them: then
- * all are asked, and a job is unknown only if all have answered so.
+ * Finds jobs in the fabric. Usually only one queue has the given name, and that queue is asked.
+ * There can be several, for example with one queue per machine or before a merge. A job may then be
+ * in any of them, so all are asked, and a job is unknown only if all of them say so.
  */
 import { copiedText, type Env } from '../../../base/index.ts'
 import { type Call, ownCall } from '../../../rpc/index.ts'
@@ -29,23 +29,23 @@ import { endsWait, fitting, type JobReports, type StatusRequest } from './job-re
 
 const STATUS = 'queue_job_status'
 /**
- * For one of several nodes to say whether it has a job. It may have failed without this node
- * knowing yet.
+ * The timeout for each of several nodes to say whether it has a job. A node may have failed without
+ * this node knowing yet.
  */
 const FIND_MS = 5_000
 /**
- * Of several reports on a job, the highest counts. During a merge, a queue reports jobs that it
- * does not know as waiting.
+ * If there are several reports for a job, the one with the highest weight wins. During a merge, a
+ * queue reports jobs that it does not know as waiting.
  */
 const WEIGHTS = { none: 0, unknown: 1, waiting: 2, open: 3, ended: 4 }
 
-/** A queue of this node, or of another one. */
+/** A queue that may have a job, on this node or on another one. */
 export type Holder = { readonly queue: Queue } | { readonly entry: QueueEntry }
 
 interface Found {
-  /** By id: the report of each job with the highest weight. */
+  /** The report with the highest weight for each job, by id. */
   readonly jobs: ReadonlyMap<string, { readonly holder: Holder; readonly report: JobReport }>
-  /** Why a holder has not answered; undefined: all have. */
+  /** The error of a holder that did not answer, or undefined if all of them answered. */
   readonly failure: unknown
 }
 
@@ -63,8 +63,10 @@ export class JobSearch {
   }
 
   /**
-   * @param isLocal only a queue of this node counts.
-   * @throws QueueNotFoundError, QueueUnreachableError, and what a node answers
+   * Reports the status of jobs, wherever they are. Errors from other nodes are passed on.
+   * @param isLocal If true, only a queue on this node is considered.
+   * @throws {QueueNotFoundError} If no node has the queue.
+   * @throws {QueueUnreachableError} If the queue's node cannot be reached.
    */
   async status(
     name: string,
@@ -75,13 +77,16 @@ export class JobSearch {
     const holders = await this.#holders(name, isLocal, call, request)
     const reports = await this.#askAll(holders, call, request)
     if (isLocal || !reports.some(({ state }) => state === 'unknown')) return reports
-    // A linked node may have a queue of the name that is not announced here yet.
+    // A linked node may have a queue with this name whose announcement has not arrived yet.
     await this.#access.joined?.fabric.synced()
     const now = await this.#holders(name, isLocal, call, request)
     return now.length > holders.length ? this.#askAll(now, call, request) : reports
   }
 
-  /** The queue that has a job; any of them if none has it. Throws as {@link status} does. */
+  /**
+   * Returns the queue that has a job, or any of the queues if none has it. It throws in the same
+   * cases as {@link status}.
+   */
   async holderOf(name: string, isLocal: boolean, call: Call, id: string): Promise<Holder> {
     const holders = await this.#holders(name, isLocal, call)
     if (holders.length === 1) return holders[0] as Holder
@@ -94,8 +99,8 @@ export class JobSearch {
   }
 
   /**
-   * Calls the function of `call` at the node of a queue.
-   * @throws QueueUnreachableError
+   * Forwards `call` to the node that has a queue.
+   * @throws {QueueUnreachableError} If that node cannot be reached.
    */
   askNode(entry: QueueEntry, call: Call, kwargs: Readonly<Record<string, unknown>>) {
     const { cluster_id: cluster, node_id: node, queue_name: name } = entry
@@ -106,7 +111,10 @@ export class JobSearch {
     return this.#access.askNode(node, call, all, cluster)
   }
 
-  /** One for each queue of the name, also for those whose node has just gone. Never empty. */
+  /**
+   * Returns a holder for each queue with this name, including those whose node has recently become
+   * unreachable. The list is never empty.
+   */
   async #holders(
     name: string,
     isLocal: boolean,
@@ -114,13 +122,13 @@ export class JobSearch {
     { skipsReplaced }: Pick<StatusRequest, 'skipsReplaced'> = {},
   ): Promise<Holder[]> {
     const access = this.#access
-    // It may have been made a moment ago.
+    // The queue may have been created a moment ago, so wait for the catalog to catch up.
     if (!isLocal && this.#queues.get(name) === undefined && access.announced(name).length === 0)
       await access.joined?.synced(name)
     const queue = this.#queues.get(name)
     const absent = access.joined?.absent.lately(name) ?? []
     const entries = isLocal ? [] : [...access.announced(name), ...absent.map(({ entry }) => entry)]
-    // Of the nodes that share a queue, one that can be reached stands for all.
+    // If several nodes share a queue, one reachable node represents them all.
     const others = [...Map.groupBy(entries, queueOf)]
       .filter(([identity]) => identity !== queue?.shared?.id)
       .map(([, all]) => all.find((one) => access.problemOf(one.node_id) === undefined) ?? all[0])
@@ -128,7 +136,8 @@ export class JobSearch {
     const all: Holder[] = queue === undefined ? others : [{ queue }, ...others]
     if (all.length === 0) throw access.missing(name, undefined, call)
     if (skipsReplaced !== true) return all
-    // A younger queue of the name serves while an older one is away only if it was forced.
+    // A newer queue with this name is active while an older one is unreachable only if its creation
+    // was forced.
     const isAway = (entry: QueueEntry): boolean =>
       access.problemOf(entry.node_id) !== undefined || absent.some((one) => one.entry === entry)
     const claims = [access.claimId(name), ...entries.filter((one) => !isAway(one)).map(claimOf)]
@@ -157,7 +166,7 @@ export class JobSearch {
       const asked = [...waits].map(([holder, its]) =>
         this.#ask(holder, each, { ...request, ids: its.map(({ report }) => report.job_id) }),
       )
-      // A job that has left its holder meanwhile is searched by the next call.
+      // If a job has left its holder in the meantime, the next call searches for it again.
       return (await Promise.race(asked)).filter(({ state }) => state !== 'unknown')
     } finally {
       over.abort(new Error('another node has answered'))
@@ -165,8 +174,9 @@ export class JobSearch {
   }
 
   /**
-   * Asks all holders how the jobs stand.
-   * @param enough weight of a report after which the others need not be waited for
+   * Asks all holders for the status of the jobs.
+   * @param enough Once every job has a report of this weight, the remaining holders are not
+   *   awaited.
    */
   async #find(
     holders: readonly Holder[],
@@ -190,7 +200,8 @@ export class JobSearch {
     const asked = holders.map((holder) => ask(holder).catch((error) => failures.push(error)))
     await Promise.race([allFound.promise, Promise.all(asked)])
     if (failures.length === holders.length) throw failures[0]
-    // An answer that was too long has left out the last ones.
+    // A reply that hit its size limit omitted the last jobs, so those cannot be reported as
+    // unknown.
     for (const id of request.ids.slice(answeredByAll))
       if (jobs.get(id)?.report.state === 'unknown') jobs.delete(id)
     return { jobs, failure: failures.find(mayHideJobs) }
@@ -204,7 +215,7 @@ export class JobSearch {
     return reportsIn(encodeJson(await this.askNode(holder.entry, asked, kwargs)))
   }
 
-  /** A question on behalf of the caller. */
+  /** Creates a status call on behalf of the original caller. */
   #subcall(call: Call, signal: AbortSignal, limitMs = call.remainingMs()): Call {
     return ownCall(this.#env, call.caller, STATUS, limitMs, signal)
   }
@@ -218,15 +229,18 @@ function weightOf(report: JobReport | undefined): number {
 }
 
 /**
- * False where the caller cannot have a job: on a node of a release without jobs, or one that
- * refuses its cluster.
+ * Whether a holder that failed may have the caller's jobs. It cannot if its release does not
+ * support jobs, or if it refuses the caller's cluster.
  */
 function mayHideJobs(error: unknown): boolean {
   if (error instanceof RpcError && error.rpcCode === RPC_CODES.forbidden) return false
   return !(error instanceof QueueFunctionMissingError)
 }
 
-/** Reads an answer of another node. Results stay text, so that their numbers pass unchanged. */
+/**
+ * Parses the reply of another node. Results stay as JSON text, so that their numbers are passed on
+ * unchanged.
+ */
 function reportsIn(text: string): JobReport[] {
   const reports: JobReport[] = []
   scanArray(text, 0, (start, end) => {

@@ -1,10 +1,10 @@
 /**
- * What a queue knows of its jobs. A job is a message with the header {@link JOB_HEADER}, and a
- * record beside it that outlives the message. The record changes in the same transaction as the
- * message, so no crash leaves an acknowledged job without its outcome.
+ * The interface to the jobs of a queue. A job is a message with the header {@link JOB_HEADER}, plus
+ * a record that outlives the message. The record changes in the same transaction as the message, so
+ * a crash cannot leave an acknowledged job without its outcome.
  *
- * A job that waits for others is a record only. It holds the message until job-dependencies.ts
- * sends it to the queue.
+ * A job that waits for other jobs is only a record. The record holds the message until
+ * job-dependencies.ts sends it to the queue.
  *
  * local-jobs.ts and shared-jobs.ts implement the store. job-inspection.ts builds lists and details
  * on it, and node-jobs.ts builds retries.
@@ -26,20 +26,23 @@ import {
 } from '../../../wire/index.ts'
 import type { StepStore } from './step-store.ts'
 
-/** Promises reject with StorageError. */
+/** The asynchronous methods reject with `StorageError` if the storage fails. */
 export interface JobStore {
   readonly steps: StepStore
-  /** One for each id, in their order. */
+  /** Returns one report for each id, in the same order. */
   reports(ids: readonly string[]): Promise<JobReport[]>
-  /** True if the store can tell at once that no job has this id. Otherwise `reports` decides. */
+  /**
+   * Returns true if the store can tell synchronously that no job has this id. Otherwise the caller
+   * must check with `reports`.
+   */
   readonly isNew?: ((id: string) => boolean) | undefined
   /**
    * Calls the listener when one of these jobs may have changed, and when the queue closes. A store
-   * that already has the new report passes it.
-   * @throws TooManyJobWaitersError
+   * that already has the new report passes it to the listener.
+   * @throws {TooManyJobWaitersError} If the queue has reached its limit of watchers.
    */
   watch(ids: readonly string[], listener: JobWatcher): Cancel
-  /** Acknowledges a job with its result. False as of `Queue.acknowledge`. */
+  /** Acknowledges a job with its result. Returns false in the same cases as `Queue.acknowledge`. */
   complete(
     id: string,
     consumer: string,
@@ -51,13 +54,15 @@ export interface JobStore {
 
   /** Adds a job that waits for others, unless one has its id. */
   block(id: string, job: BlockedJob): Promise<BlockAnswer>
-  /** Undefined: the job is not blocked. */
+  /** Returns a blocked job, or undefined if the job is not blocked. */
   blockedJob(id: string): Promise<BlockedJob | undefined>
-  /** The queue has accepted the message of a blocked job, now or before a crash. */
+  /**
+   * Records that the queue has accepted the message of a blocked job, either now or before a crash.
+   */
   released(id: string): void
   /**
    * Fails a job, if it is still blocked.
-   * @param cause The dependency because of which it fails.
+   * @param cause The dependency that caused the failure.
    */
   failBlocked(id: string, error: string, cause?: JobReference): Promise<void>
   /**
@@ -67,7 +72,10 @@ export interface JobStore {
   reopen(ended: StoredJob, job: BlockedJob): Promise<boolean>
   /** Returns the jobs that have failed because of a dependency, in the order of their ids. */
   failedParents(afterId: string, max: number): Promise<readonly FailedParent[]>
-  /** Calls the listener whenever there may be such jobs. A store has one listener. */
+  /**
+   * Calls the listener whenever there may be jobs that failed because of a dependency. A store has
+   * one listener.
+   */
   followFailedParents(listener: () => void): void
   /**
    * Calls the listener with each job that is blocked, and from then on with each change. A store
@@ -75,7 +83,7 @@ export interface JobStore {
    */
   followBlocked(listener: BlockedListener): void
 
-  /** Unlike the storage, this reports a queued job as `waiting` or `running`. */
+  /** Scans jobs. Unlike the storage, this reports a queued job as `waiting` or `running`. */
   scan(scan: JobScan): Promise<readonly ScannedJob[]>
   runningIds(): Promise<readonly string[]>
   stored(id: string): Promise<StoredJob | undefined>
@@ -88,10 +96,10 @@ export interface JobStore {
 
   /** Leases a job that has failed or expired, and that no failure handler has finished with. */
   leaseFailure(): Promise<string | undefined>
-  /** Ends or renews that lease, if the job still has the outcome of `endedMs`. */
+  /** Ends or renews the lease from `leaseFailure`, if the job's end time is still `endedMs`. */
   settleFailure(id: string, endedMs: number, status: 'busy' | 'handled'): Promise<void>
 
-  /** Of a shared queue, as of the last look at the database. */
+  /** Summarises the jobs. For a shared queue, the data is from the latest database poll. */
   summary(): JobsSummary
 }
 
@@ -105,10 +113,10 @@ export type BlockedListener = (id: string, isBlocked: boolean) => void
 
 export type JobWatcher = (report?: JobReport) => void
 
-/** What a job sends to its queue. */
+/** The message that a job sends to its queue. */
 export interface JobMessage {
   readonly topic: string
-  /** JSON text. */
+  /** The payload, as JSON text. */
   readonly payload: string
   readonly options: QueueSendOptions
   readonly onDependencyFailure?: DependencyFailurePolicy | undefined
@@ -132,16 +140,16 @@ export interface FailedParent {
   readonly cause: JobReference
 }
 
-/** Of the outcomes of each queue. */
+/** The limits on how many job outcomes each queue keeps, and for how long. */
 export interface OutcomeLimits {
   readonly seconds: number
   readonly countMax: number
 }
 
 const OUTCOME_LIMITS: OutcomeLimits = { seconds: 86_400, countMax: 10_000 }
-/** The limit on the texts that the ended jobs of a queue in memory keep. */
+/** The limit on the total text that an in-memory queue keeps for its ended jobs. */
 export const OUTCOME_CHARACTERS_MAX = 32_000_000
-/** Blocked jobs that a summary names. */
+/** The maximum number of blocked jobs that a summary lists. */
 export const WAITS_LISTED = 20
 
 /** The options of a queue override the settings of its node. */
@@ -166,7 +174,7 @@ export interface JobFacts {
   readonly attempts?: number | undefined
   readonly progress?: readonly string[] | undefined
   readonly progressCount?: number | undefined
-  /** JSON text. */
+  /** The job's result, as JSON text. */
   readonly result?: string | null | undefined
   readonly error?: string | null | undefined
   readonly waitsFor?: readonly JobReference[] | undefined

@@ -19,12 +19,12 @@ export class JobWatchers {
     return this.#all.size === 0
   }
 
-  /** Of the jobs that are watched. */
+  /** Returns the ids of the watched jobs. */
   ids(): string[] {
     return [...this.#byJob.keys()]
   }
 
-  /** @throws TooManyJobWaitersError */
+  /** @throws {TooManyJobWaitersError} If the queue has reached its limit of watchers. */
   add(ids: readonly string[], listener: JobWatcher): Cancel {
     if (this.#all.size >= WATCHERS_MAX) throw new TooManyJobWaitersError(this.#queue, WATCHERS_MAX)
     this.#all.add(listener)

@@ -1,6 +1,6 @@
 /**
- * What a node does for callers with jobs: it accepts them, reports and cancels them wherever they
- * are, and releases those that wait for others.
+ * Handles the job calls of a node. It accepts jobs, reports on them and cancels them wherever they
+ * are, and releases those that wait for other jobs.
  */
 import type { Env } from '../../../base/index.ts'
 import { type Call, ownCall, ownCaller } from '../../../rpc/index.ts'
@@ -32,7 +32,7 @@ import { jobOptions } from './job-store.ts'
 import { lastStep } from './step-history.ts'
 
 export interface Submission {
-  /** Null: a new one. */
+  /** The job's id, or null to generate one. */
   readonly id: string | null
   readonly topic: string
   readonly payload: RawJson
@@ -56,11 +56,11 @@ export interface JobAddress {
   readonly isLocal: boolean
 }
 
-/** Of a call that waits, for its answer to arrive. */
+/** Extra time allowed for the reply to a long poll. */
 const ANSWER_MS = 5_000
 /**
- * After its start, a node may not know all queues of a name yet. Until then no job fails because
- * its dependency is unknown.
+ * For this long after it starts, a node may not yet know all queues with a given name. During that
+ * time, no job fails because its dependency is unknown.
  */
 const JOINING_MS = 30_000
 
@@ -72,16 +72,16 @@ export class NodeJobs {
   readonly search: JobSearch
   readonly #dependencies: JobDependencies
   /**
-   * Of the calls that wait for dependencies: each has its own, for a signal warns of more than ten
-   * listeners.
+   * The abort controllers of the calls that wait for dependencies. Each call has its own, because a
+   * signal warns about more than ten listeners.
    */
   readonly #calls = new Set<AbortController>()
-  /** By queue: the latest submission that waits for the lookup of an id. */
+  /** The latest submission that is waiting for an id lookup, by queue. */
   readonly #lookups = new Map<Queue, Promise<boolean>>()
-  /** The ids that are being submitted, each after its queue's name. */
+  /** The ids that are being submitted, each prefixed with its queue's name. */
   readonly #submitting = new Set<string>()
   readonly #warned = new WeakSet<Queue>()
-  /** Monotonic. */
+  /** When `start` was called, in monotonic milliseconds. */
   #startedMs = 0
 
   constructor(env: Env, queues: NodeQueues, access: QueueAccess) {
@@ -121,8 +121,8 @@ export class NodeJobs {
   }
 
   /**
-   * A job whose id the queue knows is not submitted again.
-   * @throws QueueOptionError, StorageError (by way of the promise)
+   * Submits a job, unless the queue already knows its id. Rejects with `QueueOptionError` or
+   * `StorageError`.
    */
   async submit(queue: Queue, call: Call, job: Submission): Promise<SubmitAnswer> {
     if (job.id === null) return this.#submit(queue, call, job)
@@ -143,8 +143,9 @@ export class NodeJobs {
     const all = jobOptions(options)
     const sent = await queue.durably.send(topic, payload, 'at_least_once', all, id ?? undefined)
     const { error_code, error_message: refusal, message_id: sentId } = sent
-    // A queue on disk writes the record after the message, and answers `reports` once it has.
-    // Without the record, a job would be unknown after a crash until the node reads its message.
+    // A queue on disk writes the job's record after its message, and `reports` resolves once it
+    // has. Without the record, the job would be unknown after a crash until the node reads its
+    // message.
     if (refusal === null && queue.shared === undefined) await queue.jobs.reports([])
     if (refusal !== null || id === null || (await isKnown(queue, sentId)))
       return {
@@ -158,9 +159,9 @@ export class NodeJobs {
   }
 
   /**
-   * Looks up the id of a new job, and resolves with whether it is known. Lookups run side by side,
-   * but they resolve in the order of the submissions, so that no job overtakes an earlier one.
-   * Returns undefined if the job can be stored at once.
+   * Looks up the id of a new job, and resolves with whether it is known. Lookups run concurrently,
+   * but resolve in submission order, so that no job overtakes an earlier one. Returns undefined if
+   * the job can be stored immediately.
    */
   #turnOf(queue: Queue, id: string | null): Promise<boolean> | undefined {
     const before = this.#lookups.get(queue)
@@ -189,8 +190,9 @@ export class NodeJobs {
   }
 
   /**
-   * @returns `{cancelled, state}`.
-   * @throws JobMovingError, and as {@link JobSearch.status} does
+   * Cancels a job, wherever it is. It also throws in the same cases as {@link JobSearch.status}.
+   * @returns An object `{cancelled, state}`.
+   * @throws {JobMovingError} If the job is being moved.
    */
   async cancel(name: string, isLocal: boolean, call: Call, id: string, reason: string) {
     const holder = await this.search.holderOf(name, isLocal, call, id)
@@ -203,7 +205,8 @@ export class NodeJobs {
   }
 
   /**
-   * Does something with the queue that has a job, or repeats the call at the node of that queue.
+   * Calls `run` if the queue that has the job is on this node, and otherwise forwards the call to
+   * that queue's node.
    * @param kwargs The arguments of the call, besides the queue's name and the job's id.
    */
   async at<T>(
@@ -219,10 +222,10 @@ export class NodeJobs {
   }
 
   /**
-   * Runs a failed, cancelled or expired job again. The jobs that have failed because of it wait
-   * again before this resolves, as far as their queues can be reached.
-   * @param cause If given, the job is retried only if it has failed because of this dependency.
-   * @throws JobNotRetryableError, JobMovingError
+   * Runs a failed, cancelled or expired job again. Jobs that failed because of it are blocked again
+   * before this resolves, if their queues can be reached.
+   * @param cause If given, the job is retried only if it failed because of this dependency.
+   * @throws {JobNotRetryableError} If the job cannot be retried.
    */
   async retry(queue: Queue, id: string, cause?: JobReference): Promise<{ retried: boolean }> {
     const job = await queue.jobs.stored(id)
@@ -266,7 +269,7 @@ export class NodeJobs {
     return { retried: true }
   }
 
-  /** Notes that a job waits for these jobs. */
+  /** Records that `parent` waits for these jobs. */
   link(queue: Queue, ids: readonly string[], parent: JobReference): Promise<void> {
     return queue.jobs.addParts(ids.map((id) => ({ id, ...parentPart(parent) })))
   }
@@ -277,7 +280,7 @@ export class NodeJobs {
     return this.at({ queueName, id, isLocal: false }, call, { cause }, run)
   }
 
-  /** Dependencies must exist before the job does, which also rules out cycles. */
+  /** Submits a job with dependencies. They must already exist, which also rules out cycles. */
   async #block(queue: Queue, call: Call, job: Submission): Promise<SubmitAnswer> {
     const { after, onDependencyFailure, options, payload, topic } = job
     const { random } = this.#env
@@ -303,7 +306,10 @@ export class NodeJobs {
     return { job_id: id, error_message: null, is_new: true }
   }
 
-  /** A missing link only hides the parent from the details of a job, and delays its resumption. */
+  /**
+   * Links a parent to its dependencies. Errors are only logged, because a missing link merely hides
+   * the parent from a job's details and delays its resumption.
+   */
   async #linkAnywhere(name: string, ids: readonly string[], parent: JobReference): Promise<void> {
     const kwargs = () => ({ job_ids: ids, parent })
     const run = (queue: Queue) => this.link(queue, ids, parent)

@@ -1,4 +1,7 @@
-/** The attempts that are running in a local queue. Each becomes a part of its job. */
+/**
+ * Tracks the running attempts of the jobs in a local queue. Each attempt is stored as a part of its
+ * job.
+ */
 import type { Cancel, Env } from '../../../base/index.ts'
 import { JOB_PARTS } from '../../../storage/index.ts'
 import type { JobAttempt } from '../../../wire/index.ts'
@@ -76,7 +79,7 @@ export class RunningAttempts {
   }
 }
 
-/** The names sort by time. */
+/** Returns the name of an attempt's part. The names sort by start time. */
 function nameOf({ attempt, startedMs }: Running): string {
   const padded = (value: number, digits: number) => String(value).padStart(digits, '0')
   return `${JOB_PARTS.attempt}${padded(startedMs, 14)}.${padded(attempt, 8)}`

@@ -1,6 +1,6 @@
 /**
  * The jobs of a queue that nodes share in PostgreSQL, where triggers keep them up to date. A node
- * checks the jobs that are watched whenever it is woken for the queue, and twice a second.
+ * checks the watched jobs twice a second, and whenever it gets a wake-up for the queue.
  */
 import type { Cancel } from '../../../base/index.ts'
 import type {
@@ -42,7 +42,7 @@ import {
 import { JobWatchers } from './job-watchers.ts'
 import { SharedSteps } from './shared-steps.ts'
 
-/** What the jobs need of their queue. */
+/** What {@link SharedJobs} needs from its queue. */
 export interface SharedJobsQueue {
   readonly number: number
   acknowledge(id: string, consumer: string, attempt: number | undefined): boolean | Promise<boolean>
@@ -61,10 +61,10 @@ export class SharedJobs implements JobStore {
   readonly #store: SharedQueueStore['jobs']
   readonly #queue: SharedJobsQueue
   readonly #watchers: JobWatchers
-  /** Of the watched jobs at the last look. */
+  /** The versions of the watched jobs at the latest poll. */
   #versions = new Map<string, string>()
   #isLooking = false
-  /** Something may have changed since the running look began. */
+  /** Whether something may have changed since the running poll began. */
   #isStale = false
   /** Ids of blocked jobs: those that were submitted here, and those that the last review found. */
   readonly #blocked = new Set<string>()
@@ -225,7 +225,7 @@ export class SharedJobs implements JobStore {
     }
   }
 
-  // --- what the queue reports ---
+  // --- events from the queue ---
 
   /** A message was acknowledged. The statement has returned all that the job's watchers need. */
   completed({ id, result }: Claim, removed: SharedRemoved): void {
@@ -235,15 +235,15 @@ export class SharedJobs implements JobStore {
     this.#queue.wakeOtherNodes()
   }
 
-  /** A consumer has reported progress of a message, which may be a job. */
+  /** Called when a consumer reports progress on a message, which may or may not be a job. */
   async progressed(id: string, text: string): Promise<void> {
     if (await this.#store.addProgress(this.#queue.number, id, text, JOB_PROGRESS_KEPT))
       this.#queue.changed()
   }
 
   /**
-   * The queue was purged.
-   * @returns how many jobs were blocked
+   * Removes the blocked jobs when the queue is purged.
+   * @returns The number of removed jobs.
    */
   async removeBlocked(): Promise<number> {
     const removed = await this.#store.removeBlocked(this.#queue.number)
@@ -251,7 +251,7 @@ export class SharedJobs implements JobStore {
     return removed
   }
 
-  /** Jobs may have changed. */
+  /** Polls the watched jobs, because they may have changed. */
   look(): void {
     if (this.#watchers.isEmpty) return
     this.#isStale = true
@@ -267,9 +267,9 @@ export class SharedJobs implements JobStore {
   }
 
   /**
-   * Learns of the jobs that other nodes have blocked or released. Every node follows every blocked
-   * job, so none depends on the node that took it.
-   * @param counts It is undefined if the queue has been deleted.
+   * Finds the jobs that other nodes have blocked or released. Every node tracks every blocked job,
+   * so no job depends on the node that accepted it.
+   * @param counts The queue's job counts, or undefined if the queue has been deleted.
    */
   async review(counts: SharedJobCounts | undefined): Promise<void> {
     this.#suspended = counts?.suspended ?? 0
@@ -285,7 +285,7 @@ export class SharedJobs implements JobStore {
     this.#waits = oldest.map(({ job_id, waits_for }) => ({ job_id, waits_for }))
   }
 
-  /** As {@link review}, for an operator who asks now. */
+  /** Runs {@link review} immediately, for an operator's request. */
   async refresh(): Promise<void> {
     await this.review((await this.#store.count(this.#queue.number))[0])
   }
@@ -301,7 +301,7 @@ export class SharedJobs implements JobStore {
     this.#blockedListener?.(id, isBlocked)
   }
 
-  /** Never rejects. */
+  /** Polls the watched jobs until no further change is pending. It never rejects. */
   async #lookWhileStale(): Promise<void> {
     this.#isLooking = true
     try {
@@ -319,7 +319,7 @@ export class SharedJobs implements JobStore {
         }
       }
     } catch {
-      // The queue logs that the database is away, and asks for the next look.
+      // The queue already logs that the database is unavailable, and triggers the next poll.
     }
     this.#isLooking = false
   }

@@ -11,7 +11,7 @@ import {
 } from '../../../wire/index.ts'
 import type { JobStore } from './job-store.ts'
 
-/** The details of a job must fit in one answer, so they show only so much of it. */
+/** The details of a job must fit in one reply, so these limits cap what they include. */
 const LISTED_MAX = 1_000
 const RESULT_CHARACTERS_MAX = 2_000
 const RESULTS_CHARACTERS_MAX = 200_000

@@ -1,4 +1,6 @@
-/** The queues API of a node in this process: its own queues, and those of other nodes. */
+/**
+ * The queue API of an in-process node. It covers the node's own queues and those of other nodes.
+ */
 import type { SharedStorage, Storage } from '../../../storage/index.ts'
 import type {
   ClusterSendResult,
@@ -23,25 +25,26 @@ import type { GlobalSubscriptionInit } from '../remote/global-subscriptions.ts'
 import { roomWithin } from './frame-room.ts'
 import { createQueues, type Queues } from './queues.ts'
 
-/** The queues of this node, and the way to those of others. */
+/** The queues of this node, plus access to the queues of other nodes. */
 export interface NodeQueues extends Queues {
   /**
-   * Sends to a queue wherever it is. Resolves when its node has the message, or with why it has
-   * not.
-   * @throws QueueOptionError, EncodingError, and Error before the start (by way of the promise)
+   * Sends a message to a queue on any node. Resolves when that node has the message, or with the
+   * reason why it does not. Rejects with `QueueOptionError` or `EncodingError`, and with `Error` if
+   * the node has not started.
    */
   sendAnywhere(queue: string, payload: unknown, init?: RemoteSendInit): Promise<QueueSendResult>
   /**
-   * Delivers here the messages of all queues with a matching name, wherever they are, and of those
-   * that are made later.
-   * @returns ends the subscription
-   * @throws TooManySubscriptionsError, and Error before the start
+   * Subscribes to all queues with a matching name, on any node, including queues that are created
+   * later.
+   * @returns A function that ends the subscription.
+   * @throws {TooManySubscriptionsError} If there are too many subscriptions.
+   * @throws {Error} If the node has not started.
    */
   subscribeAnywhere(init: GlobalSubscriptionInit): () => void
   /**
-   * Sends a message to the queues of that name in several clusters: to all at once, or with
-   * `quorum` only if enough of them agree.
-   * @throws QueueOptionError, EncodingError, and Error before the start (by way of the promise)
+   * Sends a message to the queues with this name in several clusters. With `quorum`, it is sent
+   * only if enough of them agree. Rejects with `QueueOptionError` or `EncodingError`, and with
+   * `Error` if the node has not started.
    */
   sendToClusters(
     queue: string,
@@ -49,32 +52,37 @@ export interface NodeQueues extends Queues {
     init?: ClusterSendInit,
   ): Promise<ClusterSendResult>
   /**
-   * Counts the votes of a cluster again that has contradicted itself; false when it had not.
-   * @throws Error before the start
+   * Trusts a cluster that has contradicted itself again, so that its votes count. Returns false if
+   * the cluster was not distrusted.
+   * @throws {Error} If the node has not started.
    */
   trustCluster(clusterId: string): boolean
   /**
-   * Asks `decide`, too, before this node agrees to a message that other clusters vote on. It
-   * answers why not; undefined: it agrees.
-   * @returns how to stop asking.
-   * @throws Error before the start
+   * Adds a callback that must also approve before this node votes yes on a message from another
+   * cluster. `decide` returns the reason for refusing, or undefined to agree.
+   * @returns A function that removes the callback.
+   * @throws {Error} If the node has not started.
    */
   decideVotes(decide: VoteDecider): () => void
   /**
-   * Whether there is such a queue, here or elsewhere.
-   * @param waitMs until one is announced; 0: only what linked nodes have announced already
+   * Resolves with whether the queue exists on this node or another one.
+   * @param waitMs How long to wait for the queue to be announced. With 0, only what linked nodes
+   *   have already announced counts.
    */
   isKnown(queue: string, waitMs: number): Promise<boolean>
-  /** Announced queues whose name matches, by cluster; none before the start. */
+  /**
+   * Returns the announced queues whose name matches, ordered by cluster. The list is empty before
+   * the node has started.
+   */
   discover(pattern?: string): QueueEntry[]
   /**
-   * Consumers that waited for messages of a queue of this node within the last hour, the latest
-   * first.
+   * Returns the consumers that waited for messages from a queue of this node within the last hour,
+   * most recent first.
    */
   waited(queue: string): readonly QueueConsumer[]
-  /** The same, and those who ask without waiting. */
+  /** Like `waited`, but also includes consumers that asked without waiting. */
   asked(queue: string): readonly KnownConsumer[]
-  /** What is wrong with a queue of this node: the cause first. */
+  /** Returns the problems of a queue on this node, with the root cause first. */
   faultsOf(queue: Queue): readonly QueueFault[]
   /**
    * Retries a job of a queue of this node. Resolves with false unless the job had failed, expired
@@ -85,21 +93,24 @@ export interface NodeQueues extends Queues {
 
 export interface QueueConsumer {
   readonly consumer: string
-  /** Where it is connected. */
+  /** The node to which the consumer is connected. */
   readonly node: string
-  /** Unix seconds: when it last asked for messages. */
+  /** When the consumer last asked for messages, in Unix seconds. */
   readonly last_at: number
 }
 
-/** The way to queues of other nodes. */
+/** The components that reach the queues of other nodes. */
 export interface QueueWay {
   readonly federation: QueueFederation
   readonly clusters: ClusterSends
-  /** Resolves when this node knows what linked nodes have announced; undefined: there are none. */
+  /**
+   * Resolves when this node knows what its linked nodes have announced. Returns undefined if there
+   * are none.
+   */
   synced(sought?: string): Promise<void> | undefined
 }
 
-/** @param way undefined before the start */
+/** @param way Returns undefined until the node has started. */
 export function createNodeQueues(
   { claimOnMachine, coordination, env, exchange, nodeId, settings, storage }: SystemHost,
   observer: QueueObserver | undefined,
@@ -129,7 +140,7 @@ export function createNodeQueues(
     return found?.isDurable === true ? found : undefined
   }
 
-  /** @throws Error before the start */
+  /** @throws {Error} If the node has not started. */
   function running(): QueueWay {
     const found = way()
     if (found === undefined)
@@ -138,7 +149,8 @@ export function createNodeQueues(
   }
 
   /**
-   * Notes that this process made a queue for itself: it does not claim the name for the cluster.
+   * Records that this process has created a queue for itself. Such a queue does not claim its name
+   * for the cluster.
    */
   function made(name: string, given: Partial<QueueConfig> | undefined, isNew: boolean): boolean {
     if (isNew) claims?.noteMade(name)
@@ -157,7 +169,7 @@ export function createNodeQueues(
     async sendAnywhere(name, ...args) {
       const found = running()
       const { federation } = found
-      // It may have been made a moment ago on a linked node.
+      // The queue may have been created a moment ago on a linked node.
       if (own.get(name) === undefined && federation.directory.announced(name).length === 0)
         await Promise.all([found.synced(name), own.lookFor?.(name)])
       return federation.send(name, ...args)

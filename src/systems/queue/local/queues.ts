@@ -1,6 +1,7 @@
 /**
- * The queues of a node, by name: made, looked up, counted and ended here. Sending to a name that is
- * not there makes a queue if the configuration says so, and nothing else ever does.
+ * The registry of a node's queues, which creates, finds, counts and deletes them by name. The only
+ * case in which it creates a queue implicitly is a send to an unknown name, if the configuration
+ * allows that.
  */
 
 import { type Env, type LogScope, withOwnMethods } from '../../../base/index.ts'
@@ -57,20 +58,20 @@ import { TopicRoutes, type TopicRoutesDeps } from './topic-routes.ts'
 
 export interface QueuesDeps {
   /**
-   * Chooses who enqueues a recurring message that several have: among the processes of a machine,
-   * and in a coordination group.
+   * Chooses which node enqueues a recurring message when several have the same schedule. It
+   * arbitrates among the processes of a host, and within a coordination group.
    */
   readonly arbiter?: Pick<SystemHost, 'claimOnMachine' | 'coordination'>
   readonly env: Env
   readonly exchange: Pick<Exchange, 'subscribe' | 'unsubscribe'>
-  /** Named in answers to senders; default: it is not. */
+  /** The cluster that send results name. By default they name none. */
   readonly clusterId?: string
-  /** Most bytes of a message; default: there is no limit. */
+  /** The maximum size of a message. There is no limit by default. */
   readonly messageBytesMax?: number
   readonly observer?: QueueObserver | undefined
   /**
-   * Where queues are kept, asked for when the first one is needed; default, and where it answers
-   * undefined: in memory only.
+   * Returns the storage for queues. It is called when the first queue is needed. If it is omitted
+   * or returns undefined, queues are kept only in memory.
    */
   readonly storage?:
     | (() => Pick<Storage, 'jobs' | 'keys' | 'now' | 'queues'> | undefined)
@@ -79,18 +80,24 @@ export interface QueuesDeps {
 }
 
 /**
- * With a storage, whatever changes queues or messages holds up the node until it is stored, and
- * throws StorageError when it cannot be.
+ * The queues of a node. If the node has a storage, calls that change queues or messages block the
+ * node until the change is stored, and throw `StorageError` if that fails.
  */
 export interface Queues {
   /**
-   * Makes a queue; false when the name is taken or there are too many.
-   * @throws QueueOptionError, QueueNameError
+   * Creates a queue. Returns false if the name is taken or the node has too many queues.
+   * @throws {QueueOptionError} If an option is invalid.
+   * @throws {QueueNameError} If the name is invalid.
    */
   create(name: string, config?: Partial<QueueConfig>): boolean
-  /** Ends a queue with its messages and topic routes; false when there is none. */
+  /**
+   * Deletes a queue with its messages and topic routes. Returns false if there is no such queue.
+   */
   remove(name: string): boolean
-  /** Undefined for all when the node stops. */
+  /**
+   * Returns the queue with this name. Once the node is stopping, it returns undefined for every
+   * name.
+   */
   get(name: string): Queue | undefined
   /**
    * Asks the database for a queue that another node may have created a moment ago. It returns
@@ -100,11 +107,12 @@ export interface Queues {
   readonly lookFor?: (name: string, isElsewhere?: () => boolean) => Promise<void> | undefined
   /** Whether sending to an unknown queue creates it here. */
   readonly autoCreates: boolean
-  /** In the order they were made. */
+  /** Returns the queues in the order of their creation. */
   list(): readonly Queue[]
   /**
-   * Sends to a queue of this node.
-   * @throws QueueOptionError, EncodingError
+   * Sends a message to a queue of this node.
+   * @throws {QueueOptionError} If an option is invalid.
+   * @throws {EncodingError} If the payload cannot be encoded.
    * @deprecated Applications use `node.send`, which works on every node and storage.
    */
   send(
@@ -117,13 +125,13 @@ export interface Queues {
     repeatKey?: string,
   ): QueueSendResult
   /**
-   * Like `send`, but a queue with storage answers with a promise. It does not submit a job.
+   * Like `send`, but a durable queue returns a promise. Despite its name, it does not submit a job.
    * @deprecated Applications use `node.send`, or `node.submit` for a job.
    */
   readonly submit: SendToQueue<QueueSendResult | Promise<QueueSendResult>>
   /**
-   * As `create` and the others, without holding up the node: of queues that several nodes serve the
-   * answer is a promise.
+   * Variants of `create` and the other changes that also work for queues that several nodes serve.
+   * For those queues they return a promise instead of blocking the node.
    */
   readonly changes: AnyQueueChanges
   /**
@@ -132,19 +140,20 @@ export interface Queues {
    */
   readonly durable: DurableQueues
   /**
-   * Loads the queues of earlier runs, if no call has done so before.
-   * @throws StorageError
+   * Loads the queues of earlier runs, unless another call has already done so.
+   * @throws {StorageError} If the storage fails.
    */
   restore(): void
   /**
-   * From now on what is published on a matching topic, on whatever node, is enqueued too.
-   * @returns false when there is no such queue
-   * @throws QueueRouteError for a pattern that is none, or one too many
+   * Routes a topic pattern to a queue. From then on, matching publications from any node are also
+   * enqueued.
+   * @returns False if there is no such queue.
+   * @throws {QueueRouteError} If the pattern is invalid, or there are too many patterns.
    */
   routeTopic(pattern: string, name: string, guarantee?: QueueMessageGuarantee): boolean
   /**
-   * The same, but the queue shares what is published with other queues of this node that have the
-   * pattern and the strategy.
+   * Like `routeTopic`, but the publications are distributed among the queues of this node that have
+   * the same pattern and strategy.
    */
   shareTopic(
     pattern: string,
@@ -152,29 +161,33 @@ export interface Queues {
     share: RouteShare,
     guarantee?: QueueMessageGuarantee,
   ): boolean
-  /** False when there was no such route. */
+  /** Removes a topic route. Returns false if there was no such route. */
   unrouteTopic(pattern: string, name: string): boolean
   /**
-   * From now on the queue gets a message at each time that a cron expression names.
-   * @returns undefined when there is no such queue.
-   * @throws QueueScheduleError, QueueOptionError
+   * Adds a schedule, which enqueues a message at each time that a cron expression matches.
+   * @returns Undefined if there is no such queue.
+   * @throws {QueueScheduleError} If the schedule is invalid.
+   * @throws {QueueOptionError} If a message option is invalid.
    */
   schedule(name: string, init: ScheduleInit): QueueSchedule | undefined
-  /** False when there was no such schedule. */
+  /** Removes a schedule. Returns false if there was no such schedule. */
   unschedule(name: string, schedule: string): boolean
   info(name: string): QueueInfo | undefined
   totals(): QueueTotals
   snapshot(): QueuesSnapshot
-  /** Messages that wait, of all queues. */
+  /** Returns the number of waiting messages in all queues. */
   depth(): number
-  /** Undefined: several nodes serve the queues together. */
+  /** Moves queues to other nodes. It is undefined if several nodes serve the queues together. */
   readonly moving?: LocalQueues | undefined
-  /** Calls the observer when a queue was made or ended. Returns how to stop. */
+  /**
+   * Notifies the observer when a queue is created or removed. Returns a function that stops the
+   * notifications.
+   */
   observe(observer: QueuesObserver): () => void
   close(): void
 }
 
-/** Queues that take in those that others make. */
+/** A registry that also accepts queues constructed elsewhere. */
 export interface OpenQueues extends Queues {
   adopt(queue: Queue): void
   /** Applies options that the database already has. */
@@ -187,7 +200,7 @@ export interface QueuesSnapshot {
     readonly name: string
     readonly subscriptions: number
     readonly isPaused: boolean
-    /** Messages that a limit of their key holds. */
+    /** The number of messages that a per-key limit holds back. */
     readonly heldByKey: number
     readonly jobs_blocked: number
     readonly job_outcomes_kept: number
@@ -197,9 +210,9 @@ export interface QueuesSnapshot {
 
 export interface QueuesObserver {
   created(queue: Queue): void
-  /** Its options have changed. */
+  /** Called when a queue's options have changed. */
   readonly updated?: ((queue: Queue) => void) | undefined
-  /** It has ended, or is released: see {@link LocalQueues.release}. */
+  /** Called when a queue has been deleted or released. See {@link LocalQueues.release}. */
   removed(queue: Queue): void
 }
 
@@ -207,22 +220,22 @@ export class LocalQueues {
   readonly #deps: QueuesDeps
   readonly #config: QueuesConfig
   readonly #log: LogScope
-  /** By name. */
+  /** The queues by name. */
   readonly #queues = new Map<string, Queue>()
-  /** Queues whose last messages are leaving for another node: they are not found here any more. */
+  /** Queues whose last messages are moving to another node. Lookups no longer find them. */
   readonly #released = new Map<string, Queue>()
   readonly #observers = new Set<QueuesObserver>()
   readonly #routes: TopicRoutes
   readonly #schedules: Schedules
   /** See {@link sendOnce}. */
   readonly #notesAhead = new Map<string, number>()
-  /** Undefined: queues are in memory only, or none was asked for yet. */
+  /** Undefined if queues are kept only in memory, and until the first queue is needed. */
   #storage: ReturnType<NonNullable<QueuesDeps['storage']>>
   #definitions: QueueDefinitions | undefined
   #storeClock: StoreClock | undefined
   #isRestored: boolean
   #isClosed = false
-  /** What queues that have ended had counted: totals never fall. */
+  /** The counts of deleted queues, kept so that the totals never decrease. */
   readonly #past = { sent: 0, received: 0, acknowledged: 0, failed: 0 }
 
   constructor(deps: QueuesDeps, config: QueuesConfig) {
@@ -246,7 +259,7 @@ export class LocalQueues {
     })
   }
 
-  // --- make and end queues ---
+  // --- create and delete queues ---
 
   create(name: string, given: Partial<QueueConfig> = {}): boolean {
     checkName(name)
@@ -290,9 +303,9 @@ export class LocalQueues {
     for (const observer of this.#observers) observer.updated?.(queue)
   }
 
-  /** Adds a queue that others made. */
+  /** Adds a queue that was constructed elsewhere. */
   adopt(queue: Queue): void {
-    // Programs get it, too.
+    // Applications also get this object, and may destructure its methods.
     withOwnMethods(queue)
     this.#queues.set(queue.name, queue)
     for (const observer of this.#observers) observer.created(queue)
@@ -353,14 +366,14 @@ export class LocalQueues {
     return this.#queues.get(name)
   }
 
-  /** In the order they were made. */
+  /** Returns the queues in the order of their creation. */
   list(): readonly Queue[] {
     return [...this.#queues.values()]
   }
 
   /**
-   * @param isBlocking the process is blocked until the message is stored; otherwise a durable queue
-   *   answers with a promise
+   * @param isBlocking If true, the process is blocked until the message is stored. Otherwise a
+   *   durable queue returns a promise.
    */
   send(
     isBlocking: boolean,
@@ -430,7 +443,10 @@ export class LocalQueues {
     return this.#schedules.remove(name, schedule)
   }
 
-  /** Of the processes of a machine that have the same schedule, one sends the message. */
+  /**
+   * Sends a scheduled message. If several processes on a host have the same schedule, only one of
+   * them sends it.
+   */
   #sendScheduled(
     ...due: Parameters<SchedulesDeps['send']>
   ): QueueSendResult | Promise<QueueSendResult> {
@@ -445,7 +461,8 @@ export class LocalQueues {
   }
 
   /**
-   * Where nodes have a coordination group, one of those with the same schedule sends the message.
+   * If the node is in a coordination group, only one of the nodes with the same schedule sends the
+   * message.
    */
   #sendInGroup(
     ...[name, schedule, options, nextMs]: Parameters<SchedulesDeps['send']>
@@ -538,7 +555,10 @@ export class LocalQueues {
     return { routes: this.#routes.of(name), schedules: this.#schedules.stored(name) }
   }
 
-  /** Ends the topic routes and schedules of a queue, until the node restarts. */
+  /**
+   * Removes the topic routes and schedules of a queue and returns them. They stay in the storage,
+   * so a restart restores them.
+   */
   takeSources(name: string): QueueSources {
     const sources = this.sourcesOf(name)
     this.#routes.removeAll(name)
@@ -546,7 +566,7 @@ export class LocalQueues {
     return sources
   }
 
-  /** Adds those that the queue does not have. */
+  /** Adds the topic routes and schedules that the queue does not have yet. */
   addSources(name: string, sources: QueueSources): void {
     const known = new Set(this.#routes.of(name).map(({ pattern }) => pattern))
     for (const route of sources.routes) if (!known.has(route.pattern)) this.#routes.add(name, route)
@@ -554,10 +574,7 @@ export class LocalQueues {
     this.#schedules.adopt(name, sources.schedules)
   }
 
-  /**
-   * The queue is no longer found here. What it has stays, and it is there again when the node
-   * restarts.
-   */
+  /** Hides a queue from lookups. Its contents stay, and it reappears when the node restarts. */
   release(name: string): void {
     const queue = this.#queues.get(name)
     if (queue === undefined) return
@@ -566,17 +583,17 @@ export class LocalQueues {
     this.#noteRemoved(queue)
   }
 
-  /** Whether a queue has not ended, released or not. */
+  /** Whether a queue still exists, including as a released queue. */
   has(queue: Queue): boolean {
     return this.#queues.get(queue.name) === queue || this.#released.get(queue.name) === queue
   }
 
-  /** A queue that was released is found again. */
+  /** Makes a released queue visible again. */
   takeBack(queue: Queue): void {
     if (this.#released.delete(queue.name)) this.adopt(queue)
   }
 
-  /** Ends a queue that is not found any more, with all that is stored of it. */
+  /** Deletes a queue that is already hidden from lookups, with all of its stored data. */
   end(queue: Queue): void {
     const { name } = queue
     const of = queue.statistics()
@@ -592,7 +609,7 @@ export class LocalQueues {
     else this.#log.info(loss)
   }
 
-  /** The queue is no longer found, and gets nothing any more. */
+  /** Hides a queue from lookups, and stops its topic routes and schedules. */
   #withdraw({ name }: Queue): void {
     this.#routes.removeAll(name)
     this.#schedules.removeAll(name)
@@ -605,7 +622,7 @@ export class LocalQueues {
 
   // --- storage ---
 
-  /** @param messages that its store has already */
+  /** @param messages The number of messages that are already in the queue's store. */
   #open(name: string, config: QueueConfig, messages: number): void {
     const { clusterId, env, messageBytesMax, observer } = this.#deps
     const storage = this.#storage
@@ -633,7 +650,10 @@ function jobCounts(queue: Queue) {
   return { jobs_blocked: blocked, job_outcomes_kept: kept, job_outcomes_dropped: dropped }
 }
 
-/** {@link LocalQueues} as programs see them: functions, which may be taken out of their object. */
+/**
+ * Exposes {@link LocalQueues} to applications as standalone functions, which are safe to
+ * destructure.
+ */
 export function createQueues(deps: QueuesDeps, config: QueuesConfig): OpenQueues {
   const queues = new LocalQueues(deps, config)
   const get = (name: string) => queues.get(name)

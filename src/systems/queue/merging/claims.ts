@@ -1,35 +1,37 @@
 /**
- * The claims that queues of this node have to their names, and where their messages are being
- * moved. They outlive the node if it has storage.
+ * Records the claims that this node's queues have on their names, and where their messages are
+ * being moved. The claims survive a restart if the node has storage.
  */
 import type { Env } from '../../../base/index.ts'
 import { intactEntries, type NodeStorage } from '../../../storage/index.ts'
 import { APART, type OwnershipMetadata } from './ownership.ts'
 
-/** As it is stored. */
+/** A claim in its stored form. */
 interface OwnClaim {
-  /** Or {@link APART}. */
+  /** The claim's id, or {@link APART}. */
   readonly id: string
-  /** The node that gets the messages of the queue. */
+  /** The node to which the queue's messages are being moved. */
   readonly to?: string | undefined
-  /** The queue serves its consumers although the node of an older one is away. */
+  /**
+   * Set if the queue delivers even though the node of an older queue with its name is unreachable.
+   */
   readonly isForced?: true
   /** See {@link OwnershipMetadata.replaces}. */
   readonly replaces?: string
-  /** When the queue was deleted while its node was away, Unix ms. */
+  /** When the queue was deleted while its node was unreachable, in Unix milliseconds. */
   readonly deletedMs?: number
 }
 
-/** Keys of the storage: claims by name of their queue. */
+/** The storage namespace for claims, keyed by queue name. */
 const CLAIMS = 'queue.claims'
-/** The key of the storage under which its own id is kept. */
+/** The namespace and key under which the storage keeps its own id. */
 const STORAGE_ID = ['queue.storage', 'id'] as const
 /** This key exists if the node has been linked to other nodes of its cluster. */
 const HAD_SIBLINGS = ['queue.storage', 'had_siblings'] as const
 
 export class Claims {
   readonly #env: Pick<Env, 'clock' | 'log' | 'random'>
-  /** Undefined: queues are in memory only. */
+  /** Returns undefined if queues are kept only in memory. */
   readonly #storage: () => NodeStorage | undefined
   readonly #claims = new Map<string, OwnClaim>()
   #storageId: string | undefined
@@ -81,47 +83,53 @@ export class Claims {
     writing?.catch(() => {})
   }
 
-  /** Null if the node has no storage. */
+  /** The id of the node's storage, or null if it has none. */
   get storageId(): string | null | undefined {
     return this.#storage() === undefined ? null : this.#storageId
   }
 
-  /** Undefined: the queue is apart, or made by an older release. */
+  /**
+   * Returns the id of a queue's claim, or undefined if the queue is separate or was created by an
+   * older release.
+   */
   idOf(queue: string): string | undefined {
     const id = this.#claims.get(queue)?.id
     return id === APART ? undefined : id
   }
 
-  /** Whether the queue belongs to this node alone, whatever other nodes have. */
+  /** Whether the queue belongs to this node alone, regardless of what other nodes have. */
   isApart(queue: string): boolean {
     return this.#claims.get(queue)?.id === APART
   }
 
-  /** What is stored of a queue; undefined: it was made by an older release. */
+  /** Returns the stored claim of a queue, or undefined if an older release created the queue. */
   of(queue: string): OwnClaim | undefined {
     return this.#claims.get(queue)
   }
 
-  /** The queue is that of the cluster, unless another one is older. */
+  /**
+   * Claims the name for the cluster. The queue becomes the cluster's queue unless another one is
+   * older.
+   */
   async claim(queue: string): Promise<void> {
     await this.#set(queue, { id: this.#env.random.ulid() })
   }
 
-  /** A queue without a claim was made: on purpose, whatever other nodes have. */
+  /** Marks a new queue that has no claim as intentionally separate from those of other nodes. */
   noteMade(queue: string): void {
-    // If that cannot be stored, the queue is one of unknown origin after a restart.
+    // If this write fails, the queue counts as being of unknown origin after a restart.
     if (!this.#claims.has(queue)) this.#set(queue, { id: APART }).catch(() => {})
   }
 
-  /** @param to undefined: its messages stay here */
+  /** @param to The node to which the messages move, or undefined if they stay here. */
   async setTarget(queue: string, to: string | undefined): Promise<void> {
     const claim = this.#claims.get(queue)
     if (claim !== undefined) await this.#set(queue, { ...claim, to })
   }
 
   /**
-   * Queues whose nodes are away do not count, until one is back.
-   * @param replaced the absent queues that an operator has given up. Their jobs count as unknown
+   * Makes a queue ignore the queues of unreachable nodes, until one of those nodes returns.
+   * @param replaced The absent queues that an operator has given up. Their jobs count as unknown.
    */
   async force(queue: string, replaced: readonly string[] = []): Promise<void> {
     const claim = this.#claims.get(queue)
@@ -131,14 +139,14 @@ export class Claims {
   }
 
   /**
-   * The queue was deleted while this node was away: it stays apart until an operator deletes or
-   * merges it.
+   * Records that the queue was deleted while this node was unreachable. It stays separate until an
+   * operator deletes or merges it.
    */
   async noteDeleted(queue: string, deletedMs: number): Promise<void> {
     await this.#set(queue, { id: APART, deletedMs })
   }
 
-  /** The queue has ended. */
+  /** Removes the claim of a queue that no longer exists. */
   async drop(queue: string): Promise<void> {
     if (this.#claims.delete(queue)) await this.#storage()?.keys.remove(CLAIMS, queue)
   }

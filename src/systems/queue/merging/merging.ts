@@ -1,10 +1,10 @@
 /**
- * Makes one queue of those that arose apart under one name, because their nodes did not know of
- * each other. All nodes agree on which one stays (ownership.ts); the node of another one moves
- * everything there (queue-transfer.ts).
+ * Merges queues that were created separately under one name because their nodes did not know about
+ * each other. All nodes agree on which queue stays (see ownership.ts). The node of any other queue
+ * moves everything there (see queue-transfer.ts).
  *
- * The node that takes messages stores the number of each one in the transaction that stores the
- * message. So after a crash of either node, messages are sent again, and taken once.
+ * The receiving node stores the number of each message in the same transaction as the message.
+ * After a crash of either node, messages are therefore sent again but accepted only once.
  */
 import type { Cancel, LogScope } from '../../../base/index.ts'
 import type { CatalogChange } from '../../../fabric/index.ts'
@@ -38,7 +38,10 @@ type MergingDeps = QueueTransferDeps & {
   readonly fabric: Pick<FabricHost, 'catalog' | 'siblings' | 'synced'>
 }
 
-/** Between two looks at all queues; most are found when they are announced. */
+/**
+ * The interval between reviews of all queues. Most duplicates are found earlier, when they are
+ * announced.
+ */
 const REVIEW_MS = 10_000
 /** How long other nodes may still believe that a queue is here after it has moved. */
 const FORWARDED_MS = 30_000
@@ -52,13 +55,22 @@ export class QueueMerging {
   readonly #holds: MergeHolds
   readonly #stopping = new AbortController()
   readonly #moves = new Map<string, QueueTransfer>()
-  /** By queue of this node: nodes whose consumers still have messages of it, by their claims. */
+  /**
+   * For each queue of this node, the nodes whose consumers still hold messages of it, keyed by
+   * claim.
+   */
   readonly #parts = new Map<string, Map<string, string>>()
-  /** By claim of the other queue: what is being answered. */
+  /** The request that is being handled for each source queue, keyed by its claim. */
   readonly #turns = new Map<string, Promise<unknown>>()
-  /** By queue of this node: since when others have one of its name, monotonic ms. */
+  /**
+   * For each queue of this node, since when other nodes have had a queue with its name, in
+   * monotonic milliseconds.
+   */
   readonly #dividedMs = new Map<string, number>()
-  /** By name: the node to which a queue has moved lately, and when, in monotonic milliseconds. */
+  /**
+   * For each queue that has recently moved, the target node and the time of the move in monotonic
+   * milliseconds.
+   */
   readonly #moved = new Map<string, { readonly target: string; readonly atMs: number }>()
   readonly #stopObserving: () => void
   readonly #cancelReviews: Cancel
@@ -76,7 +88,8 @@ export class QueueMerging {
     this.#log = deps.env.log.scope('queue.manager')
     this.#holds = new MergeHolds(deps)
     this.#stopObserving = deps.fabric.catalog.observe((change) => this.#changed(change))
-    // A node that comes back may have been known all the time, with its queues.
+    // Also review periodically. A returning node may have stayed in the catalog with its queues,
+    // and then causes no change.
     this.#cancelReviews = deps.env.timers.every(REVIEW_MS, () => this.reviewAll())
     for (const queue of deps.queues.list()) {
       const target = deps.claims.of(queue.name)?.to
@@ -87,12 +100,14 @@ export class QueueMerging {
     this.#noteSiblings()
   }
 
-  /** Some queue is being moved: acknowledgements may be for another node. */
+  /**
+   * Whether any queue is being moved, in which case acknowledgements may belong to another node.
+   */
   get isActive(): boolean {
     return this.#moves.size > 0 || this.#parts.size > 0
   }
 
-  /** The node that has the queue instead of this one. */
+  /** Returns the node to which a queue of this node is moving. */
   targetOf(queue: string): string | undefined {
     return this.#moves.get(queue)?.target
   }
@@ -102,14 +117,15 @@ export class QueueMerging {
     return this.targetOf(queue) ?? this.#moved.get(queue)?.target
   }
 
-  /** Nodes whose consumers may have messages of a queue of this node. */
+  /** Returns the other nodes whose consumers may hold messages of a queue on this node. */
   partsOf(queue: string): readonly string[] {
     return [...(this.#parts.get(queue)?.values() ?? [])]
   }
 
   /**
-   * Moves the messages of a queue if another node has the queue of the cluster.
-   * @returns that node, and when all is there
+   * Starts moving a queue's messages if another node has the cluster's queue of that name.
+   * @returns The running transfer, which names the target node and has a promise for its
+   *   completion.
    */
   review(name: string): QueueTransfer | undefined {
     const { claims, fabric, queues } = this.#deps
@@ -146,8 +162,8 @@ export class QueueMerging {
   }
 
   /**
-   * The queue of this node serves its consumers from now on, also while the node of an older one is
-   * away.
+   * Makes this node's queue deliver from now on, even while the node of an older queue is
+   * unreachable.
    */
   async force(name: string): Promise<void> {
     const { announce, claims, queues } = this.#deps
@@ -164,7 +180,7 @@ export class QueueMerging {
     await move.done
   }
 
-  /** As {@link review}, for all queues of this node. */
+  /** Runs {@link review} for all queues of this node. */
   reviewAll(): void {
     const { env, queues } = this.#deps
     const names = new Set(queues.list().map(({ name }) => name))
@@ -180,12 +196,15 @@ export class QueueMerging {
     }
   }
 
-  /** Queues of this node that deliver nothing, because the node of an older one does not answer. */
+  /**
+   * Returns the queues of this node that deliver nothing because the node of an older queue does
+   * not answer.
+   */
   held(): HeldQueue[] {
     return [...this.#moves.values()].flatMap(({ held }) => held ?? [])
   }
 
-  /** Queues of this node that exist a second time in the cluster by accident. */
+  /** Returns the queues of this node that unintentionally have a duplicate in the cluster. */
   divided(): DividedQueue[] {
     const { env, fabric } = this.#deps
     return [...this.#dividedMs].flatMap(([name, sinceMs]) => {
@@ -204,7 +223,7 @@ export class QueueMerging {
     })
   }
 
-  /** The queue of this node is to be one with those of other nodes, however it was made. */
+  /** Marks this node's queue for merging with those of other nodes, however it was created. */
   async claim(name: string): Promise<void> {
     const { announce, claims, queues } = this.#deps
     const queue = queues.get(name)
@@ -213,13 +232,16 @@ export class QueueMerging {
     announce(queue)
   }
 
-  /** Other queues of a name, if one of all is meant for the cluster, and the others may be. */
+  /**
+   * Returns the other queues with this name that conflict with this node's. Queues conflict if one
+   * of them is meant for the whole cluster and the others may be.
+   */
   #rivalsOf(name: string): QueueEntry[] {
     const { claims } = this.#deps
     const own = { metadata: { ...claims.announced(name) } }
     const reached = this.#reached(name)
-    // Without a queue for the whole cluster, separate queues of one name are intended. A deleted
-    // one is reported as such.
+    // A separate queue conflicts only with queues that are meant for the whole cluster. A deleted
+    // queue is reported as deleted instead.
     if (claimOf(own) === undefined && !isOfUnknownOrigin(own))
       return claims.of(name)?.deletedMs === undefined
         ? reached.filter((entry) => claimOf(entry) !== undefined)
@@ -230,7 +252,7 @@ export class QueueMerging {
     return [own, ...others].some((one) => claimOf(one) !== undefined) ? others : []
   }
 
-  /** Queues of a name at other nodes of this cluster. */
+  /** Returns the queues with this name on the other reachable nodes of this cluster. */
   #reached(name: string): QueueEntry[] {
     const { fabric } = this.#deps
     return fabric.catalog
@@ -252,8 +274,8 @@ export class QueueMerging {
   }
 
   /**
-   * Answers the node of another queue of the name. Requests of one queue are answered one after
-   * another.
+   * Handles a request from the node of another queue with the same name. Requests from one source
+   * queue are handled one at a time.
    */
   serve(request: MoveRequest, payloads: readonly unknown[]): Promise<MoveAnswer> {
     const { source } = request
@@ -279,7 +301,8 @@ export class QueueMerging {
     }
     if (request.kind === 'messages') {
       const known = await this.#taken.of(source)
-      // Also if they have left this node again: they must not come twice.
+      // Confirm known messages even if they have since left this node, so that they are not
+      // transferred twice.
       if (request.messages.every(({ number }) => known.has(number))) return 'done'
     }
     const moves = queues.get(name)?.moves
@@ -304,15 +327,18 @@ export class QueueMerging {
     const parts = this.#parts.get(name) ?? new Map<string, string>()
     this.#parts.set(name, parts.set(source, request.node))
     queues.addSources(name, request.sources)
-    // The other queue gives up its topics after the answer. Publishers have to know by then that
-    // this one has them.
+    // The other queue drops its topic routes after this reply, so publishers must know by then that
+    // this queue has them.
     await fabric.synced()
     if (request.is_paused) await queue.pause()
     this.#log.info(`queue merged name=${name} from=${request.node}`)
     return 'done'
   }
 
-  /** A queue of this node has ended, or will once its last messages have left. */
+  /**
+   * Called when a queue of this node has been deleted, or released until its last messages have
+   * moved.
+   */
   removed(queue: Queue): void {
     const target = this.#deps.queues.has(queue) ? this.targetOf(queue.name) : undefined
     if (target === undefined) this.#moved.delete(queue.name)
@@ -367,13 +393,13 @@ export class QueueMerging {
     })
     const alive = arriving.filter(({ letter }) => letter === undefined)
     const numbers = alive.map(({ number }) => number)
-    // In one turn, so that they share a transaction.
+    // Start both writes in the same tick, so that they share a transaction.
     const storing = moves.takeOver(alive.map(({ message }) => message))
     const noting = taken.note(source, numbers)
     try {
       await Promise.all([storing, noting])
     } catch (error) {
-      // Those that are stored all the same are known by their ids.
+      // Messages stored despite the error are deduplicated by id on the retry.
       await Promise.allSettled([storing, noting])
       await taken.remove(source, numbers)
       throw error

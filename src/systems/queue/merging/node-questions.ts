@@ -1,6 +1,6 @@
 /**
- * How nodes of a cluster ask each other about their queues: by calling a function that clients can
- * not call.
+ * The nodes of a cluster ask each other about their queues through a function that clients cannot
+ * call.
  */
 import type { Env } from '../../../base/index.ts'
 import { ownCall, ownCaller } from '../../../rpc/index.ts'
@@ -10,8 +10,10 @@ import type { FabricHost } from '../../contract/index.ts'
 export const EXCHANGE_FUNCTION = 'queue_between_nodes'
 
 /**
- * @param payloads of messages; they travel as they are.
- * @returns undefined: no answer, so it is not known what the other node has done
+ * Sends a request to another node.
+ * @param payloads Message payloads, which are passed on unchanged.
+ * @returns Undefined if there was no reply. It is then unknown whether the other node acted on the
+ *   request.
  */
 export type AskNode = (
   node: string,

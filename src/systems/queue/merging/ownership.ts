@@ -1,53 +1,54 @@
 /**
- * Which of several queues of one name is the queue of its cluster.
+ * Decides which of several queues with one name is the cluster's queue.
  *
- * A queue that is made for the whole cluster has a claim to its name: an id that sorts by the time
- * at which it was made. Its node announces the claim, so all nodes decide alike. A queue that is
- * kept in storage wins over one in memory, and then the older one wins.
+ * A queue that is created for the whole cluster has a claim on its name: an id that sorts by
+ * creation time. Its node announces the claim, so all nodes reach the same decision. A durable
+ * queue wins over an in-memory one. Otherwise the older queue wins.
  */
 import type { QueueEntry } from '../../../wire/index.ts'
 
-/** Of a queue that its node has on purpose, whatever others have. */
+/** The claim of a queue that is intentionally separate from those of other nodes. */
 export const APART = 'apart'
 
 /**
- * How long the node of a stored queue may be away, ms, before a younger queue delivers without it
- * (queue-transfer.ts), and before a sender repeats a message elsewhere (send-pins.ts). Most
- * machines restart faster.
+ * How long the node of a durable queue may be unreachable before a newer queue delivers without it
+ * (see queue-transfer.ts), and before a sender retries a message on another node (see
+ * send-pins.ts). Most hosts restart faster than this.
  */
 export const AWAY_MS_MAX = 120_000
 
 /**
- * What is announced of a queue besides its options. All are texts, as metadata of the catalog are.
+ * What is announced about a queue besides its options. All values are strings, like all catalog
+ * metadata.
  */
 export interface OwnershipMetadata {
   /**
-   * Id of the claim, or {@link APART}. Absent: its node is of another implementation or an older
-   * release, or the queue was made by one.
+   * The claim's id, or {@link APART}. It is absent if the node runs another implementation or an
+   * older release, or if such a node created the queue.
    */
   readonly claim?: string
-  /** Present: it survives a restart of its node. */
+  /** Present if the queue survives a restart of its node. */
   readonly stored?: 'yes'
   /** Identifies the storage of its node, which stays the same when the node's address changes. */
   readonly storage_id?: string
-  /** The node to whose queue its messages are being moved. */
+  /** The node to which the queue's messages are being moved. */
   readonly moves_to?: string
   /**
-   * The claims of the absent queues that an operator has replaced with this one, with spaces
-   * between.
+   * The claims of the absent queues that an operator has replaced with this one, separated by
+   * spaces.
    */
   readonly replaces?: string
 }
 
 type Announced = Pick<QueueEntry, 'metadata' | 'node_id' | 'cluster_id'>
 
-/** Undefined: the queue has none. */
+/** Returns the claim of a queue, or undefined if it has none. */
 export function claimOf({ metadata }: Pick<QueueEntry, 'metadata'>): string | undefined {
   const { claim } = metadata
   return typeof claim === 'string' && claim !== APART ? claim : undefined
 }
 
-/** Whether it is not known if the queue was meant for the whole cluster. */
+/** Whether it is unknown if the queue was meant for the whole cluster. */
 export function isOfUnknownOrigin({ metadata }: Pick<QueueEntry, 'metadata'>): boolean {
   return metadata.claim === undefined && metadata.shared_id === undefined
 }
@@ -66,7 +67,10 @@ export function isSameQueue(a: Pick<QueueEntry, 'metadata'>, b: typeof a): boole
   return claimOf(a) !== undefined && claimOf(a) === claimOf(b)
 }
 
-/** The node that gets the messages of a queue; undefined: they stay where they are. */
+/**
+ * Returns the node to which a queue's messages are being moved, or undefined if they are not
+ * moving.
+ */
 export function targetOf({ metadata }: Pick<QueueEntry, 'metadata'>): string | undefined {
   return typeof metadata.moves_to === 'string' ? metadata.moves_to : undefined
 }
@@ -80,12 +84,18 @@ export function isReplacedBy(
   return typeof replaces === 'string' && replaces.split(' ').includes(identityOf(absent))
 }
 
-/** A separate queue has no claim, but its name is unique within its storage. */
+/**
+ * Identifies a queue by its claim. A separate queue has none, but its name is unique within its
+ * storage, so the storage id is used.
+ */
 export function identityOf(entry: Pick<QueueEntry, 'metadata'>): string {
   return claimOf(entry) ?? String(entry.metadata.storage_id ?? APART)
 }
 
-/** Negative: `a` is the queue of the cluster rather than `b`. Both have claims. */
+/**
+ * Compares two queues that have claims. The result is negative if `a` wins over `b` as the
+ * cluster's queue.
+ */
 export function compareClaims(a: Announced, b: Announced): number {
   const stored = Number(isStored(b)) - Number(isStored(a))
   if (stored !== 0) return stored
@@ -95,8 +105,9 @@ export function compareClaims(a: Announced, b: Announced): number {
 }
 
 /**
- * As {@link compareClaims} for any two queues; 0: neither is preferred. A queue of unknown origin,
- * such as one that a Python node creates under a name in use, loses against any other.
+ * Like {@link compareClaims}, but for any two queues. It returns 0 if neither is preferred. A queue
+ * of unknown origin, such as one that a Python node creates under a name in use, loses against any
+ * other.
  */
 export function compareOwners(a: Announced, b: Announced): number {
   if (a.cluster_id !== b.cluster_id) return 0
@@ -104,7 +115,10 @@ export function compareOwners(a: Announced, b: Announced): number {
   return Number(isOfUnknownOrigin(a)) - Number(isOfUnknownOrigin(b))
 }
 
-/** The queue of the cluster among queues of one name and cluster; undefined: none has a claim. */
+/**
+ * Returns the cluster's queue among queues with the same name and cluster, or undefined if none has
+ * a claim.
+ */
 export function ownerAmong<E extends Announced>(entries: readonly E[]): E | undefined {
   let owner: E | undefined
   for (const entry of entries) {

@@ -1,23 +1,25 @@
 /**
- * Which messages of queues that were merged into one of this node are here. The note of a message
- * is written in the turn in which the message is stored, and so in the same transaction: it is
- * there or not with the message.
+ * Records which messages of merged queues this node has received. Each record is written in the
+ * same tick as its message, and so in the same transaction: either both are stored or neither is.
  */
 import type { Env } from '../../../base/index.ts'
 import type { NodeStorage } from '../../../storage/index.ts'
 
-/** Keys of the storage: claim of the other queue, and number of the message there. */
+/**
+ * The storage namespace. A key consists of the source queue's claim and the message's number in
+ * that queue.
+ */
 const TAKEN = 'queue.taken'
 /**
- * A node that fails in the middle of a move may be away for so long, ms, before it could bring a
- * message again.
+ * How long the records are kept. A node that fails during a move and stays down for longer could
+ * transfer a message twice.
  */
 const KEPT_MS = 30 * 86_400_000
 
 export class TransferredMessages {
   readonly #clock: Env['clock']
   readonly #storage: () => NodeStorage | undefined
-  /** By claim. */
+  /** The received message numbers, by claim. */
   readonly #known = new Map<string, Promise<Set<number>>>()
 
   constructor(clock: Env['clock'], storage: () => NodeStorage | undefined) {
@@ -26,8 +28,8 @@ export class TransferredMessages {
   }
 
   /**
-   * Numbers of the messages that are here.
-   * @throws StorageError (by way of the promise)
+   * Returns the numbers of the messages received from a queue. Rejects with `StorageError` if the
+   * read fails.
    */
   of(claim: string): Promise<Set<number>> {
     const known = this.#known.get(claim)
@@ -39,8 +41,8 @@ export class TransferredMessages {
   }
 
   /**
-   * To be called in the turn in which the messages are stored.
-   * @throws StorageError (by way of the promise)
+   * Records received messages. It must be called in the same tick in which the messages are stored.
+   * Rejects with `StorageError` if the write fails.
    */
   async note(claim: string, numbers: readonly number[]): Promise<void> {
     const keys = this.#storage()?.keys
@@ -51,7 +53,7 @@ export class TransferredMessages {
     for (const number of numbers) known.add(number)
   }
 
-  /** They could not be stored after all. */
+  /** Removes the records of messages that could not be stored after all. */
   async remove(claim: string, numbers: readonly number[]): Promise<void> {
     const known = await this.of(claim)
     for (const number of numbers) known.delete(number)
@@ -59,7 +61,9 @@ export class TransferredMessages {
     await Promise.all(numbers.map((number) => keys?.remove(TAKEN, keyOf(claim, number))))
   }
 
-  /** The other queue has ended: nothing comes again. */
+  /**
+   * Removes all records for a source queue that no longer exists, and so cannot resend anything.
+   */
   async forget(claim: string): Promise<void> {
     const numbers = [...(await this.of(claim))]
     await this.remove(claim, numbers)

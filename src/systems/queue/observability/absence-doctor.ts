@@ -1,5 +1,5 @@
 /**
- * The doctor's rules for stored queues whose node is gone, or has come back without its storage.
+ * The doctor's rules for durable queues whose node is down, or has come back without its storage.
  */
 import { counted } from '../../../base/index.ts'
 import {
@@ -56,7 +56,7 @@ function absences(exam: Examination<AbsenceFacts>, ...states: readonly string[])
   const reports = exam.nodes.flatMap((by) =>
     (by.absent_queues ?? [])
       .filter(({ state }) => states.includes(state))
-      // An owner that answers is only cut off from the reporting node.
+      // If the owner answers the doctor, it is not down, but only cut off from the reporting node.
       .filter(({ owner, state }) => state === 'lost' || exam.node(owner) === undefined)
       .map((queue) => ({ by, queue })),
   )
@@ -111,7 +111,7 @@ const about = {
 } as const
 
 export const absenceRules = [
-  // The general rule of this code leaves the queues in `absent_queues` to this one.
+  // The doctor's general rule for this code leaves the queues in `absent_queues` to this rule.
   rule({
     ...about,
     code: 'queue_away',

@@ -1,6 +1,6 @@
 /**
- * The doctor's rules for what happens in a queue, as rows: faults.ts judges, and here stands what
- * is said about it.
+ * The doctor's rules for problems within a queue. faults.ts detects the faults, and the rules here
+ * describe them.
  */
 import {
   commands,
@@ -16,20 +16,22 @@ import type { Failing, QueueFacts } from './fact-types.ts'
 import { consumerName, faultsOf, isUnattended, type QueueFault } from './faults.ts'
 
 export interface QueueListFacts {
-  /** Absent: from a node of an older version. */
+  /** Absent in the reports of nodes that run an older release. */
   readonly queues?: readonly QueueFacts[]
 }
 
-/** A queue with a fault. One that several nodes share is one. */
+/** A queue with a fault. A queue that several nodes share is a single case. */
 interface Case {
   readonly cluster: string
   readonly node: string
   readonly nodes: readonly string[]
   readonly queue: QueueFacts
-  /** By the clock of the first node, Unix seconds. */
+  /** The current time on the first node, in Unix seconds. */
   readonly now: number
   readonly fault: QueueFault
-  /** Nothing else that is known of the queue brings it about. */
+  /**
+   * Whether this fault is the root cause, and not the result of another known fault of the queue.
+   */
   readonly isCause: boolean
 }
 
@@ -71,7 +73,8 @@ function queuesIn(
 }
 
 /**
- * One queue as two of its nodes see it: messages are those of all nodes, consumers those of each.
+ * Combines two nodes' views of one shared queue. Each node counts the messages of all nodes, but
+ * only its own consumers.
  */
 function joined(one: QueueFacts, other: QueueFacts): QueueFacts {
   const { blocked, failing, unattended_seconds: unattended } = one
@@ -87,7 +90,8 @@ function joined(one: QueueFacts, other: QueueFacts): QueueFacts {
     refused: one.refused + other.refused,
     lost_consumers: [...(one.lost_consumers ?? []), ...(other.lost_consumers ?? [])],
     deaths: [...(one.deaths ?? []), ...(other.deaths ?? [])],
-    // What a node does not see, its consumers get on with.
+    // These faults count only if both nodes see them. Otherwise the consumers of one node are still
+    // making progress.
     unattended_seconds:
       unattended === undefined || elsewhere === undefined
         ? undefined
@@ -102,7 +106,7 @@ function consumersOf({ cluster, isCause, queue }: Case): string[] {
   return [`${isCause ? 'consumers' : 'backlog'}:${cluster}/${queue.name}`]
 }
 
-/** The error rate of a node counts its dead letters. */
+/** Dead letters also explain a node's error rate, which includes them. */
 function causesOfDeaths(one: Case): string[] {
   return [...consumersOf(one), ...one.nodes.map((id) => `deaths:${id}`)]
 }
@@ -121,14 +125,15 @@ const about = {
   since: ({ fault: { seconds }, now }: Case) => (seconds === undefined ? undefined : now - seconds),
   causes: consumersOf,
   effects: ({ cluster, isCause, nodes, queue }: Case) =>
-    // A queue that cannot read or store its messages delivers none.
+    // A root cause may itself be due to a node that cannot read or store messages, and so delivers
+    // none.
     isCause ? nodes.map((id) => `deliveries:${id}`) : [`consumers:${cluster}/${queue.name}`],
   command: ({ node, queue }: Case) => commands.queueInfo(queue.name, node),
 } as const
 
 /**
- * Consumers were last heard of when a queue began to be unattended: so much later, s, they are
- * missed.
+ * A queue becomes unattended when its consumers were last heard from. They count as missing this
+ * much later.
  */
 const MISSED_SECONDS = 1
 
@@ -152,7 +157,7 @@ export const queueRules = [
     },
     evidence: ({ nodes, queue }) => [
       countsLine(nodes, queue),
-      // Several consumers of one program have the same name here.
+      // Remove duplicates, because several consumers in one application have the same name here.
       ...new Set(
         (queue.lost_consumers ?? []).map(
           ({ consumer, node: at }) =>
@@ -164,11 +169,12 @@ export const queueRules = [
       `Start the consumer of '${name}'${dead > 0 ? `, then put the dead letters back with ${commands.queueRedrive(name)}` : ''}. Delete the queue if it is no longer needed.`,
     command: whyMessagesDied,
     effects: (one) => [
-      // Its consumers take from another queue of the name.
+      // The consumers may be taking messages from another queue with the same name.
       `divided:${one.cluster}/${one.queue.name}`,
       ...(one.queue.lost_consumers ?? [])
         .filter(({ node: at }) => !one.nodes.includes(at))
-        // After it stood still, its consumers ask again within seconds.
+        // The consumers' node may be down, cut off or frozen. After a freeze, its consumers ask
+        // again within seconds.
         .flatMap(({ node: at }) => [
           `peer:${at}`,
           `stalled:${at}`,
@@ -276,7 +282,7 @@ function failedJobsText(cluster: string, { has_jobs: hasJobs, name }: QueueFacts
   return hasJobs === true ? ` Run ${command} to see which jobs have failed.` : ''
 }
 
-/** Where there are dead letters, they say what went wrong. */
+/** Suggests listing the dead letters if there are any, because they show what went wrong. */
 function whyMessagesDied({ node, queue }: Case): string {
   return queue.dead_letters > 0
     ? commands.queueDeadLetters(queue.name, node)

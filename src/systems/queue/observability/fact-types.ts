@@ -1,6 +1,6 @@
 /**
- * What nodes report of their queues, by which the doctor and the lists judge them. What is optional
- * is absent in facts of older releases too.
+ * The facts that nodes report about their queues, which the doctor and the queue lists evaluate.
+ * Optional fields may also be absent because the reporting node runs an older release.
  */
 import { type FactsOf, factsOf } from '../../../telemetry/index.ts'
 
@@ -9,100 +9,112 @@ const { flag, listOf, number, optional, record, text, time } = factsOf
 const lostConsumer = record({
   consumer: text,
   node: text,
-  /** Unix seconds: when it last waited for a message. */
+  /** When the consumer last waited for a message, in Unix seconds. */
   last_at: time,
 })
 const holdingConsumer = record({
   consumer: text,
-  /** To which it is connected. */
+  /** The node to which the consumer is connected. */
   node: text,
-  /** Empty: not known here. */
+  /** The consumer's address, or an empty string if this node does not know it. */
   address: text,
   in_flight: number,
-  /** Since it got the first of them. */
+  /** The time since the consumer got the oldest message that it holds. */
   seconds: number,
 })
 const blocked = record({
   seconds: number,
-  /** So long its consumers may take: as they did before, or as the queue allows. */
+  /**
+   * How long the consumers may take, based on their past processing times and the visibility
+   * timeout.
+   */
   allowed_seconds: number,
-  /** Those that have messages, the one that has had them for longest first. */
+  /** The consumers that hold messages, starting with the one that has held them longest. */
   consumers: listOf(holdingConsumer),
 })
 const failing = record({
   seconds: number,
-  /** Since the latest failure. */
+  /** The time since the latest failure. */
   latest_seconds: number,
   messages: number,
-  /** Handled meanwhile. */
+  /** The number of messages that succeeded in the same period. */
   acknowledged: number,
-  /** The most frequent first. */
+  /** The errors, most frequent first. */
   errors: listOf(record({ error: text, count: number })),
 })
 const death = record({
   reason: text,
   count: number,
-  /** Unix seconds. */
+  /** When the error last occurred, in Unix seconds. */
   last_at: time,
-  /** Of them: those that died within a few minutes of each other, up to the latest. */
+  /**
+   * The number of these dead letters in the latest run, that is, with at most a few minutes between
+   * one and the next.
+   */
   lately: optional(number),
 })
 
 const trouble = {
   /**
-   * For how long messages have waited without a consumer that takes them, s. Absent: there is one,
-   * or no message waits.
+   * How long messages have been waiting without a consumer. It is absent if there is a consumer, or
+   * no message is waiting.
    */
   unattended_seconds: optional(number),
-  /** Those who took its messages, while there is no other consumer. */
+  /**
+   * The consumers that used to take the queue's messages. It is set only while the queue has no
+   * consumer.
+   */
   lost_consumers: optional(listOf(lostConsumer)),
   /**
-   * Dead letters of now, by the error of their consumer; older releases: by the reason of the
-   * queue.
+   * The current dead letters, grouped by their consumer's error. Older releases group them by the
+   * queue's reason.
    */
   deaths: optional(listOf(death)),
-  /** When it will be full if it goes on as in the last minutes, s. */
+  /** The time until the queue is full, if it keeps growing as in the last few minutes. */
   full_in_seconds: optional(number),
   /**
-   * For doctors of older releases: since when consumers have had messages and acknowledged none,
-   * and how many deliveries failed meanwhile.
+   * For doctors of older releases: how long consumers have held messages without acknowledging any,
+   * and how many deliveries failed in that time.
    */
   stalled: optional(record({ deliveries: number, seconds: number })),
-  /** Messages wait, consumers have some, and none is acknowledged. */
+  /** Set if messages are waiting while consumers hold others and acknowledge none. */
   blocked: optional(blocked),
-  /** Messages come back or die, and (nearly) none is handled. */
+  /** Set if messages are being retried or becoming dead letters, and almost none succeed. */
   failing: optional(failing),
 }
 
-/** A queue in which messages wait, or died lately. */
+/** The facts about a queue that has waiting messages or recent dead letters. */
 export const queueFactsCheck = record({
   name: text,
   waiting: number,
   waiting_max: number,
   in_flight: number,
   dead_letters: number,
-  /** Dead letters that made room for newer ones. Absent if there were none. */
+  /**
+   * The number of dead letters that were dropped to make room for newer ones. It is absent if there
+   * were none.
+   */
   dead_letters_dropped: optional(number),
-  /** Subscriptions, and consumers that wait for a message. */
+  /** The number of subscriptions, plus the consumers that are waiting for a message. */
   consumers: number,
-  /** Since a consumer got a message, or since the queue was made. */
+  /** The time since a consumer last got a message, or since the queue was created. */
   idle_seconds: number,
-  /** Messages refused because the queue was full, since it was made. */
+  /** The number of messages refused because the queue was full, since it was created. */
   refused: number,
-  /** Of the waiting ones: their time has not come. */
+  /** The number of waiting messages whose delay is not over. */
   delayed: optional(number),
-  /** Of the others: a limit of their key holds them. */
+  /** The number of waiting messages, other than delayed ones, that a per-key limit holds back. */
   held: optional(number),
   /**
-   * Deliveries since the queue was made. Absent also where an earlier run of its node, or another
-   * one, may have delivered messages.
+   * The number of deliveries since the queue was created. It is absent if another node, or an
+   * earlier run of this one, may have delivered messages too.
    */
   delivered: optional(number),
   /** The queue keeps ended jobs, so its dead letters may be failed jobs. */
   has_jobs: optional(flag),
-  /** It delivers nothing until it is resumed. */
+  /** Whether the queue is paused, so that it delivers nothing until it is resumed. */
   paused: optional(flag),
-  /** Of a queue that several nodes serve: the same at each. */
+  /** The id of a queue that several nodes serve. It is the same on each of them. */
   shared_id: optional(text),
   ...trouble,
 })

@@ -1,4 +1,4 @@
-/** The queues of a node as the doctor judges them. */
+/** Collects the facts about a node's queues for the doctor. */
 import type { Queue } from '../core/queue.ts'
 import type { Claims } from '../merging/claims.ts'
 import { announcedCounts, totalOf } from '../remote/announced-counts.ts'
@@ -11,8 +11,8 @@ import type { QueueFacts } from './fact-types.ts'
 const QUEUES_REPORTED_MAX = 200
 
 /**
- * Only queues in which messages wait, or failed lately. Those that show least of a fault are left
- * out first.
+ * Returns the facts of the queues that have waiting messages or recent failures. If there are too
+ * many, those with the fewest signs of a fault are left out.
  */
 export function queueFacts(
   queues: readonly Queue[],
@@ -28,7 +28,7 @@ export function queueFacts(
     .slice(0, QUEUES_REPORTED_MAX)
 }
 
-/** @param watch undefined: the node measures nothing */
+/** @param watch The consumer monitor, or undefined if the node takes no measurements. */
 export function factsOfQueue(
   queue: Queue,
   watch: Pick<ConsumerWatch, 'of'> | undefined,
@@ -54,7 +54,7 @@ export function factsOfQueue(
   }
 }
 
-/** Queues that were deleted while this node was away. */
+/** Returns the queues that were deleted while this node was unreachable. */
 export function returnedQueues(
   queues: readonly Queue[],
   claims: Claims | undefined,
@@ -67,7 +67,10 @@ export function returnedQueues(
   })
 }
 
-/** Describes the stored queues that this node misses, and which of its own jobs wait for them. */
+/**
+ * Describes the durable queues that this node can no longer reach, and which of its own jobs wait
+ * for them.
+ */
 export function absentQueues(missed: readonly MissedQueue[], own: readonly Queue[]): AbsentQueue[] {
   if (missed.length === 0) return []
   const waits = own.flatMap(({ jobs, name }) =>

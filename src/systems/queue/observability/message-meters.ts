@@ -18,15 +18,18 @@ import {
   workflowQueue,
 } from '../../../wire/index.ts'
 
-/** A message with a consumer. The PostgreSQL engine knows less of it than the local one. */
+/**
+ * A message that a consumer handles. The PostgreSQL engine knows less about it than the local
+ * engine.
+ */
 export interface HandledMessage {
   readonly id: string
-  /** Undefined if the message was delivered by another node. */
+  /** The consumer's id, or undefined if another node delivered the message. */
   readonly consumer: string | undefined
   readonly key: string | undefined
 }
 
-/** What a consumer reports of the calls and sends that its handler made. */
+/** A consumer's report of the calls and sends that its handler made. */
 export interface HandlerNote {
   readonly nestedMs: number
   readonly steps: readonly NestedStep[]
@@ -51,7 +54,7 @@ export class MessageMeters {
   readonly #handle: WorkSeries
   readonly #steps: WorkSeries
   readonly #consumers = new Map<string, ConsumerLabels>()
-  /** By message id, until the message is acknowledged or rejected. */
+  /** The handler notes by message id, kept until the message is acknowledged or rejected. */
   readonly #notes = new Map<string, HandlerNote>()
   #wall = 0
   #wallReadMs = Number.NEGATIVE_INFINITY
@@ -65,7 +68,8 @@ export class MessageMeters {
   }
 
   /**
-   * Records a send that was answered. A duplicate is no loss, because the queue has the message.
+   * Records a send that got a result. A duplicate does not count as a loss, because the queue has
+   * the message.
    */
   sent(
     queue: string,
@@ -90,12 +94,12 @@ export class MessageMeters {
     this.sent(queue, this.#work.origins.of({ caller }), refusal)
   }
 
-  /** Called when a consumer asks for messages, to learn its program and release. */
+  /** Called when a consumer asks for messages, to record its program name and release. */
   asked(consumer: string, origin: WorkLabels | undefined): void {
     if (!this.#consumers.has(consumer)) this.#addConsumer(consumer, origin)
   }
 
-  /** Records how long a message waited for its first delivery, apart from its own delay. */
+  /** Records how long a message waited for its first delivery, excluding its own delay. */
   delivered(
     queue: string,
     message: QueueMessage,

@@ -1,4 +1,4 @@
-/** What operators do to queues, as the table of actions has it. */
+/** The operator actions for queues, as entries in the table of actions. */
 import { Type } from 'typebox'
 import { counted, KeyedMutex } from '../../../base/index.ts'
 import { errorKind } from '../../../telemetry/index.ts'
@@ -21,7 +21,7 @@ import {
 import type { NodeQueues } from '../local/node-queues.ts'
 import { markOf, moveDeadLetters, moveWaiting } from './move-messages.ts'
 
-/** The queue, or what was to be changed in it, is not there. */
+/** The queue, or the thing to change in it, does not exist. */
 export class NothingToChangeError extends MpregError {
   override readonly name = 'NothingToChangeError'
   readonly code = 'nothing_to_change'
@@ -29,8 +29,9 @@ export class NothingToChangeError extends MpregError {
 
 const IDS_MAX = 10_000
 /**
- * A node that starts again learns of the queues of others as it links to them, and they may be
- * starting too. After that time the other queue would not know messages again that it has already.
+ * How long a resumed move waits for its target queue. A restarted node learns about other nodes'
+ * queues as it links to them, and they may be starting too. After this time, the target would no
+ * longer recognise the messages that it already has.
  */
 const TARGET_MS = REPEAT_WINDOW_MS
 
@@ -48,7 +49,7 @@ const letters = {
 interface Letters {
   readonly message_ids?: readonly string[]
   readonly error?: string
-  /** How their ids end. */
+  /** The suffix that the ids of the dead letters must have. */
   readonly moved?: string
 }
 
@@ -57,7 +58,7 @@ export const queueSubject: ActionSubject<NodeQueues> = {
     catalog.queues(name, cluster).map(({ node_id }) => node_id),
   partOf(queues, name, nodeId) {
     const queue = queues.get(name)
-    // One whose messages go to another node is a part of that one's.
+    // A queue whose messages are moving to another node counts as part of that node's queue.
     if (queue === undefined || queue.moves?.isLeaving === true) return undefined
     return queue.shared?.id ?? nodeId
   },
@@ -211,7 +212,7 @@ export const queueActions = [
     async preview(queues, { input, name }) {
       const queue = queueOf(queues, name)
       await checkTarget(queues, name, input.to, 0)
-      // To count them would take as long as to move them.
+      // Give no count, because counting these messages would take as long as moving them.
       if (input.moved !== undefined && !input.dead_letters)
         return `the messages that came to ${name} together go to ${input.to}, unless consumers have them by then`
       const found = input.dead_letters
@@ -324,7 +325,7 @@ function optionIn({ option, value }: { option: string; value: string }): Partial
   }
 }
 
-/** @throws NothingToChangeError */
+/** @throws {NothingToChangeError} If this node does not have the queue. */
 export function queueOf(queues: NodeQueues, name: string): Queue {
   const queue = queues.get(name)
   if (queue === undefined) throw new NothingToChangeError(`there is no queue ${name} here any more`)
@@ -332,8 +333,8 @@ export function queueOf(queues: NodeQueues, name: string): Queue {
 }
 
 /**
- * @param waitMs until a queue that is not known here is announced.
- * @throws NothingToChangeError
+ * @param waitMs How long to wait for an unknown target queue to be announced.
+ * @throws {NothingToChangeError} If the target does not exist, or is the source queue.
  */
 async function checkTarget(
   queues: NodeQueues,
@@ -355,10 +356,11 @@ async function checkTarget(
 const turns = new KeyedMutex<Queue>()
 
 /**
- * Ids of the dead letters that an order is about.
- * @param at Unix seconds: when the order was given.
- * @param isResumed some may be gone already, and the order was not about what has died since
- * @throws NothingToChangeError
+ * Returns the ids of the dead letters that an operation applies to.
+ * @param at When the operation was requested, in Unix seconds.
+ * @param isResumed Whether the operation resumes after a restart. Some dead letters may then
+ *   already be gone, and newer ones are not included.
+ * @throws {NothingToChangeError} If a new operation matches no dead letters.
  */
 async function lettersOf(
   queue: Queue,
@@ -387,7 +389,7 @@ async function lettersOf(
 }
 
 async function setPaused(queue: Queue, isPaused: boolean) {
-  // A queue of a drained node delivers nothing either.
+  // `isPaused` is also true on a drained node, where no operator has paused the queue.
   const wasPaused = queue.moves?.isPaused ?? queue.isPaused
   if (wasPaused === isPaused) {
     const summary = `queue ${queue.name} ${isPaused ? 'is paused' : 'delivers'} already`

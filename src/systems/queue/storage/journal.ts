@@ -1,9 +1,9 @@
 /**
- * Writes to the store what becomes of the messages of a durable queue. All changes of a turn of the
- * event loop are written together.
+ * Writes the state changes of a durable queue's messages to its store. All changes from one event
+ * loop turn are written together.
  *
- * A recorded change is final. A failed write is retried; until it succeeds, callers are warned that
- * the message may be redelivered.
+ * A recorded change is final. A failed write is retried, and until it succeeds, callers are warned
+ * that the message may be redelivered.
  */
 import type { Env } from '../../../base/index.ts'
 import type { JobRow, QueueChange, Storage } from '../../../storage/index.ts'
@@ -13,8 +13,8 @@ import type { StoredMessage } from '../core/stored-message.ts'
 import { UnsavedPairs } from './unsaved-pairs.ts'
 
 /**
- * That a message was delivered matters if its consumer brings the node down; most are acknowledged
- * before it is worth writing.
+ * The delay before a delivery is recorded. The record matters only if the handler crashes the node,
+ * and most messages are acknowledged before then.
  */
 const DELIVERY_MS = 5
 const RETRY_MS = 1_000
@@ -23,9 +23,12 @@ const LOG_INTERVAL_MS = 10_000
 /** Where the messages of a durable queue are stored. */
 export interface QueuePlace {
   readonly storage: Pick<Storage, 'jobs' | 'keys' | 'now' | 'queues'>
-  /** Messages that are there already. */
+  /** The number of messages that are already in the store. */
   readonly messages: number
-  /** The time by which stored messages wait and expire. See {@link StoreClock}. */
+  /**
+   * Returns the time by which delays and expiry of stored messages are measured. See
+   * {@link StoreClock}.
+   */
   readonly nowMs: () => number
 }
 
@@ -35,19 +38,19 @@ export class Journal {
   readonly #storage: QueuePlace['storage']
   readonly #nowMs: () => number
   readonly #warnings: ReturnType<typeof logOncePer>
-  /** Recorded, and not written yet. */
+  /** The changes that have been recorded but not written yet. */
   #changes: QueueChange[] = []
   readonly #pairs = new UnsavedPairs()
-  /** Resolves when these changes are written. */
+  /** Resolves when `#changes` have been written. */
   #writing: Promise<void> | undefined
-  /** Resolves when the changes that were passed to the store last are written. */
+  /** Resolves when the latest batch that was passed to the store has been written. */
   #passed: Promise<void> | undefined
   /**
-   * A caller waits for these changes: the store writes them at once, without waiting for more to
-   * share a transaction.
+   * Whether a caller is waiting for the pending changes. The store then writes them immediately,
+   * without waiting for other changes to share the transaction.
    */
   #isUrgent = false
-  /** Deliveries that are recorded if the messages are still in flight in a moment. */
+  /** Recent deliveries. Each is recorded if its message is still in flight after `DELIVERY_MS`. */
   #delivered: StoredMessage[] = []
   #isClosed = false
   readonly #write = (): Promise<void> => this.#writeAll()
@@ -66,7 +69,7 @@ export class Journal {
     void this.writtenSoon()
   }
 
-  /** A message is in flight. */
+  /** Schedules a record that a message is in flight. */
   recordDelivery(stored: StoredMessage): void {
     if (this.#delivered.length === 0)
       this.#env.timers.after(DELIVERY_MS, () => this.#recordDeliveries())
@@ -74,8 +77,8 @@ export class Journal {
   }
 
   /**
-   * A delivery has ended, and the message waits for the next one. It always gets a due time, which
-   * tells it from a message that was in flight when the node stopped.
+   * Records that a delivery has ended and the message waits for a retry. It always gets a due time,
+   * which distinguishes it from a message that was in flight when the node stopped.
    */
   recordRetry({ attempt, order }: StoredMessage, delayMs: number): void {
     const dueMs = delayMs > 0 ? Math.ceil(this.#nowMs() + delayMs) : Math.floor(this.#nowMs())
@@ -87,15 +90,17 @@ export class Journal {
   }
 
   /**
-   * Resolves when all that was recorded is durable.
-   * @throws StorageError (by way of the promise)
+   * Resolves when all recorded changes are durable. Rejects with `StorageError` if the write fails.
    */
   written(): Promise<void> {
     this.#isUrgent = true
     return this.writtenSoon()
   }
 
-  /** The same for callers that can wait a moment, for others to share the transaction. */
+  /**
+   * Like {@link written}, but lets the store wait briefly so that other changes can share the
+   * transaction.
+   */
   writtenSoon(): Promise<void> {
     if (this.#writing !== undefined) return this.#writing
     this.#writing = Promise.resolve().then(this.#write)
@@ -104,20 +109,26 @@ export class Journal {
   }
 
   /**
-   * As {@link written}, also for changes that the store is writing already. It does not reject: a
-   * failed write is retried.
+   * Like {@link written}, but also waits for changes that the store is already writing. It never
+   * rejects, because a failed write is retried.
    */
   async flushed(): Promise<void> {
     await Promise.allSettled([this.#passed, this.#writing && this.written()])
   }
 
-  /** Returns the row of a job that is not written yet, or null for a deletion that is not. */
+  /**
+   * Returns a job's row if it has not been written yet, or null if its deletion has not been
+   * written yet.
+   */
   unsavedJob(id: string): JobRow | null | undefined {
     const change = this.#pairs.latest(id, '')
     return change?.[0] === 'job' ? change[3] : undefined
   }
 
-  /** @throws StorageError if the latest change of this pair or job could not be written yet */
+  /**
+   * @throws {StorageError} If the latest change to this key-value pair or job could not be written
+   *   yet.
+   */
   checkSaved(namespace: string, key: string): void {
     const failure = this.#pairs.failureOf(namespace, key)
     if (failure !== undefined) throw failure
@@ -130,8 +141,8 @@ export class Journal {
   }
 
   /**
-   * As {@link written}, blocking the process.
-   * @throws StorageError
+   * Like {@link written}, but blocks the process.
+   * @throws {StorageError} If the write fails.
    */
   writeNow(): void {
     const batch = this.#changes
@@ -140,7 +151,7 @@ export class Journal {
       if (batch.length > 0) this.#storage.now.queues.change(this.#queue, batch)
       this.#pairs.written(batch)
     } catch (error) {
-      // They are written the next time.
+      // Keep the changes for the next write.
       this.#changes = [...batch, ...this.#changes]
       throw error
     }
@@ -167,7 +178,10 @@ export class Journal {
     }
   }
 
-  /** One change that fails must not undo the others. */
+  /**
+   * Retries the changes of a failed batch one by one, so that one bad change does not fail the
+   * others.
+   */
   async #writeSingly(batch: readonly QueueChange[], cause: unknown): Promise<void> {
     const current = batch.filter((change) => !this.#pairs.isSuperseded(change))
     const outcomes = await Promise.allSettled(

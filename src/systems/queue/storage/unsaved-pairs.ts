@@ -1,18 +1,18 @@
 /**
- * The latest change of each key-value pair, job and part of a job that a journal has not written
- * yet. Unlike other changes, those of one pair overwrite each other, so the retry of a failed write
- * must not follow a newer one.
+ * Tracks the latest unwritten change to each key-value pair, job and job part in a journal. Unlike
+ * other changes, changes to the same pair overwrite each other, so a failed write must not be
+ * retried after a newer change.
  */
 import type { QueueChange } from '../../../storage/index.ts'
 
 interface Unsaved {
   readonly change: QueueChange
-  /** Why the pair could not be written; undefined: no attempt has failed. */
+  /** Why the pair could not be written, or undefined if no attempt has failed. */
   failure: unknown
 }
 
 export class UnsavedPairs {
-  /** By {@link nameOf}. */
+  /** The unwritten changes, by {@link nameOf}. */
   readonly #pairs = new Map<string, Unsaved>()
   #hasFailures = false
 
@@ -49,7 +49,10 @@ export class UnsavedPairs {
     return this.#find(change) !== undefined
   }
 
-  /** Undefined: the pair is written, or no attempt has failed. */
+  /**
+   * Returns why a pair could not be written, or undefined if it is written or no attempt has
+   * failed.
+   */
   failureOf(namespace: string, key: string): unknown {
     return this.#pairs.get(nameOf(namespace, key))?.failure
   }
