@@ -10,11 +10,11 @@ import { type MonitoredNode, startMonitored } from '../support/monitored-node.ts
 import { mpreg } from '../support/run-mpreg.ts'
 
 export const OPERATOR = 'may-operate'
-export const READER = 'may-read'
+const READER = 'may-read'
 export const WAIT = { timeout: 60_000, interval: 100 }
 export const SECRET = 'card-4111'
 /** An error that must stay text in a terminal and in a browser. */
-export const MARKUP = '<img src=x onerror=alert(1)> \u001b[2J'
+const MARKUP = '<img src=x onerror=alert(1)> \u001b[2J'
 
 export function startManaged(name: string, more: SettingsInput = {}): Promise<MonitoredNode> {
   const tokens = { monitoringToken: OPERATOR, monitoringReadToken: READER }

@@ -10,12 +10,12 @@ export type JobAnswer<T> =
   | { readonly found: T; readonly isShared: boolean }
   | { readonly problem: string; readonly status: 403 | 503 }
 
-interface ListQuestion {
+export interface ListQuestion {
   readonly queue: string
   readonly query: JobQuery
 }
 
-interface JobQuestion {
+export interface JobQuestion {
   readonly queue: string
   readonly id: string
   /** Why the caller may not see payloads and results, or null if the caller may. */
