@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { createNode, type Node, type SettingsInput } from '../../src/index.ts'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { connect, createNode, type Node, type SettingsInput } from '../../src/index.ts'
 import { startPair, stopAll } from '../queue/job-nodes.ts'
 import { suspended, workflowPromises } from './promises.ts'
 
@@ -14,6 +14,30 @@ describe('workflows in memory', () => {
   })
   afterAll(() => stopAll(nodes))
   workflowPromises(() => nodes)
+
+  it('take no signal from a token that may only submit jobs', async () => {
+    const node = await createNode({
+      port: 0,
+      logLevel: 'CRITICAL',
+      authTokens: { submitter: 'j' },
+      tokenRights: { submitter: { call: ['queue_job_submit'] } },
+    })
+    onTestFinished(() => node.stop())
+    node.workflow('refund', (run, isLarge) => (isLarge ? run.waitFor('approval') : 'refunded'))
+    await node.start()
+    await using client = await connect({ url: node.url, authToken: 'j' })
+    const large = await client.workflows.start('refund', true)
+    await expect(large.signal('approval', 'yes')).rejects.toMatchObject({ code: 'forbidden' })
+    // A worker submits a job like this one to learn the outcome of `run.job`.
+    const relay = await client.submit('workflow.refund', false, {
+      messageId: 'approval',
+      headers: { 'x-mpreg-job-relay': large.id },
+      after: [await client.workflows.start('refund', false)],
+    })
+    await relay.result().catch(() => {})
+    await node.workflows.get('refund', large.id).signal('approval', 'no')
+    expect(await large.result()).toBe('no')
+  })
 })
 
 describe('workflows in SQLite', () => {

@@ -16,6 +16,7 @@ import {
   isRetryableJob,
   JOB_HEADER,
   JOB_RELAY_HEADER,
+  JOB_RELAY_PREFIX,
   JOB_RESULT_CHARACTERS_MAX,
   type JobReference,
   type JobReport,
@@ -183,7 +184,9 @@ export class JobDependencies {
     if (job === undefined) return
     const { options, payload, repeatKey, topic } = job
     const target = options.headers?.[JOB_RELAY_HEADER]
-    if (target !== undefined) return relay(queue, id, target)
+    // The id becomes the name of the signal. Without the prefix, whoever may submit a job could
+    // send a signal that a workflow waits for, such as an approval.
+    if (target !== undefined && id.startsWith(JOB_RELAY_PREFIX)) return relay(queue, id, target)
     const send = (header: string) =>
       queue.durably.send(
         topic,
