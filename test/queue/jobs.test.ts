@@ -39,6 +39,9 @@ describe('jobs in memory', () => {
     await expect(job.cancel()).rejects.toMatchObject(forbidden)
     await expect(sender.submit('jobs', 2)).rejects.toMatchObject(forbidden)
     await expect(sender.job('jobs', job.id).result()).rejects.toMatchObject(forbidden)
+    // These would show jobs that no consumer is given, such as cancelled and delayed ones.
+    await expect(worker.jobs.list('jobs')).rejects.toMatchObject(forbidden)
+    await expect(worker.jobs.details('jobs', job.id)).rejects.toMatchObject(forbidden)
     worker.consume('jobs', () => 'done')
     expect(await job.result()).toBe('done')
   })

@@ -74,8 +74,7 @@ export function isJobCursor(given: unknown): boolean {
 
 /**
  * Returns null if the queue does not know the job.
- * @param options.withData Whether to include the payload and the result. Only operators and callers
- *   that may consume the queue may see these.
+ * @param options.withData Whether to include the payload and the result.
  */
 export async function describeJob(
   store: JobStore,
