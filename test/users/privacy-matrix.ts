@@ -23,6 +23,7 @@ export interface Fabric {
 /** A careless pattern or escape would let each of these ids reach the topics of another. */
 const USERS = ['a', 'a.b', 'a%2Eb', '*', '#', 'a/b']
 const ANONYMOUS = 'the anonymous visitor'
+const RUNS = 'workflow.review'
 
 interface Visitor {
   readonly id: string
@@ -33,8 +34,14 @@ interface Visitor {
 interface World extends Fabric {
   readonly host: string
   readonly visitors: readonly Visitor[]
-  /** The ids of each user's finished job and of a job that still waits. */
-  readonly jobs: ReadonlyMap<string, { readonly done: string; readonly waiting: string }>
+  readonly jobs: ReadonlyMap<string, OwnedJobs>
+  readonly runs: ReadonlyMap<string, OwnedJobs>
+}
+
+/** The ids of a user's finished job or run, and of one that still waits. */
+interface OwnedJobs {
+  readonly done: string
+  readonly waiting: string
 }
 
 /** Resolves with whatever the visitor has learned or caused. */
@@ -133,6 +140,42 @@ const WAYS: Readonly<Record<string, Way>> = {
     await client.job('reports', id).cancel()
     return (await worker.job('reports', id).status()).state === 'cancelled' && secretOf(owner)
   },
+  "a run's result": ({ runs }, { client }, owner) =>
+    client.workflows.get('review', runs.get(owner)?.done ?? '').result(),
+  async "a run's state"({ runs }, { client }, owner) {
+    const { state } = await client.workflows.get('review', runs.get(owner)?.waiting ?? '').status()
+    if (state === 'unknown') throw new Error('this user has no job')
+    return secretOf(owner)
+  },
+  async "a run's result, as a dependency"({ runs }, { client }, owner) {
+    const after = [{ queue: RUNS, id: runs.get(owner)?.done ?? '' }]
+    return (await client.submit('reports', 'results', { after })).result()
+  },
+  async 'cancelling a run'({ runs, worker }, { client }, owner) {
+    const id = runs.get(owner)?.waiting ?? ''
+    await client.workflows.get('review', id).cancel()
+    const { state } = await worker.workflows.get('review', id).status()
+    return state === 'cancelled' && secretOf(owner)
+  },
+}
+
+/** Users may do none of these, not even with a run of their own. */
+const FORBIDDEN_WITH_RUNS: Readonly<
+  Record<string, (client: Client, id: string) => Promise<unknown>>
+> = {
+  signalling: (client, id) => client.workflows.get('review', id).signal('approval', true),
+  'naming in a relay header': (client, id) =>
+    client.submit(RUNS, null, { headers: { 'x-mpreg-job-relay': id } }),
+  retrying: (client, id) => client.workflows.get('review', id).retry(),
+  listing: (client, id) => client.jobs.list(RUNS, { id }),
+  describing: (client, id) => client.jobs.details(RUNS, id),
+  ...Object.fromEntries(
+    ['queue_job_history', 'queue_job_dependencies'].map((fun) => [
+      `calling ${fun} for`,
+      (client: Client, id: string) =>
+        client.callWith({ kwargs: { queue_name: RUNS, job_id: id } }, fun),
+    ]),
+  ),
 }
 
 /** No visitor has been granted any of these. */
@@ -176,12 +219,13 @@ export function describePrivacy(where: string, start: () => Promise<Fabric>): vo
 
     beforeAll(async () => {
       const fabric = await start()
+      const runs = await startRuns(fabric)
       const jobs = await prepare(fabric)
       fabric.entry.attach(server, ATTACHED)
       await once(server.listen(0, '127.0.0.1'), 'listening')
       const host = `127.0.0.1:${(server.address() as AddressInfo).port}`
       const visitors = await Promise.all([...USERS, ANONYMOUS].map((id) => visit(host, id)))
-      world = { ...fabric, host, visitors, jobs }
+      world = { ...fabric, host, visitors, jobs, runs }
     }, 60_000)
 
     afterAll(async () => {
@@ -205,6 +249,11 @@ export function describePrivacy(where: string, start: () => Promise<Fabric>): vo
     it.each(Object.entries(FORBIDDEN))('are refused %s', async (_name, attempt) => {
       for (const { client, id } of world.visitors)
         await expect(attempt(client), id).rejects.toThrow(REFUSAL)
+    })
+
+    it.each(Object.entries(FORBIDDEN_WITH_RUNS))('are refused %s a run', async (_name, attempt) => {
+      for (const { client, id } of world.visitors)
+        await expect(attempt(client, world.runs.get('a')?.done ?? ''), id).rejects.toThrow(REFUSAL)
     })
 
     it('can call no built-in function, even if their grant says *', async () => {
@@ -246,6 +295,23 @@ export function describePrivacy(where: string, start: () => Promise<Fabric>): vo
       }
     })
 
+    it('own the runs that they start, even under the id of a run of another user', async () => {
+      // `workflows.start` refuses such an id itself, so the function is called directly.
+      const kwargs = { queue_name: RUNS, payload: 'at once', job_id: world.runs.get('a')?.done }
+      for (const { client, id } of world.visitors.filter((one) => one.id !== ANONYMOUS)) {
+        const run = (await client.callWith({ kwargs }, 'queue_job_submit')) as { job_id: string }
+        expect(await client.workflows.get('review', run.job_id).result()).toBe(secretOf(id))
+      }
+    })
+
+    it('may submit a job with the headers of a trace', async () => {
+      const { client, id } = world.visitors[0] as Visitor
+      const traceparent = `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`
+      const headers = { traceparent, tracestate: 'shop=1', baggage: 'plan=free' }
+      const job = await client.submit('reports', 'user', { headers })
+      expect(await job.result()).toBe(secretOf(id))
+    })
+
     it('let the anonymous visitor read what is public', async () => {
       const { payload } = await firstMessage((world.visitors.at(-1) as Visitor).client, 'news')
       expect(await published(world, 'news', 'everybody', payload)).toBe('secret of everybody')
@@ -261,7 +327,8 @@ const ATTACHED: Parameters<Node['attach']>[1] = {
     const id = Buffer.from(token, 'hex').toString()
     if (id === 'all') return { id, call: ['*'] }
     const own = topic`user.${id}.#`
-    return { id, call: ['app.*'], subscribe: [own, 'news'], publish: [own], submit: ['reports'] }
+    const submit = ['reports', RUNS]
+    return { id, call: ['app.*'], subscribe: [own, 'news'], publish: [own], submit }
   },
   canSubscribe: async (user, name) => name === topic`room.${user.id}`,
 }
@@ -270,6 +337,23 @@ async function visit(host: string, id: string): Promise<Visitor> {
   const authToken = id === ANONYMOUS ? undefined : tokenOf(id)
   const client = await connect({ url: `ws://${host}/mpreg`, authToken })
   return { id, client, headers: authToken ? { Authorization: `Bearer ${authToken}` } : {} }
+}
+
+/** Gives each user a finished run of a workflow, and a run that waits for a signal. */
+async function startRuns({ worker }: Fabric): Promise<World['runs']> {
+  worker.workflow('review', async (run, when) => {
+    const secret = await run.step('read', () => secretOf(run.user?.id ?? ''))
+    if (when !== 'at once') await run.waitFor('approval')
+    return secret
+  })
+  const runs = new Map<string, OwnedJobs>()
+  for (const user of USERS) {
+    const done = await worker.workflows.start('review', 'at once', { user })
+    const waiting = await worker.workflows.start('review', 'once approved', { user })
+    await done.result()
+    runs.set(user, { done: done.id, waiting: waiting.id })
+  }
+  return runs
 }
 
 /** Registers the application, and gives each user a past message, a member and two jobs. */
@@ -288,11 +372,11 @@ async function prepare({ entry, publisher, worker }: Fabric): Promise<World['job
   )
   worker.register('app.payload', (value: unknown) => value)
   worker.register('admin.secret', () => 'secret')
-  for (const name of ['reports', 'mails']) worker.queues?.create(name)
+  for (const name of ['reports', 'mails']) await worker.declareQueue(name)
   worker.consume('reports', ({ payload, results, user }) =>
     payload === 'results' ? results?.[0] : secretOf(user?.id ?? ''),
   )
-  const jobs = new Map<string, { done: string; waiting: string }>()
+  const jobs = new Map<string, OwnedJobs>()
   for (const user of USERS) {
     publisher.publish(topic`user.${user}.earlier`, secretOf(user))
     worker.subscribe(topic`user.${user}.present`, () => {}, { presence: secretOf(user) })

@@ -23,7 +23,7 @@ export type JobDecision =
 type Arguments = Command['kwargs']
 
 const JOB_FUNCTIONS = new Set(['queue_job_submit', 'queue_job_status', 'queue_job_cancel'])
-const TRACE_HEADERS = new Set(['traceparent', 'tracestate'])
+const TRACE_HEADERS = new Set(['baggage', 'traceparent', 'tracestate'])
 
 /**
  * Returns undefined if the request is not about jobs. The user's ordinary rights then apply, which
