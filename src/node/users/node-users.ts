@@ -59,6 +59,8 @@ const SWEEP_MS = 1_000
 /** A node that is cut off for up to this time still gets an order when its link returns. */
 const ORDER_LIFETIME_MS = 300_000
 const REVOCATION_SECONDS = 86_400
+/** How often a replica reads the revocations of replicas that it may be unable to reach. */
+const REREAD_MS = 10_000
 const LOG_INTERVAL_MS = 60_000
 const NO_CONNECTIONS: readonly UserConnection[] = []
 const patternRule: OptionRule = {
@@ -69,6 +71,7 @@ const patternRule: OptionRule = {
 export class NodeUsers implements Users {
   readonly #env: Env
   readonly #clusterId: string
+  readonly #isReplica: boolean
   readonly #rights: Rights
   readonly #accounts = new Map<string, Account>()
   readonly #orders: UserOrders
@@ -79,6 +82,7 @@ export class NodeUsers implements Users {
   #exchange: RecordExchange<UserOrder> | undefined
   /** The timer runs only while there are accounts. */
   #stopSweeping: Cancel | undefined
+  #stopRereading: Cancel | undefined
   #isStopped = false
   #connections = 0
   #loginsRefused = 0
@@ -88,6 +92,7 @@ export class NodeUsers implements Users {
     this.#storage = storage
     this.#env = env
     this.#clusterId = settings.clusterId
+    this.#isReplica = settings.databaseUrl !== null
     this.#rights = visibility.rights
     this.#orders = new UserOrders(env.clock)
     this.#once = logOncePer({ clock: env.clock, intervalMs: LOG_INTERVAL_MS })
@@ -207,6 +212,8 @@ export class NodeUsers implements Users {
       frameFor: (_nodeId, orders) => userOrdersFrame(orders),
     })
     this.#exchange = exchange
+    if (this.#isReplica)
+      this.#stopRereading = this.#env.timers.every(REREAD_MS, () => void this.#reread())
     return {
       frames: {
         'fabric-users': (from, { payload }) => {
@@ -222,6 +229,7 @@ export class NodeUsers implements Users {
   stop(): void {
     this.#isStopped = true
     this.#stopSweeping?.()
+    this.#stopRereading?.()
     this.#exchange?.stop()
   }
 
@@ -231,6 +239,13 @@ export class NodeUsers implements Users {
       logins_refused: this.#loginsRefused,
       limited: this.#limited,
     }
+  }
+
+  /** Carries out the revocations that other replicas have stored. Never rejects. */
+  async #reread(): Promise<void> {
+    // The doctor reports a database that cannot be read.
+    const orders = (await this.#stored?.read().catch(() => undefined)) ?? []
+    for (const order of orders) if (!this.#orders.has(order.id)) this.#learn(order)
   }
 
   #loginRefusal(login: AdmittedLogin): AccessRefused | undefined {

@@ -1,0 +1,55 @@
+/** Replicas with `databaseUrl` prove themselves to each other, so they can carry users. */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { createNode } from '../../src/index.ts'
+import {
+  createPostgresServer,
+  freePort,
+  isPostgresNeeded,
+  type PostgresServer,
+} from '../storage/postgres-server.ts'
+import { QUIET } from '../web/web-world.ts'
+import { describePrivacy } from './privacy-matrix.ts'
+import { linked, startSite } from './users-world.ts'
+
+describe.runIf(isPostgresNeeded)('replicas', { timeout: 120_000 }, () => {
+  let server: PostgresServer
+  beforeAll(async () => {
+    server = await createPostgresServer()
+    await server.start()
+  })
+  afterAll(() => server.dispose())
+
+  const settingsOf = (clusterId: string) => ({
+    ...QUIET,
+    host: '127.0.0.1',
+    databaseUrl: server.url,
+    clusterId,
+  })
+
+  describePrivacy('on two replicas', async () => {
+    const worker = await createNode({ ...settingsOf('linked'), enableDefaultCache: true })
+    await worker.start()
+    const entry = await createNode({ ...settingsOf('linked'), enableDefaultCache: true })
+    await entry.start()
+    await linked(entry, worker)
+    const stop = () => Promise.all([entry.stop(), worker.stop()])
+    return { entry, worker, publisher: worker, stop }
+  })
+
+  it('that cannot reach each other still share the revocation of a user', async () => {
+    // Each advertises a port on which nothing listens, as behind address translation.
+    const startApart = async () =>
+      startSite(
+        {},
+        { ...settingsOf('apart'), advertisedUrls: [`ws://127.0.0.1:${await freePort()}`] },
+      )
+    const [first, second] = [await startApart(), await startApart()]
+    const ada = await second.logIn({ id: 'ada', issuedAt: 1 }, { reconnect: false })
+    const bob = await second.logIn({ id: 'bob', issuedAt: 1 }, { reconnect: false })
+    first.node.users.revoke('ada')
+    await expect.poll(() => ada.state, { timeout: 30_000 }).toBe('closed')
+    await expect(second.logIn({ id: 'ada', issuedAt: 1 })).rejects.toThrow('revoked')
+    expect(bob.state).toBe('connected')
+    expect(second.node.listPeers()).toEqual([])
+  })
+})
