@@ -149,6 +149,19 @@ export const topCommands: readonly TopCommand[] = [
     },
   },
   {
+    name: 'workflow',
+    summary: 'Start, inspect, signal, cancel and retry the runs of workflows.',
+    declare: async (command) => (await import('./workflow.ts')).declareWorkflowCommands(command),
+    examples: {
+      start: 'mpreg workflow start document \'{"pages":3}\' --id report-7',
+      list: 'mpreg workflow list document --state suspended',
+      signal: 'mpreg workflow signal document report-7 approval \'{"by":"ada"}\'',
+      show: 'mpreg workflow show document report-7',
+      cancel: 'mpreg workflow cancel document report-7 --reason "not needed"',
+      retry: 'mpreg workflow retry document report-7',
+    },
+  },
+  {
     name: 'cache',
     summary: 'Read, store and remove cached values, and see what is read most.',
     declare: async (command) => (await import('./cache.ts')).declareCacheCommands(command),

@@ -8,6 +8,7 @@ import {
   InvalidOptionError,
   type Message,
 } from '../client/index.ts'
+import { workflowQueue } from '../wire/browser.ts'
 import type {
   Connection,
   Hooks,
@@ -63,6 +64,8 @@ export function createHooks({ contract }: { readonly contract?: Contract } = {})
     usePresence: (topic: string | null | undefined, options?: PresenceOptions<unknown>) =>
       usePresence(useConnection(), topic, options),
     useJob: (queue: string, id: string | null | undefined) => useJob(useConnection(), queue, id),
+    useWorkflow: (name: string, id: string | null | undefined) =>
+      useJob(useConnection(), workflowQueue(name), id),
   }
 }
 

@@ -6,6 +6,8 @@ import type {
   MessageFor,
   QueueName,
   TopicName,
+  WorkflowName,
+  WorkflowResult,
 } from '../client/for-nodes.ts'
 import type {
   ClientOptions,
@@ -99,4 +101,9 @@ export interface Hooks<A> {
     queue: Q,
     id: string | null | undefined,
   ) => JobView<JobResult<A, Q>>
+  /** Follows the state, progress and result of a workflow's run until it ends. */
+  readonly useWorkflow: <W extends WorkflowName<A>>(
+    name: W,
+    id: string | null | undefined,
+  ) => JobView<WorkflowResult<A, W>>
 }

@@ -36,8 +36,10 @@ export class SimMachine implements Machine {
    */
   disk: 'well' | 'full' | 'damaged' = 'well'
 
-  /** Called before each storage operation with the name of its method. If it throws, that fails. */
-  onStorage: ((method: string) => void) | undefined
+  /**
+   * Called before each storage operation with its method and arguments. It may throw to fail it.
+   */
+  onStorage: ((method: string, args: readonly unknown[]) => void) | undefined
 
   constructor(name: string) {
     this.#name = name
@@ -75,8 +77,8 @@ export class SimMachine implements Machine {
 
   openStorage(): ReturnType<Machine['openStorage']> {
     const path = `/var/lib/mpreg/${this.#name}/mpreg.db`
-    const memory = openMemoryStorage(this.#data, ([, method]) => {
-      this.onStorage?.(method)
+    const memory = openMemoryStorage(this.#data, ([, method, ...args]) => {
+      this.onStorage?.(method, args)
       if (this.disk === 'damaged')
         throw new StorageError('storage_damaged', `${path} is damaged: restart the node`)
       if (this.disk === 'full' && WRITES.has(method))

@@ -24,8 +24,8 @@ declare global {
  * only `connect` gets only the code that it needs.
  */
 const LIMITS = {
-  connect: { names: '{ connect }', bytesMax: 110_000, gzipBytesMax: 39_000 },
-  everything: { names: '*', bytesMax: 139_500, gzipBytesMax: 48_500 },
+  connect: { names: '{ connect }', bytesMax: 144_000, gzipBytesMax: 50_000 },
+  everything: { names: '*', bytesMax: 180_000, gzipBytesMax: 62_000 },
 }
 
 async function bundle(names = '*') {

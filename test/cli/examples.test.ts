@@ -59,6 +59,7 @@ beforeAll(async () => {
     discoveryResolverMode: true,
     fabricLinkStateMode: 'prefer',
   })
+  node.workflow('document', (run) => run.waitFor('publication'))
   await node.start()
   await node.declareQueue('exports')
   await node.submit('exports', {}, { messageId: 'report-7' })

@@ -54,7 +54,11 @@ beforeAll(async () => {
   mkdirSync(mpreg, { recursive: true })
   symlinkSync(path.join(root, 'src'), path.join(mpreg, 'src'))
   symlinkSync(path.join(root, 'node_modules', 'zod'), path.join(folder, 'node_modules', 'zod'))
-  const exports = { '.': './src/index.ts', './client': './src/client-node.ts' }
+  const exports = {
+    '.': './src/index.ts',
+    './client': './src/client-node.ts',
+    './testing': './src/testing.ts',
+  }
   writeFileSync(
     path.join(mpreg, 'package.json'),
     JSON.stringify({ name: 'mpreg', type: 'module', exports }),

@@ -128,4 +128,14 @@ describe.skipIf(skipBrowser)('the React hooks in a browser', () => {
     finish.resolve()
     await shows({ job: { state: 'completed', result: '7 rows' } })
   })
+
+  it("follow a workflow's run while it waits and until it ends", async () => {
+    const { node, render, shows } = await open({})
+    node.workflow('review', (run) => run.waitFor('verdict'))
+    const run = await node.workflows.start('review', null)
+    await render({ run: run.id })
+    await shows({ run: { state: 'suspended' } })
+    await run.signal('verdict', 'fine')
+    await shows({ run: { state: 'completed', result: 'fine' } })
+  })
 })

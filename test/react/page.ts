@@ -5,18 +5,21 @@ import { createHooks } from '../../src/react.ts'
 export interface Shop {
   topics: { 'orders.*': number; lobby: null }
   queues: { exports(rows: number): string }
+  workflows: { review: { input: null; result: string; signals: { verdict: string } } }
 }
 
 interface Props {
   readonly url: string
   readonly order?: string | null
   readonly job?: string | null
+  readonly run?: string | null
   readonly name?: string
 }
 
-const { MpregProvider, useConnection, useJob, usePresence, useSubscription } = createHooks<Shop>()
+const { MpregProvider, useConnection, useJob, usePresence, useSubscription, useWorkflow } =
+  createHooks<Shop>()
 
-function Live({ job, name, order }: Props) {
+function Live({ job, name, order, run }: Props) {
   const { state } = useConnection()
   const [heard, setHeard] = useState<number[]>([])
   const orders = useSubscription(order ? (`orders.${order}` as const) : null, {
@@ -26,6 +29,7 @@ function Live({ job, name, order }: Props) {
   })
   const { members } = usePresence<string>('lobby', { join: name })
   const { status } = useJob('exports', job)
+  const review = useWorkflow('review', run).status
   const shown = {
     state,
     heard,
@@ -33,6 +37,7 @@ function Live({ job, name, order }: Props) {
     isSubscribed: orders.isSubscribed,
     members: members.map(({ data }) => data),
     job: status && { state: status.state, progress: status.progress, result: status.result },
+    run: review && { state: review.state, result: review.result },
   }
   return h('pre', null, JSON.stringify(shown))
 }

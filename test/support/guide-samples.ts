@@ -10,6 +10,7 @@ export const GUIDES = [
   'docs/build/types.md',
   'docs/build/queues.md',
   'docs/build/jobs.md',
+  'docs/build/workflows.md',
   'docs/build/cache.md',
   'docs/reference/queues.md',
 ] as const

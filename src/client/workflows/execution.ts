@@ -129,6 +129,10 @@ export class Execution {
         if (placed !== undefined && placed.record.state !== 'waiting')
           return this.#noteEnded(placed, release)
         const isHeld = this.#isSuspended || history.message.isConsumerStopping
+        if (!isHeld && history.isStale) {
+          await history.confirm()
+          continue
+        }
         const next = isHeld ? { pauseUntil: 0 } : await advance(placed?.record)
         if ('pauseUntil' in next) await this.#pause(next)
         else await history.save({ ...next, name, kind, after, at: history.now() })

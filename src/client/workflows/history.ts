@@ -26,6 +26,8 @@ export interface PlacedRecord {
 
 /** With the back-off, this outlasts a restart of the storage of about half a minute. */
 const REQUEST_ATTEMPTS = 12
+/** For how long after a request was sent its answer is taken to be current. */
+const TRUSTED_MS = 1_000
 
 export class History {
   readonly #env: Env
@@ -46,6 +48,10 @@ export class History {
   /** Reads and writes run one after another. After a failure, all later ones fail too. */
   #turn: Promise<unknown> = Promise.resolve()
   #readMs = 0
+  /** When the latest answered request was sent. */
+  #askedMs = 0
+  #trustedMs = TRUSTED_MS
+  #confirming: Promise<void> | undefined
   /** The time of the storage when it was last read, in Unix seconds. */
   readAt = 0
   /** The highest `after` among the records that were read, or -1 if there are none. */
@@ -99,6 +105,25 @@ export class History {
 
   signalValue(place: number): unknown {
     return this.#signals[place]?.value
+  }
+
+  /** Whether the process may have been frozen for so long that another worker has the run. */
+  get isStale(): boolean {
+    return this.#env.clock.monotonic() - this.#askedMs > this.#trustedMs
+  }
+
+  /** Renews the delivery. It rejects if the delivery has ended. */
+  confirm(): Promise<void> {
+    this.#confirming ??= this.#inTurn(async () => {
+      const { attempt, messageId } = this.#message
+      const kwargs = { message_id: messageId, attempt }
+      const { extended } = await this.#ask<{ extended: boolean }>('queue_extend', kwargs)
+      if (!extended) throw this.#lost()
+      // On a slow link, every answer would otherwise be stale when it arrives.
+      if (this.isStale) this.#trustedMs *= 2
+      this.#confirming = undefined
+    })
+    return this.#confirming
   }
 
   /** Reads what has been stored since the last read. */
@@ -206,8 +231,14 @@ export class History {
     for (let attempt = 1; ; attempt++) {
       if (message.isSettled) throw this.#lost()
       try {
-        const ids = fun === 'queue_job_history' ? {} : { subscriber_id: message.consumerId }
-        return (await message.ask(fun, { job_id: message.messageId, ...ids, ...kwargs })) as Answer
+        const sentMs = this.#env.clock.monotonic()
+        const answer = await message.ask(fun, {
+          ...(fun !== 'queue_extend' && { job_id: message.messageId }),
+          ...(fun !== 'queue_job_history' && { subscriber_id: message.consumerId }),
+          ...kwargs,
+        })
+        this.#askedMs = sentMs
+        return answer as Answer
       } catch (error) {
         if (attempt === REQUEST_ATTEMPTS || !mayPass(error)) throw error
         await backOff(this.#env, attempt)

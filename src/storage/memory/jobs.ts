@@ -86,7 +86,7 @@ export class MemoryJobs implements JobTable {
   }
 
   jobParts(queue: string, id: string, prefix: string, afterName: string): JobPart[] {
-    return firstParts(this.#parts(queue, id, prefix).filter(({ name }) => name > afterName))
+    return firstParts(this.#parts(queue, id, prefix, afterName))
   }
 
   jobPartSizes(queue: string, id: string, prefix: string): JobPartSize[] {
@@ -148,11 +148,14 @@ export class MemoryJobs implements JobTable {
       parts.delete(old.name)
   }
 
-  #parts(queue: string, id: string, prefix: string): JobPart[] {
-    return [...(this.#of(queue).all.get(id)?.parts ?? [])]
-      .filter(([name]) => name.startsWith(prefix))
-      .map(([name, value]) => ({ name, value }))
-      .sort((a, b) => (a.name < b.name ? -1 : 1))
+  #parts(queue: string, id: string, prefix: string, afterName = ''): JobPart[] {
+    const found: JobPart[] = []
+    this.#of(queue)
+      .all.get(id)
+      ?.parts.forEach((value, name) => {
+        if (name.startsWith(prefix) && name > afterName) found.push({ name, value })
+      })
+    return found.sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
   #rows(queue: string): JobRow[] {

@@ -4,7 +4,7 @@
  * or an edge of the call graph. Following the links leads to the deepest operation that got worse,
  * even if another node judges it.
  */
-import { CONSUMER_SILENT } from '../../wire/index.ts'
+import { CONSUMER_SILENT, queueOfStep } from '../../wire/index.ts'
 import type { Suspicion } from '../doctor/finding.ts'
 import { affectedValues, type Degradation, type Symptom } from './degradation.ts'
 
@@ -212,6 +212,11 @@ function toRules(degradation: Degradation, context: LinkContext): Links {
       causes: at('missing'),
       effects: when(degradation.reason === 'evicted', ...at('evicting')),
     }
+  }
+  if (kind === 'step') {
+    const isFault = state === 'slow' || state === 'failing'
+    const ofQueue = `consumers:${context.clusterId}/${queueOfStep(name)}`
+    return { causes: when(isFault, ofQueue), effects: when(!isFault, ofQueue) }
   }
   if (kind !== 'message') return { causes: [], effects: [] }
   const queue = `${context.clusterId}/${name}`

@@ -1,5 +1,5 @@
 /** Turns degradations into the suspicions from which the list of problems is made. */
-import { type Subject, workflowQueue } from '../../wire/index.ts'
+import { queueOfStep, type Subject } from '../../wire/index.ts'
 import { commands } from '../doctor/commands.ts'
 import type { DegradationCode, Suspicion } from '../doctor/finding.ts'
 import { shellCommand } from '../doctor/shell-command.ts'
@@ -224,6 +224,6 @@ function commandOf({ series: { kind, name } }: Degradation, nodeId: string): str
     case 'storage':
       return commands.explainPeer(nodeId)
     case 'step':
-      return commands.queueInfo(workflowQueue(name.slice(0, name.indexOf('/'))), nodeId)
+      return commands.queueInfo(queueOfStep(name), nodeId)
   }
 }

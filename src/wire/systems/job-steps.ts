@@ -18,6 +18,11 @@ export function workflowQueue(workflow: string): string {
   return `workflow.${workflow}`
 }
 
+/** Returns the queue of a step that is measured under the name `WORKFLOW/STEP`. */
+export function queueOfStep(measured: string): string {
+  return workflowQueue(measured.slice(0, measured.indexOf('/')))
+}
+
 /** `step` runs code, `call` a function and `job` another job. `wait` waits for a signal. */
 export type StepKind = 'step' | 'call' | 'job' | 'sleep' | 'wait'
 

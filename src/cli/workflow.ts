@@ -1,0 +1,94 @@
+/** The commands `mpreg workflow …`, which start, inspect and control runs. */
+import type { Command } from 'commander'
+import { type Client, JobError, type JobQuery, type WorkflowHandle } from '../client-node.ts'
+import { encodeJson, workflowQueue } from '../wire/index.ts'
+import { type ConnectionFlags, connecting, LASTING, print, value, withClient } from './client.ts'
+import { CommandFailure } from './output/outcome.ts'
+
+type Flags<More> = ConnectionFlags & Readonly<More>
+
+export function declareWorkflowCommands(workflow: Command): void {
+  const onWorkflow = (name: string, description: string): Command =>
+    connecting(workflow.command(name))
+      .description(description)
+      .argument('<workflow>', 'name of the workflow')
+  const onRun = (name: string, description: string): Command =>
+    onWorkflow(name, description).argument('<id>', 'id of the run')
+
+  onWorkflow('start', 'Start a run, and print its id.')
+    .argument('[input]', 'its input, as JSON or plain text', 'null')
+    .option('--id <id>', 'id of the run; a known one is not started again; default: a new id')
+    .action((name: string, input: string, flags: Flags<{ id?: string }>) =>
+      withClient(flags, async (client) => {
+        const run = await client.workflows.start(name, value(input), { id: flags.id })
+        print(encodeJson({ id: run.id, is_new: run.isNew }))
+      }),
+    )
+
+  onWorkflow('list', 'List the latest runs.')
+    .option('--state <state>', 'only runs in this state, such as suspended or failed')
+    .action((name: string, flags: Flags<Pick<JobQuery, 'state'>>) =>
+      withClient(flags, async (client) =>
+        print(encodeJson(await client.jobs.list(workflowQueue(name), { state: flags.state }))),
+      ),
+    )
+
+  onRun('show', 'Show the state, steps, signals and result of a run.')
+    .option('--wait', 'wait for the run to end, and fail unless it completed')
+    .action((name: string, id: string, flags: Flags<{ wait?: true }>) =>
+      withClient(flags, (client) => show(client, name, id, flags), flags.wait && LASTING),
+    )
+
+  onRun('signal', 'Send a signal to a run.')
+    .argument('<signal>', 'name of the signal')
+    .argument('[value]', 'its value, as JSON or plain text', 'null')
+    .action((name: string, id: string, signal: string, given: string, flags: ConnectionFlags) =>
+      change([name, id], flags, 'signalled', (run) => run.signal(signal, value(given))),
+    )
+
+  onRun('cancel', 'Cancel a run. No further step begins.')
+    .option('--reason <text>', 'reason, reported to callers that wait for the run')
+    .action((name: string, id: string, flags: Flags<{ reason?: string }>) =>
+      change([name, id], flags, 'cancelled', (run) => run.cancel(flags.reason)),
+    )
+
+  onRun('retry', 'Continue a failed or cancelled run from the step that has failed.').action(
+    (name: string, id: string, flags: ConnectionFlags) =>
+      change([name, id], flags, 'retried', (run) => run.retry()),
+  )
+}
+
+async function show(
+  client: Client,
+  name: string,
+  id: string,
+  flags: { wait?: true },
+): Promise<void> {
+  let failure: JobError | undefined
+  try {
+    if (flags.wait) await client.workflows.get(name, id).result()
+  } catch (error) {
+    if (!(error instanceof JobError)) throw error
+    failure = error
+  }
+  const details = await client.jobs.details(workflowQueue(name), id)
+  if (details === undefined) throw new CommandFailure(`Workflow ${name} has no run ${id}.`)
+  print(encodeJson(details))
+  if (failure !== undefined) throw new CommandFailure(failure.message)
+}
+
+function change(
+  [name, id]: readonly [workflow: string, id: string],
+  flags: ConnectionFlags,
+  done: string,
+  act: (run: WorkflowHandle) => Promise<boolean>,
+): Promise<void> {
+  return withClient(flags, async (client) => {
+    const run = client.workflows.get(name, id)
+    if (await act(run)) return print(encodeJson({ [done]: true }))
+    const { state } = await run.status()
+    throw new CommandFailure(
+      `Run ${id} of workflow ${name} was not ${done}: its state is ${state}.`,
+    )
+  })
+}

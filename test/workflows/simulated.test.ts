@@ -1,0 +1,230 @@
+/** Tests workflows in virtual time: long waits, long runs, contracts, merges and diagnosis. */
+import { describe, expect, expectTypeOf, it, onTestFinished } from 'vitest'
+import { z } from 'zod'
+import {
+  defineContract,
+  type SettingsInput,
+  type WorkflowHandle,
+  type WorkflowRun,
+} from '../../src/index.ts'
+import { createTestFabric } from '../../src/testing.ts'
+
+const DAY = 86_400_000
+const STORED: SettingsInput = { persistenceConfig: { mode: 'memory' }, monitoringEnabled: false }
+
+async function setUp(settings: SettingsInput = {}, nodes = 1, monitored = false) {
+  // Only a monitored fabric has simulated disks.
+  const hasDisks = monitored || settings.persistenceConfig !== undefined
+  const fabric = await createTestFabric({ nodes, seed: 1, settings, monitored: hasDisks })
+  onTestFinished(() => fabric.close())
+  await fabric.until(() => fabric.converged(), 60_000)
+  const start = (name: string, input: unknown = null, index = 0) =>
+    fabric.settle(fabric.node(index).workflows.start(name, input))
+  return { fabric, node: fabric.node(0), start }
+}
+
+describe.each([
+  ['in memory', {}],
+  ['with storage', STORED],
+])('a workflow %s', (_, settings) => {
+  it('waits for a week in less than a minute of simulated work', async () => {
+    const { fabric, node, start } = await setUp(settings, 2)
+    const wallDays = () => (fabric.env(0).clock.wall() * 1000) / DAY
+    const first = wallDays()
+    const reminded: number[] = []
+    node.workflow('trial', async (run) => {
+      for (const day of [1, 2, 3]) {
+        await run.sleep(`day-${day}`, DAY)
+        await run.step(`remind-${day}`, () => reminded.push(wallDays() - first))
+      }
+      return (await run.waitFor('paid', { timeoutMs: 4 * DAY })) ?? 'expired'
+    })
+    const run = await start('trial')
+    const startedMs = fabric.nowMs
+    await fabric.skip(6.9 * DAY)
+    expect(await fabric.settle(run.status())).toMatchObject({ state: 'suspended' })
+    await fabric.skip(0.11 * DAY)
+    expect(await fabric.settle(run.status())).toMatchObject({ result: 'expired' })
+    expect(reminded).toEqual([1, 2, 3].map((day) => expect.closeTo(day, 3)))
+    expect(fabric.nowMs - startedMs).toBeLessThan(60_000)
+    expect(fabric.converged()).toBe(true)
+  })
+
+  it('is not replayed for each of its 1,000 sleeps', async () => {
+    const { fabric, node, start } = await setUp(settings)
+    let asked = 0
+    node.workflow('long', async (run) => {
+      for (let i = 0; i < 1_000; i++) {
+        asked++
+        await run.step(`work-${i}`, () => i)
+        await run.sleep(`rest-${i}`, 150)
+      }
+    })
+    await fabric.settle((await start('long')).result(), 600_000)
+    expect(asked).toBeLessThan(1_200)
+  })
+})
+
+describe('a long run', () => {
+  it('runs each step once while it moves between workers that keep it in memory', async () => {
+    const { fabric, start } = await setUp({}, 3)
+    const ran: [step: number, worker: number][] = []
+    for (const index of [0, 1, 2])
+      await fabric.settle(
+        fabric.node(index).workflow('long', async (run) => {
+          let sum = 0
+          for (let i = 0; i < 60; i++) {
+            sum += await run.step(`work-${i}`, () => ran.push([i, index]) && i)
+            await (i % 2 === 0
+              ? run.sleep(`rest-${i}`, 150)
+              : run.waitFor('go', { step: `go-${i}`, timeoutMs: 150 }))
+          }
+          return sum
+        }).ready,
+      )
+    expect(await fabric.settle((await start('long')).result())).toBe(1_770)
+    expect(ran.map(([step]) => step)).toEqual([...Array(60).keys()])
+    expect(new Set(ran.slice(30).map(([, worker]) => worker)).size).toBeGreaterThan(1)
+  })
+
+  it('needs one storage operation for each step, and fails clearly at the limit', async () => {
+    const { fabric, node, start } = await setUp(STORED)
+    let operations = 0
+    const counts: number[] = []
+    node.workflow(
+      'endless',
+      async (run) => {
+        for (let i = 0; ; i++) await run.step(`s${i}`, () => void counts.push(operations))
+      },
+      { onError() {} },
+    )
+    fabric.machine(0).onStorage = () => operations++
+    const run = await start('endless')
+    await expect(fabric.settle(run.result())).rejects.toThrow(
+      "'s10000' exceeds the limit of 10000 steps",
+    )
+    for (const from of [100, 9_000])
+      expect((Number(counts[from + 900]) - Number(counts[from])) / 900).toBeCloseTo(1, 1)
+  })
+})
+
+describe('a contract', () => {
+  const contract = defineContract({
+    richValues: true,
+    functions: { tomorrow: { params: [z.date()], returns: z.date() } },
+    workflows: {
+      trip: {
+        input: z.object({ from: z.date() }),
+        result: z.array(z.date()),
+        signals: { back: z.object({ on: z.date(), late: z.boolean().default(false) }) },
+      },
+    },
+  })
+
+  it('types and checks inputs and signals, and keeps rich values', async () => {
+    using fabric = await createTestFabric({ nodes: 1, seed: 1, contract })
+    const node = fabric.node(0)
+    node.register('tomorrow', (date) => new Date(date.getTime() + DAY))
+    node.workflow('trip', async (run, { from }) => {
+      const kept = await run.step('keep', () => new Set([from]))
+      const next = await run.call('next', 'tomorrow', from)
+      const back = await run.waitFor('back')
+      expectTypeOf(back).toEqualTypeOf<{ on: Date; late: boolean }>()
+      return back.late === false ? [...kept, next, back.on] : []
+    })
+    const [from, on] = [new Date(0), new Date(7 * DAY)]
+    // @ts-expect-error The input needs a date.
+    const refused = node.workflows.start('trip', { from: 1 })
+    await expect(fabric.settle(refused)).rejects.toThrow('from')
+    const run = await fabric.settle(node.workflows.start('trip', { from }))
+    await fabric.advance(1_000)
+    // @ts-expect-error The signal needs a date.
+    await expect(fabric.settle(run.signal('back', { on: 'never' }))).rejects.toThrow('signal back')
+    const client = await fabric.client(0)
+    await fabric.settle(
+      client.untyped.call('queue_job_signal', run.queue, run.id, 'back', 'unchecked'),
+    )
+    await fabric.settle(run.signal('back', { on }))
+    const result = await fabric.settle(run.result())
+    expectTypeOf(result).toEqualTypeOf<Date[]>()
+    expect(result).toEqual([from, new Date(DAY), on])
+  })
+})
+
+describe('a merge of two queues of a workflow', () => {
+  it.each([
+    ['in memory', {}],
+    ['with storage', STORED],
+  ])('carries the steps and signals of its runs, %s', async (_, settings) => {
+    const { fabric, start } = await setUp(
+      { ...settings, gossipInterval: 0.5, enableDefaultQueue: true },
+      2,
+    )
+    const ran: unknown[] = []
+    const define = (index: number) =>
+      fabric.node(index).workflow('order', async (run, kind) => {
+        await run.step('first', () => ran.push(kind))
+        if (kind === 'sleeps') await run.sleep('rest', 200_000)
+        return [await run.waitFor('early'), await run.waitFor('late')]
+      })
+    fabric.partition([0], [1])
+    await fabric.until(() => [0, 1].every((at) => fabric.node(at).listPeers().length === 0), 60_000)
+    for (const index of [0, 1]) {
+      await fabric.call(index, 'queue_create', 'workflow.order')
+      await fabric.advance(1_000)
+    }
+    const worker = define(1)
+    const runs: WorkflowHandle[] = []
+    for (const kind of ['sleeps', 'waits', 'cancelled', 'queued'])
+      runs.push(await start('order', kind, 1))
+    for (const run of runs.slice(0, 3)) await fabric.settle(run.signal('early', 1))
+    await fabric.advance(1_000)
+    await fabric.settle(Promise.all([worker.stop(), runs[2]?.cancel()]))
+    await fabric.settle(Promise.resolve(runs[3]?.signal('early', 1)))
+    fabric.heal()
+    expect(await fabric.until(() => fabric.node(1).queues?.list().length === 0, 60_000)).toBe(true)
+    define(0)
+    await fabric.settle(Promise.resolve(runs[2]?.retry()))
+    for (const run of runs) await fabric.settle(run.signal('late', 2))
+    const results = await fabric.settle(Promise.all(runs.map((run) => run.result())), 300_000)
+    expect(results).toEqual(Array(4).fill([1, 2]))
+    expect(ran).toEqual(['sleeps', 'waits', 'cancelled', 'queued'])
+  })
+})
+
+describe('the list of problems', () => {
+  async function watch(work: (isBroken: boolean, sleep: (ms: number) => Promise<void>) => unknown) {
+    const { fabric, node } = await setUp({}, 1, true)
+    const sleep = (ms: number) =>
+      new Promise<void>((resolve) => fabric.env(0).timers.after(ms, resolve))
+    let isBroken = false
+    node.workflow('order', async (run: WorkflowRun, n: number) => {
+      await run.step('book', () => sleep(5))
+      await run.sleep('rest', 20_000)
+      await run.step(`charge-${n}`, () => work(isBroken, sleep), { retries: 0 }).catch(() => {})
+      await run.waitFor('never')
+    })
+    const listed = () => fabric.problems(0).map(({ summary }) => summary)
+    async function load(seconds: number): Promise<void> {
+      for (let n = 0; n < 4 * seconds; n++) {
+        void node.workflows.start('order', n)
+        await fabric.advance(250)
+      }
+    }
+    await load(240)
+    expect(listed()).toEqual([])
+    isBroken = true
+    await load(60)
+    return listed()
+  }
+
+  it('names a step that has become slow, and none of the runs that wait', async () => {
+    const listed = await watch((isBroken, sleep) => sleep(isBroken ? 400 : 8))
+    expect(listed).toEqual([expect.stringMatching(/step 'order\/charge-\*' .*take \d+ ms/)])
+  })
+
+  it('names a step that fails', async () => {
+    const listed = await watch((isBroken) => isBroken && Promise.reject(new Error('card declined')))
+    expect(listed).toEqual([expect.stringMatching(/step 'order\/charge-\*' .*fail.*card declined/)])
+  })
+})
