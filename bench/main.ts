@@ -29,6 +29,7 @@ import { benchTopics } from './topics.ts'
 import { benchTracing } from './tracing.ts'
 import { benchUsers } from './users.ts'
 import { benchVersions } from './versions.ts'
+import { benchWorkflows } from './workflows.ts'
 
 const benches: Readonly<
   Record<string, { readonly about: string; readonly run: (options: BenchOptions) => Promise<void> }>
@@ -59,6 +60,10 @@ const benches: Readonly<
   postgres: {
     about: 'messages and jobs in PostgreSQL, beside graphile-worker, pg-boss and BullMQ',
     run: benchPostgres,
+  },
+  workflows: {
+    about: 'steps in PostgreSQL beside DBOS, 100,000 waiting runs, and long runs',
+    run: benchWorkflows,
   },
   cache: {
     about:
@@ -131,7 +136,7 @@ ${Object.entries(benches)
   --seconds S   length of a run (${SECONDS})
   --minutes M   keeps one system under load for so long, for postgres
   --beside DIR  the other checkout, for versions, queue, fabric and coordination
-  --only NAME   only what has this in its name, for rpc, balancing, pubsub, queue, postgres, cache, fabric, coordination and versions`
+  --only NAME   only what has this in its name, for rpc, balancing, pubsub, queue, postgres, workflows, cache, fabric, coordination and versions`
 
 async function main(args: string[]): Promise<void> {
   const { positionals, values } = parseArgs({
