@@ -75,6 +75,11 @@ const checks: readonly Check[] = [
   { title: 'types', script: types('types') },
   { title: 'types of the dashboard', script: [...types('types-ui'), '-p', 'ui'] },
   {
+    title: 'types of the React example',
+    script: [...types('types-example'), '-p', 'examples/documents/web'],
+    late: true,
+  },
+  {
     title: 'lint',
     script: [
       'node_modules/@biomejs/biome/bin/biome',
