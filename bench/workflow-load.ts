@@ -1,7 +1,7 @@
 /** The workload for workflows. The contenders differ only in how a workflow is run to its end. */
 import type { ThroughputInput } from './load.ts'
 
-export const STEPS = 5
+const STEPS = 5
 export const STEP_RESULT = 'x'.repeat(100)
 
 export type WorkflowLoad = ReturnType<typeof workflowLoad>
