@@ -1,4 +1,4 @@
-/** Queues as a system of a node: what they declare. */
+/** The definition of the queue system, which declares what it adds to a node. */
 import type { SystemDefinition } from '../contract/index.ts'
 import { queueChanges } from './functions/change-records.ts'
 import { QUEUE_FUNCTIONS } from './functions/function-parts.ts'
@@ -78,7 +78,7 @@ export const queueSystem: SystemDefinition<NodeQueues, QueueSystemSnapshot> = {
   ],
   doctor: queueDoctor,
 
-  // A node without queues passes on the messages of others.
+  // The system is loaded even on a node without queues, which forwards the messages of other nodes.
   async load(settings) {
     const { loadOwnQueues, RunningQueues } = await import('./running-queues.ts')
     if (settings?.enableDefaultQueue !== false) await loadOwnQueues()

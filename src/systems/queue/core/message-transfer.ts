@@ -1,7 +1,7 @@
 /**
- * How a queue gives its messages to the queue of another node, and takes those of one. A message
- * stays in its queue until the other node has it; it is not delivered meanwhile. What consumers
- * have already they acknowledge here. The node that asks for this is in merging/queue-transfer.ts.
+ * Transfers the messages of a queue to or from the queue of another node. A message stays in its
+ * queue, undelivered, until the other node has it. Messages that are already in flight are still
+ * acknowledged here. merging/queue-transfer.ts drives the transfer.
  */
 import { hasEnded } from '../../../storage/index.ts'
 import type { DeadLetter, QueueMessage } from '../../../wire/index.ts'
@@ -19,13 +19,13 @@ import type { StoredMessage } from './stored-message.ts'
 import type { FollowQueue } from './subscriptions.ts'
 
 export interface LeavingMessage {
-  /** The same after a restart, and no other message of the queue has it. */
+  /** A number that is unique within the queue, and stays the same after a restart. */
   readonly number: number
-  /** With the delay that is left. */
+  /** The message, with its delay set to the time that remains. */
   readonly message: QueueMessage
-  /** Of a dead letter. */
+  /** Set only for a dead letter. */
   readonly letter: DeadLetter | undefined
-  /** Undefined: it is a dead letter. */
+  /** Set only for a message that is not a dead letter. */
   readonly stored: StoredMessage | undefined
 }
 
@@ -36,11 +36,14 @@ export class MessageTransfer {
   readonly #contents: Contents
   readonly #enqueuer: Enqueuer
   readonly #lifecycle: MessageLifecycle
-  /** Undefined: the queue is in memory only. */
+  /** Set only if the queue is durable. */
   readonly #store: MessageStore | undefined
-  /** The next messages to leave, in the order of delivery. */
+  /** The next messages to transfer, in delivery order. */
   #found: StoredMessage[] = []
-  /** Dead letters of other queues, in a queue that is in memory only. */
+  /**
+   * The number of dead letters taken over from other queues. An in-memory queue uses it to number
+   * them.
+   */
   #deadLettersTaken = 0
   /** When {@link endedJobs} was last called for all jobs. */
   #endedJobsMs = 0
@@ -59,24 +62,24 @@ export class MessageTransfer {
     this.#store = store
   }
 
-  // --- messages that leave ---
+  // --- outgoing messages ---
 
-  /** It delivers nothing, and its messages go to another queue. */
+  /** Whether the queue has stopped delivering because its messages are moving to another queue. */
   get isLeaving(): boolean {
     return this.#state.gate.is('transferring')
   }
 
-  /** Paused by an operator, and not because its node is taken out of service. */
+  /** Whether an operator has paused the queue. Taking the node out of service does not count. */
   get isPaused(): boolean {
     return this.#state.gate.is('paused')
   }
 
-  /** Nothing is left of it, not even with consumers. */
+  /** Whether the queue has no messages at all, including messages in flight and dead letters. */
   get isEmpty(): boolean {
     return this.isEmptyBut(0) && this.#state.deadLetters.size === 0
   }
 
-  /** Consumers and operators have nothing of it, and no more than so many messages wait. */
+  /** Whether no message is in flight or reserved for a move, and at most `messages` are waiting. */
   isEmptyBut(messages: number): boolean {
     const { limits, reserved } = this.#state
     return limits.inFlight === 0 && reserved.size === 0 && this.#enqueuer.backlogSize <= messages
@@ -84,18 +87,21 @@ export class MessageTransfer {
 
   begin(): void {
     this.#state.gate.stop('transferring')
-    // Consumers that wait ask the other node.
+    // End the pending receives, so that those consumers ask the other node.
     this.#state.receivers.answerAllEmpty()
   }
 
-  /** It delivers again. */
+  /** Cancels the transfer, and resumes deliveries. */
   cancel(): void {
     this.#state.gate.lift('transferring')
     this.#found = []
     this.#state.rounds.schedule()
   }
 
-  /** The first waiting messages, in the order of delivery; then dead letters. */
+  /**
+   * Returns the next batch to transfer. Waiting messages come first, in delivery order, and dead
+   * letters follow.
+   */
   async next(max: number, bytesMax: number): Promise<readonly LeavingMessage[]> {
     this.#found = this.#found.filter((stored) => this.#contents.isWaiting(stored))
     if (this.#found.length === 0) await this.#find()
@@ -116,8 +122,8 @@ export class MessageTransfer {
   }
 
   /**
-   * The other node has them. Resolves when they cannot come back.
-   * @throws StorageError (by way of the promise)
+   * Removes messages that the other node has accepted. Resolves once the removal is stored, and
+   * rejects with `StorageError` if that fails.
    */
   async moved(batch: readonly LeavingMessage[]): Promise<void> {
     const { deadLetters, journal } = this.#state
@@ -131,14 +137,14 @@ export class MessageTransfer {
   }
 
   /**
-   * Subscriptions go to the other node, too. Those that follow queues by themselves have left
-   * before.
+   * Moves the subscriptions to the other node too. Subscribers that follow queues on their own have
+   * already unsubscribed.
    */
   followWith(subscribe: FollowQueue): void {
     this.#state.subscriptions.follow(subscribe)
   }
 
-  /** By which repetitions of accepted messages are known. */
+  /** Returns the keys by which repeats of accepted messages are recognised. */
   senderKeys(): readonly string[] {
     return this.#state.sends.keys()
   }
@@ -164,7 +170,10 @@ export class MessageTransfer {
     return this.#leavingJobs(bytesMax).withIds(ids, ({ state }) => state === 'queued')
   }
 
-  /** Yields the other jobs without a message. They leave last, because until then jobs end here. */
+  /**
+   * Yields the remaining jobs that have no message. They are transferred last, because jobs can
+   * still end here until then.
+   */
   async *remainingJobs(bytesMax: number): AsyncIterable<JobEntry> {
     const jobs = this.#leavingJobs(bytesMax)
     yield* jobs.inStates(ENDED, this.#endedJobsMs)
@@ -176,7 +185,7 @@ export class MessageTransfer {
     return new LeavingJobs(name, jobs.archive, journal, bytesMax)
   }
 
-  // --- messages that arrive ---
+  // --- incoming messages ---
 
   /** Returns whether one of these jobs, or else any job, is open in this queue. */
   hasOpenJob(ids?: readonly string[]): boolean {
@@ -205,16 +214,15 @@ export class MessageTransfer {
   }
 
   /**
-   * Takes messages of another queue, but for those that their senders repeated here. As
-   * {@link Enqueuer.takeOver}.
+   * Accepts the messages of another queue, except those that their senders have already repeated
+   * here. See {@link Enqueuer.takeOver}.
    */
   takeOver(messages: readonly QueueMessage[]): Promise<void> {
     return this.#enqueuer.takeOver(messages.filter((one) => this.#state.jobs.admitsMerged(one)))
   }
 
   /**
-   * Takes the sender keys of another queue.
-   * @throws StorageError (by way of the promise)
+   * Accepts the repeat keys of another queue. Rejects with `StorageError` if they cannot be stored.
    */
   async takeOverKeys(keys: readonly string[]): Promise<void> {
     const { sends } = this.#state
@@ -222,15 +230,17 @@ export class MessageTransfer {
     for (const key of keys) sends.acceptedElsewhere(key)
   }
 
-  /** @throws StorageError (by way of the promise) */
+  /**
+   * Accepts the job records of another queue. Rejects with `StorageError` if they cannot be stored.
+   */
   async takeOverLetter(letter: DeadLetter): Promise<void> {
     const number = (await this.#store?.addDeadLetter(letter)) ?? -++this.#deadLettersTaken
     this.#lifecycle.keepLetter(letter, number)
   }
 
   /**
-   * Finds the next messages in memory: only those that go before everything that is in the store
-   * only.
+   * Finds the next messages to transfer. It selects only messages in memory that come before all
+   * those that are only in the store.
    */
   async #find(): Promise<void> {
     const backlog = this.#store?.backlog

@@ -1,10 +1,11 @@
 /**
- * Releases jobs that wait for other jobs. The node that has a blocked job asks the queues of its
- * dependencies for their outcomes, as a sender would. The other queues need not know of it, so
- * there is nothing to hand over when either side restarts: the stored job says what to ask.
+ * Releases jobs that wait for other jobs. The node that has a blocked job polls the queues of its
+ * dependencies for their outcomes, just as a client would. Those queues need not know about the
+ * blocked job, so nothing must be handed over when either side restarts: the stored job lists what
+ * to poll.
  *
- * Each step can be repeated. Nodes that share a queue all take them, and the queue accepts the
- * message once.
+ * Every step is idempotent. Nodes that share a queue all perform the steps, and the queue accepts
+ * the message only once.
  */
 import { backOff, type Cancel, type Env, type LogScope, LongPolls } from '../../../base/index.ts'
 import { JOB_PARTS, type JobPart } from '../../../storage/index.ts'
@@ -28,11 +29,11 @@ import { type DependencySource, FailedParents } from './failed-parents.ts'
 import { dependencyPart, outcomeIn, outcomeText, placeOf } from './job-parts.ts'
 import { type BlockedJob, jobOptions, jobReport } from './job-store.ts'
 
-/** For so long a queue that no node announces may be that of a node which restarts. */
+/** How long a queue that no node announces is assumed to belong to a node that is restarting. */
 const MISSING_MS_MAX = 10 * 60_000
 /** Results up to this total travel with the message. The consumer reads larger ones on demand. */
 const HEADER_CHARACTERS_MAX = 4 * JOB_RESULT_CHARACTERS_MAX
-/** Refusals of a queue that a later attempt would meet again. */
+/** The refusals that are permanent, so that a retry would not help. */
 const LASTING_REFUSALS: readonly unknown[] = [
   'message_too_large',
   'duplicate_message',
@@ -41,7 +42,7 @@ const LASTING_REFUSALS: readonly unknown[] = [
 /** How often a job with the policy `wait` asks whether its failed dependency has been retried. */
 const RECHECK_MS = 1_000
 
-/** A blocked job that this node follows. */
+/** A blocked job that this node tracks. */
 interface Followed {
   readonly queue: Queue
   readonly id: string
@@ -49,10 +50,10 @@ interface Followed {
   readonly stopped: AbortController
   /** Dependencies that have not ended. */
   readonly open: Set<Dependency>
-  /** Outcomes that have come and are not stored yet. */
+  /** Outcomes that have arrived but are not stored yet. */
   readonly unsaved: (JobPart & { readonly id: string })[]
   policy: DependencyFailurePolicy
-  /** Why the job fails. */
+  /** Set once a dependency has failed in a way that fails this job. */
   failure: { readonly error: string; readonly cause: JobReference } | undefined
   /** Wakes {@link JobDependencies.#advance}. */
   wake: () => void
@@ -66,9 +67,12 @@ interface Dependency extends JobReference {
 /** The dependencies in one queue. */
 interface Source {
   readonly polls: LongPolls<Dependency>
-  /** Monotonic ms; undefined: the queue is known. */
+  /**
+   * When the queue was first found missing, in monotonic milliseconds. It is undefined while the
+   * queue is known.
+   */
   missingSinceMs: number | undefined
-  /** The last question has failed, which is logged once. */
+  /** Whether the latest poll failed. Only the first of consecutive failures is logged. */
   isFailing: boolean
 }
 
@@ -77,12 +81,12 @@ export class JobDependencies {
   readonly #log: LogScope
   readonly #source: DependencySource
   readonly #failedParents: FailedParents
-  /** Dependencies that have failed, and for whose retry a job waits. */
+  /** Failed dependencies whose retry a job is waiting for. */
   readonly #parked = new Set<Dependency>()
   #cancelRecheck: Cancel | undefined
-  /** By queue, then by id. */
+  /** The tracked jobs, by queue and then by id. */
   readonly #followed = new Map<Queue, Map<string, Followed>>()
-  /** By name of the queue. */
+  /** The sources of dependencies, by queue name. */
   readonly #sources = new Map<string, Source>()
 
   constructor(env: Env, source: DependencySource) {
@@ -92,7 +96,7 @@ export class JobDependencies {
     this.#failedParents = new FailedParents(env.timers, source)
   }
 
-  /** Follows the blocked jobs of a queue from now on. */
+  /** Starts to track the blocked jobs of a queue. */
   add(queue: Queue): void {
     if (this.#followed.has(queue)) return
     this.#followed.set(queue, new Map())
@@ -142,7 +146,7 @@ export class JobDependencies {
     job.wake()
   }
 
-  /** Never rejects. */
+  /** Advances a job until it is no longer blocked, retrying after errors. It never rejects. */
   async #follow(job: Followed): Promise<void> {
     const { signal } = job.stopped
     for (let failures = 1; !signal.aborted; failures++) {
@@ -159,15 +163,16 @@ export class JobDependencies {
   }
 
   /**
-   * Takes a job from what is stored of it to its release or failure.
-   * @throws what keeps it from that for now
+   * Takes a job from its stored state to its release or failure. Rejects if an error prevents that
+   * for now.
    */
   async #advance(job: Followed): Promise<void> {
     const { id, open, queue, stopped, unsaved } = job
     if (open.size === 0 && job.failure === undefined) await this.#open(job)
     while (!stopped.signal.aborted) {
       if (unsaved.length > 0) {
-        // The queues of the dependencies may prune them before the last one has ended.
+        // Store the outcomes now, because their queues may prune them before the last dependency
+        // has ended.
         const saved = [...unsaved]
         await queue.jobs.addParts(saved)
         unsaved.splice(0, saved.length)
@@ -203,7 +208,7 @@ export class JobDependencies {
     const { error_code: code, error_message: refusal, message_id: sentId } = sent
     if (refusal === null && sentId === id) return queue.jobs.released(id)
     if (refusal !== null && !LASTING_REFUSALS.includes(code)) throw new Error(refusal)
-    // The queue has given the message another id, which no handle of the job has.
+    // The queue gave the message a different id, which no handle of the job knows, so cancel it.
     if (refusal === null) await queue.jobs.cancel(sentId, 'its id was taken')
     const why = refusal ?? 'another message has its id'
     await queue.jobs.failBlocked(id, `its queue did not take it: ${why}`)
@@ -226,7 +231,10 @@ export class JobDependencies {
     }
   }
 
-  /** A long poll for an ended job returns at once, so the next one has to wait for a timer. */
+  /**
+   * Polls a failed dependency again after a delay. A long poll for an ended job would return
+   * immediately.
+   */
   #park(dependency: Dependency): void {
     this.#close(dependency)
     dependency.job.open.add(dependency)
@@ -338,7 +346,7 @@ const ENDINGS: Partial<Record<JobReport['state'], string>> = {
   unknown: 'is unknown',
 }
 
-/** Why a job does not run, whose dependency ended without a result. */
+/** Returns the error for a job whose dependency ended without a result. */
 function dependencyFailure(
   { job_id: id, queue_name: queue }: JobReference,
   { error, state }: JobReport,

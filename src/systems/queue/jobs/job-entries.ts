@@ -11,7 +11,7 @@ export type JobEntry = readonly [id: string, record: EntryRecord]
 interface EntryRecord extends Partial<Omit<JobRow, 'id'>> {
   readonly state: string
   readonly sinceMs: number
-  /** `results` has JSON texts by their place in `after`. */
+  /** `results` holds the dependencies' results as JSON text, keyed by their index in `after`. */
   readonly blocked?: BlockedJob & { readonly results: Readonly<Record<number, string>> }
   readonly parts?: readonly JobPart[]
   /** The entry only carries parts, and more of the job follows. See job-transfer.ts. */

@@ -1,7 +1,10 @@
-/** What can be wrong with what is asked of jobs. How a job has ended is an answer and no error. */
+/**
+ * The errors that job operations throw. The way a job ended is reported in the result, not as an
+ * error.
+ */
 import { MpregError } from '../../../wire/index.ts'
 
-/** The job is on its way to another queue or node. */
+/** The job is being moved to another queue or node. */
 export class JobMovingError extends MpregError {
   override readonly name = 'JobMovingError'
   readonly code = 'job_moving'
@@ -23,7 +26,7 @@ export class JobNotRetryableError extends MpregError {
   }
 }
 
-/** An argument of a function for jobs is not what it may be. */
+/** An argument of a job function is invalid. */
 export class JobArgumentError extends MpregError {
   override readonly name = 'JobArgumentError'
   readonly code = 'invalid_job_argument'
@@ -33,7 +36,7 @@ export class JobArgumentError extends MpregError {
   }
 }
 
-/** So many calls wait for jobs of a queue that one more is not taken. */
+/** The maximum number of calls is already waiting for jobs of this queue. */
 export class TooManyJobWaitersError extends MpregError {
   override readonly name = 'TooManyJobWaitersError'
   readonly code = 'too_many_job_waiters'

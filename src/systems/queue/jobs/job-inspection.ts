@@ -25,7 +25,7 @@ const STORED_STATES = ['blocked', 'queued', 'suspended', 'completed', ...FAILED_
 /** The start of the year 10000, and a text that sorts after every id. */
 const LATEST = { submittedMs: 253_402_300_800_000, id: '\x7f' }
 
-/** The query must be valid. */
+/** Lists a page of jobs. The caller must have validated the query. */
 export async function listJobs(store: JobStore, query: JobQuery): Promise<JobPage> {
   const { cursor, id, key, limit = PAGE_SIZE, since = 0, state, until } = query
   const running = state === 'running' && id === undefined ? await store.runningIds() : undefined
@@ -109,8 +109,8 @@ export async function parentsOf(store: JobStore, id: string): Promise<JobReferen
 }
 
 /**
- * Returns the stored outcomes of a job's dependencies from place `offset` on, as many as fit in
- * `bytesMax` but at least one. The list is empty after the last one.
+ * Returns the stored outcomes of a job's dependencies, starting at index `offset`. It returns as
+ * many as fit in `bytesMax`, but at least one. The list is empty if `offset` is past the last one.
  */
 export async function dependenciesOf(
   store: JobStore,

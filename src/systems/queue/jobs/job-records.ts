@@ -1,9 +1,9 @@
 /**
- * The jobs of a queue that one node has. The queue reports here what happens to each message. For a
- * message that is not a job, that costs one look at its headers.
+ * The job records of a local queue. The queue reports every event of each message here. For a
+ * message that is not a job, that costs only one header check.
  *
- * The rows of open jobs are also in memory. Ended jobs, and the parts of all jobs, are only in the
- * {@link JobArchive}.
+ * The rows of open jobs are also kept in memory. Ended jobs, and the parts of all jobs, are only in
+ * the {@link JobArchive}.
  */
 import { type Cancel, copiedText, type Env } from '../../../base/index.ts'
 import { JOB_PARTS, type JobPart, type JobRow, readIntact } from '../../../storage/index.ts'
@@ -27,7 +27,10 @@ import { RunningAttempts } from './running-attempts.ts'
 export const JOBS = 'queue.jobs'
 const TIDY_MS = 10_000
 const ERROR_CHARACTERS_MAX = 2_000
-/** Equal to the options of no message, so that a kept message spells out its own. */
+/**
+ * No message has these options, so a message that is stored with them as defaults lists all of its
+ * own.
+ */
 const NO_DEFAULTS = {} as ConcreteQueueOptions
 
 export interface JobOutcome extends Partial<Pick<JobRow, 'attempts' | 'cause' | 'result'>> {
@@ -45,12 +48,12 @@ export class JobRecords {
   readonly archive: JobArchive
   readonly attempts: RunningAttempts
   readonly watchers: JobWatchers
-  /** The open jobs by id, in the order in which they got their state. */
+  /** The open jobs by id, in the order in which they entered their state. */
   readonly blocked = new Map<string, JobRow>()
   readonly queued = new Map<string, JobRow>()
   /** The number of suspended jobs, whose rows are only in the archive. */
   suspended = 0
-  /** When blocked jobs were cancelled. Their messages may still be on the way into the queue. */
+  /** When each blocked job was cancelled. Its message may still be on its way into the queue. */
   readonly #cancelledMs = new Map<string, number>()
   #blockedListener: BlockedListener | undefined
   #onMerged: ((entries: readonly JobEntry[]) => void) | undefined
@@ -61,7 +64,7 @@ export class JobRecords {
 
   /**
    * Loads the open jobs of earlier runs.
-   * @throws StorageError
+   * @throws {StorageError} If the storage fails.
    */
   constructor(init: JobRecordsInit) {
     const { env, name, place } = init
@@ -78,12 +81,15 @@ export class JobRecords {
     if (this.archive.kept > 0) this.#startTidying()
   }
 
-  /** The time by which messages of the queue expire. */
+  /** Returns the current time on the clock that the queue uses for message expiry. */
   nowMs(): number {
     return Math.round(this.#init.place?.nowMs() ?? this.#init.env.clock.wall() * 1000)
   }
 
-  /** Returns the row if it is at hand, null if there is none, and undefined if it must be read. */
+  /**
+   * Returns the row if it is in memory, null if there is none, and undefined if it must be read
+   * from storage.
+   */
   peek(id: string): JobRow | null | undefined {
     return this.queued.get(id) ?? this.blocked.get(id) ?? this.archive.peek(id)
   }
@@ -108,9 +114,11 @@ export class JobRecords {
     this.#onClose = listener
   }
 
-  // --- what the queue reports ---
+  // --- events from the queue ---
 
-  /** Returns false for the message of a job that was cancelled while the message was stored. */
+  /**
+   * Returns false for the message of a job that was cancelled while the message was being stored.
+   */
   admits(message: QueueMessage): boolean {
     if (!isJob(message)) return true
     const { message_id: id } = message
@@ -134,8 +142,8 @@ export class JobRecords {
   }
 
   /**
-   * A message has entered the queue. It is new, or a redriven dead letter, or from another queue.
-   * @param row Its id in the store.
+   * Called when a message enters the queue, whether it is new, redriven or from another queue.
+   * @param row The message's id in the store.
    */
   entered(message: QueueMessage, row: number | undefined): void {
     if (!isJob(message)) return
@@ -159,14 +167,17 @@ export class JobRecords {
     if (isJob(message)) this.attempts.end(message.message_id, shortened(error))
   }
 
-  /** A message waits again. If its attempt has not failed, no handler has seen it. */
+  /**
+   * Called when a message is waiting again. Unless its attempt was reported as failed, no handler
+   * has seen it, and the attempt is discarded.
+   */
   changed(message: QueueMessage): void {
     if (!isJob(message)) return
     this.attempts.discard(message.message_id)
     this.watchers.notify(message.message_id)
   }
 
-  /** Progress is stored only with the outcome. */
+  /** Records a progress note in memory. Progress is stored only together with the outcome. */
   progressed(message: QueueMessage, text: string): void {
     const job = isJob(message) ? this.queued.get(message.message_id) : undefined
     if (job === undefined) return
@@ -176,20 +187,20 @@ export class JobRecords {
   }
 
   /**
-   * A message has left the queue. A job that already has its outcome keeps it. The removal of a
-   * failed or expired message must be recorded after this call, which copies the message.
+   * Called when a message has left the queue. A job that already has an outcome keeps it. This call
+   * copies a failed or expired message, so its removal must be recorded afterwards.
    */
   left(message: QueueMessage, state: JobEnd, attempts: number, error?: string): void {
     if (isJob(message) && this.queued.has(message.message_id))
       this.end(message.message_id, state, { attempts, error, message })
   }
 
-  /** A message has gone to the queue of another node, which makes a record of its own. */
+  /** Called when a message has moved to another node's queue, which creates its own record. */
   transferred(message: QueueMessage): void {
     if (isJob(message)) this.remove(message.message_id)
   }
 
-  /** The queue was purged. */
+  /** Ends all blocked jobs as `removed` when the queue is purged, and returns their number. */
   removeBlocked(): number {
     const jobs = [...this.blocked.values(), ...this.#suspendedJobs()]
     for (const job of jobs) this.endJob(job, 'removed')

@@ -1,4 +1,4 @@
-/** The jobs of a queue that one node has, in memory or on its disk. */
+/** The jobs of a local queue, kept in memory or on the node's disk. */
 import { type Cancel, copiedText } from '../../../base/index.ts'
 import {
   hasEnded,
@@ -48,9 +48,9 @@ export class LocalJobs implements JobStore {
   readonly #lifecycle: MessageLifecycle
   readonly #acknowledgements: Acknowledgements
   readonly #contents: Contents
-  /** Undefined: the queue is in memory only. */
+  /** Set only if the queue is durable. */
   readonly #backlog: Backlog | undefined
-  /** The dependencies that each blocked job still waits for, by their place in `after`. */
+  /** The dependencies that each blocked job still waits for, by their index in `after`. */
   readonly #waits = new Map<string, Map<number, JobReference>>()
   /** When the leases of failure handlers end. A restart ends them all. */
   readonly #leasesMs = new Map<string, number>()
@@ -76,8 +76,8 @@ export class LocalJobs implements JobStore {
   }
 
   /**
-   * Resolves once what it reports is stored, and rejects while that fails: callers must not act on
-   * an outcome that a crash could undo.
+   * Resolves only once the reported state is stored, and rejects while storing it fails. Callers
+   * must not act on an outcome that a crash could undo.
    */
   async reports(ids: readonly string[]): Promise<JobReport[]> {
     this.#endLost(ids)
@@ -123,7 +123,7 @@ export class LocalJobs implements JobStore {
     const record = this.#records.queued.get(id) ?? this.#records.blocked.get(id)
     if (record === undefined) return false
     const stored = record.state === 'queued' ? messages.get(id) : undefined
-    // The other queue may have it already.
+    // During a move, the other queue may already have the message.
     if (reserved.has(id) || (this.#state.gate.is('transferring') && stored?.place !== 'in_flight'))
       throw new JobMovingError(name, id)
     const outcome = { attempts: stored?.attempt ?? 0, error: reason, message: stored?.message }
@@ -398,7 +398,7 @@ export class LocalJobs implements JobStore {
     return [...(this.#waits.get(id)?.values() ?? [])]
   }
 
-  /** Only the message knows whether a queued job waits or runs. */
+  /** Refines the state of a queued job. Only its message shows whether it is waiting or running. */
   #withDelivery(job: ScannedJob): ScannedJob {
     if (this.#records.blocked.get(job.id)?.wakeMs === 0) return { ...job, state: 'waiting' }
     if (job.state === ARRIVING) return { ...job, state: 'waiting' }
@@ -409,8 +409,9 @@ export class LocalJobs implements JobStore {
   }
 
   /**
-   * Ends jobs whose message has gone unseen: the store removes expired messages without reading
-   * them, and a release without jobs may have had the storage meanwhile.
+   * Ends jobs whose message has disappeared without notice. The store removes expired messages
+   * without reading them, and a release without job support may have used the storage in the
+   * meantime.
    */
   #endLost(ids: Iterable<string>): void {
     const { config, isClosed, messages, reserved } = this.#state

@@ -1,9 +1,9 @@
 /**
- * Moves a queue of this node to the node that has the queue of the cluster.
+ * Moves a queue of this node to the node that has the cluster's queue.
  *
- * Where the messages go is stored before the first one leaves, and a message is removed once the
- * other node has it. Until consumers have acknowledged what they have, the queue stays: for their
- * acknowledgements, and for what they give back.
+ * The target is stored before the first message is sent, and a message is removed only once the
+ * other node has it. The queue remains until its consumers have settled their messages, so that it
+ * can accept their acknowledgements and rejections.
  */
 import type { Env, LogScope } from '../../../base/index.ts'
 import type { QueueEntry, RawJson } from '../../../wire/index.ts'
@@ -19,10 +19,13 @@ import type { Claims } from './claims.ts'
 import type { AskNode } from './node-questions.ts'
 import { AWAY_MS_MAX, claimOf } from './ownership.ts'
 
-/** What one node asks of the other. Payloads of messages travel beside it, as they came. */
+/**
+ * A request from the source node to the target node. Message payloads are sent alongside it,
+ * unchanged.
+ */
 export type MoveRequest = {
   readonly queue: string
-  /** The claim of the queue whose messages come. */
+  /** The claim of the source queue. */
   readonly source: string
 } & (
   | {
@@ -31,7 +34,7 @@ export type MoveRequest = {
       readonly sources: QueueSources
       readonly is_paused: boolean
     }
-  /** By which repetitions of messages are known that the queue had accepted. */
+  /** The keys by which repeats of messages that the source queue accepted are recognised. */
   | { readonly kind: 'keys'; readonly keys: readonly string[] }
   | { readonly kind: 'messages'; readonly messages: readonly MovedMessage[] }
   | {
@@ -45,14 +48,17 @@ export type MoveRequest = {
   | { readonly kind: 'end' }
 )
 
-/** Without its payload. */
+/** A transferred message, without its payload. */
 export interface MovedMessage {
   readonly number: number
   readonly message: Omit<LeavingMessage['message'], 'payload'>
   readonly letter?: Omit<NonNullable<LeavingMessage['letter']>, 'message'>
 }
 
-/** `no_queue`: it has ended there. `not_here`: its messages are being moved from there, too. */
+/**
+ * The target's reply. `no_queue` means that its queue no longer exists. `not_here` means that its
+ * messages are being moved elsewhere too.
+ */
 export type MoveAnswer = (typeof MOVE_ANSWERS)[number]
 const MOVE_ANSWERS = ['done', 'no_queue', 'not_here'] as const
 
@@ -64,18 +70,18 @@ export interface QueueTransferDeps {
   readonly queues: LocalQueues
   readonly claims: Claims
   readonly ask: AskNode
-  /** What is announced of a queue has changed. */
+  /** Announces a queue again after its metadata has changed. */
   announce(queue: Queue): void
-  /** Subscribes for a program of this node to a queue that has moved. */
+  /** Subscribes to a queue that has moved, on behalf of an application on this node. */
   follow(queue: string): FollowQueue
-  /** Of the messages that travel together. */
+  /** The size limit of one batch of messages. */
   readonly bytesMax: number
 }
 
 const MESSAGES_AT_ONCE = 200
 const KEYS_AT_ONCE = 2_000
 const RETRY_MS = 1_000
-/** Between two looks whether consumers have acknowledged what they have. */
+/** The interval for checking whether consumers have settled their messages. */
 const LOOK_MS = 100
 /** How often the other node hears that jobs still run here. It waits for `SILENCE_MS` at most. */
 const RUNNING_REPORT_MS = 2_000
@@ -83,7 +89,7 @@ const RUNNING_REPORT_MS = 2_000
 export class QueueTransfer {
   /** The node that gets the messages. It changes if that node returns at another address. */
   target: string
-  /** Resolves when all is there, or the queue stays. */
+  /** Resolves when the transfer is complete, or has been abandoned so that the queue stays here. */
   readonly done: Promise<void>
   readonly #deps: QueueTransferDeps
   readonly #log: LogScope
@@ -93,11 +99,11 @@ export class QueueTransfer {
   readonly #source: string
   readonly #isLasting: boolean
   #sources: QueueSources = { routes: [], schedules: [] }
-  /** Messages have left, and it is not known whether they are there. */
+  /** Whether messages have been sent whose arrival is not confirmed. */
   #isUndecided: boolean
-  /** The transfer does not wait for a target that is away. */
+  /** If true, the transfer does not wait for an unreachable target. */
   #isForced = false
-  /** Since when the other node does not answer, monotonic ms. */
+  /** Since when the target has not been answering, in monotonic milliseconds. */
   #silentSinceMs: number | undefined
   /** The claim of the queue that gets the messages, once this run has seen it. */
   #targetClaim: string | undefined
@@ -105,10 +111,10 @@ export class QueueTransfer {
   #reported: { readonly ids: readonly string[]; readonly atMs: number } = { ids: [], atMs: 0 }
 
   /**
-   * @param isLasting the other queue is in storage: for a while nothing is delivered here if its
-   *   node is away, or a message that was consumed there and repeated by its sender would be
-   *   delivered again
-   * @param isResumed an earlier run of this node has begun with it
+   * @param isLasting Whether the target queue is durable. If so, this queue delivers nothing for a
+   *   while when the target is unreachable. Otherwise a message that was consumed there and
+   *   repeated here by its sender would be delivered twice.
+   * @param isResumed Whether an earlier run of this node started the transfer.
    */
   constructor(
     deps: QueueTransferDeps,
@@ -131,7 +137,10 @@ export class QueueTransfer {
     this.done = this.#run().catch((error: unknown) => this.#failed(error))
   }
 
-  /** What consumers miss because the other node does not answer; undefined: it does. */
+  /**
+   * Describes the messages that are on hold because the target does not answer. It is undefined
+   * while the target answers.
+   */
   get held(): HeldQueue | undefined {
     if (this.#silentSinceMs === undefined) return undefined
     return {
@@ -154,12 +163,12 @@ export class QueueTransfer {
     const moved = entries.find((entry) => claimOf(entry) === this.#targetClaim)
     if (moved === undefined || this.#isDeleted) return
     this.target = moved.node_id
-    // If this cannot be stored, a restart waits for the old address and then decides anew.
+    // If this cannot be stored, a restarted node waits for the old address and then decides again.
     claims.setTarget(this.#queue.name, this.target).catch(() => {})
     announce(this.#queue)
   }
 
-  /** The queue is to serve its consumers, although the other node is away. */
+  /** Makes the queue deliver again even though the target is unreachable. */
   force(): void {
     this.#isForced = true
   }
@@ -177,7 +186,8 @@ export class QueueTransfer {
       is_paused: this.#moves.isPaused,
     }))
     if (begun === 'done') {
-      // Not before: what is published meanwhile would come to neither queue.
+      // Drop the routes and schedules only now. Any earlier, publications would reach neither queue
+      // for a moment.
       this.#sources = queues.takeSources(name)
       if (this.#mayTakeJobs) await this.#sendOutcomes()
       await this.#sendKeys()
@@ -197,7 +207,7 @@ export class QueueTransfer {
     await this.#deps.ask(this.target, this.#about('end'))
   }
 
-  /** Repetitions of messages come to the other node from now on. */
+  /** Sends the repeat keys, because repeated sends go to the target from now on. */
   async #sendKeys(): Promise<void> {
     const keys = this.#moves.senderKeys()
     for (let at = 0; at < keys.length; at += KEYS_AT_ONCE)
@@ -207,7 +217,7 @@ export class QueueTransfer {
       }))
   }
 
-  /** False: the other node does not take them. */
+  /** Sends all messages. Returns false if the target does not accept them. */
   async #sendMessages(): Promise<boolean> {
     const { bytesMax, queues } = this.#deps
     while (!this.#stopping.aborted && !this.#isDeleted) {
@@ -221,20 +231,24 @@ export class QueueTransfer {
         await this.#pause(LOOK_MS)
         continue
       }
-      // Senders on this node find the other queue from now on, or this one might never be empty.
+      // Hide the queue before the last batch, so that local senders use the target queue. Otherwise
+      // this one might never become empty.
       if (this.#moves.isEmptyBut(batch.length)) queues.release(this.#queue.name)
       if (this.#mayTakeJobs && !(await this.#sendJobs(this.#moves.queuedJobs(bytesMax, batch))))
         return false
       const request = { ...this.#about('messages'), messages: batch.map(withoutPayload) }
       const payloads = batch.map(({ message }) => message.payload)
       if ((await this.#answerTo(() => request, payloads)) !== 'done') return false
-      // What cannot be written now is written later.
+      // If the removal cannot be written now, it is retried later.
       await this.#moves.moved(batch).catch(() => {})
     }
     return false
   }
 
-  /** It is false if the other node is known to be of a release without jobs. */
+  /**
+   * Whether the target may accept jobs. It is false only if the target is known to run a release
+   * without job support.
+   */
   get #mayTakeJobs(): boolean {
     const { fabric } = this.#deps
     const offers = fabric.catalog.functionsNamed('queue_job_status')
@@ -242,7 +256,7 @@ export class QueueTransfer {
     return isOffered || fabric.nodeProblem(this.target) !== undefined
   }
 
-  /** Returns false if the other node does not take them. */
+  /** Sends the remaining jobs. Returns false if the target does not accept them. */
   async #sendRemainingJobs(): Promise<boolean> {
     if (this.#mayTakeJobs) return this.#sendJobs(this.#moves.remainingJobs(this.#deps.bytesMax))
     const { blocked, outcomes_kept: outcomes } = this.#queue.jobs.summary()
@@ -280,10 +294,10 @@ export class QueueTransfer {
   }
 
   /**
-   * Asks until there is an answer.
-   * @param requestNow is called for each try.
-   * @returns undefined: the other node is gone, and no message is there that is here, too; or this
-   *   node stops.
+   * Repeats a request until the target replies.
+   * @param requestNow Builds the request for each attempt.
+   * @returns Undefined if the transfer gives up on an unreachable target, if the queue was deleted,
+   *   or if this node is stopping.
    */
   async #answerTo(
     requestNow: () => MoveRequest,
@@ -307,7 +321,7 @@ export class QueueTransfer {
     return undefined
   }
 
-  /** Whether the queue goes on without the other node, which does not answer. */
+  /** Whether the queue should continue without the target, which does not answer. */
   async #givesUp(): Promise<boolean> {
     const { claims, env } = this.#deps
     const nowMs = env.clock.monotonic()
@@ -323,12 +337,12 @@ export class QueueTransfer {
     return this.#isForced
   }
 
-  /** The queue was deleted meanwhile. */
+  /** Whether the queue was deleted during the transfer. */
   get #isDeleted(): boolean {
     return !this.#deps.queues.has(this.#queue)
   }
 
-  /** The queue serves its consumers again. */
+  /** Abandons the transfer, so that the queue delivers to its consumers again. */
   async #stay(): Promise<void> {
     const { announce, claims, queues } = this.#deps
     const { name } = this.#queue
@@ -367,8 +381,8 @@ export class QueueTransfer {
 }
 
 /**
- * Anything else is no answer of the other node: one on the way could not pass on the request, or
- * the answer.
+ * Any other value did not come from the target. It means that an intermediate node could not
+ * forward the request or the reply.
  */
 function isMoveAnswer(answer: unknown): answer is MoveAnswer {
   return (MOVE_ANSWERS as readonly unknown[]).includes(answer)
