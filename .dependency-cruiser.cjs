@@ -29,7 +29,7 @@ const extraEntries = {
     `^src/${anyModule}/system\\.ts$`,
     '^src/systems/coordination/default-group/system\\.ts$',
   ],
-  react: [forNodes],
+  react: [forNodes, '^src/wire/browser\\.ts$'],
   testing: [forNodes],
   debug: ['^src/client-node\\.ts$'],
   cli: ['^src/client-node\\.ts$', '^src/node/definitions\\.ts$'],

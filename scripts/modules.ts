@@ -179,7 +179,7 @@ export const layers: readonly Layer[] = [
   {
     modules: ['react'],
     holds: 'The hooks for React',
-    sees: ['base', 'client'],
+    sees: ['base', 'wire', 'client'],
     isReserved: true,
   },
   {

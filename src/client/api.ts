@@ -19,6 +19,7 @@ import type { CommandInit, ProgramName, RawJson, RequestInit, WaitFor } from '..
 import type { TokenSource } from './auth-token.ts'
 import type { ClientCache } from './cache/cache-api.ts'
 import type { CallTarget } from './call-frame.ts'
+import type { Callable } from './callable.ts'
 import type { Contract } from './contract/contract.ts'
 import type { MessageHeaders } from './headers.ts'
 import type { BatchHandler, ConsumeBatchOptions } from './queue/batch-consumer.ts'
@@ -34,20 +35,6 @@ import type { UntypedWorkflowMethods } from './workflows/workflow-api.ts'
 
 /** The functions a node offers, by name. Declare yours once and pass the type to `connect`. */
 export type Functions = { [name: string]: (...args: unknown[]) => unknown }
-
-export type Callable<F, K extends keyof F> = F[K] extends (...args: infer A) => infer R
-  ? { args: A; result: Whole<Awaited<R>> }
-  : never
-
-/**
- * The result of calling a function. For a generator that returns nothing, this is an array of all
- * the values it yields.
- */
-type Whole<R> = R extends AsyncGenerator<infer Part, infer End> | Generator<infer Part, infer End>
-  ? undefined extends End
-    ? Part[]
-    : End
-  : R
 
 /**
  * The type of the stream for a function: the parts that it yields, and the value that it returns.

@@ -3,7 +3,8 @@
  * that opens connections.
  */
 
-export type { Callable, Client } from './api.ts'
+export type { Client } from './api.ts'
+export type { Callable } from './callable.ts'
 export { connectOptions, contractRule } from './check-options.ts'
 export type * from './contract/api-types.ts'
 export type { ContractChecks } from './contract/checks.ts'

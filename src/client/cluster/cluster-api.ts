@@ -13,7 +13,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { CommandInit, RawJson } from '../../wire/browser.ts'
 import type {
-  Callable,
   CallOptions,
   Client,
   ClientOptions,
@@ -23,6 +22,7 @@ import type {
   Streamed,
   StreamOptions,
 } from '../api.ts'
+import type { Callable } from '../callable.ts'
 import type { MessageHeaders } from '../headers.ts'
 import type { EndpointScore } from './endpoint-score.ts'
 

@@ -7,8 +7,8 @@
  * and history.ts stores them.
  */
 import type { User } from '../../base/index.ts'
-import type { Callable } from '../api.ts'
 import type { CallTarget } from '../call-frame.ts'
+import type { Callable } from '../callable.ts'
 import type {
   FunctionName,
   FunctionsOf,

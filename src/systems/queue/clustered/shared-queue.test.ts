@@ -9,11 +9,12 @@ it('a shared queue with a rate asks its store again when there may be more, and 
   const config = queueConfig('q', { max_deliveries_per_second: 0.5 }, QUEUES_PRESETS.standard.queue)
   let takes = 0
   const store = {
-    take: async () => {
+    fetch: async () => {
       takes++
       return { messages: [], waitSeconds: 2 }
     },
     wake: () => {},
+    jobs: {},
   } as unknown as SharedQueueStore
   const queue = new SharedQueue({
     env,
@@ -39,12 +40,13 @@ it('a message that returns because its subscriber has gone is no failure of cons
   const taken = [{ attempt: 1, body: '["m","q","at_least_once",0,null]\n1' }]
   const failures: unknown[] = []
   const store = {
-    take: async () => ({ messages: taken.splice(0), waitSeconds: 0 }),
+    fetch: async () => ({ messages: taken.splice(0), waitSeconds: 0 }),
     fail: async (_queue: number, _claim: unknown, { detail }: { detail: string }) => {
       failures.push(detail)
       return { isDead: false }
     },
     wake: () => {},
+    jobs: {},
   } as unknown as SharedQueueStore
   const config = queueConfig('q', {}, QUEUES_PRESETS.standard.queue)
   const onDelivered = () => {}

@@ -40,18 +40,13 @@ import {
   WAITS_LISTED,
 } from './job-store.ts'
 import { JobWatchers } from './job-watchers.ts'
-import { SharedSteps } from './shared-steps.ts'
+import { SharedSteps, type SharedStepsQueue } from './shared-steps.ts'
 
 /** What {@link SharedJobs} needs from its queue. */
-export interface SharedJobsQueue {
-  readonly number: number
+export interface SharedJobsQueue extends SharedStepsQueue {
   acknowledge(id: string, consumer: string, attempt: number | undefined): boolean | Promise<boolean>
   /** Acknowledges a message that a consumer has received, with the result in its claim. */
   complete(claim: Claim): Promise<boolean>
-  /** Counts a delivery that has ended because its job was suspended, and wakes all nodes. */
-  suspended(claim: Claim, ms: number): void
-  /** Wakes this node and the others for the queue. */
-  changed(): void
   wakeOtherNodes(): void
 }
 

@@ -1,9 +1,17 @@
 /** The steps of jobs in a queue that nodes share. Migration 40 has the rules. */
-import type { SharedQueueStore } from '../../../storage/index.ts'
+import type { Claim, SharedQueueStore } from '../../../storage/index.ts'
 import type { JobHistoryPage, JobState, Suspension } from '../../../wire/index.ts'
 import type { QueueState } from '../core/queue-state.ts'
-import type { SharedJobsQueue } from './shared-jobs.ts'
 import type { NewSignal, StepClaim, StepStore } from './step-store.ts'
+
+/** What {@link SharedSteps} needs from its queue. */
+export interface SharedStepsQueue {
+  readonly number: number
+  /** Counts a delivery that has ended because its job was suspended, and wakes all nodes. */
+  suspended(claim: Claim, ms: number): void
+  /** Wakes this node and the others for the queue. */
+  changed(): void
+}
 
 /** The poll of every node resumes due jobs. A shorter wait also gets a timer of its own. */
 const TIMED_WAIT_MS_MAX = 1_000
@@ -11,13 +19,13 @@ const TIMED_WAIT_MS_MAX = 1_000
 export class SharedSteps implements StepStore {
   readonly #state: QueueState
   readonly #store: SharedQueueStore['jobs']['steps']
-  readonly #queue: SharedJobsQueue
+  readonly #queue: SharedStepsQueue
   readonly #onDropped: (id: string) => void
 
   constructor(
     state: QueueState,
     store: SharedQueueStore['jobs'],
-    queue: SharedJobsQueue,
+    queue: SharedStepsQueue,
     onDropped: (id: string) => void,
   ) {
     this.#onDropped = onDropped
