@@ -29,7 +29,7 @@ const extraEntries = {
     `^src/${anyModule}/system\\.ts$`,
     '^src/systems/coordination/default-group/system\\.ts$',
   ],
-  react: [forNodes, '^src/wire/browser\\.ts$'],
+  react: [forNodes],
   testing: [forNodes],
   debug: ['^src/client-node\\.ts$'],
   cli: ['^src/client-node\\.ts$', '^src/node/definitions\\.ts$'],

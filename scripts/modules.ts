@@ -179,7 +179,7 @@ export const layers: readonly Layer[] = [
   {
     modules: ['react'],
     holds: 'The hooks for React',
-    sees: ['base', 'wire', 'client'],
+    sees: ['base', 'client'],
     isReserved: true,
   },
   {

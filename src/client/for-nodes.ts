@@ -3,6 +3,7 @@
  * that opens connections.
  */
 
+export { workflowQueue } from '../wire/browser.ts'
 export type { Client } from './api.ts'
 export type { Callable } from './callable.ts'
 export { connectOptions, contractRule } from './check-options.ts'

@@ -1,6 +1,7 @@
 /** Creates the provider and the hooks for one API. */
 import { createContext, createElement, type ReactNode, useContext } from 'react'
 import type { WhereNamed } from '../client/for-nodes.ts'
+import { workflowQueue } from '../client/for-nodes.ts'
 import {
   type Api,
   type Client,
@@ -8,7 +9,6 @@ import {
   InvalidOptionError,
   type Message,
 } from '../client/index.ts'
-import { workflowQueue } from '../wire/browser.ts'
 import type {
   Connection,
   Hooks,
