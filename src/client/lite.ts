@@ -12,8 +12,11 @@ export type { LiteClient, LiteOptions } from './lite-client.ts'
  * Connects to a node. The client takes its types from an API type, as in `connect<Shop>(url)`.
  * @throws {TransportError} If the first connection attempt fails.
  */
-export async function connect<A = unknown>(target: string | LiteOptions): Promise<LiteClient<A>> {
-  const options = typeof target === 'string' ? { url: target } : target
+export async function connect<A = unknown>(
+  target: string | LiteOptions,
+  more?: Omit<LiteOptions, 'url'>,
+): Promise<LiteClient<A>> {
+  const options = { ...more, ...(typeof target === 'string' ? { url: target } : target) }
   const client = new LiteNodeClient(dialNativeWebSocket, options)
   await client.opened
   return client as unknown as LiteClient<A>

@@ -96,6 +96,7 @@ describe('the lite client', () => {
     const { url } = await startSite()
     const client = await open({ url, authToken: () => tokenOf({ id: 'ann', subscribe: ['own'] }) })
     await expect(client.subscribe('sold', () => {})).rejects.toThrow('sold')
+    await (await connect(url, { authToken: tokenOf({ id: 'bob' }) })).close()
     await expect(open({ url })).rejects.toMatchObject({ name: 'AccessDeniedError' })
   })
 

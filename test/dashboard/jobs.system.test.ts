@@ -3,7 +3,14 @@ import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Client, connect } from '../../src/index.ts'
 import { pageFolder } from '../../src/node/management/page-folder.ts'
-import { failJobs, OPERATOR, SECRET, startManaged, startOrder, WAIT } from '../monitoring/job-browser.ts'
+import {
+  failJobs,
+  OPERATOR,
+  SECRET,
+  startManaged,
+  startOrder,
+  WAIT,
+} from '../monitoring/job-browser.ts'
 import { skipBrowser, startChromium } from '../support/chromium.ts'
 import type { MonitoredNode } from '../support/monitored-node.ts'
 import { signIn, unnamed, visit } from './visitor.ts'

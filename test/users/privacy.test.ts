@@ -16,7 +16,12 @@ describePrivacy('over a hop between nodes without credentials', () => twoNodes({
 async function twoNodes(credentials: object): Promise<Fabric> {
   const worker = await createNode({ ...QUIET, ...SYSTEMS, ...credentials })
   await worker.start()
-  const entry = await createNode({ ...QUIET, ...credentials, peers: [worker.url], enableDefaultCache: true })
+  const entry = await createNode({
+    ...QUIET,
+    ...credentials,
+    peers: [worker.url],
+    enableDefaultCache: true,
+  })
   await entry.start()
   await linked(entry, worker)
   return {

@@ -121,6 +121,8 @@ export async function createNode(input: SettingsInput = {}, deps: NodeDeps = {})
     throw new InvalidOptionError(
       'a contract is not a setting: write createNode(settings, { contract })',
     )
+  if (memberAt(input, 'users') !== undefined)
+    throw new InvalidOptionError(`'users' is not a setting: ${USERS_ADVICE}`)
   const declarations = declarationsOf(deps.systems)
   const originOf: SettingOrigin = (path) =>
     (memberAt(input, ...path.map(camelCase)) ?? null) === null ? null : 'the program'
@@ -218,7 +220,15 @@ async function assemble(
   )
 }
 
-function checkDeps({ contract, network, users }: NodeDeps): void {
+const USERS_ADVICE = 'write createNode(settings, { users: { authenticate } })'
+/** A node that ignored one of these would admit everyone whom the application meant to check. */
+const LOGIN_OPTIONS = ['authenticate', 'canSubscribe', 'jwt', 'user', 'userLimits']
+
+function checkDeps(deps: NodeDeps): void {
+  const { contract, network, users } = deps
+  const misplaced = LOGIN_OPTIONS.find((name) => memberAt(deps, name) !== undefined)
+  if (misplaced !== undefined)
+    throw new InvalidOptionError(`createNode has no option '${misplaced}': ${USERS_ADVICE}`)
   if (network === undefined) refuseBun()
   if (contract !== undefined && !contractRule.holds(contract))
     throw new InvalidOptionError(`the contract of a node must be ${contractRule.wanted}`)

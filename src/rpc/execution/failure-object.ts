@@ -42,9 +42,17 @@ export function failureObject(error: unknown, withStack: boolean): RpcErrorObjec
     code: RPC_CODES.executionFailed,
     message: 'RPC execution failed',
     details: typeof stack === 'string' ? `${stack}\n${line}` : line,
-    ...(error instanceof MpregError &&
-      'explanation' in error &&
-      error.explanation !== undefined && { explanation: error.explanation }),
+    ...explanationOf(error),
+  }
+}
+
+/** The value was thrown by the application, so even `instanceof` may throw. */
+function explanationOf(error: unknown): Pick<RpcErrorObject, 'explanation'> {
+  try {
+    const explanation = error instanceof MpregError && 'explanation' in error && error.explanation
+    return explanation ? { explanation } : {}
+  } catch {
+    return {}
   }
 }
 

@@ -66,7 +66,6 @@ export const maxBytes = optional(
   'of the answer, for links on the way that carry less',
 )
 export const localOnly = optional('bool', 'do not ask another node that has the queue', false)
-const ownCluster = optional('str | None', "cluster of the queue; the caller's if left out")
 
 /** This parameter and the next three describe a message that is sent. */
 export const messageTopic = optional(

@@ -98,10 +98,10 @@ describe('a fair queue', () => {
       const watch = new ConsumerWatch({ ...env, queues: () => [queue], nodeId: () => 'a', placeOf })
       send('a', 5)
       const id = (await receive(1))[0]?.message_id ?? ''
-      if (isDone) queue.acknowledge(id, 'w')
+      if (isDone) await queue.acknowledge(id, 'w')
       else queue.extend(id, 'w', { seconds: 900 })
       await env.advance(590_000)
-      if (!isDone) queue.noteProgress(id, 'w', 'half of it')
+      if (!isDone) await queue.noteProgress(id, 'w', 'half of it')
       await env.advance(10_000)
       const facts = factsOfQueue(queue, watch)
       expect([facts.held, facts.unattended_seconds, faultsOf(facts)]).toEqual([4, undefined, []])

@@ -4,7 +4,14 @@ import type { AbsenceFacts, AbsentQueue } from './absence-doctor.ts'
 import { queueDoctor } from './doctor.ts'
 
 const counts = { waiting: 3, in_flight: 0, blocked: 0, dead_letters: 1 }
-const away = { name: 'orders', owner: 'b', state: 'unreachable', since: 0, counts, waiting_jobs: [] }
+const away = {
+  name: 'orders',
+  owner: 'b',
+  state: 'unreachable',
+  since: 0,
+  counts,
+  waiting_jobs: [],
+}
 
 const CASES: Readonly<Record<string, { queue: AbsentQueue; finds: readonly string[] }>> = {
   'a queue whose node is gone': { queue: away, finds: ['critical queue_away b orders'] },
@@ -30,7 +37,9 @@ function findings(queue: AbsentQueue) {
 describe('the doctor on absent queues', () => {
   it.each(Object.entries(CASES))('judges %s', (_name, { finds, queue }) => {
     expect(
-      findings(queue).map(({ code, node, severity, subject }) => `${severity} ${code} ${node} ${subject}`),
+      findings(queue).map(
+        ({ code, node, severity, subject }) => `${severity} ${code} ${node} ${subject}`,
+      ),
     ).toEqual(finds)
   })
 
