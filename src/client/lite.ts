@@ -1,6 +1,6 @@
 /**
  * The entry point `mpreg/lite`: a browser client that only connects, calls and subscribes. It is a
- * third of the size of `mpreg/client`, which has the same methods and throws the same errors.
+ * quarter of the size of `mpreg/client`, which has the same methods and throws the same errors.
  */
 import { dialNativeWebSocket } from '../transport/browser.ts'
 import { type LiteClient, LiteNodeClient, type LiteOptions } from './lite-client.ts'

@@ -99,7 +99,7 @@ describe('a fair queue', () => {
       send('a', 5)
       const id = (await receive(1))[0]?.message_id ?? ''
       if (isDone) await queue.acknowledge(id, 'w')
-      else queue.extend(id, 'w', { seconds: 900 })
+      else await queue.extend(id, 'w', { seconds: 900 })
       await env.advance(590_000)
       if (!isDone) await queue.noteProgress(id, 'w', 'half of it')
       await env.advance(10_000)
