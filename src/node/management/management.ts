@@ -53,7 +53,7 @@ import type { WorkTotals } from './work/work-totals.ts'
  * The timeout for orders. It is generous, because an order may have been executed even if its
  * response is late.
  */
-const ORDER_PATIENCE_MS = 10_000
+const ORDER_TIMEOUT_MS = 10_000
 /** Allowance for clock differences between nodes. */
 const AHEAD_SECONDS = 3_600
 /** Maximum number of problems shown in the explanation of a node. */
@@ -98,7 +98,7 @@ export class NodeManagement {
     const asking = createAsking<SelfAnswers>(queries)
     const patient = createAsking<ActionAnswers>({
       ...queries,
-      patienceMs: ORDER_PATIENCE_MS,
+      patienceMs: ORDER_TIMEOUT_MS,
       // Clear the query cache after each order, so that the next answer shows the change.
       onAsked: asking.forget,
     })

@@ -57,10 +57,10 @@ export interface AskingDeps {
   readonly onAsked?: () => void
 }
 
-const PATIENCE_MS = 2_000
+const QUERY_TIMEOUT_MS = 2_000
 /** How long answers are cached, so that several readers of the same view cost one query. */
-const STANDS_MS = 1_500
-const STANDING_MAX = 500
+const CACHE_TTL_MS = 1_500
+const CACHE_ENTRIES_MAX = 500
 /** Maximum number of nodes queried at once, because each may need a new link. */
 export const ASKED_AT_ONCE_MAX = 50
 const ANSWER_CHARACTERS_MAX = 2_000_000
@@ -71,7 +71,7 @@ export function createAsking<A extends Answers>({
   clock,
   clusterId,
   onAsked = () => {},
-  patienceMs = PATIENCE_MS,
+  patienceMs = QUERY_TIMEOUT_MS,
   random,
 }: AskingDeps): OwnAsking<A> {
   const standing = new Map<
@@ -109,9 +109,9 @@ export function createAsking<A extends Answers>({
     const known = standing.get(key)
     if (known !== undefined && nowMs < known.untilMs) return known.answer
     for (const [old, { untilMs }] of standing)
-      if (nowMs >= untilMs || standing.size >= STANDING_MAX) standing.delete(old)
+      if (nowMs >= untilMs || standing.size >= CACHE_ENTRIES_MAX) standing.delete(old)
     const answer = call(nodeId, name, question)
-    standing.set(key, { untilMs: nowMs + STANDS_MS, answer })
+    standing.set(key, { untilMs: nowMs + CACHE_TTL_MS, answer })
     return answer
   }
 

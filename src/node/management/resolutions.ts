@@ -30,7 +30,7 @@ export function resolutionOf(
     verdict,
     reason: sentence(reason),
     since,
-    candidates: [...Map.groupBy(candidates, likeness).values()].map((alike) =>
+    candidates: [...Map.groupBy(candidates, groupKey).values()].map((alike) =>
       groupOf(alike, nameOf),
     ),
     callers,
@@ -44,7 +44,7 @@ export function resolutionOf(
  * Returns the key by which candidates are grouped. It includes the version, so two versions on one
  * node stay separate.
  */
-function likeness({ chosen, facts, qualifies, reasons }: ExplainedCandidate): string {
+function groupKey({ chosen, facts, qualifies, reasons }: ExplainedCandidate): string {
   const why = reasons.map(({ code, text }) => [code, text])
   return JSON.stringify([chosen, qualifies, facts.version, why])
 }

@@ -52,7 +52,7 @@ function someOfEachCluster(rows: readonly NodeRow[]): readonly NodeRow[] {
  * Returns the nodes to ask for rows: those that announce the capability, appear in locally known
  * rows, or have a related problem.
  */
-function askedFor(
+function nodesToQuery(
   { details, others, problems }: FabricSources,
   { codes, isOfCluster = false }: ListedTable,
   able: ReadonlyMap<string, string>,
@@ -79,7 +79,7 @@ async function rowsOfAll(sources: FabricSources, type: string): Promise<Gathered
   if (table === undefined) return { rows: [], asked: 0, answered: 0 }
   const silent = nodesWith(sources, table.capability)
   const own = rowsHere(details, table, true)
-  const answers = await asking.askAll(askedFor(sources, table, silent, own ?? []), 'rows', type)
+  const answers = await asking.askAll(nodesToQuery(sources, table, silent, own ?? []), 'rows', type)
   const nodes = silent.size
   for (const { nodeId } of answers) silent.delete(nodeId)
   if (own !== undefined) silent.delete(details.nodeId)
@@ -171,7 +171,7 @@ export function systemViews(sources: FabricSources): SystemViews {
           ?.filter(({ of }) => of === 'max')
           .map(({ metric }) => `${name}.${metric}`),
       )
-      return together(question, timelines, (metric) =>
+      return combinedTimeline(question, timelines, (metric) =>
         highest.has(metric.replace(/_per_second$/, '')),
       )
     },
@@ -192,7 +192,7 @@ function isHeld({ candidates }: Resolution): boolean {
  * Combines the timelines of several nodes. The same query yields the same times on every node, so
  * the values line up by index.
  */
-function together(
+function combinedTimeline(
   { metrics, scope }: TimelineQuestion,
   all: readonly Timeline[],
   isHighest: (metric: string) => boolean,

@@ -4,8 +4,8 @@ import type { DatabaseLock } from '../storage.ts'
 import type { Database } from './database.ts'
 
 /** How long the result of a search is reused for other statements that fail. */
-const ANSWER_STANDS_MS = 5_000
-const PATIENCE_MS = 1_000
+const SEARCH_CACHE_MS = 5_000
+const SEARCH_TIMEOUT_MS = 1_000
 
 /**
  * Finds the oldest transaction of another application that either blocks a session of a node, or
@@ -51,7 +51,7 @@ export class Blockers {
   async explain(error: unknown): Promise<StorageError | undefined> {
     if (!isTimeout(error)) return undefined
     const late = Promise.withResolvers<undefined>()
-    const timer = setTimeout(() => late.resolve(undefined), PATIENCE_MS)
+    const timer = setTimeout(() => late.resolve(undefined), SEARCH_TIMEOUT_MS)
     const blocker = await Promise.race([this.#search(), late.promise])
     clearTimeout(timer)
     if (blocker === undefined) return undefined
@@ -76,7 +76,7 @@ export class Blockers {
 
   #search(): Promise<Blocker | undefined> {
     const nowMs = performance.now()
-    if (this.#latest !== undefined && nowMs - this.#latest.atMs <= ANSWER_STANDS_MS)
+    if (this.#latest !== undefined && nowMs - this.#latest.atMs <= SEARCH_CACHE_MS)
       return this.#latest.blocker
     const search = this.#find()
       .catch(() => undefined)

@@ -3,7 +3,7 @@ import { StorageError, type StorageErrorCode } from '../errors.ts'
 
 const URL_SETTING = 'database_url or persistence_config.postgres_url'
 
-interface Trouble {
+interface Diagnosis {
   readonly code: StorageErrorCode
   /** The part of the error message that follows the name of the database. */
   readonly text: string
@@ -15,7 +15,7 @@ interface Trouble {
  */
 export function sharedError(error: unknown, place: string): unknown {
   if (error instanceof StorageError || !(error instanceof Error)) return error
-  const trouble = 'severity' in error ? troubleOfAnswer(error) : troubleOfConnection(error)
+  const trouble = 'severity' in error ? diagnoseServerError(error) : diagnoseConnectionError(error)
   if (trouble === undefined) return error
   return new StorageError(trouble.code, `${place} ${trouble.text}`, { cause: error })
 }
@@ -25,7 +25,7 @@ export function sharedError(error: unknown, place: string): unknown {
  * https://www.postgresql.org/docs/current/errcodes-appendix.html
  * @returns Undefined if the error indicates a bug in this code.
  */
-function troubleOfAnswer(error: Error): Trouble | undefined {
+function diagnoseServerError(error: Error): Diagnosis | undefined {
   const { message } = error
   const code = String((error as { readonly code?: unknown }).code)
   if (code.startsWith('28') || code === '3D000') {
@@ -55,10 +55,10 @@ function troubleOfAnswer(error: Error): Trouble | undefined {
       text: `cannot be used now (${message}): ${URL_SETTING} must lead to the server that takes writes`,
     }
   // 55P03: another session held a lock for longer than the server lets a statement wait.
-  return /^(?:08|40|53|55P03|57|58)/.test(code) ? away(message) : undefined
+  return /^(?:08|40|53|55P03|57|58)/.test(code) ? unavailable(message) : undefined
 }
 
-function troubleOfConnection(error: Error): Trouble {
+function diagnoseConnectionError(error: Error): Diagnosis {
   const code = String((error as { readonly code?: unknown }).code ?? '')
   const message = error.message || code
   if (/CERT|SIGNATURE/.test(code))
@@ -76,10 +76,10 @@ function troubleOfConnection(error: Error): Trouble {
       code: 'storage_unavailable',
       text: `cannot be reached (${message}): see the files and the socket that ${URL_SETTING} names`,
     }
-  return away(message)
+  return unavailable(message)
 }
 
-function away(message: string): Trouble {
+function unavailable(message: string): Diagnosis {
   return {
     code: 'storage_unavailable',
     text: `cannot be used now (${message}): see whether it runs, and whether ${URL_SETTING} names it`,

@@ -127,7 +127,7 @@ export class Alerts {
     const cluster = this.#clusterState(record.cluster_id)
     for (const state of cluster.metrics) {
       const value = record[state.metric]
-      if (typeof value === 'number' && Number.isFinite(value)) this.#judge(cluster, state, value)
+      if (typeof value === 'number' && Number.isFinite(value)) this.#evaluate(cluster, state, value)
     }
   }
 
@@ -259,12 +259,12 @@ export class Alerts {
     }
   }
 
-  #judge(cluster: ClusterState, state: MetricState, value: number): void {
-    if (state.metric === 'throughput_rps') this.#judgeDrop(cluster, state, value)
+  #evaluate(cluster: ClusterState, state: MetricState, value: number): void {
+    if (state.metric === 'throughput_rps') this.#evaluateDrop(cluster, state, value)
     else this.#enter(cluster, state, value, this.#thresholds[state.metric], 1)
   }
 
-  #judgeDrop(cluster: ClusterState, state: MetricState, value: number): void {
+  #evaluateDrop(cluster: ClusterState, state: MetricState, value: number): void {
     const limits = cluster.baseline.limits()
     if (typeof limits !== 'string') this.#enter(cluster, state, value, limits, DROP_CHECKS)
     else {

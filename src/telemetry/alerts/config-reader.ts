@@ -34,7 +34,7 @@ export class ConfigReader {
   readonly path: readonly (string | number)[]
   readonly #fields: Readonly<Record<string, unknown>>
   readonly #problems: ConfigProblem[]
-  readonly #asked = new Set<string>()
+  readonly #readKeys = new Set<string>()
 
   constructor(value: unknown, problems: ConfigProblem[], path: readonly (string | number)[] = []) {
     this.path = path
@@ -119,8 +119,8 @@ export class ConfigReader {
   /** Reports every key that has not been read as unknown. Call this method last. */
   refuseOthers(): void {
     for (const key of this.keys()) {
-      if (this.#asked.has(key)) continue
-      const nearest = nearestName(key, [...this.#asked])
+      if (this.#readKeys.has(key)) continue
+      const nearest = nearestName(key, [...this.#readKeys])
       this.report(
         key,
         'settings_unknown_key',
@@ -139,7 +139,7 @@ export class ConfigReader {
   }
 
   #raw(key: string): unknown {
-    this.#asked.add(key)
+    this.#readKeys.add(key)
     return Object.hasOwn(this.#fields, key) ? (this.#fields[key] ?? undefined) : undefined
   }
 

@@ -91,7 +91,7 @@ export class Dispatcher {
   trigger(channelId: string, alert: Alert, aggregate: AlertAggregate | null): void {
     const outlet = this.#admit(channelId, alert)
     if (outlet === undefined) return
-    const notification = this.#word(outlet, 'trigger', alert, aggregate)
+    const notification = this.#format(outlet, 'trigger', alert, aggregate)
     if (this.#backends[outlet.channel.backend]?.keepsIncidents !== true) {
       void this.#send(outlet, notification)
       return
@@ -110,7 +110,7 @@ export class Dispatcher {
       return
     const outlet = this.#admit(channelId, alert)
     if (outlet !== undefined)
-      void this.#send(outlet, this.#word(outlet, 'trigger', alert, aggregate))
+      void this.#send(outlet, this.#format(outlet, 'trigger', alert, aggregate))
   }
 
   /**
@@ -127,7 +127,7 @@ export class Dispatcher {
       const ends = async (arrived: Promise<boolean>): Promise<void> => {
         if (await arrived) this.incidents.resolved(channelId, alert)
       }
-      await ends(this.#send(outlet, this.#word(outlet, 'resolve', alert, aggregate), ends))
+      await ends(this.#send(outlet, this.#format(outlet, 'resolve', alert, aggregate), ends))
     }
     const opened = [...this.incidents.take(alert.alert_id)]
     await Promise.all(opened.map(([channelId, isOpen]) => end(channelId, isOpen)))
@@ -167,7 +167,7 @@ export class Dispatcher {
     return undefined
   }
 
-  #word(
+  #format(
     outlet: Outlet,
     action: AlertNotification['action'],
     alert: Alert,

@@ -46,7 +46,7 @@ export class Notifier {
   readonly #dispatcher: Dispatcher
   readonly #escalations: Escalations
   readonly #aggregation: Aggregation
-  readonly #complaints: OncePer
+  readonly #throttledLog: OncePer
   /** The alerts that are neither acknowledged nor resolved. */
   readonly #active = new Map<string, Alert>()
   /** Aggregates whose escalation has begun. */
@@ -76,7 +76,7 @@ export class Notifier {
     this.#aggregation = new Aggregation(env, this.#config.aggregation_window_seconds, (report) =>
       this.#notifyAggregate(report),
     )
-    this.#complaints = logOncePer({ clock: env.clock, intervalMs: COMPLAINT_LOG_MS })
+    this.#throttledLog = logOncePer({ clock: env.clock, intervalMs: COMPLAINT_LOG_MS })
   }
 
   /** Handles one alert lifecycle event and returns immediately. */
@@ -165,7 +165,7 @@ export class Notifier {
     }
     const targets = this.#targetsOf(alert)
     if (targets.length === 0) {
-      this.#complaints.log(`unrouted ${alert.metric_name}`, (more) =>
+      this.#throttledLog.log(`unrouted ${alert.metric_name}`, (more) =>
         this.#log.warn(
           `No routing rule sends alert ${alert.alert_id} anywhere: add a rule that matches it${more}`,
         ),
@@ -186,7 +186,7 @@ export class Notifier {
       notify(channels)
     })
     if (isScheduled) return
-    this.#complaints.log('escalation', (more) =>
+    this.#throttledLog.log('escalation', (more) =>
       this.#log.error(
         `Alert ${subjectId} will not escalate, because too many others do: acknowledge those that are looked after${more}`,
       ),

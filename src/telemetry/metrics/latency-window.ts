@@ -44,7 +44,7 @@ export class LatencyWindow {
       return
     }
     this.#waiting[this.#waitingCount++] = latencyMs
-    if (this.#waitingCount === WAITING_MAX) this.#settle()
+    if (this.#waitingCount === WAITING_MAX) this.#flush()
   }
 
   /** @param nowMs The time of the last latency in the batch. */
@@ -56,7 +56,7 @@ export class LatencyWindow {
   /** Returns a new histogram of the last five minutes, minus at most one slot. */
   recent(nowMs: number): Histogram {
     this.#moveTo(nowMs)
-    this.#settle()
+    this.#flush()
     const merged = new Histogram()
     for (const slot of this.#slots) if (slot.count > 0) merged.merge(slot)
     return merged
@@ -64,7 +64,7 @@ export class LatencyWindow {
 
   /** Returns a new histogram of all latencies since startup. */
   lifetime(): Histogram {
-    this.#settle()
+    this.#flush()
     const merged = new Histogram()
     merged.merge(this.#ended)
     merged.merge(this.#current)
@@ -74,7 +74,7 @@ export class LatencyWindow {
   #moveTo(nowMs: number): void {
     const slot = Math.floor(nowMs / this.#slotMs)
     if (slot <= this.#latest) return
-    this.#settle()
+    this.#flush()
     this.#ended.merge(this.#current)
     for (
       let passed = Math.max(this.#latest + 1, slot - this.#slots.length + 1);
@@ -88,7 +88,7 @@ export class LatencyWindow {
     this.#current = this.#slots[slot % this.#slots.length] as Histogram
   }
 
-  #settle(): void {
+  #flush(): void {
     for (let i = 0; i < this.#waitingCount; i++) this.#current.record(this.#waiting[i] as number)
     this.#waitingCount = 0
   }

@@ -6,7 +6,7 @@ import { type Conclusion, EVIDENCE_MAX } from '../doctor/conclusions.ts'
 import type { Suspicion } from '../doctor/finding.ts'
 
 /** Minimum size of a group. Fewer faults are listed individually. */
-const MANY = 10
+const GROUP_SIZE_MIN = 10
 const NAMED = 3
 
 /** A conclusion that replaces a group of similar ones, with the faults of that group. */
@@ -25,7 +25,7 @@ export function crowded(conclusions: readonly Conclusion[]): Crowd[] {
   )
   return conclusions.flatMap((one): Crowd[] => {
     const all = one.fault.many === undefined ? undefined : alike.get(one.fault.code)
-    if (all === undefined || all.length < MANY) return [{ ...one, members: [] }]
+    if (all === undefined || all.length < GROUP_SIZE_MIN) return [{ ...one, members: [] }]
     return all[0] === one ? [crowdOf(all)] : []
   })
 }

@@ -101,9 +101,9 @@ export class ProblemBook {
    * When each metric alert or symptom was last explained by a problem, in Unix seconds, by fault
    * id.
    */
-  readonly #figures = new Map<string, number>()
+  readonly #symptomsExplainedAt = new Map<string, number>()
   /** When each node was last unreachable, in Unix seconds. */
-  readonly #missed = new Map<string, number>()
+  readonly #unreachableAt = new Map<string, number>()
   /** The ended problems, in the order in which they ended. */
   #past: Entry[] = []
   readonly #observers = new Set<(problem: Problem) => void>()
@@ -382,8 +382,8 @@ export class ProblemBook {
     const id = faultId(fault)
     if (isDegradation(fault) && (this.#present.has(id) || this.#explained.has(id))) return false
     const explainedAt = Math.max(
-      this.#figures.get(faultId(fault)) ?? 0,
-      this.#missed.get(fault.node) ?? 0,
+      this.#symptomsExplainedAt.get(faultId(fault)) ?? 0,
+      this.#unreachableAt.get(fault.node) ?? 0,
     )
     const { seenAt = [] } = fault
     const lastAt = seenAt.length === 0 ? this.#clock.wall() : Math.max(...seenAt)
@@ -397,10 +397,11 @@ export class ProblemBook {
     const now = this.#clock.wall()
     const found = crowded(conclusions(suspicions))
     for (const { consequences } of found)
-      for (const one of consequences) if (vagueness(one) > 0) this.#figures.set(faultId(one), now)
+      for (const one of consequences)
+        if (vagueness(one) > 0) this.#symptomsExplainedAt.set(faultId(one), now)
     for (const { refutedBy = [] } of suspicions)
-      for (const id of refutedBy) this.#missed.set(id, now)
-    for (const known of [this.#figures, this.#missed])
+      for (const id of refutedBy) this.#unreachableAt.set(id, now)
+    for (const known of [this.#symptomsExplainedAt, this.#unreachableAt])
       for (const [key, at] of known) if (now - at > FLICKER_SECONDS) known.delete(key)
     return found.filter((one) => !this.#isAftermath(one)).slice(0, PRESENT_MAX)
   }

@@ -96,7 +96,7 @@ class OtlpRecorder implements SpanRecorder {
   }
 
   /** Returns the position of a new span in its trace, or undefined if that trace is not sampled. */
-  #placeUnder(parent: TraceContext | RecordedSpan | undefined): Place | undefined {
+  #placeUnder(parent: TraceContext | RecordedSpan | undefined): SpanPosition | undefined {
     if (parent instanceof OtlpSpan) {
       return {
         traceId: parent.traceId,
@@ -129,7 +129,7 @@ class OtlpSpan implements RecordedSpan {
   #spanId: string | undefined
   #endedAt = 0
   #failure: string | undefined
-  readonly #place: Place
+  readonly #place: SpanPosition
   readonly #name: string
   readonly #init: SpanInit
   readonly #startedAt: number
@@ -137,7 +137,13 @@ class OtlpSpan implements RecordedSpan {
 
   readonly #recorder: OtlpRecorder
 
-  constructor(recorder: OtlpRecorder, place: Place, name: string, init: SpanInit, at: number) {
+  constructor(
+    recorder: OtlpRecorder,
+    place: SpanPosition,
+    name: string,
+    init: SpanInit,
+    at: number,
+  ) {
     this.#recorder = recorder
     this.#place = place
     this.#name = name
@@ -200,7 +206,7 @@ class OtlpSpan implements RecordedSpan {
 }
 
 /** The position of a span in its trace. */
-interface Place {
+interface SpanPosition {
   /** Undefined for a new trace whose id has not been generated yet. */
   traceId: string | undefined
   readonly parentId: string | undefined

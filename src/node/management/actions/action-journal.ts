@@ -9,7 +9,7 @@ import { intactEntries, type KeyValueStore, type Promised } from '../../../stora
 import { errorLine } from '../../../wire/index.ts'
 import { type ActionOrder, type Done, isRefused, type Outcome, refused } from './order.ts'
 
-interface Kept {
+interface StoredOrder {
   /**
    * The order. Once it is done, it is stored without its input, which can name thousands of
    * messages.
@@ -73,7 +73,7 @@ export class ActionJournal {
   async open(keys: Keys, resume: Resume): Promise<void> {
     this.#keys = keys
     const nowMs = this.#clock.wall() * 1000
-    const kept = await intactEntries<Kept>(keys, NAMESPACE, nowMs, this.#log)
+    const kept = await intactEntries<StoredOrder>(keys, NAMESPACE, nowMs, this.#log)
     for (const { key, value } of kept.sort((a, b) => a.value.order.at - b.value.order.at)) {
       const { content, done, order, plan } = value
       const untilMs = order.at * 1000 + DAY_MS - nowMs + this.#clock.monotonic()
@@ -114,27 +114,27 @@ export class ActionJournal {
     return isRefused(outcome) ? outcome : { ...outcome, is_repeated: true }
   }
 
-  async #begin(key: string, begun: Kept, work: Work): Promise<Outcome> {
+  async #begin(key: string, begun: StoredOrder, work: Work): Promise<Outcome> {
     if (this.#keys === undefined) return this.#end(key, begun, work.run)
     const planned = await work.plan?.()
     // Store a plan even if the preview was refused. Whatever was missing, such as another node's
     // queue, may appear before the action runs.
     const kept = { ...begun, plan: planned === undefined ? null : planOf(begun.order, planned) }
-    await this.#keep(key, kept)
+    await this.#persist(key, kept)
     return this.#end(key, kept, work.run)
   }
 
-  async #end(key: string, begun: Kept, run: () => Promise<Outcome>): Promise<Outcome> {
+  async #end(key: string, begun: StoredOrder, run: () => Promise<Outcome>): Promise<Outcome> {
     const outcome = await run()
     // An order without a key cannot be repeated, so its result is not kept.
     if (isRefused(outcome) || begun.order.key === null) {
       this.#entries.delete(key)
-      await this.#keep(key, undefined)
+      await this.#persist(key, undefined)
       return outcome
     }
     const order = { ...begun.order, input: {} }
     const details = outcome.is_secret === true ? {} : outcome.details
-    await this.#keep(key, { ...begun, order, done: { ...outcome, details } })
+    await this.#persist(key, { ...begun, order, done: { ...outcome, details } })
     return outcome
   }
 
@@ -143,7 +143,7 @@ export class ActionJournal {
    * an operator may be trying to free a full disk.
    * @param kept The entry, or undefined to remove it.
    */
-  async #keep(key: string, kept: Kept | undefined): Promise<void> {
+  async #persist(key: string, kept: StoredOrder | undefined): Promise<void> {
     try {
       if (kept === undefined) await this.#keys?.remove(NAMESPACE, key)
       else {

@@ -223,20 +223,20 @@ export class ActionOrders {
     const nodes = await this.#nodesFor(action, order)
     if ('refusal' in nodes) {
       if (!order.dry_run) await runner.record(order, nodes)
-      return order.subject === 'node' ? inName(order.name, nodes) : nodes
+      return order.subject === 'node' ? withNamePrefix(order.name, nodes) : nodes
     }
     const outcomes = await Promise.all(
       nodes.map(async (node) => {
         const here = { ...order, node_id: node }
         const outcome = await (node === nodeId ? runner.carryOut(here) : this.#send(here))
-        const named = inName(targets.nameOf(node), outcome)
+        const named = withNamePrefix(targets.nameOf(node), outcome)
         // With several nodes, prefix each summary with the name of its node.
         return nodes.length === 1 || isRefused(named)
           ? named
           : { ...named, summary: `${targets.nameOf(node)}: ${named.summary}` }
       }),
     )
-    const outcome = together(outcomes)
+    const outcome = combinedOutcome(outcomes)
     // A refused order may go to other nodes when it is repeated.
     if (isRefused(outcome) && !outcomes.some(isUnknown)) this.#nodesByKey.delete(order.key ?? '')
     const isRepeated = !isRefused(outcome) && outcome.is_repeated === true
@@ -311,7 +311,7 @@ function isUnknown(outcome: Outcome): boolean {
 }
 
 /** Prefixes the message of a refusal with the name of the node that refused. */
-function inName(name: string, outcome: Outcome): Outcome {
+function withNamePrefix(name: string, outcome: Outcome): Outcome {
   if (!isRefused(outcome)) return outcome
   const { refusal } = outcome
   return { refusal: { ...refusal, message: `${name}: ${refusal.message}` } }
@@ -321,7 +321,7 @@ function inName(name: string, outcome: Outcome): Outcome {
  * Combines the outcomes for separate targets with the same name. The order counts as done if it
  * succeeded for any of them.
  */
-function together(outcomes: readonly Outcome[]): Outcome {
+function combinedOutcome(outcomes: readonly Outcome[]): Outcome {
   const [first] = outcomes as readonly [Outcome]
   if (outcomes.length === 1) return first
   const done = outcomes.filter((outcome): outcome is Done => !isRefused(outcome))

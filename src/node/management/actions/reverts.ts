@@ -56,12 +56,12 @@ export function revertCommand(deps: RevertsDeps): ManagementCommand {
           404,
           `no node that answers has a record ${id} among its latest: mpreg audit list shows them`,
         )
-      const found = wayBack(record, records.slice(0, at))
+      const found = undoCallFor(record, records.slice(0, at))
       if ('why' in found) {
         if (!isDryRun(asked.query.dry_run)) await refuse(asked, found.why)
         throw new RequestRefusal(409, found.why)
       }
-      return takeBack(deps, asked, id, found.call)
+      return runUndo(deps, asked, id, found.call)
     },
     denied: (asked, why) => void refuse(asked, why),
   }
@@ -73,7 +73,7 @@ type Refused = Pick<ManagementOrder, 'actor' | 'address' | 'params'>
  * Returns the call that undoes a record, or the reason why it cannot be undone.
  * @param after The later records, newest first.
  */
-function wayBack(
+function undoCallFor(
   record: AuditRecord,
   after: readonly AuditRecord[],
 ): { readonly call: ActionCall } | { readonly why: string } {
@@ -97,7 +97,7 @@ function wayBack(
  * Runs the undo action. Rejects with `RequestRefusal` if it is refused or there is nothing left to
  * undo.
  */
-async function takeBack(
+async function runUndo(
   { orders, table, targets }: RevertsDeps,
   asked: ManagementOrder,
   id: string,

@@ -10,7 +10,7 @@ export interface StorySources {
   noted(id: string): Omit<CallRow, 'node_id'> | undefined
 }
 
-interface About {
+interface EventMetadata {
   readonly kind?: string
   readonly subject?: string
   readonly target_node?: string
@@ -28,7 +28,7 @@ export function storyOf(sources: StorySources, id: string): CallStory | undefine
     .filter(({ event_type: type }) => type !== 'request_start')
     .map((event): CallSpan => {
       const { error_message: error, event_type: type, latency_ms: ms, timestamp } = event
-      const about = event.metadata as About
+      const about = event.metadata as EventMetadata
       // Work on another node is represented by the time that its response took.
       const where = about.target_node ?? nodeId
       return {
@@ -54,15 +54,18 @@ export function ranOn(
   { eventsOf, nodeId }: Pick<StorySources, 'eventsOf' | 'nodeId'>,
   { id, outcome }: Pick<CallRow, 'id' | 'outcome'>,
 ): string | null {
-  const hop = eventsOf(id).findLast(({ metadata }) => (metadata as About).target_node !== undefined)
+  const hop = eventsOf(id).findLast(
+    ({ metadata }) => (metadata as EventMetadata).target_node !== undefined,
+  )
   return (
-    (hop?.metadata as About | undefined)?.target_node ?? (outcome === 'refused' ? null : nodeId)
+    (hop?.metadata as EventMetadata | undefined)?.target_node ??
+    (outcome === 'refused' ? null : nodeId)
   )
 }
 
 function nameOfSpan(
   type: MonitoringEvent['event_type'],
-  { commands, kind, queue, subject, topic }: About,
+  { commands, kind, queue, subject, topic }: EventMetadata,
   fun: string | undefined,
 ): string {
   if (type === 'request_complete') return subject || fun || 'request'

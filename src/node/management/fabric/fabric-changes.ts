@@ -44,7 +44,7 @@ interface KnownNode {
 }
 
 const NAMESPACE = 'changes'
-const LOOK_MS = 5_000
+const CHECK_INTERVAL_MS = 5_000
 /**
  * Node starts up to this long before this node's own start are recorded, which covers this node and
  * those started together with it.
@@ -97,9 +97,9 @@ export class FabricChanges {
     this.#keys = storage?.keys
     this.#stops.push(
       this.#deps.problems.observe((problem) => this.#noteAcknowledgement(problem)),
-      this.#deps.env.timers.every(LOOK_MS, () => {
-        this.#lookAtNodes()
-        this.#lookAtLinks()
+      this.#deps.env.timers.every(CHECK_INTERVAL_MS, () => {
+        this.#checkNodes()
+        this.#checkLinks()
       }),
     )
   }
@@ -176,7 +176,7 @@ export class FabricChanges {
       this.#noteNode('node_undrained', row, 'takes work again', 'nodes take work again')
   }
 
-  #lookAtNodes(): void {
+  #checkNodes(): void {
     const before = this.#nodes
     this.#nodes = new Map(
       this.#deps.table.rows().map((row) => [
@@ -199,7 +199,7 @@ export class FabricChanges {
     }
   }
 
-  #lookAtLinks(): void {
+  #checkLinks(): void {
     for (const edge of this.#deps.edges()) {
       const { known_by, source_cluster: source, status, target_cluster: target } = edge
       const key = `${source}\n${target}`

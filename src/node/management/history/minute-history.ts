@@ -23,7 +23,7 @@ export interface MinuteHistoryLimits {
 const A_DAY: MinuteHistoryLimits = { minutes: 1_440, subjectsMax: 256 }
 const METRICS_MAX = 8
 
-interface Kept {
+interface SubjectColumns {
   readonly since: number
   readonly columns: Map<string, Float32Array>
   /** The last minute for which values were added. */
@@ -35,13 +35,13 @@ export function createMinuteHistory(
   { minutes: length, subjectsMax }: MinuteHistoryLimits = A_DAY,
 ) {
   const times = new Float64Array(length)
-  const kept = new Map<string, Kept>()
+  const kept = new Map<string, SubjectColumns>()
   let minutes = 0
 
-  function keptOf(subject: string): Kept | undefined {
+  function keptOf(subject: string): SubjectColumns | undefined {
     const known = kept.get(subject)
     if (known !== undefined || kept.size >= subjectsMax) return known
-    const added: Kept = { since: clock.wall(), columns: new Map(), last: minutes }
+    const added: SubjectColumns = { since: clock.wall(), columns: new Map(), last: minutes }
     kept.set(subject, added)
     return added
   }
@@ -55,7 +55,7 @@ export function createMinuteHistory(
   }
 
   /** Returns the column of a metric, or undefined if the limit on metrics has been reached. */
-  function columnOf({ columns }: Kept, metric: string): Float32Array | undefined {
+  function columnOf({ columns }: SubjectColumns, metric: string): Float32Array | undefined {
     const known = columns.get(metric)
     if (known !== undefined || columns.size >= METRICS_MAX) return known
     const added = new Float32Array(length).fill(Number.NaN)

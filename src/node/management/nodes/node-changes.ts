@@ -9,7 +9,7 @@ import type { FollowedEvents } from '../events.ts'
 import type { NodeTable } from './node-table.ts'
 import { VITALS } from './vitals.ts'
 
-const LOOK_MS = 1_000
+const CHECK_INTERVAL_MS = 1_000
 /** Limits the size of an event to what a reader can handle at once. */
 const ROWS_PER_EVENT_MAX = 100
 /** If more rows than this have changed, readers are told to reload the list instead. */
@@ -79,7 +79,7 @@ export function followNodes(timers: Timers, events: FollowedEvents, table: NodeT
 
   events.onFollowed(() => {
     known = table.byId()
-    cancel ??= timers.every(LOOK_MS, look)
+    cancel ??= timers.every(CHECK_INTERVAL_MS, look)
   })
 
   return stop

@@ -31,7 +31,7 @@ export interface NodeTableDeps {
   problems(): readonly Problem[]
 }
 
-const STANDS_MS = 1_000
+const CACHE_TTL_MS = 1_000
 /**
  * How long an unreachable node stays listed. This is the same as for a node that was declared dead.
  */
@@ -57,7 +57,7 @@ interface Judgement {
 export class NodeTable {
   readonly #deps: NodeTableDeps
 
-  #standing: readonly NodeRow[] = []
+  #sortedRows: readonly NodeRow[] = []
   #order: readonly string[] = []
   #byId: ReadonlyMap<string, NodeRow> = new Map()
   /** The reports from which {@link byId} was computed. */
@@ -71,7 +71,7 @@ export class NodeTable {
   /** Returns the rows, sorted by node id. */
   rows(): readonly NodeRow[] {
     this.#current()
-    return this.#standing
+    return this.#sortedRows
   }
 
   /** Returns the rows by node id. Each recomputation creates a new map. */
@@ -113,7 +113,7 @@ export class NodeTable {
     // as long as everything else here.
     if (this.#order.length !== rows.size || this.#order.some((id) => !rows.has(id)))
       this.#order = [...rows.keys()].sort()
-    this.#standing = this.#order.map((id) => rows.get(id) as NodeRow)
+    this.#sortedRows = this.#order.map((id) => rows.get(id) as NodeRow)
   }
 
   /**
@@ -167,7 +167,7 @@ export class NodeTable {
     const problem_id = trouble?.problem.id ?? null
     const isSame =
       before !== undefined &&
-      saysTheSame(this.#reports.get(id), report) &&
+      isSameReport(this.#reports.get(id), report) &&
       before.last_seen === last_seen &&
       before.status === status &&
       before.reason === reason &&
@@ -191,7 +191,7 @@ export class NodeTable {
   #current(): void {
     const nowMs = this.#deps.clock.monotonic()
     if (nowMs < this.#untilMs) return
-    this.#untilMs = nowMs + STANDS_MS
+    this.#untilMs = nowMs + CACHE_TTL_MS
     this.#compute()
   }
 }
@@ -199,7 +199,7 @@ export class NodeTable {
 /**
  * Returns whether two reports are equal. Vitals with the same timestamp are assumed to be equal.
  */
-function saysTheSame(a: NodeReport = NOTHING, b: NodeReport = NOTHING): boolean {
+function isSameReport(a: NodeReport = NOTHING, b: NodeReport = NOTHING): boolean {
   return (
     a.observedAt === b.observedAt &&
     a.name === b.name &&

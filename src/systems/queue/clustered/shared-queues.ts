@@ -56,13 +56,13 @@ export interface SharedQueuesDeps extends Omit<QueuesDeps, 'sharing' | 'storage'
 
 /** The interval at which delivery counts are reported and read. */
 const SERVED_MS = 3_000
-const TIDY_MS = 10_000
+const PRUNE_MS = 10_000
 /** The maximum number of consumers per queue that are counted by name in one reporting interval. */
 const CONSUMERS_COUNTED = 100
 /** The minimum interval between two polls of all queues. */
-const LOOK_MS = 500
+const POLL_MS = 500
 /** The maximum fraction of its time that a node spends polling. */
-const LOOK_SHARE = 0.1
+const POLL_SHARE = 0.1
 /** The maximum fraction of time for which a node may keep the database busy counting jobs. */
 const COUNT_SHARE = 0.01
 const LOG_INTERVAL_MS = 10_000
@@ -96,7 +96,7 @@ class SharedQueues {
    */
   #delivered = new Map<number, Map<string, number>>()
   readonly #cancels = new Set<Cancel>()
-  #looking = Promise.resolve()
+  #reloading = Promise.resolve()
   /** The look that has not begun yet. It serves every caller that asks until then. */
   #nextLook: Promise<void> | undefined
   /** The latest wait for each queue that a caller has asked for, and that was unknown here. */
@@ -146,7 +146,7 @@ class SharedQueues {
       return false
     }
     const isNew = await this.#store.define(name, JSON.stringify(config))
-    await this.#look()
+    await this.#reload()
     if (isNew)
       this.#log.info(
         `queue made name=${name} type=${config.queue_type} max_size=${config.max_size}`,
@@ -157,7 +157,7 @@ class SharedQueues {
   /** See {@link AnyQueueChanges.update}. */
   async update(name: string, given: OptionsToSet): Promise<QueueOptionChanges | undefined> {
     for (;;) {
-      await this.#look()
+      await this.#reload()
       const [queue, stored] = [this.#queues.get(name), this.#appliedConfigs.get(name)]
       if (queue === undefined || stored === undefined || this.#isClosed) return undefined
       const config = updatedConfig(name, given(queue.config), queue.config)
@@ -169,14 +169,14 @@ class SharedQueues {
       const text = JSON.stringify({ ...JSON.parse(stored), ...Object.fromEntries(set) })
       // This fails only if another node has just changed the options, so the loop makes progress.
       if (!(await this.#store.redefine(queue.number, stored, text))) continue
-      await this.#look()
+      await this.#reload()
       return changes
     }
   }
 
   async remove(name: string): Promise<boolean> {
     const wasThere = await this.#store.drop(name)
-    await this.#look()
+    await this.#reload()
     return wasThere
   }
 
@@ -202,7 +202,7 @@ class SharedQueues {
     const queue = this.#queues.get(name)
     const wasThere =
       queue !== undefined && (await this.#store.route(queue.number, pattern, null, null))
-    await this.#look()
+    await this.#reload()
     return wasThere
   }
 
@@ -219,14 +219,14 @@ class SharedQueues {
       dueMs: Math.round(due_at * 1000),
       body: JSON.stringify(init),
     })
-    await this.#look()
+    await this.#reload()
     return this.#schedules.of(name).find((one) => one.name === init.name)
   }
 
   async unschedule(name: string, schedule: string): Promise<boolean> {
     const queue = this.#queues.get(name)
     const wasThere = queue !== undefined && (await this.#store.unschedule(queue.number, schedule))
-    await this.#look()
+    await this.#reload()
     return wasThere
   }
 
@@ -264,10 +264,10 @@ class SharedQueues {
       for (const one of replaced) this.#numbered(one.queue)?.engine.replaced(one)
     })
     this.#cancels.add(env.timers.every(SERVED_MS, () => void this.#reportDeliveries()))
-    this.#cancels.add(env.timers.every(TIDY_MS, () => void shared.prune().catch(() => {})))
-    this.#cancels.add(env.timers.every(TIDY_MS, () => void this.#reviewJobs()))
+    this.#cancels.add(env.timers.every(PRUNE_MS, () => void shared.prune().catch(() => {})))
+    this.#cancels.add(env.timers.every(PRUNE_MS, () => void this.#reviewJobs()))
     void this.#reviewJobs()
-    void this.#watch()
+    void this.#poll()
   }
 
   close(): void {
@@ -281,7 +281,7 @@ class SharedQueues {
   // --- changes made by other nodes ---
 
   /** Polls all queues, and schedules the next poll. */
-  async #watch(): Promise<void> {
+  async #poll(): Promise<void> {
     const { clock, timers } = this.#deps.env
     const startedMs = clock.monotonic()
     try {
@@ -289,7 +289,7 @@ class SharedQueues {
       for (const outcome of failed)
         void this.#numbered(outcome.queue)?.engine.settlements.timedOut(outcome)
       for (const queue of ready) this.#numbered(queue)?.engine.wakeUps.wakeAllNodes()
-      await this.#look()
+      await this.#reload()
     } catch (error) {
       for (const queue of this.#queues.values()) queue.engine.pollFailed(errorLine(error))
       this.#warnings.log('', (more) =>
@@ -299,10 +299,10 @@ class SharedQueues {
       )
     }
     if (this.#isClosed) return
-    const pauseMs = Math.max(LOOK_MS, (clock.monotonic() - startedMs) / LOOK_SHARE)
+    const pauseMs = Math.max(POLL_MS, (clock.monotonic() - startedMs) / POLL_SHARE)
     const cancel = timers.after(pauseMs, () => {
       this.#cancels.delete(cancel)
-      void this.#watch()
+      void this.#poll()
     })
     this.#cancels.add(cancel)
   }
@@ -318,7 +318,7 @@ class SharedQueues {
     try {
       const found = await this.#store.jobs.count()
       const pauseMs = (clock.monotonic() - startedMs) / COUNT_SHARE
-      this.#nextReviewMs = startedMs + Math.min(pauseMs, 6 * TIDY_MS)
+      this.#nextReviewMs = startedMs + Math.min(pauseMs, 6 * PRUNE_MS)
       for (const counts of found) {
         const jobs = this.#numbered(counts.queue)?.jobs
         await jobs?.review(await jobs.prune(counts, this.#config.outcomes))
@@ -332,13 +332,13 @@ class SharedQueues {
    * Reloads the queues from the database. Reloads run one at a time, so that an older result cannot
    * overwrite a newer one.
    */
-  #look(): Promise<void> {
+  #reload(): Promise<void> {
     if (this.#nextLook !== undefined) return this.#nextLook
-    this.#nextLook = this.#looking.then(async () => {
+    this.#nextLook = this.#reloading.then(async () => {
       this.#nextLook = undefined
       this.#apply(await this.#store.list())
     })
-    this.#looking = this.#nextLook.catch(() => {})
+    this.#reloading = this.#nextLook.catch(() => {})
     return this.#nextLook
   }
 
@@ -347,7 +347,7 @@ class SharedQueues {
     const before = this.#sought.get(name)
     if (this.#queues.has(name) || this.#isClosed || isElsewhere?.() === true) return before
     const forget = () => void (this.#sought.get(name) === wait && this.#sought.delete(name))
-    const wait: Promise<void> = this.#look().then(forget, forget)
+    const wait: Promise<void> = this.#reload().then(forget, forget)
     this.#sought.set(name, wait)
     return wait
   }

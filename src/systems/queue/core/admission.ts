@@ -52,7 +52,7 @@ export class Admission {
   readonly #state: QueueState
   readonly #intake: Intake
   /** The sends that could not be decided at once, oldest first. */
-  readonly #line: WaitingSend[] = []
+  readonly #waitingSends: WaitingSend[] = []
 
   constructor(state: QueueState, intake: Intake) {
     this.#state = state
@@ -83,13 +83,13 @@ export class Admission {
 
   send(send: Send): Answer {
     if (
-      this.#line.length === 0 &&
+      this.#waitingSends.length === 0 &&
       !this.#needsLookUp(send) &&
       !this.#dependsOnArrivals(send, NOTHING_FOUND)
     )
       return this.#decide(send, NOTHING_FOUND, this.#intake)
     return new Promise((answer) => {
-      if (this.#line.push({ send, answer }) === 1) void this.#serveLine()
+      if (this.#waitingSends.push({ send, answer }) === 1) void this.#decideWaitingSends()
     })
   }
 
@@ -114,7 +114,7 @@ export class Admission {
       !isClosed &&
       !config.enable_deduplication &&
       (config.max_size_per_key ?? null) === null &&
-      this.#line.length === 0 &&
+      this.#waitingSends.length === 0 &&
       this.#intake.waiting + arrivals.size + sends.length <= config.max_size &&
       sends.every((send) => this.#state.contentRefusal(send) === undefined)
     if (allFit) return this.#intake.addAll(sends.map((send) => this.#admitted(send, undefined)))
@@ -256,10 +256,10 @@ export class Admission {
    * Decides the waiting sends in rounds. Each round queries the storage once. This method never
    * rejects.
    */
-  async #serveLine(): Promise<void> {
-    while (this.#line.length > 0) {
+  async #decideWaitingSends(): Promise<void> {
+    while (this.#waitingSends.length > 0) {
       const mayWait = await this.#state.arrivals.idle(ARRIVALS_TIMEOUT_MS)
-      const round = this.#line.slice(0, LOOKED_UP_AT_ONCE)
+      const round = this.#waitingSends.slice(0, LOOKED_UP_AT_ONCE)
       let decided = 0
       try {
         const sends = round.map(({ send }) => send)
@@ -275,7 +275,7 @@ export class Admission {
         for (const { answer, send } of round.slice(decided)) answer(this.#refuse(send, refusal))
         decided = round.length
       }
-      this.#line.splice(0, decided)
+      this.#waitingSends.splice(0, decided)
     }
   }
 }

@@ -10,13 +10,13 @@ export function sendResult(
   clock: Pick<Clock, 'wall'>,
   messageId: string,
   error: QueueRefusal | string | null = null,
-  to: readonly string[] = NOBODY,
+  to: readonly string[] = NO_RECIPIENTS,
 ): QueueSendResult {
   const result = {
     success: error === null,
     message_id: messageId,
-    delivered_to: error === null ? to : NOBODY,
-    failed_deliveries: error === null ? NOBODY : to,
+    delivered_to: error === null ? to : NO_RECIPIENTS,
+    failed_deliveries: error === null ? NO_RECIPIENTS : to,
     error_message: null,
     delivery_timestamp: clock.wall(),
   }
@@ -36,4 +36,4 @@ export function isRepeat(result: QueueSendResult): boolean {
 }
 
 const repeats = new WeakSet<QueueSendResult>()
-const NOBODY: readonly string[] = []
+const NO_RECIPIENTS: readonly string[] = []

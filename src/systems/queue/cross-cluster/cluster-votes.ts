@@ -75,7 +75,7 @@ export class ClusterVotes {
     if (queue.statistics().current_queue_size >= queue.config.max_size)
       return queueRefusal('queue_full').text
     for (const decide of this.#deciders) {
-      const why = asked(decide, question)
+      const why = runDecider(decide, question)
       if (why !== undefined) return why.slice(0, REASON_CHARACTERS_MAX)
     }
     return undefined
@@ -107,7 +107,7 @@ export class ClusterVotes {
 }
 
 /** Calls an application's decider. An exception counts as a refusal. */
-function asked(decide: VoteDecider, question: ClusterQuestion): string | undefined {
+function runDecider(decide: VoteDecider, question: ClusterQuestion): string | undefined {
   try {
     return decide(question)
   } catch (error) {

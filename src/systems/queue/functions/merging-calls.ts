@@ -29,18 +29,18 @@ export async function settleAnywhere(
   ask: (node: string, kwargs: Kwargs) => Promise<unknown>,
 ): Promise<unknown> {
   let answer = await first
-  let left = leftOf(answer, kwargs)
+  let left = remainingKwargs(answer, kwargs)
   for (const node of nodes) {
     if (left === undefined) break
     const next = await ask(node, left)
     answer = next instanceof RawJson ? next.parse() : next
-    left = leftOf(answer, left)
+    left = remainingKwargs(answer, left)
   }
   return answer
 }
 
 /** Returns the arguments for the next node, or undefined if every message has been found. */
-function leftOf(answer: unknown, kwargs: Kwargs): Kwargs | undefined {
+function remainingKwargs(answer: unknown, kwargs: Kwargs): Kwargs | undefined {
   const { not_acknowledged: late, ...single } = answer as { not_acknowledged?: readonly string[] }
   if (late === undefined) return Object.values(single).includes(false) ? kwargs : undefined
   if (late.length === 0) return undefined

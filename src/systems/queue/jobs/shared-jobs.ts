@@ -58,7 +58,7 @@ export class SharedJobs implements JobStore {
   readonly #watchers: JobWatchers
   /** The versions of the watched jobs at the latest poll. */
   #versions = new Map<string, string>()
-  #isLooking = false
+  #isPolling = false
   /** Whether something may have changed since the running poll began. */
   #isStale = false
   /** Ids of blocked jobs: those that were submitted here, and those that the last review found. */
@@ -250,7 +250,7 @@ export class SharedJobs implements JobStore {
   look(): void {
     if (this.#watchers.isEmpty) return
     this.#isStale = true
-    if (!this.#isLooking) void this.#lookWhileStale()
+    if (!this.#isPolling) void this.#pollWhileStale()
   }
 
   /** Deletes the ended jobs beyond the limits, and returns the counts that remain. */
@@ -297,8 +297,8 @@ export class SharedJobs implements JobStore {
   }
 
   /** Polls the watched jobs until no further change is pending. It never rejects. */
-  async #lookWhileStale(): Promise<void> {
-    this.#isLooking = true
+  async #pollWhileStale(): Promise<void> {
+    this.#isPolling = true
     try {
       while (this.#isStale && !this.#watchers.isEmpty) {
         this.#isStale = false
@@ -316,7 +316,7 @@ export class SharedJobs implements JobStore {
     } catch {
       // The queue already logs that the database is unavailable, and triggers the next poll.
     }
-    this.#isLooking = false
+    this.#isPolling = false
   }
 }
 

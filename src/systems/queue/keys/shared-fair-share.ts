@@ -26,8 +26,8 @@ export class SharedFairShare {
    */
   held: HeldByKey | undefined
   /** Polls run one at a time, so that an older result cannot overwrite a newer one. */
-  #looking: Promise<unknown> = Promise.resolve()
-  #looks = 0
+  #polling: Promise<unknown> = Promise.resolve()
+  #pendingPolls = 0
 
   constructor(store: SharedQueueStore, queue: number, config: QueueConfig) {
     this.#store = store
@@ -37,7 +37,7 @@ export class SharedFairShare {
   }
 
   get isLooking(): boolean {
-    return this.#looks > 0
+    return this.#pendingPolls > 0
   }
 
   /**
@@ -45,15 +45,15 @@ export class SharedFairShare {
    * @param ready The number of waiting messages that are not delayed.
    */
   look(ready: number): Promise<unknown> {
-    this.#looks++
-    this.#looking = this.#looking
-      .then(() => this.#look(ready))
+    this.#pendingPolls++
+    this.#polling = this.#polling
+      .then(() => this.#poll(ready))
       .catch(() => {})
-      .finally(() => this.#looks--)
-    return this.#looking
+      .finally(() => this.#pendingPolls--)
+    return this.#polling
   }
 
-  async #look(ready: number): Promise<void> {
+  async #poll(ready: number): Promise<void> {
     if (ready > 0) await this.#store.adoptKeyless(this.#queue)
     if (this.held === undefined) return
     const found =

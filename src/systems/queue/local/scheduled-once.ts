@@ -13,7 +13,7 @@ import type { StoredSchedule } from './schedules.ts'
  * failure.
  */
 const LEASE_SECONDS = 5
-const AGAIN_MS = 1_000
+const RETRY_MS = 1_000
 /** The clock skew between two nodes that is tolerated. */
 const CLOCKS_DIFFER_MS_MAX = 60_000
 
@@ -78,7 +78,7 @@ export async function sendOnce(
       // retrying.
       const isOver = isClosed() || clock.wall() * 1000 >= (nextMs ?? Number.POSITIVE_INFINITY)
       if (isOver) return sent ?? sendResult(clock, id, errorLine(error))
-      await new Promise<void>((resolve) => void timers.after(AGAIN_MS, resolve))
+      await new Promise<void>((resolve) => void timers.after(RETRY_MS, resolve))
     }
   }
 }

@@ -82,7 +82,7 @@ const MESSAGES_AT_ONCE = 200
 const KEYS_AT_ONCE = 2_000
 const RETRY_MS = 1_000
 /** The interval for checking whether consumers have settled their messages. */
-const LOOK_MS = 100
+const POLL_MS = 100
 /** How often the other node hears that jobs still run here. It waits for `SILENCE_MS` at most. */
 const RUNNING_REPORT_MS = 2_000
 
@@ -228,7 +228,7 @@ export class QueueTransfer {
         if (this.#deps.fabric.nodeProblem(this.target) === undefined)
           this.#silentSinceMs = undefined
         else if (await this.#givesUp()) return false
-        await this.#pause(LOOK_MS)
+        await this.#pause(POLL_MS)
         continue
       }
       // Hide the queue before the last batch, so that local senders use the target queue. Otherwise

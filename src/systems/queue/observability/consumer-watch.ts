@@ -46,14 +46,14 @@ class WatchedQueue {
   longestAtMs = 0
 }
 
-const LOOK_MS = 5_000
+const SAMPLE_MS = 5_000
 /** The number of samples that are kept, which covers two minutes. */
-const LOOKS_KEPT = 24
+const SAMPLES_KEPT = 24
 /**
  * The minimum number of samples (one minute) for judging growth. A queue counts as filling only if
  * it grew in both halves of the window, which a single burst does not do.
  */
-const LOOKS_JUDGED = 12
+const SAMPLES_MIN = 12
 const QUEUES_MAX = 1_000
 const CONSUMERS_MAX = 100
 const HOLDING_MAX = 10
@@ -84,7 +84,7 @@ export class ConsumerWatch {
 
   constructor(deps: ConsumerWatchDeps) {
     this.#deps = deps
-    this.stop = deps.timers.every(LOOK_MS, () => this.#look())
+    this.stop = deps.timers.every(SAMPLE_MS, () => this.#sample())
   }
 
   /**
@@ -162,7 +162,7 @@ export class ConsumerWatch {
       .sort((a, b) => b.askedAt - a.askedAt)
   }
 
-  #look(): void {
+  #sample(): void {
     const { clock, looked, queues } = this.#deps
     const nowMs = clock.monotonic()
     const listed = queues()
@@ -172,7 +172,7 @@ export class ConsumerWatch {
       const counts = queue.statistics()
       const { current_queue_size: waiting } = counts
       if (waiting > 0 || this.#all.has(queue.name))
-        lookAt(queue, counts, this.#watched(queue.name), nowMs)
+        sampleQueue(queue, counts, this.#watched(queue.name), nowMs)
       looked?.(queue)
     }
   }
@@ -262,9 +262,14 @@ export class ConsumerWatch {
   }
 }
 
-function lookAt(queue: Queue, counts: QueueStatistics, known: WatchedQueue, nowMs: number): void {
+function sampleQueue(
+  queue: Queue,
+  counts: QueueStatistics,
+  known: WatchedQueue,
+  nowMs: number,
+): void {
   const { current_in_flight_count: inFlight, current_queue_size: waiting } = counts
-  known.waiting = [...known.waiting, waiting].slice(-LOOKS_KEPT)
+  known.waiting = [...known.waiting, waiting].slice(-SAMPLES_KEPT)
   const { outcomes } = queue
   if (outcomes.longestMs >= known.longestMs || nowMs - known.longestAtMs > LONGEST_KEPT_MS) {
     known.longestMs = outcomes.longestMs
@@ -329,9 +334,9 @@ function unattendedSince(queue: Queue, counts: QueueStatistics, nowMs: number): 
  * @internal
  */
 export function fullInSeconds(waiting: readonly number[], max: number): number | undefined {
-  if (waiting.length < LOOKS_JUDGED) return undefined
+  if (waiting.length < SAMPLES_MIN) return undefined
   const half = waiting.length >> 1
   const [first = 0, middle = 0, last = 0] = [waiting[0], waiting[half], waiting.at(-1)]
   const perLook = Math.min((middle - first) / half, (last - middle) / (waiting.length - 1 - half))
-  return perLook > 0 ? (((max - last) / perLook) * LOOK_MS) / 1000 : undefined
+  return perLook > 0 ? (((max - last) / perLook) * SAMPLE_MS) / 1000 : undefined
 }

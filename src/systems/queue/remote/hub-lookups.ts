@@ -7,7 +7,7 @@ import { type QueueEntry, RawJson } from '../../../wire/index.ts'
 import type { FabricHubs } from '../../contract/index.ts'
 
 /** How long an answer is cached. Sends to a queue that has moved fail for at most this long. */
-const STANDS_MS = 10_000
+const CACHE_MS = 10_000
 const FOUND_MAX = 10_000
 
 export class HubLookups {
@@ -36,7 +36,7 @@ export class HubLookups {
     }
     const entries = items.filter(({ cluster_id }) => cluster_id !== this.#clusterId)
     if (this.#answers.size >= FOUND_MAX) this.#answers.clear()
-    this.#answers.set(queue, { untilMs: this.#clock.monotonic() + STANDS_MS, entries })
+    this.#answers.set(queue, { untilMs: this.#clock.monotonic() + CACHE_MS, entries })
   }
 
   of(queue: string, cluster?: string): readonly QueueEntry[] {

@@ -43,7 +43,7 @@ const SENDS_MAX = 10_000
 const FAILURE_LOG_INTERVAL_MS = 10_000
 
 /** The interval for checking whether the nodes that have not replied have failed. */
-const LOOK_MS = 500
+const FAILURE_CHECK_MS = 500
 /** The problem codes of nodes that will not become reachable again by themselves. */
 const DEAD: readonly string[] = ['node_departed', 'node_failed', 'node_left']
 
@@ -79,7 +79,7 @@ export class RemoteSends {
   readonly #deadlines: DeadlineQueue<RemoteSend>
   readonly #pins: SendPins
   /** Set while there are pending sends. */
-  #cancelLook: Cancel | undefined
+  #cancelFailureCheck: Cancel | undefined
   readonly counts = {
     total_federated_messages: 0,
     successful_deliveries: 0,
@@ -133,7 +133,9 @@ export class RemoteSends {
         return
       }
       this.#pending.set(token, send)
-      this.#cancelLook ??= this.#context.env.timers.every(LOOK_MS, () => this.#endAllLost())
+      this.#cancelFailureCheck ??= this.#context.env.timers.every(FAILURE_CHECK_MS, () =>
+        this.#endAllLost(),
+      )
       this.#transmit(send)
       this.#waitAfterTry(send)
     })
@@ -161,7 +163,7 @@ export class RemoteSends {
   }
 
   linkLost(nodeId: string): void {
-    for (const send of this.#pending.values()) if (send.hop === nodeId) this.#hasten(send)
+    for (const send of this.#pending.values()) if (send.hop === nodeId) this.#retrySoon(send)
   }
 
   /**
@@ -170,7 +172,7 @@ export class RemoteSends {
    */
   linkMade(nodeId: string): void {
     for (const send of this.#pending.values())
-      if (send.to.node === nodeId && send.hop !== nodeId) this.#hasten(send)
+      if (send.to.node === nodeId && send.hop !== nodeId) this.#retrySoon(send)
   }
 
   /**
@@ -180,12 +182,12 @@ export class RemoteSends {
   nodesChanged(): void {
     for (const send of this.#pending.values()) {
       const { node } = send.to
-      if (node !== undefined && this.#destinationOf(send).node !== node) this.#hasten(send)
+      if (node !== undefined && this.#destinationOf(send).node !== node) this.#retrySoon(send)
     }
   }
 
   close(): void {
-    this.#cancelLook?.()
+    this.#cancelFailureCheck?.()
     for (const send of this.#pending.values())
       this.#settle(send, failureOf(send, queueRefusal('node_stopping')))
     this.#deadlines.close()
@@ -243,7 +245,7 @@ export class RemoteSends {
   }
 
   /** Brings the next attempt forward, because a reply is unlikely to arrive. */
-  #hasten(send: RemoteSend): void {
+  #retrySoon(send: RemoteSend): void {
     const soonMs = this.#context.env.clock.monotonic() + RETRY_MS
     if (send.deadline !== undefined && send.deadline.deadlineMs > soonMs) this.#wait(send, RETRY_MS)
   }
@@ -269,8 +271,8 @@ export class RemoteSends {
   #endAllLost(): void {
     for (const send of this.#pending.values()) this.#endLost(send)
     if (this.#pending.size > 0) return
-    this.#cancelLook?.()
-    this.#cancelLook = undefined
+    this.#cancelFailureCheck?.()
+    this.#cancelFailureCheck = undefined
   }
 
   /**

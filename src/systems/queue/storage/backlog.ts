@@ -53,7 +53,7 @@ export class Backlog {
   #fetchesDelayed: boolean
   /** Resolves when the running fetch has finished. It is undefined if no fetch is running. */
   fetching: Promise<void> | undefined
-  #cancelAlarm: Cancel | undefined
+  #cancelDueTimer: Cancel | undefined
   #cancelSweeps: Cancel | undefined
   /** The error of the latest fetch, if it indicates damaged storage and so is permanent. */
   #damage: StorageError | undefined
@@ -113,7 +113,7 @@ export class Backlog {
       this.#state.rounds.schedule()
     } else if (this.#dueMs === null || dueMs < this.#dueMs) {
       this.#dueMs = dueMs
-      this.#setAlarm()
+      this.#setDueTimer()
     }
   }
 
@@ -173,7 +173,7 @@ export class Backlog {
   }
 
   close(): void {
-    this.#cancelAlarm?.()
+    this.#cancelDueTimer?.()
     this.#cancelSweeps?.()
   }
 
@@ -189,9 +189,9 @@ export class Backlog {
     )
   }
 
-  #setAlarm(): void {
-    this.#cancelAlarm?.()
-    this.#cancelAlarm =
+  #setDueTimer(): void {
+    this.#cancelDueTimer?.()
+    this.#cancelDueTimer =
       this.#dueMs === null || this.#state.isClosed
         ? undefined
         : this.#state.env.timers.after(Math.max(0, this.#dueMs - this.#nowMs()), () =>
@@ -214,7 +214,7 @@ export class Backlog {
     this.#dueMs = taken.dueMs
     if (this.#state.isClosed) return
     for (const message of messages) this.#onFetched(message)
-    this.#setAlarm()
+    this.#setDueTimer()
   }
 
   async #attempt(read: () => Promise<void>): Promise<void> {

@@ -4,7 +4,7 @@
  */
 import type { AddressState, PeerFacts } from './node-facts.ts'
 
-const SIGNS: readonly (readonly [AddressState, RegExp])[] = [
+const ERROR_PATTERNS: readonly (readonly [AddressState, RegExp])[] = [
   ['silent', /accepted, and not answered|sent no status in time/],
   ['refused', /ECONNREFUSED|ECONNRESET|socket hang up/],
   ['unanswered', /nothing answers at that address|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|EHOSTDOWN/],
@@ -14,7 +14,7 @@ const SIGNS: readonly (readonly [AddressState, RegExp])[] = [
  * Returns the address state that a dial error indicates, or undefined if the error is inconclusive.
  */
 export function addressStateIn(error: string): AddressState | undefined {
-  return SIGNS.find(([, sign]) => sign.test(error))?.[0]
+  return ERROR_PATTERNS.find(([, sign]) => sign.test(error))?.[0]
 }
 
 /** Returns the state of a peer's address, as the reporting node last observed it. */

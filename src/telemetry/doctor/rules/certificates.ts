@@ -8,7 +8,7 @@ import type { CertificateFacts, NodeFacts } from '../facts/node-facts.ts'
 import { rule } from '../rule.ts'
 import { CERTIFICATE_NOTICE_SECONDS, CERTIFICATE_URGENT_SECONDS } from '../thresholds.ts'
 
-interface Ending {
+interface CertificateExpiry {
   readonly by: NodeFacts
   readonly file: string
   readonly expiresAt: number
@@ -20,7 +20,7 @@ interface Ending {
  * Returns the certificates of all nodes. Nodes with a skewed clock are skipped, because the
  * remaining time is computed from that clock.
  */
-function ending({ nodes, trustsClock }: Examination): Ending[] {
+function certificateExpiries({ nodes, trustsClock }: Examination): CertificateExpiry[] {
   return nodes.flatMap((by) =>
     !trustsClock(by.node_id)
       ? []
@@ -34,20 +34,20 @@ function ending({ nodes, trustsClock }: Examination): Ending[] {
 }
 
 const common = {
-  node: ({ by }: Ending) => by.node_id,
-  evidence: ({ by, expiresAt, file }: Ending) => [
+  node: ({ by }: CertificateExpiry) => by.node_id,
+  evidence: ({ by, expiresAt, file }: CertificateExpiry) => [
     `${by.node_id}: ${file} is valid to ${dateOf(expiresAt)}`,
   ],
-  remedy: ({ by, file }: Ending) =>
+  remedy: ({ by, file }: CertificateExpiry) =>
     `Put a renewed certificate and its key in the place of ${file} on the machine of ${by.node_id}. It is used without a restart.`,
-  command: ({ file }: Ending) => commands.certificateDates(file),
-  machine: ({ by }: Ending) => by.node_id,
+  command: ({ file }: CertificateExpiry) => commands.certificateDates(file),
+  machine: ({ by }: CertificateExpiry) => by.node_id,
 } as const
 
 export const certificateExpiring = rule({
   code: 'certificate_expiring',
   find: (exam: Examination) =>
-    ending(exam).filter(({ left }) => left > 0 && left <= CERTIFICATE_NOTICE_SECONDS),
+    certificateExpiries(exam).filter(({ left }) => left > 0 && left <= CERTIFICATE_NOTICE_SECONDS),
   severity: ({ left }) => (left <= CERTIFICATE_URGENT_SECONDS ? 'critical' : 'warning'),
   ...common,
   summary: ({ by, expiresAt, left }) =>
@@ -57,7 +57,7 @@ export const certificateExpiring = rule({
 
 export const certificateExpired = rule({
   code: 'certificate_expired',
-  find: (exam: Examination) => ending(exam).filter(({ left }) => left <= 0),
+  find: (exam: Examination) => certificateExpiries(exam).filter(({ left }) => left <= 0),
   severity: 'critical',
   ...common,
   summary: ({ by, expiresAt }) =>

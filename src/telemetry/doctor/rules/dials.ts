@@ -106,7 +106,7 @@ export const linkMissing = rule({
   code: 'link_missing',
   find: (exam: Examination) =>
     failedDials(exam)
-      .filter((failed) => isThere(failed) && wasDialedSince(failed))
+      .filter((failed) => isPeerUp(failed) && wasDialedSince(failed))
       .map((failed) => ({ ...failed, certificate: certificateProblemIn(failed.dial.last_error) })),
   severity: 'warning',
   node: ({ by }) => by.node_id,
@@ -134,7 +134,7 @@ export const linkMissing = rule({
   ],
 })
 
-function isThere(failed: FailedDials): boolean {
+function isPeerUp(failed: FailedDials): boolean {
   const { exam, peer } = failed
   // No process listens at the address. A node that still considers the peer alive may not have
   // noticed its exit yet.

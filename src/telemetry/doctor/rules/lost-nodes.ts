@@ -74,7 +74,7 @@ function lossOfNode(
       ...gone.map(({ by, peer }) => `${by.node_id}: ${lossOf(peer, by.wall_clock).join(', ')}`),
       ...(unanswered === undefined ? [] : [`${unanswered.monitoring_url}: ${unanswered.error}`]),
     ],
-    taken: takenBy(exam, gone),
+    taken: resourcesLostWith(exam, gone),
   }
 }
 
@@ -87,7 +87,7 @@ function addressOf(gone: readonly Sighting[]): AddressState | undefined {
   return (['refused', 'silent', 'unanswered'] as const).find((state) => states.has(state))
 }
 
-function takenBy(exam: Examination, gone: readonly Sighting[]): Taken | undefined {
+function resourcesLostWith(exam: Examination, gone: readonly Sighting[]): Taken | undefined {
   const reports = gone.flatMap(({ peer }) => peer.lost ?? [])
   if (reports.length === 0) return undefined
   const functions = new Map<string, number>()

@@ -301,7 +301,7 @@ const keyExpiring = rule({
  * Returns whether a refusal caused by expired keys is obsolete because the cluster has a valid key
  * again.
  */
-function isAnswered({ keys }: NodeFacts, { detail, subject: cluster }: Refusal): boolean {
+function hasValidKeyAgain({ keys }: NodeFacts, { detail, subject: cluster }: Refusal): boolean {
   return (
     detail.startsWith('keys_lapsed') &&
     keys?.clusters.some(
@@ -316,7 +316,9 @@ const signatureRefused = rule({
   find: (exam: Examination) =>
     exam
       .refusals('announcement')
-      .filter(({ by, refusal }) => refusal.reason === 'signature' && !isAnswered(by, refusal)),
+      .filter(
+        ({ by, refusal }) => refusal.reason === 'signature' && !hasValidKeyAgain(by, refusal),
+      ),
   severity: 'critical',
   summary: ({ by, refusal }) =>
     `Node ${by.node_id} rejects the routes of cluster ${refusal.subject}: it cannot verify their signature.`,

@@ -41,7 +41,7 @@ const LATE_MS = 5
  * A timer that is this late indicates a stalled loop. Shorter delays may result from many short
  * callbacks.
  */
-const STOOD_STILL_MS = 50
+const STALLED_MS = 50
 /** The weight of one tick in the moving average of the loop's busy time. */
 const USUAL_GAIN = 0.1
 
@@ -75,7 +75,7 @@ export function createStallWatch(
     lookedMs = now
     if (idleMs === undefined || idleBeforeMs === undefined) return 0
     const busyMs = Math.max(0, passedMs - (idleMs - idleBeforeMs) - lateMs)
-    if (lateMs >= STOOD_STILL_MS) return Math.max(0, busyMs - usualMs)
+    if (lateMs >= STALLED_MS) return Math.max(0, busyMs - usualMs)
     usualMs += USUAL_GAIN * (busyMs - usualMs)
     return 0
   }

@@ -58,7 +58,7 @@ const QUICK_MS = 1_000
  */
 const QUIET_MS = 4_000
 /** Maximum time until other nodes learn of changed timestamps. */
-const HEARD_MS = 30_000
+const PROPAGATION_MS = 30_000
 const FUNCTIONS_MAX = 1_000
 const TEXT_MAX = 300
 
@@ -193,7 +193,7 @@ export class HangWatch {
     }
     const { overMs } = hang
     if (overMs === undefined) return
-    if (startsMs.some((startMs) => startMs < overMs)) hang.leftMs = nowMs + HEARD_MS
+    if (startsMs.some((startMs) => startMs < overMs)) hang.leftMs = nowMs + PROPAGATION_MS
     if (nowMs - overMs > RECENT_SECONDS * 1000) this.#hangs.delete(fn)
   }
 }

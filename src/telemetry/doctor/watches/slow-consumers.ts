@@ -34,14 +34,14 @@ export interface SlowConsumerWatchOptions {
   readonly bufferBytesMax: number
 }
 
-const LOOK_MS = 1_000
+const CHECK_INTERVAL_MS = 1_000
 /** A healthy reader never has a backlog of this size for more than a moment. */
 const WAITING_BYTES = 1024 * 1024
 /**
  * Number of consecutive checks that must find such a backlog. A reader that needs 3 s for 1 MiB
  * reads less than 3 Mbit/s.
  */
-const LOOKS = 3
+const CONSECUTIVE_CHECKS = 3
 const LISTED_MAX = 100
 /** Maximum number of topics listed. They only serve to identify the connection. */
 const TOPICS_MAX = 3
@@ -60,7 +60,7 @@ export function createSlowConsumerWatch<O extends Outlet>(
     }
   >()
 
-  const stop = timers.every(LOOK_MS, () => {
+  const stop = timers.every(CHECK_INTERVAL_MS, () => {
     const found: typeof slow = new Map()
     for (const { kind, outlet, program, topics } of outlets()) {
       if (outlet.bufferedBytes < bytes) continue
@@ -79,7 +79,9 @@ export function createSlowConsumerWatch<O extends Outlet>(
   return {
     list: () =>
       [...slow]
-        .filter(([{ bufferedBytes }, { looks }]) => looks >= LOOKS && bufferedBytes >= bytes)
+        .filter(
+          ([{ bufferedBytes }, { looks }]) => looks >= CONSECUTIVE_CHECKS && bufferedBytes >= bytes,
+        )
         .map(([{ bufferedBytes, remote }, { kind, program, since, topics }]) => ({
           remote,
           program: program?.(),
