@@ -120,7 +120,7 @@ function coincidingWith(
     return OVERLOAD.flatMap((harm) => alike.filter((one) => one.symptom === harm))[0]
   if (!OVERLOAD.includes(symptom)) return undefined
   const surges = alike.filter((one) => one.symptom === 'surged')
-  // Of a queue or a topic, the sending side tells where the traffic comes from.
+  // For a queue or a topic, the sending side shows where the traffic comes from.
   return surges.find(({ series }) => isRequester('program', series)) ?? surges[0]
 }
 

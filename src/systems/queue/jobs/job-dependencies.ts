@@ -189,7 +189,7 @@ export class JobDependencies {
     if (job === undefined) return
     const { options, payload, repeatKey, topic } = job
     const target = options.headers?.[JOB_RELAY_HEADER]
-    // The id becomes the name of the signal. Without the prefix, whoever may submit a job could
+    // The id becomes the name of the signal. Without the prefix, any sender of jobs could
     // send a signal that a workflow waits for, such as an approval.
     if (target !== undefined && id.startsWith(JOB_RELAY_PREFIX)) return relay(queue, id, target)
     const send = (header: string) =>
