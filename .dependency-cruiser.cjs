@@ -4,7 +4,7 @@
  *
  * They are read from the sources with swc (`options.parser`); with TypeScript 7 alone
  * dependency-cruiser finds no modules at all and reports no violations.
- * test/tooling/import-rules.test.ts guards against that.
+ * test/tooling/import-rules.system.test.ts guards against that.
  */
 'use strict'
 

@@ -10,9 +10,7 @@ import { sourcesFolder } from './scripts/bundle-sources.ts'
 const long = '**/*.long.test.ts'
 const system = 'test/**/*.system.test.ts'
 /** These files measure or change their process, so each gets a process of its own. */
-const alone = ['interop/fuzz', 'node/{growth,process-probe}', 'storage/full-disk-journal'].map(
-  testFiles,
-)
+const alone = ['node/process-probe', 'storage/full-disk-journal'].map(testFiles)
 
 /**
  * They run in virtual time and wait for nothing. scripts/test.ts gives them few workers, so that
@@ -21,9 +19,7 @@ const alone = ['interop/fuzz', 'node/{growth,process-probe}', 'storage/full-disk
 const simulated = [
   'cache/{deciding,events,histories,lifetimes,shared-cache,writes-after-clock-set}',
   'client/presence',
-  'diagnosis/degradations',
   'diagnosis/detectors',
-  'diagnosis/diagnosis',
   'fabric/{discovery,doctor,explanations,fabric,federation,forwarding,hubs,losses}',
   'fabric/{namespace-policy,own-changes,topologies}',
   'monitoring/{measured-work,measured-messages}',
@@ -36,12 +32,13 @@ const simulated = [
 /** These files mostly wait. They start early, while other tests can keep the cores busy. */
 const early = [
   'autodiscovery/sources.system',
+  'cli/{queue,tour}.system',
   'dashboard/browser.system',
   'monitoring/{moved-numbers,silences}.system',
   'multiprocess/lifecycle.system',
   'custom-systems/shared-counter',
   'fabric/socket-fabric',
-  'monitoring/{node-actions,queue-numbers}',
+  'monitoring/node-actions',
   'node/system-pages',
   'queue/features',
 ].map(testFiles)

@@ -367,9 +367,9 @@ export const RARE_EVENTS: Readonly<Record<string, Omit<Elsewhere, 'names'>>> = {
     file: 'src/pubsub/presence/topic-watches.test.ts',
     text: 'gaps).toBe(1)',
   },
-  'a transaction': { file: 'test/ledger/node.test.ts', text: 'mpreg_ledger_height' },
+  'a transaction': { file: 'test/ledger/node.system.test.ts', text: 'mpreg_ledger_height' },
   'a refused transaction': {
-    file: 'test/ledger/node.test.ts',
+    file: 'test/ledger/node.system.test.ts',
     text: 'mpreg_ledger_refusals_total 1',
   },
   'a proposal': { file: 'test/fabric/proposals.test.ts', text: 'mpreg_proposals_ended_total' },

@@ -4,8 +4,8 @@ import { explore } from '../../src/sim/index.ts'
 
 /**
  * This is only a sample. sweep.long.test.ts tries thousands of seeds and larger fabrics.
- * mutations.test.ts shows that such storms find a planted bug, and find nothing in the unmodified
- * sources.
+ * mutations.system.test.ts shows that such storms find a planted bug, and find nothing in the
+ * unmodified sources.
  */
 it('the explorer finds no fault with 6 nodes in 3 clusters in a storm', async () => {
   const { counters, violation } = await explore(
