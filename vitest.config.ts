@@ -26,7 +26,7 @@ const simulated = [
   'queue/{jobs-in-fabric,one-queue,queue-federation,queue-reach,trouble}',
   'raft/{histories,mixed-groups}',
   'simulator/**',
-  'workflows/{crashes,engine,generated,simulated}',
+  'workflows/{engine,generated,simulated}',
 ].map(testFiles)
 
 /** These files mostly wait. They start early, while other tests can keep the cores busy. */

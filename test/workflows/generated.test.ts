@@ -1,12 +1,15 @@
-/** A sample of generated programs. generated.long.test.ts runs many more, also on real storages. */
+/**
+ * A sample of generated programs. generated.system.test.ts continues with the next seeds, and
+ * generated.long.test.ts runs many more, also on real storages.
+ */
 import { describe, expect, it } from 'vitest'
 import { generateCase, printCase, smallerCases } from './generated/cases.ts'
 import { CASE_SIZE, checkSeed } from './generated/explore.ts'
 import { simulated } from './generated/worlds.ts'
 
 describe('generated programs', () => {
-  it.each([0, 1, 2, 3])('end as the interpreter does, in group %i of the seeds', async (group) => {
-    for (let seed = 1; seed <= 6; seed++) await checkSeed(simulated, 6 * group + seed)
+  it('end as the interpreter does', async () => {
+    for (let seed = 1; seed <= 6; seed++) await checkSeed(simulated, seed)
   })
 
   it('shrink to a small program that is printed as TypeScript', () => {

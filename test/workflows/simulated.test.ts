@@ -4,6 +4,7 @@ import { z } from 'zod'
 import { defineContract, type WorkflowHandle, type WorkflowRun } from '../../src/index.ts'
 import { createTestFabric } from '../../src/testing.ts'
 import { STORED, setUp } from './sim-world.ts'
+import { problemsAfterFault } from './step-problems.ts'
 
 const DAY = 86_400_000
 
@@ -32,20 +33,6 @@ describe.each([
     expect(reminded).toEqual([1, 2, 3].map((day) => expect.closeTo(day, 3)))
     expect(fabric.nowMs - startedMs).toBeLessThan(60_000)
     expect(fabric.converged()).toBe(true)
-  })
-
-  it('is not replayed for each of its 1,000 sleeps', async () => {
-    const { fabric, node, start } = await setUp(settings)
-    let asked = 0
-    node.workflow('long', async (run) => {
-      for (let i = 0; i < 1_000; i++) {
-        asked++
-        await run.step(`work-${i}`, () => i)
-        await run.sleep(`rest-${i}`, 150)
-      }
-    })
-    await fabric.settle((await start('long')).result(), 600_000)
-    expect(asked).toBeLessThan(1_200)
   })
 })
 
@@ -235,38 +222,10 @@ describe('a merge that waits for a running step', () => {
 })
 
 describe('the list of problems', () => {
-  async function watch(work: (isBroken: boolean, sleep: (ms: number) => Promise<void>) => unknown) {
-    const { fabric, node } = await setUp({}, 1, true)
-    const sleep = (ms: number) =>
-      new Promise<void>((resolve) => fabric.env(0).timers.after(ms, resolve))
-    let isBroken = false
-    node.workflow('order', async (run: WorkflowRun, n: number) => {
-      await run.step('book', () => sleep(5))
-      await run.sleep('rest', 20_000)
-      await run.step(`charge-${n}`, () => work(isBroken, sleep), { retries: 0 }).catch(() => {})
-      await run.waitFor('never')
-    })
-    const listed = () => fabric.problems(0).map(({ summary }) => summary)
-    async function load(seconds: number): Promise<void> {
-      for (let n = 0; n < 4 * seconds; n++) {
-        void node.workflows.start('order', n)
-        await fabric.advance(250)
-      }
-    }
-    await load(240)
-    expect(listed()).toEqual([])
-    isBroken = true
-    await load(60)
-    return listed()
-  }
-
-  it('names a step that has become slow, and none of the runs that wait', async () => {
-    const listed = await watch((isBroken, sleep) => sleep(isBroken ? 400 : 8))
-    expect(listed).toEqual([expect.stringMatching(/step 'order\/charge-\*' .*take \d+ ms/)])
-  })
-
   it('names a step that fails', async () => {
-    const listed = await watch((isBroken) => isBroken && Promise.reject(new Error('card declined')))
+    const listed = await problemsAfterFault(
+      (isBroken) => isBroken && Promise.reject(new Error('card declined')),
+    )
     expect(listed).toEqual([expect.stringMatching(/step 'order\/charge-\*' .*fail.*card declined/)])
   })
 })

@@ -1,4 +1,7 @@
-/** Tests workflows in memory and in SQLite. workflows.system.test.ts does so for PostgreSQL. */
+/**
+ * Tests workflows in memory, and across a restart in SQLite. sqlite.system.test.ts and
+ * workflows.system.test.ts check the same promises in SQLite and in PostgreSQL.
+ */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -46,15 +49,7 @@ describe('workflows in SQLite', () => {
   const stored = (name: string): SettingsInput => ({
     persistenceConfig: { mode: 'sqlite', dataDir: join(folder, name), sqliteSynchronous: 'OFF' },
   })
-  let nodes: [Node, Node]
-  beforeAll(async () => {
-    nodes = await startPair(stored)
-  })
-  afterAll(async () => {
-    await stopAll(nodes)
-    rmSync(folder, { recursive: true })
-  })
-  workflowPromises(() => nodes)
+  afterAll(() => rmSync(folder, { recursive: true }))
 
   it('sleep and wait across a restart of a node that has no other queue', async () => {
     let ran = 0

@@ -1,0 +1,30 @@
+/** Tests workflows that need minutes of virtual time under load: many sleeps, and diagnosis. */
+import { describe, expect, it } from 'vitest'
+import { STORED, setUp } from './sim-world.ts'
+import { problemsAfterFault } from './step-problems.ts'
+
+describe.each([
+  ['in memory', {}],
+  ['with storage', STORED],
+])('a workflow %s', (_, settings) => {
+  it('is not replayed for each of its 1,000 sleeps', async () => {
+    const { fabric, node, start } = await setUp(settings)
+    let asked = 0
+    node.workflow('long', async (run) => {
+      for (let i = 0; i < 1_000; i++) {
+        asked++
+        await run.step(`work-${i}`, () => i)
+        await run.sleep(`rest-${i}`, 150)
+      }
+    })
+    await fabric.settle((await start('long')).result(), 600_000)
+    expect(asked).toBeLessThan(1_200)
+  })
+})
+
+describe('the list of problems', () => {
+  it('names a step that has become slow, and none of the runs that wait', async () => {
+    const listed = await problemsAfterFault((isBroken, sleep) => sleep(isBroken ? 400 : 8))
+    expect(listed).toEqual([expect.stringMatching(/step 'order\/charge-\*' .*take \d+ ms/)])
+  })
+})
