@@ -39,7 +39,7 @@ describe('credentials', () => {
       discoveryTenantCredentials: [{ tenantId: 'acme', token: 'N' }],
     }
     expect(() => resolveSettings({ ...tenants, peerAuthTokens: { fabric: 'N' } })).toThrow(
-      'peerAuthTokens.fabric: is the credential of a tenant',
+      'peerAuthTokens.fabric: is also the credential of a tenant',
     )
   })
 
@@ -65,7 +65,7 @@ describe('credentials', () => {
 
   it('cause a warning if nodes need one and this node has none', () => {
     expect(warnings({ peerAuthTokens: { fabric: 'N' } })).toEqual([
-      expect.stringContaining('this one has none to show to others'),
+      expect.stringContaining('this node has none to send to them'),
     ])
   })
 })
@@ -89,7 +89,7 @@ describe('token rights', () => {
   })
 
   it('that apply to no token cause a warning, unless the token may be defined elsewhere', () => {
-    const limitsNobody = expect.stringContaining('tokenRights.page: limits no client')
+    const limitsNobody = expect.stringContaining('tokenRights.page: does not restrict any client')
     const authTokens = { pages: 'T' }
     expect(warnings({ ...peers, authTokens, tokenRights: { page: pages } })).toEqual([limitsNobody])
     expect(
@@ -97,7 +97,7 @@ describe('token rights', () => {
     ).toEqual([])
     expect(() =>
       resolveSettings({ authTokens: { unproved: 'T' }, tokenRights: { unproved: {} } }),
-    ).toThrow('tokenRights.unproved: stands for callers that no node proves')
+    ).toThrow('tokenRights.unproved: is reserved for callers whose identity cannot be verified')
   })
 })
 
@@ -122,7 +122,7 @@ describe('token roles', () => {
         tokenRights: { anna: right },
       })
     expect(warned({ role: 'reader', call: [] })).toEqual([
-      expect.stringContaining('tokenRights.anna: limits nothing in the fabric'),
+      expect.stringContaining('tokenRights.anna: does not restrict the token in the fabric'),
     ])
     for (const right of [{ role: 'reader' }, { call: [] }, { role: 'reader', call: 'shop.*' }])
       expect(warned(right)).toEqual([])
@@ -131,7 +131,7 @@ describe('token roles', () => {
   it('can be given only to tokens of this cluster', () => {
     for (const name of ['unproved', 'emea/pages'])
       expect(() => resolveSettings({ tokenRights: { [name]: { role: 'reader' } } })).toThrow(
-        `tokenRights.${name}: can have no role`,
+        `tokenRights.${name}: cannot have a role`,
       )
   })
 })
@@ -156,7 +156,7 @@ describe('a protection that is configured but has no effect', () => {
       { monitoringLocalAccess: false, monitoringRequireToken: false },
     ],
     [
-      'discoveryRateLimitRequestsPerMinute: limits nothing',
+      'discoveryRateLimitRequestsPerMinute: has no effect',
       { discoveryRateLimitRequestsPerMinute: 5, discoveryRateLimitWindowSeconds: 0 },
     ],
     [

@@ -20,7 +20,7 @@ export function checkCredentials(settings: Settings, place: Place): void {
     place
       .setting(settings.peers.length > 0 ? 'peers' : 'connect')
       .warn(
-        `a URL holds a credential, and URLs name nodes in reports: use ${keyIn(place, 'peerAuthToken')}`,
+        `a URL contains a credential, which would appear in reports: use ${keyIn(place, 'peerAuthToken')}`,
       )
 }
 
@@ -33,7 +33,9 @@ function checkPeerSecrets(settings: Settings, place: Place): void {
     for (const [holder, secret] of Object.entries(settings[key])) {
       const at = place.setting(key).field(holder)
       if (tenants.has(secret))
-        at.badValue('is the credential of a tenant, who would be let in as a node')
+        at.badValue(
+          'is also the credential of a tenant, who could then join as a node: use another secret',
+        )
       else if (clients.has(secret))
         at.warn('admits clients too: anyone who has it may join as a node')
     }
@@ -49,7 +51,7 @@ function checkPeerAdmission(settings: Settings, place: Place): void {
       place
         .setting('peerAuthTokens')
         .warn(
-          `nodes need a credential here, and this one has none to show to others: set ${keyIn(place, 'peerAuthToken')}`,
+          `requires a credential from other nodes, but this node has none to send to them: set ${keyIn(place, 'peerAuthToken')}`,
         )
     }
   } else if (settings.databaseUrl !== null) {
@@ -124,7 +126,7 @@ function warnOfUnused(settings: Settings, place: Place): void {
     settings.discoveryRateLimitRequestsPerMinute > 0 &&
       settings.discoveryRateLimitWindowSeconds === 0,
     'discoveryRateLimitRequestsPerMinute',
-    `limits nothing: ${keyIn(place, 'discoveryRateLimitWindowSeconds')} is 0`,
+    `has no effect: ${keyIn(place, 'discoveryRateLimitWindowSeconds')} is 0`,
   )
 }
 
@@ -169,11 +171,15 @@ function checkRights(settings: Settings, place: Place): void {
   for (const [name, { role }] of Object.entries(tokenRights)) {
     const entry = place.field(name)
     if (name === UNPROVED && Object.hasOwn(known, name))
-      entry.badValue('stands for callers that no node proves: give your token another name')
+      entry.badValue(
+        'is reserved for callers whose identity cannot be verified: give your token another name',
+      )
     if (role !== null && (name === UNPROVED || name.includes('/')))
-      entry.badValue('can have no role: only tokens and keys of this cluster have one')
+      entry.badValue('cannot have a role: only tokens and keys of this cluster can')
     const isElsewhere = name === UNPROVED || name.includes('/') || hasOthers
     if (!isElsewhere && !Object.hasOwn(known, name))
-      entry.warn('limits no client that connects to this node: it has no token or key of this name')
+      entry.warn(
+        'does not restrict any client of this node, because the node has no token or key of this name',
+      )
   }
 }

@@ -153,7 +153,7 @@ describe('settings from the environment', () => {
       'MPREG_PORT: expected an integer from 0 to 65535, got 70000',
     )
     expect(failure({ MPREG_TLS_CERT_FILE: '/cert.pem' }).message).toBe(
-      'MPREG_TLS_CERT_FILE: is of no use without tls_key_file',
+      'MPREG_TLS_CERT_FILE: cannot be used without tls_key_file',
     )
   })
 

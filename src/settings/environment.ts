@@ -93,7 +93,7 @@ export function givenByEnvironment(environment: Environment): GivenByEnvironment
     .filter((name) => !texts.some(([read]) => read === name))
     .map(
       (name) =>
-        `${name}: the program does not see this variable, because its file begins with a byte order mark; save the file as UTF-8 without one`,
+        `${name}: this variable is not read, because its file begins with a byte order mark; save the file as UTF-8 without one`,
     )
   if (texts.length === 0) return { defaults: [], given: [], warnings }
   const variables = new Map(settingVariables().map((variable) => [variable.name, variable]))

@@ -454,7 +454,7 @@ export function list<Value, Input>(
 
 function warnOfComma(item: unknown, place: Place): void {
   if (typeof item === 'string' && item.includes(','))
-    place.warn(`${quote(item)} is one item; for several, put each in quotes of its own`)
+    place.warn(`${quote(item)} is one item; to give several, quote each one separately`)
 }
 
 /** A map from names that the operator chooses to values of one kind. */
@@ -567,7 +567,7 @@ export function checkFields<F extends Fields>(
     const written = known.has(key) ? key : inCode?.get(key)
     if (written === undefined)
       place.unknownKey(key, [...known.keys()], optionNamed(fields, key, place))
-    else if (given.has(written)) place.field(key).badValue(`is given twice, as "${written}" too`)
+    else if (given.has(written)) place.field(key).badValue(`is given twice, also as "${written}"`)
     else given.set(written, { value: raw[key], at: place.field(key) })
   }
   const values = [...known].map(([written, key]) => {

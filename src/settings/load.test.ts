@@ -244,10 +244,10 @@ describe('settings from a file', () => {
       `,
     )
     expect(problems.map(({ key, message }) => `${key} ${message.split(/[,:]/, 1)[0]}`)).toEqual([
-      'federation_config.security_policy.require_encrypted_connections asks for TLS',
-      'federation_config.security_policy.require_mutual_authentication asks for client certificates',
-      'federation_config.connection_retry_attempts is always 3',
-      'federation_config.explicit_bridges[0].retry_attempts is always 3',
+      'federation_config.security_policy.require_encrypted_connections requires TLS',
+      'federation_config.security_policy.require_mutual_authentication requires client certificates',
+      'federation_config.connection_retry_attempts must be 3',
+      'federation_config.explicit_bridges[0].retry_attempts must be 3',
     ])
   })
 
@@ -517,6 +517,6 @@ describe('a settings file with mistakes', () => {
   })
 
   it('causes a warning when it has no settings at all', () => {
-    expect(load('empty.toml', '# port = 1\n').warnings.join()).toContain('has no settings')
+    expect(load('empty.toml', '# port = 1\n').warnings.join()).toContain('contains no settings')
   })
 })

@@ -29,7 +29,7 @@ export function readSettingsFile(path: string): SettingsText {
   const document = parseSettings(readText(path), format, path)
   const table = settingsTable(document, settingFields)
   if (isObject(table.value) && Object.keys(table.value).length === 0)
-    table.place.warn('has no settings, so all have their defaults')
+    table.place.warn('contains no settings, so the defaults apply')
   return table
 }
 

@@ -81,7 +81,7 @@ describe('the options of server start', () => {
   it('that are omitted leave the defaults, with persistence off', () => {
     const { settings, warnings } = operatorSettings({}, { subsystems: new Set() })
     expect(settings).toEqual(resolveSettings({ name: 'MPREG Server' }).settings)
-    expect(warnings).toEqual(['this version has no node; without effect: name'])
+    expect(warnings).toEqual(['this version has no node, so these settings have no effect: name'])
   })
 
   it('are refused by name if they have text instead of a number', () => {

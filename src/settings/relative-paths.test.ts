@@ -48,7 +48,7 @@ describe('paths in a settings file', () => {
       const name = relative(process.cwd(), state)
       const first = placed(`persistence_config.data_dir = "${name}"`)
       expect(first.settings.persistenceConfig?.dataDir).toBe(state)
-      expect(first.warnings.join()).toContain('persistence_config.data_dir: there is no')
+      expect(first.warnings.join()).toContain('in the current directory is used')
       mkdirSync(join(folder, name), { recursive: true })
       expect(
         placed(`persistence_config.data_dir = "${name}"`).settings.persistenceConfig?.dataDir,

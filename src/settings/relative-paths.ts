@@ -27,7 +27,7 @@ export function placePaths(
     const current = resolve(path)
     if (beside === current || existsSync(beside) || !existsSync(current)) return beside
     found.push(
-      `${file}: ${key}: there is no ${beside}, so ${current} in the current folder is used; write the whole path`,
+      `${file}: ${key}: ${beside} does not exist, so ${current} in the current directory is used; give an absolute path`,
     )
     return current
   }

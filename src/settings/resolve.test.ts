@@ -104,7 +104,7 @@ describe('settings from code', () => {
     })
     const twice = { namespace: 'a', visibility_tenants: ['t'], visibilityTenants: ['u'] }
     expect(() => resolveSettings({ discoveryPolicyRules: [twice] })).toThrow(
-      'visibilityTenants: is given twice, as "visibility_tenants" too',
+      'visibilityTenants: is given twice, also as "visibility_tenants"',
     )
   })
 
@@ -255,7 +255,7 @@ describe('rules across settings', () => {
       'listen: "tcps://0.0.0.0:2" needs a certificate: set tlsCertFile and tlsKeyFile',
     ])
     expect(problemsOf({ tlsKeyFile: 'key.pem' })).toEqual([
-      'tlsKeyFile: is of no use without tlsCertFile',
+      'tlsKeyFile: cannot be used without tlsCertFile',
     ])
     expect(
       problemsOf({ listen: 'wss://0.0.0.0:1', tlsCertFile: 'cert.pem', tlsKeyFile: 'key.pem' }),
@@ -285,7 +285,7 @@ describe('rules across settings', () => {
     expect(
       problemsOf({ fabricHubs, federationConfig: { federationMode: 'strict_isolation' } }),
     ).toEqual([
-      'federationConfig: accepts no other cluster, and the hubs lead to others: set its mode to "permissive_bridging", or list the clusters',
+      'federationConfig: accepts no other cluster, but the hubs connect to other clusters: set its mode to "permissive_bridging", or list the clusters',
     ])
   })
 
@@ -313,8 +313,8 @@ describe('rules across settings', () => {
       cacheCapacityMb: 512,
     }
     expect(resolveSettings(input, { subsystems }).warnings).toEqual([
-      'this version has no queue; without effect: enableDefaultQueue',
-      'this version has no dns; without effect: dnsGatewayEnabled, dnsUdpPort',
+      'this version has no queue, so these settings have no effect: enableDefaultQueue',
+      'this version has no dns, so these settings have no effect: dnsGatewayEnabled, dnsUdpPort',
     ])
   })
 })

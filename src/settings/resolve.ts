@@ -131,23 +131,23 @@ function checkFederationDemands(
   const isSecure = tlsOnly || (listen.length > 0 && listen.every(isEncryptedUrl))
   if (requireEncryptedConnections && !isSecure) {
     demand('requireEncryptedConnections').badValue(
-      'asks for TLS, but the node listens without: give "wss://" and "tcps://" addresses only in `listen`',
+      'requires TLS, but the node listens without it: use only "wss://" and "tcps://" addresses in `listen`',
     )
   }
   if (requireMutualAuthentication && !(tlsRequireClientCert && isSecure)) {
     demand('requireMutualAuthentication').badValue(
-      'asks for client certificates: set `tls_require_client_cert`, and listen on "wss://" or "tcps://" only',
+      'requires client certificates: set `tls_require_client_cert`, and listen on "wss://" or "tcps://" only',
     )
   }
   if (requireMutualAuthentication && !tlsVerifyPeers) {
     demand('requireMutualAuthentication').badValue(
-      'asks for certificates on both sides, and `tls_verify_peers` is off',
+      'requires certificates on both sides, but `tls_verify_peers` is off',
     )
   }
   const kept = (value: number, otherwise: number, at: Place) => {
     if (value !== otherwise)
       at.badValue(
-        `is always ${otherwise}: links are tried again as long as a peer is known, and watched all the time`,
+        `must be ${otherwise}: the node always retries a link while its peer is known, and monitors it continuously`,
       )
   }
   kept(config.connectionRetryAttempts, 3, place.setting('connectionRetryAttempts'))
@@ -197,7 +197,7 @@ function acceptedClusters(
   if (fabricHubs.length === 0 || config.federationMode !== 'strict_isolation') return config
   if (config === strictIsolation) return { ...config, federationMode: 'permissive_bridging' }
   place.badValue(
-    'accepts no other cluster, and the hubs lead to others: set its mode to "permissive_bridging", or list the clusters',
+    'accepts no other cluster, but the hubs connect to other clusters: set its mode to "permissive_bridging", or list the clusters',
   )
   return config
 }
@@ -246,7 +246,7 @@ function missingSubsystemWarnings(
     const keys = changedKeys(checked, subsystem).map((key) => keyIn(place, key))
     return keys.length === 0
       ? []
-      : [`this version has no ${subsystem}; without effect: ${keys.join(', ')}`]
+      : [`this version has no ${subsystem}, so these settings have no effect: ${keys.join(', ')}`]
   })
 }
 

@@ -25,7 +25,9 @@ export function checkAreaPolicy(
     place
       .setting('areaHierarchy')
       .field(area)
-      .badValue(`is above itself: ${[...cycle, area].join(' < ')} (one of these parents must go)`)
+      .badValue(
+        `is its own ancestor: ${[...cycle, area].join(' < ')} (remove one of these parents)`,
+      )
   }
 
   const known = namedAreas(policy, linkStateArea)
@@ -40,11 +42,11 @@ export function checkAreaPolicy(
     checkArea(sourceArea, at.setting('sourceArea'))
     checkArea(targetArea, at.setting('targetArea'))
     if (sourceArea === targetArea)
-      at.badValue(`an area is not summarised into itself: ${quote(sourceArea)}`)
+      at.badValue(`an area cannot be summarised into itself: ${quote(sourceArea)}`)
     const pair = JSON.stringify([sourceArea, targetArea])
     if (pairs.has(pair))
       at.badValue(
-        `there is a filter from ${quote(sourceArea)} to ${quote(targetArea)} already, make it one`,
+        `there is already a filter from ${quote(sourceArea)} to ${quote(targetArea)}: merge the two`,
       )
     pairs.add(pair)
   })
@@ -85,7 +87,7 @@ function namedAreas(policy: AreaPolicySetting, linkStateArea: string | null): st
 
 function unknownArea(area: string, known: readonly string[]): string {
   if (known.length === 0)
-    return `there is no area ${quote(area)}, nor any other: name it in local_areas, neighbor_areas or area_hierarchy`
+    return `there is no area ${quote(area)}, because no areas are defined: name it in local_areas, neighbor_areas or area_hierarchy`
   const nearest = nearestName(area, known)
   return `there is no area ${quote(area)}${nearest === undefined ? '' : `, did you mean ${quote(nearest)}?`} (areas: ${known.join(', ')})`
 }
@@ -146,14 +148,14 @@ export function securityWarnings(
   const hasRegistry = fabricRouteKeyRegistry !== null || fabricRouteKeyFile !== null
   const warnings: SecurityWarning[] = []
   if (fabricRouteSecurityConfig?.requireSignatures === true && fabricRouteSigner === null) {
-    const warning = `signatures are required, but without ${nameOf('fabricRouteSigner')} the own announcements have none`
+    const warning = `signatures are required, but without ${nameOf('fabricRouteSigner')} this node cannot sign its announcements`
     warnings.push({ key: 'fabricRouteSecurityConfig', warning })
   }
   if (
     fabricRouteSecurityConfig?.requireSignatures === true &&
     settings.fabricLinkStateMode !== 'disabled'
   ) {
-    const warning = `signatures are required of path-vector routes only: link-state updates have none, and ${nameOf('fabricLinkStateMode')} is on`
+    const warning = `${nameOf('fabricLinkStateMode')} is on, but link-state updates are not signed: signatures are required only for path-vector routes`
     warnings.push({ key: 'fabricRouteSecurityConfig', warning })
   }
   if (fabricRouteSecurityConfig?.allowEmbeddedKeys === false && !hasRegistry) {
@@ -163,7 +165,7 @@ export function securityWarnings(
   if (fabricRouteKeyProvider !== null && !hasRegistry) {
     warnings.push({
       key: 'fabricRouteKeyProvider',
-      warning: `is never asked without ${nameOf('fabricRouteKeyRegistry')}`,
+      warning: `is never called without ${nameOf('fabricRouteKeyRegistry')}`,
     })
   }
   return warnings

@@ -191,7 +191,7 @@ describe('routing settings from a document', () => {
     )
     expect(settings).toEqual({ fabricRouteTags: ['x'] })
     expect(warnings).toEqual([
-      'left as they are, because they cannot be changed while the node runs: port, host',
+      'not applied, because they cannot be changed while the node runs: port, host',
     ])
   })
 
@@ -217,7 +217,7 @@ describe('routing settings from a document', () => {
         federation_config: { ...federation, allowed_foreign_cluster_ids: ['bergen'] },
       }),
     ).toEqual([
-      'left as they are, because they cannot be changed while the node runs: port, federation_config',
+      'not applied, because they cannot be changed while the node runs: port, federation_config',
     ])
   })
 })
@@ -319,7 +319,7 @@ describe('the areas of a policy', () => {
   it('must not be their own ancestors', () => {
     const at = 'fabric_link_state_area_policy.area_hierarchy'
     expect(messages(policy('area_hierarchy.metro = "metro"'))).toEqual([
-      `${at}.metro: is above itself: metro < metro (one of these parents must go) (line 3)`,
+      `${at}.metro: is its own ancestor: metro < metro (remove one of these parents) (line 3)`,
     ])
     expect(
       failure(
@@ -332,7 +332,7 @@ describe('the areas of a policy', () => {
         code: 'settings_bad_value',
         key: `${at}.a`,
         line: 3,
-        message: 'is above itself: a < b < c < a (one of these parents must go)',
+        message: 'is its own ancestor: a < b < c < a (remove one of these parents)',
       },
     ])
     expect(
@@ -355,7 +355,7 @@ describe('the areas of a policy', () => {
       'fabric_link_state_area_policy.summary_filters[0].target_area: there is no area "elsewhere" (areas: core, metro) (line 5)',
     ])
     expect(messages('[fabric_link_state_area_policy]\narea_neighbor_filters.x = []')).toEqual([
-      'fabric_link_state_area_policy.area_neighbor_filters.x: there is no area "x", nor any other: name it in local_areas, neighbor_areas or area_hierarchy (line 2)',
+      'fabric_link_state_area_policy.area_neighbor_filters.x: there is no area "x", because no areas are defined: name it in local_areas, neighbor_areas or area_hierarchy (line 2)',
     ])
   })
 
@@ -386,15 +386,15 @@ describe('the areas of a policy', () => {
     expect(
       messages(policy(filter('metro', 'core') + filter('metro', 'core') + filter('core', 'core'))),
     ).toEqual([
-      `${at}[1]: there is a filter from "metro" to "core" already, make it one (line 6)`,
-      `${at}[2]: an area is not summarised into itself: "core" (line 9)`,
+      `${at}[1]: there is already a filter from "metro" to "core": merge the two (line 6)`,
+      `${at}[2]: an area cannot be summarised into itself: "core" (line 9)`,
     ])
   })
 
   it('are checked in the settings of a node as well', () => {
     const fabricLinkStateAreaPolicy = { areaHierarchy: { a: 'a' } }
     expect(() => resolveSettings({ fabricLinkStateAreaPolicy })).toThrow(
-      'fabricLinkStateAreaPolicy.areaHierarchy.a: is above itself: a < a',
+      'fabricLinkStateAreaPolicy.areaHierarchy.a: is its own ancestor: a < a',
     )
   })
 })
@@ -460,9 +460,9 @@ describe('misleading settings', () => {
         fabricRouteKeyProvider: () => {},
       }),
     ).toEqual([
-      'fabricRouteSecurityConfig: signatures are required, but without fabricRouteSigner the own announcements have none',
+      'fabricRouteSecurityConfig: signatures are required, but without fabricRouteSigner this node cannot sign its announcements',
       'fabricRouteSecurityConfig: without fabricRouteKeyRegistry no key is ever known, so every signed announcement is refused',
-      'fabricRouteKeyProvider: is never asked without fabricRouteKeyRegistry',
+      'fabricRouteKeyProvider: is never called without fabricRouteKeyRegistry',
     ])
     const sound = {
       fabricRouteSecurityConfig: { requireSignatures: true, allowEmbeddedKeys: false },

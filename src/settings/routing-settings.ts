@@ -102,7 +102,7 @@ function read(
   )
   if (ignored.length > 0)
     place.warn(
-      `left as they are, because they cannot be changed while the node runs: ${ignored.join(', ')}`,
+      `not applied, because they cannot be changed while the node runs: ${ignored.join(', ')}`,
     )
 
   const cleared =

@@ -137,7 +137,7 @@ const logging = {
   logLevel: setting(
     oneOf(logLevels, { anyCase: true }),
     'INFO',
-    'Write lines of this level and above.',
+    'Lowest level of the lines that are logged.',
   ),
   logDebugScopes: optional(list(string()), 'Also write DEBUG lines of these scopes.'),
   logFormat: setting(
@@ -367,7 +367,10 @@ const routing = {
     nullable(routeSigner),
     'Key that signs the announcements of the node. With null, they are not signed.',
   ),
-  fabricRouteKeyRegistry: optional(nullable(routeKeyRegistry), 'Public keys known from the start.'),
+  fabricRouteKeyRegistry: optional(
+    nullable(routeKeyRegistry),
+    'Public keys that the node trusts at start.',
+  ),
   fabricRouteKeyFile: optional(
     nullable(path()),
     'JSON file with more public keys, in the form of `fabric_route_key_registry`; read again when it changes.',
@@ -552,7 +555,7 @@ const raft = {
   fabricRaftRequestTimeoutSeconds: setting(
     seconds({ above: 0 }),
     1,
-    'Longest wait for the answer to a Raft message.',
+    'Timeout for the reply to a Raft message.',
   ),
 } satisfies Fields
 
@@ -595,7 +598,7 @@ const discovery = {
   discoveryResolverQueryCacheMaxEntries: setting(
     integer({ min: 0 }),
     1000,
-    'Largest number of cached answers. 0 means none.',
+    'Maximum number of cached answers. 0 means none.',
   ),
   discoverySummaryResolverMode: optional(
     boolean(),
@@ -612,7 +615,7 @@ const discovery = {
   ),
   discoverySummaryResolverScopes: optional(
     scopeList(),
-    'Scopes followed. Empty means all, and summaries without a scope.',
+    'Scopes of the summaries to follow. An empty list means all, including summaries without a scope.',
   ),
   discoveryPolicyEnabled: optional(boolean(), 'Apply the namespace rules.'),
   discoveryPolicyDefaultAllow: setting(
@@ -627,7 +630,7 @@ const discovery = {
     true,
     'Let a request name its tenant if its connection has none.',
   ),
-  discoveryTenantDefaultId: optional(nullable(text()), 'Tenant of connections without one.'),
+  discoveryTenantDefaultId: optional(nullable(text()), 'Tenant for connections that have none.'),
   discoveryTenantHeader: optional(
     refine(nullable(string()), (header) => header?.trim().toLowerCase() || null),
     'Header in which a trusted proxy names the tenant; used only if no tenant credentials are set.',
@@ -652,7 +655,10 @@ const discovery = {
     30,
     'Time between exports. 0 or less means once, at start.',
   ),
-  discoverySummaryExportNamespaces: optional(namespaces(), 'Namespaces exported. Empty means all.'),
+  discoverySummaryExportNamespaces: optional(
+    namespaces(),
+    'Namespaces to export. An empty list means all.',
+  ),
   discoverySummaryExportScope: setting(
     optionalScope(),
     'global',
@@ -661,7 +667,7 @@ const discovery = {
   discoverySummaryExportIncludeUnscoped: setting(
     boolean(),
     true,
-    'Also export them without a scope.',
+    'Also export the summaries without a scope.',
   ),
   discoverySummaryExportHoldDownSeconds: setting(
     seconds({ min: 0 }),
@@ -681,7 +687,7 @@ const discovery = {
   discoveryRateLimitRequestsPerMinute: setting(
     countOrOff,
     0,
-    'Largest number of queries of one viewer in the window, for each command and namespace. 0 means no limit.',
+    'Maximum number of queries of one viewer in the window, for each command and namespace. 0 means no limit.',
   ),
   discoveryRateLimitWindowSeconds: setting(
     secondsOrOff,
@@ -855,7 +861,7 @@ const tracing = {
   otlpEndpoint: optional(
     nullable(
       openUrl(
-        'give the collector its key by the environment variable OTEL_EXPORTER_OTLP_HEADERS',
+        'put the key of the collector in the environment variable OTEL_EXPORTER_OTLP_HEADERS',
         'http',
         'https',
       ),

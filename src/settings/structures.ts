@@ -61,9 +61,9 @@ const bridge = object({
   connectionTimeoutSeconds: setting(
     seconds({ above: 0 }),
     30,
-    'Longest wait for a connection over this bridge.',
+    'Timeout for connecting over this bridge.',
   ),
-  retryAttempts: setting(integer({ min: 0 }), 3, 'Further attempts after a failure.'),
+  retryAttempts: setting(integer({ min: 0 }), 3, 'Number of retries after a failure.'),
   healthCheckIntervalSeconds: setting(
     seconds({ above: 0 }),
     60,
@@ -115,9 +115,9 @@ export const federation = object({
   crossFederationConnectionTimeoutSeconds: setting(
     seconds({ above: 0 }),
     30,
-    'Longest wait for a connection to a foreign cluster.',
+    'Timeout for connecting to another cluster.',
   ),
-  connectionRetryAttempts: setting(integer({ min: 0 }), 3, 'Further attempts after a failure.'),
+  connectionRetryAttempts: setting(integer({ min: 0 }), 3, 'Number of retries after a failure.'),
   connectionHealthCheckIntervalSeconds: setting(
     seconds({ above: 0 }),
     120,
@@ -157,7 +157,7 @@ export const peerUrl = refine(
     const { port, protocol } = new URL(value)
     if (!/^dns\+wss?:$/.test(protocol) || port !== '') return value
     return place.badValue(
-      `needs the port of the nodes, such as ${value.replace(/\/+$/, '')}:7400; with dns+srv:// the DNS says it`,
+      `needs the port of the nodes, such as ${value.replace(/\/+$/, '')}:7400; only dns+srv:// gets the port from DNS`,
     )
   },
 )
@@ -219,7 +219,7 @@ const discoverySource = refine(
     ),
     configPath: optional(nullable(path()), '`static_config`: JSON file with a list `clusters`.'),
     discoveryUrl: optional(
-      nullable(openUrl('give the token by the setting token', 'http', 'https')),
+      nullable(openUrl('put the token in the setting token', 'http', 'https')),
       '`http_endpoint`: URL that returns JSON with a list `clusters`.',
     ),
     domain: optional(
@@ -238,7 +238,7 @@ const discoverySource = refine(
     useTcp: optional(boolean(), '`dns_srv`: ask over TCP.'),
     timeoutSeconds: optional(
       nullable(seconds({ above: 0 })),
-      '`dns_srv`: longest wait for an answer. Null means 2.',
+      '`dns_srv`: timeout for a query. Null means 2.',
     ),
     host: optional(
       nullable(webServer),
@@ -292,7 +292,10 @@ const discoverySource = refine(
     if (needed === undefined || source[needed] !== null) return source
     return place
       .setting(needed)
-      .problem('settings_missing_key', `is missing: a source ${source.protocol} needs it`)
+      .problem(
+        'settings_missing_key',
+        `is missing: a source of the kind ${source.protocol} needs it`,
+      )
   },
 )
 
@@ -352,7 +355,7 @@ const persistenceFields = object({
   sqliteFilename: setting(fileName, 'mpreg.sqlite', 'Database file within `data_dir`.', {
     flag: '--persistence-sqlite-filename <name>',
   }),
-  sqliteWal: setting(boolean(), true, 'Write-ahead log instead of a rollback journal.'),
+  sqliteWal: setting(boolean(), true, 'Use a write-ahead log instead of a rollback journal.'),
   sqliteSynchronous: setting(
     oneOf(['OFF', 'NORMAL', 'FULL', 'EXTRA'], { anyCase: true }),
     'FULL',
@@ -469,7 +472,10 @@ export const routeSigner = object({
 })
 
 const routeKey = object({
-  key_id: optional(nullable(text()), 'Null: derived from the public key.'),
+  key_id: optional(
+    nullable(text()),
+    'Id of the key. With null, it is derived from the public key.',
+  ),
   public_key: required(hex(32), 'Ed25519 public key.'),
   added_at: setting(unixSeconds({ min: 0 }), 0, 'Time at which the key was added.'),
   expires_at: optional(
@@ -591,7 +597,7 @@ export const linkCosts = byCluster(linkCost)
 
 const summaryFilter = object({
   sourceArea: required(text(), 'Area the summary comes from.'),
-  targetArea: required(text(), 'Area it goes to.'),
+  targetArea: required(text(), 'Area the summary goes to.'),
   allowedNeighbors: optional(
     nullable(patterns),
     'Clusters that may be summarised. Null means all.',
@@ -611,7 +617,7 @@ export const areaPolicy = object({
   allowUnmappedNeighbors: setting(boolean(), true, 'Include neighbours without an entry.'),
   neighborAreas: optional(byCluster(names), 'Areas by neighbouring cluster.'),
   areaNeighborFilters: optional(record(patterns), 'Accepted clusters, by area.'),
-  areaHierarchy: optional(record(text()), 'Parent area by area.'),
+  areaHierarchy: optional(record(text()), 'The parent of each area.'),
   summaryFilters: optional(list(summaryFilter), 'What is summarised from one area into another.'),
 })
 
@@ -731,14 +737,16 @@ export const tokenRight: typeof tokenRightFields = {
     // Without a role, empty lists allow nothing. With a role they impose no limit, which may be a
     // surprise.
     if (hasLists && right.call.length + right.publish.length + right.subscribe.length === 0)
-      place.warn('limits nothing in the fabric: with a role, only lists with an entry do')
+      place.warn(
+        'does not restrict the token in the fabric: for a token with a role, empty lists set no limit',
+      )
     return right
   },
 }
 
 export const tenantCredential = object({
   tenantId: required(exactName(), 'Tenant of connections with this token.'),
-  token: required(secret(), 'The token, exactly.'),
+  token: required(secret(), 'The token, which must match exactly.'),
   scheme: setting(
     refine(string(), (scheme) => scheme.trim().toLowerCase() || 'bearer'),
     'bearer',
